@@ -68,7 +68,9 @@ impl Raft {
         self.fetch_from_best(now, fx).min(deadline)
     }
 
-    fn leader_peer(&self) -> Option<Peer> {
+    /// Where the leader listens, if that is known.
+    #[must_use]
+    pub fn leader_peer(&self) -> Option<Peer> {
         let id = self.election.leader?;
         let endpoint = self.leader_endpoints.get(&self.config.listener)?;
         Some(Peer { id, host: endpoint.host.clone(), port: endpoint.port })

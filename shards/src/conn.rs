@@ -108,8 +108,8 @@ pub struct Conn {
     pub id: ConnId,
     /// Its socket.
     pub socket: OwnedFd,
-    /// Where it was accepted.
-    pub listener: ListenerId,
+    /// Where it was accepted; none where this node has dialed.
+    pub listener: Option<ListenerId>,
     /// Who is at the other end.
     pub address: SocketAddr,
     /// Something was, or may be, there to read.
@@ -159,7 +159,13 @@ pub struct Conn {
 
 impl Conn {
     /// A connection from which nothing was read.
-    pub fn new(id: ConnId, socket: OwnedFd, listener: ListenerId, address: SocketAddr, now: Mono) -> Self {
+    pub fn new(
+        id: ConnId,
+        socket: OwnedFd,
+        listener: Option<ListenerId>,
+        address: SocketAddr,
+        now: Mono,
+    ) -> Self {
         Self {
             id,
             socket,

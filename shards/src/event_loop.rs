@@ -22,10 +22,12 @@ use std::time::Duration;
 use broker::effect::Effects;
 use broker::event::{CoreId, Event};
 use broker::machine::Machine;
+use broker::peers::DialError;
 use broker::turn;
 use protocol::{Mono, Now};
 
 use crate::backend::{Backend, Ready, Wait};
+use crate::dialer::Dialer;
 use crate::files::Files;
 use crate::inbox::{Command, Inbox};
 use crate::jobs::Jobs;
@@ -89,6 +91,7 @@ pub struct Loop<M, B> {
     pub(crate) files: Files,
     pub(crate) lanes: Lanes,
     pub(crate) jobs: Jobs,
+    pub(crate) dialer: Dialer,
     pub(crate) notify: Notify,
     pub(crate) quorum: Option<CoreId>,
     pub(crate) events: Vec<Event>,
@@ -118,6 +121,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             files: parts.files,
             lanes: parts.lanes,
             jobs: parts.jobs,
+            dialer: Dialer::new(Arc::clone(&parts.inbox)),
             notify: parts.notify,
             quorum: parts.quorum,
             events: Vec::new(),
@@ -204,6 +208,13 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             match command {
                 Command::Open { socket, listener, address } => {
                     self.sockets.open(socket, listener, address, self.now.mono, backend, events);
+                }
+                Command::Dialed { token, result } => {
+                    let result = result.and_then(|(socket, address)| {
+                        let conn = self.sockets.insert(socket, None, address, self.now.mono, backend);
+                        conn.ok_or(DialError::Unreachable)
+                    });
+                    events.push(Event::Dialed { token, result });
                 }
                 Command::Listens { listener, name } => {
                     self.sockets.begin(listener);

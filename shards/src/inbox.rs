@@ -8,7 +8,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 
 use broker::Done;
-use broker::event::ListenerId;
+use broker::event::{ListenerId, Token};
+use broker::peers::DialError;
 
 use crate::backend::Bell;
 use crate::observer::Look;
@@ -17,6 +18,8 @@ use crate::observer::Look;
 pub enum Command {
     /// Serve this connection.
     Open { socket: OwnedFd, listener: ListenerId, address: SocketAddr },
+    /// A connection to another node is made, or is not.
+    Dialed { token: Token, result: Result<(OwnedFd, SocketAddr), DialError> },
     /// The number of a listener belongs to that name from now on.
     Listens { listener: ListenerId, name: String },
     /// It listens there no more: close what came in by it.

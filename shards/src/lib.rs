@@ -11,6 +11,7 @@ mod buffers;
 mod clock;
 mod conn;
 pub mod cpus;
+mod dialer;
 mod direct;
 mod disk;
 mod event_loop;

@@ -3,6 +3,8 @@
 //! Everything a reply depends on has happened when the machine emits it, so nothing here waits for anything else. What
 //! follows at once from an effect (a written append, an answer from nobody) becomes an event of the next pass.
 
+use std::time::Duration;
+
 use broker::effect::{Effect, LogLine};
 use broker::event::{CoreId, Event, Token};
 use broker::machine::Machine;
@@ -29,6 +31,9 @@ impl<M: Machine, B: Backend> Loop<M, B> {
     fn perform_one(&mut self, effect: Effect) {
         let now = self.now.mono;
         match effect {
+            Effect::Dial { token, address, timeout_ms } => {
+                self.dialer.dial(token, address, Duration::from_millis(timeout_ms.unsigned_abs()));
+            }
             Effect::Send { conn, from, len } => {
                 let from = from as usize;
                 self.sockets.queue_copy(conn, &self.effects.bytes[from..from + len as usize], now);
@@ -88,11 +93,11 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         }
     }
 
-    /// The peer seam: the controller of this process is reached over its lane; every other peer would be a socket.
+    /// The peer seam: the controller is asked through the quorum's core. For other peers a machine dials.
     fn ask(&mut self, token: Token, peer: Peer, request: Box<PeerRequest>) {
         let to: Option<CoreId> = match peer {
             Peer::Controller => self.quorum,
-            Peer::Broker(_) => None,
+            Peer::Broker(_) | Peer::Voter(_) => None,
         };
         let me = self.lanes.me();
         match to {

@@ -5,7 +5,7 @@
 //! Invariants:
 //! - a connection stands at most once in each list, and a list may name connections that are gone;
 //! - a turn receives and sends a bounded number of bytes, and what is small does not wait for what is large;
-//! - every connection that was announced by `Opened` ends with exactly one `Closed`, and nothing follows it;
+//! - every connection that was announced by `Opened` or `Dialed` ends with exactly one `Closed`, and nothing follows it;
 //! - where there is no room in the budget for more of a frame, the node goes on with one such frame only, and then with the
 //!   next; whoever is between frames is read in small steps. So the budget is passed by at most one frame and one smallest
 //!   buffer per connection, small requests are served all the same, and there is always progress.
@@ -124,6 +124,8 @@ pub struct Sockets {
     pub closed_short_file: u64,
 }
 
+/// How much larger than a request the answer of another node may be: a fetch brings many batches.
+const ANSWER_EXCESS_SIZE_MAX: usize = 128 << 20;
 /// Connections read from in one turn.
 const READS_PER_TURN_MAX: usize = 64;
 /// Connections of a closed listener that end in one turn.
@@ -192,13 +194,32 @@ impl Sockets {
         backend: &mut B,
         events: &mut Vec<Event>,
     ) {
+        let Some(conn) = self.insert(socket, Some(listener), address, now, backend) else {
+            // Nobody has heard of it yet, so it goes without an event.
+            return self.release(listener, address.ip());
+        };
+        let place = usize::from(listener.0);
+        if self.traffic.len() <= place {
+            self.traffic.resize(place + 1, Traffic::default());
+        }
+        self.traffic[place].opened += 1;
+        events.push(Event::Opened { conn, listener, address });
+    }
+
+    /// Takes a connection of a listener, or one that was dialed. None where the kernel will not watch it.
+    pub fn insert<B: Backend>(
+        &mut self,
+        socket: OwnedFd,
+        listener: Option<ListenerId>,
+        address: SocketAddr,
+        now: Mono,
+        backend: &mut B,
+    ) -> Option<ConnId> {
         let id = self.table.insert(|id| Conn::new(id, socket, listener, address, now));
         let conn = self.table.get(id).expect("inserted in the line above");
         if backend.watch(WatchKey(id.0), conn.socket.as_fd()).is_err() {
-            // Nobody has heard of it yet, so it goes without an event.
             self.table.remove(id);
-            self.release(listener, address.ip());
-            return;
+            return None;
         }
         if let Some(idle) = self.limits.idle {
             if self.idle.len() > 2 * self.table.len() + 1024 {
@@ -208,12 +229,7 @@ impl Sockets {
             }
             self.idle.push(Reverse((now.after(idle), id)));
         }
-        let place = usize::from(listener.0);
-        if self.traffic.len() <= place {
-            self.traffic.resize(place + 1, Traffic::default());
-        }
-        self.traffic[place].opened += 1;
-        events.push(Event::Opened { conn: id, listener, address });
+        Some(id)
     }
 
     /// The number of a listener belongs to another name from now on.
@@ -225,7 +241,7 @@ impl Sockets {
 
     /// Closes what came in by a listener that is there no more, without sending what is owed. Many take several turns.
     pub fn leave(&mut self, listener: ListenerId) {
-        let of_listener = self.table.iter().filter(|conn| conn.listener == listener);
+        let of_listener = self.table.iter().filter(|conn| conn.listener == Some(listener));
         self.leaving.extend(of_listener.map(|conn| conn.id));
     }
 
@@ -292,7 +308,9 @@ impl Sockets {
             reads += 1;
             over = over || self.buffers.is_over_budget();
             let has_room = !over && self.buffers.has_room(conn.memory_wanted());
-            if !has_room && self.holder != Some(id) {
+            // What this node has asked for is read whatever clients hold: one answer a connection, and they may wait for it.
+            let is_dialed = conn.listener.is_none();
+            if !has_room && !is_dialed && self.holder != Some(id) {
                 if !conn.is_mid_frame() {
                     conn.be_modest();
                 } else if self.holder.is_none() && self.buffers.may_pass() {
@@ -304,10 +322,13 @@ impl Sockets {
                 }
             }
             let frames_before = events.len();
-            let outcome = conn.receive(backend, &mut self.buffers, request_size_max, frames_max, events);
+            let size_max = request_size_max + if is_dialed { ANSWER_EXCESS_SIZE_MAX } else { 0 };
+            let outcome = conn.receive(backend, &mut self.buffers, size_max, frames_max, events);
             conn.active_at = now;
             moved += conn.moved;
-            self.traffic[usize::from(conn.listener.0)].received += conn.moved as u64;
+            if let Some(listener) = conn.listener {
+                self.traffic[usize::from(listener.0)].received += conn.moved as u64;
+            }
             let has_asked = events.len() > frames_before;
             if has_asked {
                 conn.asked_at = now;
@@ -464,7 +485,9 @@ impl Sockets {
             let left = if conn.is_owed_much() { &mut share } else { &mut little };
             let before = *left;
             let outcome = conn.flush(backend, left, &mut self.spare);
-            self.traffic[usize::from(conn.listener.0)].sent += (before - *left) as u64;
+            if let Some(listener) = conn.listener {
+                self.traffic[usize::from(listener.0)].sent += (before - *left) as u64;
+            }
             conn.active_at = now;
             conn.adapt_share(outcome == Flushed::All);
             let is_drained = is_drained(conn);
@@ -507,8 +530,10 @@ impl Sockets {
         let Some(conn) = self.table.remove(id) else { return };
         backend.unwatch(WatchKey(id.0));
         backend.calls().other += 1;
-        self.traffic[usize::from(conn.listener.0)].closed += 1;
-        self.release(conn.listener, conn.address.ip());
+        if let Some(listener) = conn.listener {
+            self.traffic[usize::from(listener.0)].closed += 1;
+            self.release(listener, conn.address.ip());
+        }
         drop(conn.dismantle(&mut self.buffers));
         if self.holder == Some(id) {
             self.holder = None;
@@ -528,7 +553,7 @@ impl Sockets {
         let oldest = self
             .table
             .iter()
-            .filter(|conn| spared != Some(conn.listener))
+            .filter(|conn| conn.listener.is_some() && spared != conn.listener)
             .min_by_key(|conn| conn.active_at)
             .map(|conn| conn.id);
         if let Some(id) = oldest {
@@ -635,158 +660,4 @@ fn queued(conn: &mut Conn, now: Mono, to_flush: &mut Vec<ConnId>) {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::io::{self, IoSlice};
-    use std::os::fd::BorrowedFd;
-    use std::os::unix::net::UnixStream;
-
-    use bytes::BytesMut;
-    use protocol::Map;
-    use storage::FileHandle;
-
-    use super::*;
-    use crate::backend::{Calls, FileTask, Ready, Wait};
-    use crate::buffers::Budget;
-
-    /// Sockets that take everything, and bring as much as there is room for.
-    struct Endless {
-        bell: Arc<Bell>,
-        calls: Calls,
-        sent: Vec<(i32, usize)>,
-        received: Map<i32, usize>,
-    }
-
-    impl Endless {
-        fn took(&mut self, socket: BorrowedFd<'_>, len: usize) -> io::Result<usize> {
-            self.sent.push((std::os::fd::AsRawFd::as_raw_fd(&socket), len));
-            Ok(len)
-        }
-    }
-
-    impl Backend for Endless {
-        const PEEKS: bool = false;
-
-        fn calls(&mut self) -> &mut Calls {
-            &mut self.calls
-        }
-
-        fn bell(&self) -> &Arc<Bell> {
-            &self.bell
-        }
-
-        fn wake(&mut self, _: &Bell) {}
-
-        fn watch(&mut self, _: WatchKey, _: BorrowedFd<'_>) -> io::Result<()> {
-            Ok(())
-        }
-
-        fn unwatch(&mut self, _: WatchKey) {}
-
-        fn start(&mut self, _: FileTask) {}
-
-        fn in_flight(&self) -> usize {
-            0
-        }
-
-        fn peek(&mut self) -> bool {
-            false
-        }
-
-        fn enter(&mut self, _: Wait, _: &mut Vec<Ready>) -> io::Result<()> {
-            Ok(())
-        }
-
-        /// Frames of 10,000 bytes, without end.
-        fn recv(&mut self, socket: BorrowedFd<'_>, bytes: &mut BytesMut, max: usize) -> io::Result<usize> {
-            let frame = [10_000_u32.to_be_bytes().as_slice(), &[7; 10_000]].concat();
-            let at = self.received.entry(std::os::fd::AsRawFd::as_raw_fd(&socket)).or_default();
-            let mut left = max;
-            while left > 0 {
-                let piece = &frame[*at % frame.len()..];
-                let piece = &piece[..piece.len().min(left)];
-                bytes.extend_from_slice(piece);
-                *at += piece.len();
-                left -= piece.len();
-            }
-            Ok(max)
-        }
-
-        fn send(&mut self, socket: BorrowedFd<'_>, slices: &[IoSlice<'_>], _: bool) -> io::Result<usize> {
-            self.took(socket, slices.iter().map(|slice| slice.len()).sum())
-        }
-
-        fn sendfile(&mut self, socket: BorrowedFd<'_>, _: i32, _: u64, len: usize) -> io::Result<usize> {
-            self.took(socket, len)
-        }
-    }
-
-    /// So many connections, and their descriptors.
-    fn connected(count: usize) -> (Sockets, Endless, Vec<(ConnId, i32)>, Vec<UnixStream>) {
-        let bell = Arc::new(Bell::new().expect("a descriptor"));
-        let mut backend =
-            Endless { bell, calls: Calls::default(), sent: Vec::new(), received: Map::default() };
-        let limits = SocketLimits { request_size_max: 1 << 20, idle: None, inter_broker: None };
-        let buffers = Buffers::new(Budget::new(u64::MAX));
-        let mut sockets = Sockets::new(buffers, Arc::new(limits), Arc::default(), Arc::default());
-        let (mut events, mut ids, mut others) = (Vec::new(), Vec::new(), Vec::new());
-        for _ in 0..count {
-            let (here, there) = UnixStream::pair().expect("two descriptors");
-            let fd = std::os::fd::AsRawFd::as_raw_fd(&here);
-            let address = SocketAddr::from(([127, 0, 0, 1], 1));
-            sockets.open(here.into(), ListenerId(0), address, Mono(0), &mut backend, &mut events);
-            let Some(Event::Opened { conn, .. }) = events.pop() else { panic!("it is open") };
-            ids.push((conn, fd));
-            others.push(there);
-        }
-        (sockets, backend, ids, others)
-    }
-
-    #[test]
-    fn a_small_answer_leaves_at_once_and_large_ones_take_many_turns_side_by_side() {
-        let (mut sockets, mut backend, ids, _others) = connected(4);
-        let large = 4 * SENT_PER_TURN_MAX;
-        let file = FileHandle::new("x".into());
-        sockets.queue_shared(ids[0].0, Bytes::from(vec![0; large]), Mono(0));
-        sockets.queue_file(ids[1].0, file.clone(), 0, 0, large, Mono(0));
-        sockets.queue_file(ids[2].0, file, 0, 0, large, Mono(0));
-        let (mut turns, mut totals) = (0, Map::<i32, usize>::default());
-        while sockets.has_work(false) {
-            sockets.queue_copy(ids[3].0, b"small", Mono(0));
-            sockets.flush(Mono(0), &mut backend, &mut Vec::new());
-            assert_eq!(backend.sent[0], (ids[3].1, 5), "before anything else");
-            let sent: usize = backend.sent.iter().map(|(_, len)| len).sum();
-            assert!(sent <= SENT_PER_TURN_MAX + 5, "{sent} bytes in a turn");
-            backend.sent.drain(..).for_each(|(fd, len)| *totals.entry(fd).or_default() += len);
-            turns += 1;
-            if turns == 3 {
-                assert!(ids[..3].iter().all(|(_, fd)| totals.contains_key(fd)), "each has had its turn");
-            }
-        }
-        assert_eq!(turns, 3 * large / SENT_PER_TURN_MAX);
-        assert!(ids[..3].iter().all(|(_, fd)| totals[fd] == large));
-    }
-
-    #[test]
-    fn those_who_send_much_share_a_turn_out_and_hold_nobody_else_up() {
-        let (mut sockets, mut backend, ids, _others) = connected(40);
-        let readable = Readiness { readable: true, ..Readiness::default() };
-        let (mut events, mut heard) = (Vec::new(), Map::<ConnId, usize>::default());
-        for turn in 0..600 {
-            // The last one begins late: the buffers of the others have grown by then, as they always fill them.
-            let count = if turn < 300 { 39 } else { 40 };
-            for (conn, _) in &ids[..count] {
-                sockets.changed(WatchKey(conn.0), readable, &mut backend);
-            }
-            sockets.read(Mono(0), &mut backend, &mut events);
-            let mut bytes = 0;
-            for event in events.drain(..) {
-                let Event::Frame { conn, frame } = event else { panic!("only frames come") };
-                *heard.entry(conn).or_default() += 1;
-                bytes += frame.len();
-            }
-            assert!(bytes < 2 * RECEIVED_PER_TURN_MAX, "{bytes} bytes in a turn");
-            assert!(turn != 300 || heard.contains_key(&ids[39].0), "a small one is heard at once");
-        }
-        assert_eq!(heard.len(), 40);
-    }
-}
+mod tests;

@@ -15,7 +15,7 @@ use storage::{Disk, FileRef};
 use crate::done::Done;
 use crate::event::{ConnId, CoreId, IoResult, Token};
 use crate::mesh::Mesh;
-use crate::peers::{Peer, PeerError, PeerRequest};
+use crate::peers::{Address, Peer, PeerError, PeerRequest};
 
 /// Straight-line work for a job thread: it owns its inputs and ends in one event.
 pub type Job = Box<dyn FnOnce(&dyn Disk) -> Done + Send>;
@@ -34,6 +34,8 @@ pub enum Lane {
 
 /// Something to be done.
 pub enum Effect {
+    /// Connect to another node; ends in `Dialed`.
+    Dial { token: Token, address: Arc<Address>, timeout_ms: i64 },
     /// Queue `effects.bytes[from .. from + len]` for the connection.
     Send { conn: ConnId, from: u32, len: u32 },
     /// Queue a range of a file for the connection, straight from the page cache. A range that comes up short closes the
@@ -60,8 +62,9 @@ pub enum Effect {
     /// A message to another core.
     Mesh { to: CoreId, message: Mesh },
     /// A request to a peer over the peer seam; ends in `Event::Answer`. Questions about partitions are `Mesh::Ask`.
+    /// Only those for the controller leave a machine: the others go out on its links (`peers/links.rs`).
     Ask { token: Token, peer: Peer, request: Box<PeerRequest> },
-    /// The answer to an `Event::Asked`.
+    /// The answer to an `Ask` of that core, which may be this one.
     Answer { to: CoreId, token: Token, result: Result<Bytes, PeerError> },
     /// A line for the log.
     Log(Box<LogLine>),

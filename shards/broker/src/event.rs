@@ -9,7 +9,7 @@ use bytes::{Bytes, BytesMut};
 
 use crate::done::Done;
 use crate::mesh::Mesh;
-use crate::peers::{PeerError, PeerRequest};
+use crate::peers::{DialError, PeerError, PeerRequest};
 
 /// A connection of this core. The low half is a slot, the high half counts how often the slot was given out, so a
 /// late event of a closed connection meets nobody.
@@ -46,6 +46,8 @@ pub enum Issuer {
     Quorum,
     /// A coordinator.
     Coordinator,
+    /// Connections to other nodes.
+    Links,
 }
 
 /// Names an operation that this core started, and who did; its completion carries the same token. Unique per core and run.
@@ -67,7 +69,7 @@ impl Token {
     /// Who started it.
     #[must_use]
     pub fn issuer(self) -> Issuer {
-        const ALL: [Issuer; 9] = [
+        const ALL: [Issuer; 10] = [
             Issuer::Nobody,
             Issuer::Partition,
             Issuer::Request,
@@ -77,6 +79,7 @@ impl Token {
             Issuer::ProducerIds,
             Issuer::Quorum,
             Issuer::Coordinator,
+            Issuer::Links,
         ];
         ALL[(self.0 >> Self::NUMBER_BITS) as usize]
     }
@@ -110,7 +113,9 @@ pub enum Event {
     Listens { listener: ListenerId, name: Box<str> },
     /// The acceptor handed a connection to this core. Nothing was read from it yet.
     Opened { conn: ConnId, listener: ListenerId, address: SocketAddr },
-    /// A whole request frame, without its length. Its length was within `socket.request.max.bytes` and above 0.
+    /// An [`Effect::Dial`](crate::effect::Effect::Dial) ended. The connection is like any other from now on.
+    Dialed { token: Token, result: Result<ConnId, DialError> },
+    /// A whole frame, without its length. That was above 0 and, for a request, within `socket.request.max.bytes`.
     Frame { conn: ConnId, frame: BytesMut },
     /// The client has sent its last byte and may still read: what it asked is owed. Nothing of it follows but `Closed`;
     /// the machine closes the connection once nothing is owed.

@@ -27,6 +27,7 @@ use crate::partitions::Partitions;
 use crate::partitions::checkpoints::Dirs;
 use crate::partitions::partition::Answers;
 use crate::peers::PeerError;
+use crate::peers::links::Links;
 use crate::report::{Question, Report};
 use crate::timer::Due;
 use crate::turn::Turn;
@@ -39,6 +40,7 @@ pub struct Shard {
     coordinators: Coordinators,
     producer_ids: ProducerIds,
     dirs: Dirs,
+    links: Links,
     lifecycle: Option<Lifecycle>,
     due: Vec<Due>,
     answers: Answers,
@@ -60,6 +62,7 @@ impl Shard {
             producer_ids: ProducerIds::default(),
             dirs: Dirs::new(core, &identity),
             lifecycle: (core.0 == 0).then(|| Lifecycle::new(identity)),
+            links: Links::default(),
             node,
             due: Vec::new(),
             answers: Vec::new(),
@@ -150,7 +153,7 @@ impl Shard {
                     coordinators.on_producer_ids(&mut turn);
                 }
             }
-            Issuer::Nobody | Issuer::Partition | Issuer::Quorum | Issuer::Coordinator => {}
+            Issuer::Nobody | Issuer::Partition | Issuer::Quorum | Issuer::Coordinator | Issuer::Links => {}
         }
     }
 }
@@ -158,6 +161,8 @@ impl Shard {
 impl Machine for Shard {
     fn handle(&mut self, now: Now, event: Event, effects: &mut Effects) {
         match event {
+            event if self.links.owns(&event) => self.links.handle(now.mono, &mut self.node, event, effects),
+            Event::Dialed { .. } => {}
             Event::Listens { listener, name } => self.node.listens(listener, &name),
             Event::Opened { conn, listener, address } => self.requests.opened(conn, listener, address),
             Event::Frame { conn, frame } => {
@@ -224,6 +229,7 @@ impl Machine for Shard {
             }
         }
         self.due = due;
+        self.links.tick(now.mono, &mut self.node, effects);
         if let Some(lifecycle) = &mut self.lifecycle {
             lifecycle.tick(now, &mut self.node, effects);
         }
@@ -238,6 +244,7 @@ impl Machine for Shard {
             self.deliver(now, effects);
         }
         self.partitions.finish(&mut self.node, effects);
+        self.links.finish(now.mono, &mut self.node, effects);
         self.node.loggers.filter(effects);
         self.tell_used(effects);
     }
@@ -256,6 +263,6 @@ impl Machine for Shard {
 
     fn deadline(&self) -> Mono {
         let lifecycle = self.lifecycle.as_ref().map_or(Mono::NEVER, Lifecycle::deadline);
-        self.node.timers.deadline().min(lifecycle)
+        self.node.timers.deadline().min(lifecycle).min(self.links.deadline())
     }
 }

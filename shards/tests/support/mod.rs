@@ -283,6 +283,7 @@ impl Machine for TestMachine {
                     Err(other) => panic!("{other:?}"),
                 }
             }
+            Event::Dialed { .. } => panic!("nobody dials"),
             Event::Asked { from, token, request } => {
                 assert_eq!(Some(self.seat.core), self.seat.quorum);
                 effects.push(Effect::Answer { to: from, token, result: Ok(request.body) });

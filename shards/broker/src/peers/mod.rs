@@ -1,8 +1,14 @@
 //! The peer seam: how a core speaks to the controller and to other brokers.
 //!
 //! Only the protocol's own messages pass here, encoded, so that the other end may be a lane of this process or a
-//! socket to another node, ours or Kafka's. Which version a message goes out in is decided here and nowhere else: the newest
-//! today, since the only peer is this node's own controller.
+//! socket to another node, ours or Kafka's. A room asks and hears one answer. `links` finds the way to other nodes, `link` is one
+//! connection, and `wire` decides which version goes out on it.
+
+mod link;
+pub mod links;
+mod wire;
+
+use std::sync::Arc;
 
 use bytes::Bytes;
 use protocol::wire::{DecodeError, EncodeError, Reader};
@@ -14,12 +20,31 @@ use crate::event::{Issuer, Token};
 use crate::node::Node;
 
 /// Whom a request is for.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum Peer {
     /// The active controller, whoever that is.
     Controller,
-    /// One broker.
+    /// One broker that is not fenced.
     Broker(BrokerId),
+    /// A controller, for raft's own messages.
+    Voter(Arc<Address>),
+}
+
+/// Where another node listens.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct Address {
+    /// A name or an IP address.
+    pub host: String,
+    pub port: u16,
+}
+
+/// Why there is no connection.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum DialError {
+    /// The host says that nobody listens there.
+    Refused,
+    /// Anything else: no such name, no route, no answer in time.
+    Unreachable,
 }
 
 /// A request between nodes.

@@ -44,6 +44,9 @@ impl Quorum {
             Ok((Origin::Envelope { request, head, inner, client: Box::new(client) }, inner, body))
         });
         let done = opened.and_then(|(origin, inner, body)| {
+            if !self.is_active() {
+                return Err(ErrorCode::NotController);
+            }
             let what = (inner.key.code(), inner.version);
             self.request(now, origin, what, body, effects).map_err(|_| ErrorCode::InvalidRequest)
         });
@@ -76,7 +79,7 @@ impl Quorum {
         self.seal(request, head, Some(data), ErrorCode::None, effects);
     }
 
-    fn seal(
+    pub(super) fn seal(
         &mut self,
         request: RequestRef,
         head: RequestHead,

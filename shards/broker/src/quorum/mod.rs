@@ -9,6 +9,7 @@
 //! - What a shard is told was committed.
 
 mod envelope;
+mod forward;
 mod log;
 pub mod offline;
 mod recovery;
@@ -29,7 +30,7 @@ use metadata::cluster::Broker;
 use metadata::controller::{self, Controller};
 use metadata::delta::Delta;
 use metadata::replay::Replay;
-use protocol::{LeaderEpoch, Map, Mono, Now, Offset, Rng, Timestamp};
+use protocol::{ErrorCode, LeaderEpoch, Map, Mono, Now, Offset, Rng, Timestamp};
 use raft::snapshot::{Policy, SnapshotFile};
 use raft::{
     Fault, ProposeError, Proposed, Raft, RaftEffect, RaftEffects, RaftEvent, RequestToken, SnapshotId,
@@ -48,10 +49,9 @@ use crate::event::{ConnId, CoreId, Event, IoFailure, IoResult, Token};
 use crate::machine::Machine;
 use crate::mesh::{Mesh, Published, RequestRef};
 use crate::node::{Identity, Node};
+use crate::peers::PeerError;
+use crate::peers::links::Links;
 use crate::report::{Question, Report};
-
-/// Requests that came before the log was open, kept until it is.
-const DEFERRED_MAX: usize = 1024;
 
 /// Lines of the log that strangers can cause: so many in so long.
 const STRANGER_LINES_MAX: u32 = 10;
@@ -189,7 +189,8 @@ pub struct Quorum {
     pending_requests: Map<u64, (Origin, i16)>,
     next_request: u64,
     raft_requests: Map<RequestToken, replicas::RaftRequest>,
-    deferred: Vec<(CoreId, Token, Box<crate::peers::PeerRequest>)>,
+    forwarding: forward::Forwarding,
+    links: Links,
     /// Connections on which another request may be able to start.
     ready: VecDeque<ConnId>,
     running: Option<Box<Running>>,
@@ -220,7 +221,8 @@ impl Quorum {
             pending_requests: Map::default(),
             next_request: 0,
             raft_requests: Map::default(),
-            deferred: Vec::new(),
+            forwarding: forward::Forwarding::default(),
+            links: Links::default(),
             ready: VecDeque::new(),
             running: None,
             started: false,
@@ -244,15 +246,6 @@ impl Quorum {
     /// Goes on until neither state machine has anything more to say. Nothing that comes from outside reaches them meanwhile:
     /// what the controller proposes goes where it saw the log end.
     fn drive(&mut self, now: Now, effects: &mut Effects) {
-        self.drive_machines(now, effects);
-        if self.running.as_ref().is_some_and(|running| running.has_led) {
-            for (core, token, request) in std::mem::take(&mut self.deferred) {
-                self.asked(now, core, token, *request, effects);
-            }
-        }
-    }
-
-    fn drive_machines(&mut self, now: Now, effects: &mut Effects) {
         loop {
             let Some(running) = &mut self.running else { return };
             running.out.extend(self.raft_effects.drain());
@@ -283,6 +276,19 @@ impl Quorum {
             }
             controller::Effect::Answer { token, response } => {
                 let Some((origin, version)) = self.pending_requests.remove(&token.0) else { return };
+                let mut has_resigned = false;
+                response.each_error_code(&mut |code| has_resigned |= code == ErrorCode::NotController.code());
+                // The broker that has passed a client's request on tries the next controller.
+                match origin {
+                    Origin::Core { core, token, client: Some(_) } if has_resigned => {
+                        let result = Err(PeerError::Disconnected);
+                        return effects.push(Effect::Answer { to: core, token, result });
+                    }
+                    Origin::Envelope { request, head, .. } if has_resigned => {
+                        return self.seal(request, head, None, ErrorCode::NotController, effects);
+                    }
+                    _ => {}
+                }
                 if origin.client(&self.connections).is_some() {
                     let api = self.node.metrics.api(response.key());
                     response.each_error_code(&mut |code| api.said_code(code));
@@ -547,6 +553,8 @@ impl Quorum {
 impl Machine for Quorum {
     fn handle(&mut self, now: Now, event: Event, effects: &mut Effects) {
         match event {
+            event if self.links.owns(&event) => self.links.handle(now.mono, &mut self.node, event, effects),
+            Event::Dialed { .. } => {}
             // Its own stay as they are.
             Event::Listens { .. } => {}
             Event::Opened { conn, listener, address } => {
@@ -569,7 +577,7 @@ impl Machine for Quorum {
                 }
             }
             Event::Job(Done::Quorum(done)) => self.job_done(now, *done, effects),
-            Event::Asked { from, token, request } => self.asked(now, from, token, *request, effects),
+            Event::Asked { from, token, request } => self.asked(now, from, token, request, effects),
             // The broker needs its controller to the last: this core stops when the shards say that they have.
             Event::Mesh { message: Mesh::Stop, .. } => self.stop(now, effects),
             Event::Mesh { message: Mesh::LogLevel { logger, level }, .. } => {
@@ -607,6 +615,9 @@ impl Machine for Quorum {
 
     fn finish(&mut self, now: Now, effects: &mut Effects) {
         self.pump(now, effects);
+        self.forward(now, effects);
+        self.links.tick(now.mono, &mut self.node, effects);
+        self.links.finish(now.mono, &mut self.node, effects);
         self.node.loggers.filter(effects);
     }
 
@@ -620,6 +631,12 @@ impl Machine for Quorum {
     }
 
     fn deadline(&self) -> Mono {
+        self.own_deadline().min(self.links.deadline()).min(self.forwarding.deadline())
+    }
+}
+
+impl Quorum {
+    fn own_deadline(&self) -> Mono {
         if !self.ready.is_empty() {
             return Mono(0);
         }

@@ -4,17 +4,16 @@ use bytes::Bytes;
 use metadata::controller;
 use protocol::{ApiKey, BrokerId, Now};
 
-use super::{DEFERRED_MAX, Origin, Quorum};
+use super::{Origin, Quorum};
 use crate::api::table::{self, By};
 use crate::api::{self, NodeCx};
 use crate::connections::Reply;
 use crate::connections::client::{ANONYMOUS, Client};
 use crate::connections::reply::RequestHead;
 use crate::effect::{Effect, Effects};
-use crate::event::{CoreId, Token};
 use crate::mesh::RequestRef;
 use crate::node::ListenerKind;
-use crate::peers::{PeerError, PeerRequest};
+use crate::peers::PeerError;
 
 /// Bytes of requests that start in one pass, and what the smallest counts for.
 const PUMPED_SIZE_MAX: usize = 64 << 10;
@@ -45,31 +44,6 @@ impl Quorum {
             }
             Origin::Own => {}
         }
-    }
-
-    /// A request for the controller from a core of this process.
-    pub(super) fn asked(
-        &mut self,
-        now: Now,
-        core: CoreId,
-        token: Token,
-        request: PeerRequest,
-        effects: &mut Effects,
-    ) {
-        if self.running.as_ref().is_none_or(|running| !running.has_led) {
-            if self.deferred.len() < DEFERRED_MAX && !self.stopping {
-                self.deferred.push((core, token, Box::new(request)));
-            } else {
-                effects.push(Effect::Answer { to: core, token, result: Err(PeerError::Unreachable) });
-            }
-            return;
-        }
-        let PeerRequest { key, version, body, client } = request;
-        let origin = Origin::Core { core, token, client };
-        if self.request(now, origin, (key, version), &body, effects).is_err() {
-            effects.push(Effect::Answer { to: core, token, result: Err(PeerError::Unsupported) });
-        }
-        self.drive(now, effects);
     }
 
     /// Hands a request to raft or the controller. Gives the origin back if it is for neither or cannot be read.

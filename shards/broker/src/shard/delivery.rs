@@ -121,6 +121,9 @@ impl Shard {
                 self.partitions.publish(now, &mut self.node, &published, effects);
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.publish(&mut turn, &published);
+                if !published.delta.brokers.is_empty() {
+                    self.links.on_brokers_changed(&self.node, effects);
+                }
                 if let Some(lifecycle) = &mut self.lifecycle {
                     lifecycle.published(now, &before, &self.node, &published.delta, effects);
                 }

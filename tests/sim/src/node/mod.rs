@@ -422,6 +422,9 @@ impl RunningNode {
             Effect::Ask { token, .. } => {
                 events.push(Event::Answer { token, result: Err(PeerError::Unreachable) });
             }
+            Effect::Dial { token, .. } => {
+                events.push(Event::Dialed { token, result: Err(broker::peers::DialError::Refused) });
+            }
             Effect::Answer { to, token, result } => {
                 self.lane(queue, core, to, events, Event::Answer { token, result });
             }

@@ -59,7 +59,7 @@ pub(super) const REPLICATION: &[Key] = &[
     int("controller.socket.timeout.ms", "30000").unbuilt(),
     int("default.replication.factor", "1"),
     long("replica.lag.time.max.ms", "30000").unbuilt(),
-    int("replica.socket.timeout.ms", "30000").unbuilt(),
+    int("replica.socket.timeout.ms", "30000"),
     int("replica.socket.receive.buffer.bytes", "65536").tuning(),
     int("replica.fetch.max.bytes", "1048576").at_least(0).unbuilt(),
     int("replica.fetch.wait.max.ms", "500").unbuilt(),

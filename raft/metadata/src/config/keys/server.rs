@@ -13,8 +13,8 @@ pub(super) const SERVER: &[Key] = &[
     int("num.replica.alter.log.dirs.threads", "").or_null().tuning(),
     int("background.threads", "10").at_least(1).cluster_wide().tuning(),
     int("request.timeout.ms", "30000"),
-    long("socket.connection.setup.timeout.ms", "10000").unbuilt(),
-    long("socket.connection.setup.timeout.max.ms", "30000").unbuilt(),
+    long("socket.connection.setup.timeout.ms", "10000"),
+    long("socket.connection.setup.timeout.max.ms", "30000"),
     list("config.providers", "")
         .cluster_wide()
         .of_file("values from outside are read at the start, for the settings file alone"),

@@ -1,0 +1,250 @@
+//! One connection to another node: it is dialed when there is something to ask, learns the peer's versions, and carries one
+//! request at a time.
+//!
+//! Invariants:
+//! - requests leave in the order in which they were asked;
+//! - `PeerError::Disconnected` is the error of a request that has left, `Unreachable` of one that has not;
+//! - a connection on which an answer is late or wrong is closed, so no answer is ever taken for another request's.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use protocol::{ApiKey, BrokerId, Mono};
+
+use super::wire::{self, Sent, Versions};
+use super::{Address, DialError, PeerError, PeerRequest};
+use crate::effect::{Effect, Effects, Level};
+use crate::event::{ConnId, CoreId, Issuer, Token};
+use crate::node::Node;
+
+/// Requests that may wait for their turn.
+const QUEUED_COUNT_MAX: usize = 4096;
+/// How long a peer is left alone after a failure.
+const RECONNECT_BACKOFF_MS: i64 = 50;
+/// A link without a connection is forgotten when nobody has asked for so long.
+const UNUSED_MS: i64 = 60_000;
+
+/// A request, and who waits for its answer.
+pub struct Call {
+    pub core: CoreId,
+    pub token: Token,
+    pub request: Box<PeerRequest>,
+    pub asked_at: Mono,
+}
+
+impl Call {
+    pub fn answer(self, result: Result<Bytes, PeerError>, effects: &mut Effects) {
+        effects.push(Effect::Answer { to: self.core, token: self.token, result });
+    }
+}
+
+/// How long a link waits.
+pub struct Timeouts {
+    /// For a request's turn, and as long again for its answer.
+    pub request_ms: i64,
+    /// For a connection and the peer's versions; doubled with every failure in a row (KIP-601).
+    pub setup_ms: i64,
+    pub setup_ms_max: i64,
+}
+
+enum State {
+    Down {
+        retry_at: Mono,
+    },
+    Dialing {
+        token: Token,
+        deadline: Mono,
+    },
+    /// ApiVersions is in flight.
+    Greeting {
+        conn: ConnId,
+        sent: Sent,
+        deadline: Mono,
+    },
+    Idle {
+        conn: ConnId,
+    },
+    InFlight {
+        conn: ConnId,
+        sent: Sent,
+        deadline: Mono,
+        call: Call,
+    },
+}
+
+/// See the module's comment.
+pub struct Link {
+    address: Arc<Address>,
+    api: ApiKey,
+    client_id: String,
+    timeouts: Timeouts,
+    state: State,
+    versions: Versions,
+    queue: VecDeque<Call>,
+    correlation_id: i32,
+    /// Since the last answer.
+    failures_count: u32,
+}
+
+impl Link {
+    pub fn new(node: BrokerId, address: Arc<Address>, api: ApiKey, timeouts: Timeouts) -> Self {
+        Self {
+            address,
+            api,
+            client_id: format!("node-{node}"),
+            timeouts,
+            state: State::Down { retry_at: Mono(0) },
+            versions: Versions::default(),
+            queue: VecDeque::new(),
+            correlation_id: 0,
+            failures_count: 0,
+        }
+    }
+
+    pub fn conn(&self) -> Option<ConnId> {
+        match self.state {
+            State::Greeting { conn, .. } | State::Idle { conn } | State::InFlight { conn, .. } => Some(conn),
+            State::Down { .. } | State::Dialing { .. } => None,
+        }
+    }
+
+    pub fn is_dialing(&self, with: Token) -> bool {
+        matches!(self.state, State::Dialing { token, .. } if token == with)
+    }
+
+    pub fn is_unused(&self, now: Mono) -> bool {
+        self.queue.is_empty()
+            && matches!(self.state, State::Down { retry_at } if retry_at.after_ms(UNUSED_MS) <= now)
+    }
+
+    pub fn push(&mut self, call: Call, effects: &mut Effects) {
+        if self.queue.len() < QUEUED_COUNT_MAX {
+            self.queue.push_back(call);
+        } else {
+            call.answer(Err(PeerError::Unreachable), effects);
+        }
+    }
+
+    /// Does what can be done now. Says when it is to be called again at the latest.
+    pub fn advance(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) -> Mono {
+        let request_ms = self.timeouts.request_ms;
+        let expiry = |call: &Call| call.asked_at.after_ms(request_ms);
+        while let Some(call) = self.queue.pop_front_if(|call| expiry(call) <= now) {
+            call.answer(Err(PeerError::Unreachable), effects);
+        }
+        let next = loop {
+            match self.state {
+                State::Down { retry_at } if self.queue.is_empty() => break retry_at.after_ms(UNUSED_MS),
+                State::Down { retry_at } if now < retry_at => break retry_at,
+                State::Down { .. } => self.dial(now, node, effects),
+                State::Idle { conn } => match self.queue.pop_front() {
+                    Some(call) => self.send(now, conn, call, effects),
+                    None => break Mono::NEVER,
+                },
+                State::Dialing { deadline, .. }
+                | State::Greeting { deadline, .. }
+                | State::InFlight { deadline, .. } => {
+                    if now < deadline {
+                        break deadline;
+                    }
+                    self.fail(now, "no answer in time", effects);
+                }
+            }
+        };
+        next.min(self.queue.front().map_or(Mono::NEVER, expiry))
+    }
+
+    pub fn on_dialed(&mut self, now: Mono, result: Result<ConnId, DialError>, effects: &mut Effects) {
+        let State::Dialing { deadline, .. } = self.state else { return };
+        match result {
+            Ok(conn) => {
+                let from = effects.bytes.len();
+                let sent = wire::put_greeting(&mut effects.bytes, &self.client_id);
+                effects.send_since(conn, from);
+                self.state = State::Greeting { conn, sent, deadline };
+            }
+            Err(DialError::Refused) => self.fail(now, "the connection is refused", effects),
+            Err(DialError::Unreachable) => self.fail(now, "no connection", effects),
+        }
+    }
+
+    pub fn on_frame(&mut self, now: Mono, frame: Bytes, effects: &mut Effects) {
+        match self.state {
+            State::Greeting { conn, sent, .. } if let Some(versions) = Versions::read(sent, &frame) => {
+                self.versions = versions;
+                self.state = State::Idle { conn };
+            }
+            State::InFlight { conn, sent, ref call, .. }
+                if let Some(result) = wire::read_response(sent, &call.request, &frame) =>
+            {
+                if let State::InFlight { call, .. } = std::mem::replace(&mut self.state, State::Idle { conn })
+                {
+                    call.answer(result, effects);
+                }
+                self.failures_count = 0;
+            }
+            _ => self.fail(now, "its answer cannot be read", effects),
+        }
+    }
+
+    pub fn on_closed(&mut self, now: Mono, effects: &mut Effects) {
+        match self.state {
+            // Either side closes what has been idle for long.
+            State::Idle { .. } => self.disconnect(now, effects),
+            _ => self.fail(now, "the connection was closed", effects),
+        }
+    }
+
+    pub fn close(mut self, effects: &mut Effects) {
+        self.disconnect(Mono::NEVER, effects);
+    }
+
+    fn dial(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
+        let doubled = self.timeouts.setup_ms.saturating_mul(1 << self.failures_count.min(16));
+        let timeout_ms = doubled.min(self.timeouts.setup_ms_max).max(1);
+        let token = node.token(Issuer::Links);
+        effects.push(Effect::Dial { token, address: Arc::clone(&self.address), timeout_ms });
+        self.state = State::Dialing { token, deadline: now.after_ms(timeout_ms) };
+    }
+
+    fn send(&mut self, now: Mono, conn: ConnId, call: Call, effects: &mut Effects) {
+        self.correlation_id = self.correlation_id.checked_add(1).unwrap_or(1);
+        let (from, out) = (effects.bytes.len(), &mut effects.bytes);
+        match wire::put_request(out, &self.versions, self.correlation_id, &self.client_id, &call.request) {
+            Some(sent) => {
+                effects.send_since(conn, from);
+                let deadline = now.after_ms(self.timeouts.request_ms);
+                self.state = State::InFlight { conn, sent, deadline, call };
+            }
+            None => {
+                effects.bytes.truncate(from);
+                call.answer(Err(PeerError::Unsupported), effects);
+            }
+        }
+    }
+
+    fn fail(&mut self, now: Mono, why: &str, effects: &mut Effects) {
+        if self.failures_count == 0 {
+            let fields = vec![
+                ("address", format!("{:.255}:{}", self.address.host, self.address.port)),
+                ("for", self.api.name().to_owned()),
+                ("why", why.to_owned()),
+            ];
+            effects.log(Level::Warn, "another node is not reached", fields);
+        }
+        self.failures_count = self.failures_count.saturating_add(1);
+        self.disconnect(now.after_ms(RECONNECT_BACKOFF_MS), effects);
+    }
+
+    /// What waits fails too: by now it may be for another peer.
+    fn disconnect(&mut self, retry_at: Mono, effects: &mut Effects) {
+        effects.list.extend(self.conn().map(|conn| Effect::Close { conn }));
+        if let State::InFlight { call, .. } = std::mem::replace(&mut self.state, State::Down { retry_at }) {
+            call.answer(Err(PeerError::Disconnected), effects);
+        }
+        for call in self.queue.drain(..) {
+            call.answer(Err(PeerError::Unreachable), effects);
+        }
+    }
+}

@@ -1,0 +1,238 @@
+//! The connections that a core has to other nodes.
+//!
+//! At the end of a pass the `Effect::Ask`s that are for other nodes are taken out of the effects, and each is put on the link
+//! to its peer. A node serves the requests of one connection one after the other, so every API has a link of its own: no vote
+//! waits behind a fetch, no heartbeat behind a client's request. Nothing is tried again here: whoever asks knows whether
+//! that is safe, and whom to ask next.
+//!
+//! Invariants:
+//! - every request that is taken ends in exactly one `Effect::Answer`, at the latest when its time is up;
+//! - a connection that was dialed here stays known until it is `Closed`, so none of its events reaches the clients' room.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use protocol::{ApiKey, BrokerId, Map, Mono, Offset};
+
+use super::link::{Call, Link, Timeouts};
+use super::{Address, Peer, PeerError, PeerRequest};
+use crate::effect::{Effect, Effects};
+use crate::event::{ConnId, CoreId, Event, Issuer, Token};
+use crate::node::Node;
+
+/// Links of a core at most. Whoever reaches the controller's listener can name addresses.
+const LINKS_COUNT_MAX: usize = 4096;
+
+/// Who is at the other end of a link.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Remote {
+    /// A broker in one of its runs, by its broker epoch.
+    Broker(BrokerId, Offset),
+    Voter,
+    ActiveController,
+}
+
+/// Names a link.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+struct Route {
+    remote: Remote,
+    api: i16,
+    address: Arc<Address>,
+}
+
+/// See the module's comment.
+pub struct Links {
+    links: BTreeMap<Route, Link>,
+    routes: Map<ConnId, Option<Route>>,
+    /// No link has anything due before.
+    deadline: Mono,
+}
+
+impl Default for Links {
+    fn default() -> Self {
+        Self { links: BTreeMap::new(), routes: Map::default(), deadline: Mono::NEVER }
+    }
+}
+
+impl Links {
+    /// Ends a pass: what was asked of other nodes in it is sent, or waits for its link.
+    #[inline]
+    pub fn finish(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
+        if effects.list.iter().any(is_for_another_node) {
+            self.take_asks(now, node, effects);
+        }
+    }
+
+    /// Passes a request of a core of this node on to the active controller. The answer goes straight to that core.
+    pub fn forward(
+        &mut self,
+        now: Mono,
+        node: &mut Node,
+        controller: Arc<Address>,
+        asker: (CoreId, Token),
+        request: Box<PeerRequest>,
+        effects: &mut Effects,
+    ) {
+        self.call(now, node, Some((Remote::ActiveController, controller)), asker, request, effects);
+    }
+
+    /// Whether an event is about a connection that was dialed here.
+    #[inline]
+    #[must_use]
+    pub fn owns(&self, event: &Event) -> bool {
+        match event {
+            Event::Frame { conn, .. } | Event::Finished { conn } | Event::Closed { conn } => {
+                !self.routes.is_empty() && self.routes.contains_key(conn)
+            }
+            Event::Dialed { token, .. } => token.issuer() == Issuer::Links,
+            _ => false,
+        }
+    }
+
+    /// Takes such an event.
+    pub fn handle(&mut self, now: Mono, node: &mut Node, event: Event, effects: &mut Effects) {
+        let link = match event {
+            Event::Dialed { token, result } => {
+                let found = self.links.iter_mut().find(|(_, link)| link.is_dialing(token));
+                if let Ok(conn) = result {
+                    self.routes.insert(conn, found.as_ref().map(|(route, _)| (*route).clone()));
+                }
+                let Some((_, link)) = found else {
+                    return effects.list.extend(result.map(|conn| Effect::Close { conn }));
+                };
+                link.on_dialed(now, result, effects);
+                link
+            }
+            Event::Frame { conn, frame } => {
+                let Some(link) = self.link_of(conn) else { return };
+                link.on_frame(now, frame.freeze(), effects);
+                link
+            }
+            Event::Finished { conn } => {
+                let Some(link) = self.link_of(conn) else { return };
+                link.on_closed(now, effects);
+                link
+            }
+            Event::Closed { conn } => {
+                self.handle(now, node, Event::Finished { conn }, effects);
+                self.routes.remove(&conn);
+                return;
+            }
+            _ => return,
+        };
+        let deadline = link.advance(now, node, effects);
+        self.deadline = self.deadline.min(deadline);
+    }
+
+    /// The metadata says something new of brokers. Nobody waits any longer for one that is fenced or has been started again: it may
+    /// be frozen, or its machine gone.
+    pub fn on_brokers_changed(&mut self, node: &Node, effects: &mut Effects) {
+        self.close(effects, |route| match route.remote {
+            Remote::Broker(id, _) => broker(node, id).is_none_or(|(remote, _)| remote != route.remote),
+            Remote::Voter | Remote::ActiveController => false,
+        });
+    }
+
+    /// The same for a controller that is active no more.
+    pub fn on_controller_changed(&mut self, effects: &mut Effects) {
+        self.close(effects, |route| route.remote == Remote::ActiveController);
+    }
+
+    /// Runs what is due.
+    pub fn tick(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
+        if self.deadline <= now {
+            self.links.retain(|_, link| !link.is_unused(now));
+            let deadlines = self.links.values_mut().map(|link| link.advance(now, node, effects));
+            self.deadline = deadlines.min().unwrap_or(Mono::NEVER);
+        }
+    }
+
+    /// When `tick` may have something to do.
+    #[must_use]
+    pub fn deadline(&self) -> Mono {
+        self.deadline
+    }
+
+    fn take_asks(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
+        let asks: Vec<Effect> = effects.list.extract_if(.., |effect| is_for_another_node(effect)).collect();
+        for ask in asks {
+            let Effect::Ask { token, peer, request } = ask else { continue };
+            let to = match peer {
+                Peer::Broker(id) => broker(node, id),
+                Peer::Voter(address) => Some((Remote::Voter, address)),
+                Peer::Controller => None,
+            };
+            self.call(now, node, to, (node.core, token), request, effects);
+        }
+    }
+
+    fn call(
+        &mut self,
+        now: Mono,
+        node: &mut Node,
+        to: Option<(Remote, Arc<Address>)>,
+        (core, token): (CoreId, Token),
+        request: Box<PeerRequest>,
+        effects: &mut Effects,
+    ) {
+        let call = Call { core, token, request, asked_at: now };
+        let api = match ApiKey::try_from(call.request.key) {
+            Ok(_) if call.request.client.is_some() => ApiKey::Envelope,
+            // A broker's session has one connection from its first moment.
+            Ok(ApiKey::BrokerRegistration) => ApiKey::BrokerHeartbeat,
+            Ok(api) => api,
+            Err(_) => return call.answer(Err(PeerError::Unsupported), effects),
+        };
+        let route = to.map(|(remote, address)| Route { remote, api: api.code(), address });
+        let has_room = |route: &Route| self.links.len() < LINKS_COUNT_MAX || self.links.contains_key(route);
+        let Some(route) = route.filter(has_room) else {
+            return call.answer(Err(PeerError::Unreachable), effects);
+        };
+        let link = self.links.entry(route).or_insert_with_key(|route| {
+            Link::new(node.identity.id, Arc::clone(&route.address), api, timeouts(node, route.remote, api))
+        });
+        link.push(call, effects);
+        self.deadline = self.deadline.min(link.advance(now, node, effects));
+    }
+
+    /// None where the link has given the connection up.
+    fn link_of(&mut self, conn: ConnId) -> Option<&mut Link> {
+        let route = self.routes.get(&conn)?.as_ref()?;
+        self.links.get_mut(route).filter(|link| link.conn() == Some(conn))
+    }
+
+    fn close(&mut self, effects: &mut Effects, is_gone: impl Fn(&Route) -> bool) {
+        for (_, link) in self.links.extract_if(.., |route, _| is_gone(route)) {
+            link.close(effects);
+        }
+    }
+}
+
+/// The controller is asked through the quorum's core of this node.
+fn is_for_another_node(effect: &Effect) -> bool {
+    matches!(effect, Effect::Ask { peer: Peer::Broker(_) | Peer::Voter(_), .. })
+}
+
+/// Where a broker that is not fenced listens for other brokers.
+fn broker(node: &Node, id: BrokerId) -> Option<(Remote, Arc<Address>)> {
+    let broker = node.image.brokers.get(&id).filter(|broker| !broker.fenced)?;
+    let endpoint = broker.endpoint(&node.layers.node.inter_broker_listener)?;
+    let address = Address { host: endpoint.host.clone(), port: endpoint.port };
+    Some((Remote::Broker(id, broker.epoch), Arc::new(address)))
+}
+
+fn timeouts(node: &Node, remote: Remote, api: ApiKey) -> Timeouts {
+    let fixed = &node.identity.config.fixed;
+    let request_ms = match (remote, api) {
+        (Remote::Voter, _) => node.identity.raft.request_timeout_ms,
+        (Remote::Broker(..), ApiKey::Fetch) => i64::from(fixed.replica_socket_timeout_ms),
+        // There is time for another try before the session is over.
+        (_, ApiKey::BrokerHeartbeat) => i64::from(fixed.broker_session_timeout_ms) / 2,
+        _ => i64::from(fixed.request_timeout_ms),
+    };
+    Timeouts {
+        request_ms,
+        setup_ms: fixed.socket_connection_setup_timeout_ms,
+        setup_ms_max: fixed.socket_connection_setup_timeout_max_ms.min(request_ms),
+    }
+}

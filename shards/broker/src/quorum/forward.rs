@@ -1,0 +1,114 @@
+//! Where a request for the controller goes that a core of this node has: to this node's own while that is active, otherwise to the
+//! leader that raft knows. While it knows none, requests wait for a moment.
+//!
+//! Invariant: no request waits for a controller that raft has seen replaced.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use protocol::{Mono, Now};
+
+use super::{Origin, Quorum};
+use crate::effect::{Effect, Effects};
+use crate::event::{CoreId, Token};
+use crate::peers::{Address, PeerError, PeerRequest};
+
+/// How many requests wait for a controller at most, and how long. Then whoever has asked decides anew.
+const DEFERRED_COUNT_MAX: usize = 1024;
+const DEFERRED_MS_MAX: i64 = 2000;
+
+/// Where the active controller is.
+#[derive(Clone, PartialEq, Eq, Default)]
+enum Active {
+    #[default]
+    Unknown,
+    Here,
+    At(Arc<Address>),
+}
+
+struct Deferred {
+    until: Mono,
+    core: CoreId,
+    token: Token,
+    request: Box<PeerRequest>,
+}
+
+/// See the module's comment.
+#[derive(Default)]
+pub struct Forwarding {
+    active: Active,
+    deferred: VecDeque<Deferred>,
+}
+
+impl Forwarding {
+    /// When a request has waited long enough.
+    pub fn deadline(&self) -> Mono {
+        self.deferred.front().map_or(Mono::NEVER, |deferred| deferred.until)
+    }
+}
+
+impl Quorum {
+    /// A request for the controller from a core of this process.
+    pub(super) fn asked(
+        &mut self,
+        now: Now,
+        core: CoreId,
+        token: Token,
+        request: Box<PeerRequest>,
+        effects: &mut Effects,
+    ) {
+        if self.forwarding.deferred.len() == DEFERRED_COUNT_MAX {
+            return effects.push(Effect::Answer { to: core, token, result: Err(PeerError::Unreachable) });
+        }
+        let until = now.mono.after_ms(DEFERRED_MS_MAX);
+        self.forwarding.deferred.push_back(Deferred { until, core, token, request });
+        self.forward(now, effects);
+    }
+
+    /// Lets go what has waited for a controller, in the order in which it came.
+    pub(super) fn forward(&mut self, now: Now, effects: &mut Effects) {
+        let active = self.active();
+        if active != self.forwarding.active {
+            self.links.on_controller_changed(effects);
+            self.forwarding.active = active.clone();
+        }
+        let may_wait = active == Active::Unknown && !self.stopping;
+        while let Some(Deferred { core, token, request, .. }) =
+            self.forwarding.deferred.pop_front_if(|deferred| !may_wait || deferred.until <= now.mono)
+        {
+            let refusal = |error| Effect::Answer { to: core, token, result: Err(error) };
+            match &active {
+                Active::Unknown => effects.push(refusal(PeerError::Unreachable)),
+                Active::At(address) => {
+                    let address = Arc::clone(address);
+                    self.links.forward(now.mono, &mut self.node, address, (core, token), request, effects);
+                }
+                Active::Here => {
+                    let PeerRequest { key, version, body, client } = *request;
+                    let origin = Origin::Core { core, token, client };
+                    if self.request(now, origin, (key, version), &body, effects).is_err() {
+                        effects.push(refusal(PeerError::Unsupported));
+                    }
+                    self.drive(now, effects);
+                }
+            }
+        }
+    }
+
+    /// Whether this node's controller is the active one.
+    pub(super) fn is_active(&self) -> bool {
+        self.running.as_ref().is_some_and(|running| running.has_led && running.controller.state().is_some())
+    }
+
+    fn active(&self) -> Active {
+        if self.is_active() {
+            return Active::Here;
+        }
+        match self.running.as_ref().and_then(|running| running.raft.leader_peer()) {
+            Some(raft::Peer { id, host, port }) if id != self.identity.id => {
+                Active::At(Arc::new(Address { host, port }))
+            }
+            _ => Active::Unknown,
+        }
+    }
+}

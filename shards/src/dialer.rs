@@ -1,0 +1,76 @@
+//! Connections to other nodes are made here.
+//!
+//! Looking a name up may take any time, so each attempt has a short-lived thread, and a peer that is away holds up no other. The
+//! socket comes back through the core's inbox.
+//!
+//! Invariant: every attempt ends in exactly one `Command::Dialed`.
+
+use std::io;
+use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
+use std::os::fd::OwnedFd;
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker::event::Token;
+use broker::peers::{Address, DialError};
+
+use crate::inbox::{Command, Inbox};
+use crate::sys;
+
+/// Attempts of a core at one time.
+const ATTEMPTS_COUNT_MAX: usize = 256;
+
+/// See the module's comment.
+pub struct Dialer {
+    inbox: Arc<Inbox>,
+    /// Every attempt holds one reference.
+    attempts: Arc<()>,
+}
+
+impl Dialer {
+    /// For the core that has this inbox.
+    pub fn new(inbox: Arc<Inbox>) -> Self {
+        Self { inbox, attempts: Arc::default() }
+    }
+
+    /// Begins an attempt.
+    pub fn dial(&self, token: Token, address: Arc<Address>, timeout: Duration) {
+        let has_room = Arc::strong_count(&self.attempts) <= ATTEMPTS_COUNT_MAX;
+        let (inbox, attempt) = (Arc::clone(&self.inbox), Arc::clone(&self.attempts));
+        let work = move || {
+            inbox.put(Command::Dialed { token, result: connect(&address, timeout) });
+            drop(attempt);
+        };
+        if !has_room || std::thread::Builder::new().name("dialer".to_owned()).spawn(work).is_err() {
+            self.inbox.put(Command::Dialed { token, result: Err(DialError::Unreachable) });
+        }
+    }
+}
+
+/// Tries the addresses of a host one after the other, each for its share of the time.
+fn connect(address: &Address, timeout: Duration) -> Result<(OwnedFd, SocketAddr), DialError> {
+    let found =
+        (address.host.as_str(), address.port).to_socket_addrs().map_err(|_| DialError::Unreachable)?;
+    let share = timeout.checked_div(found.len() as u32).ok_or(DialError::Unreachable)?;
+    let mut error = DialError::Refused;
+    for address in found {
+        match open(address, share) {
+            Ok(socket) => return Ok((socket, address)),
+            Err(why) if why.kind() == io::ErrorKind::ConnectionRefused => {}
+            Err(_) => error = DialError::Unreachable,
+        }
+    }
+    Err(error)
+}
+
+fn open(address: SocketAddr, timeout: Duration) -> io::Result<OwnedFd> {
+    let stream = TcpStream::connect_timeout(&address, timeout)?;
+    // Where nobody listens on a port of this machine, the kernel may give out that very port, and the socket meets itself.
+    if stream.local_addr()? == address {
+        return Err(io::ErrorKind::ConnectionRefused.into());
+    }
+    stream.set_nonblocking(true)?;
+    let socket = stream.into();
+    sys::net::prepare(&socket, None);
+    Ok(socket)
+}

@@ -1,0 +1,154 @@
+//! How a turn is shared out among connections, on sockets that never wait.
+
+use std::io::{self, IoSlice};
+use std::os::fd::BorrowedFd;
+use std::os::unix::net::UnixStream;
+
+use bytes::BytesMut;
+use protocol::Map;
+use storage::FileHandle;
+
+use super::*;
+use crate::backend::{Calls, FileTask, Ready, Wait};
+use crate::buffers::Budget;
+
+/// Sockets that take everything, and bring as much as there is room for.
+struct Endless {
+    bell: Arc<Bell>,
+    calls: Calls,
+    sent: Vec<(i32, usize)>,
+    received: Map<i32, usize>,
+}
+
+impl Endless {
+    fn took(&mut self, socket: BorrowedFd<'_>, len: usize) -> io::Result<usize> {
+        self.sent.push((std::os::fd::AsRawFd::as_raw_fd(&socket), len));
+        Ok(len)
+    }
+}
+
+impl Backend for Endless {
+    const PEEKS: bool = false;
+
+    fn calls(&mut self) -> &mut Calls {
+        &mut self.calls
+    }
+
+    fn bell(&self) -> &Arc<Bell> {
+        &self.bell
+    }
+
+    fn wake(&mut self, _: &Bell) {}
+
+    fn watch(&mut self, _: WatchKey, _: BorrowedFd<'_>) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn unwatch(&mut self, _: WatchKey) {}
+
+    fn start(&mut self, _: FileTask) {}
+
+    fn in_flight(&self) -> usize {
+        0
+    }
+
+    fn peek(&mut self) -> bool {
+        false
+    }
+
+    fn enter(&mut self, _: Wait, _: &mut Vec<Ready>) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// Frames of 10,000 bytes, without end.
+    fn recv(&mut self, socket: BorrowedFd<'_>, bytes: &mut BytesMut, max: usize) -> io::Result<usize> {
+        let frame = [10_000_u32.to_be_bytes().as_slice(), &[7; 10_000]].concat();
+        let at = self.received.entry(std::os::fd::AsRawFd::as_raw_fd(&socket)).or_default();
+        let mut left = max;
+        while left > 0 {
+            let piece = &frame[*at % frame.len()..];
+            let piece = &piece[..piece.len().min(left)];
+            bytes.extend_from_slice(piece);
+            *at += piece.len();
+            left -= piece.len();
+        }
+        Ok(max)
+    }
+
+    fn send(&mut self, socket: BorrowedFd<'_>, slices: &[IoSlice<'_>], _: bool) -> io::Result<usize> {
+        self.took(socket, slices.iter().map(|slice| slice.len()).sum())
+    }
+
+    fn sendfile(&mut self, socket: BorrowedFd<'_>, _: i32, _: u64, len: usize) -> io::Result<usize> {
+        self.took(socket, len)
+    }
+}
+
+/// So many connections, and their descriptors.
+fn connected(count: usize) -> (Sockets, Endless, Vec<(ConnId, i32)>, Vec<UnixStream>) {
+    let bell = Arc::new(Bell::new().expect("a descriptor"));
+    let mut backend = Endless { bell, calls: Calls::default(), sent: Vec::new(), received: Map::default() };
+    let limits = SocketLimits { request_size_max: 1 << 20, idle: None, inter_broker: None };
+    let buffers = Buffers::new(Budget::new(u64::MAX));
+    let mut sockets = Sockets::new(buffers, Arc::new(limits), Arc::default(), Arc::default());
+    let (mut events, mut ids, mut others) = (Vec::new(), Vec::new(), Vec::new());
+    for _ in 0..count {
+        let (here, there) = UnixStream::pair().expect("two descriptors");
+        let fd = std::os::fd::AsRawFd::as_raw_fd(&here);
+        let address = SocketAddr::from(([127, 0, 0, 1], 1));
+        sockets.open(here.into(), ListenerId(0), address, Mono(0), &mut backend, &mut events);
+        let Some(Event::Opened { conn, .. }) = events.pop() else { panic!("it is open") };
+        ids.push((conn, fd));
+        others.push(there);
+    }
+    (sockets, backend, ids, others)
+}
+
+#[test]
+fn a_small_answer_leaves_at_once_and_large_ones_take_many_turns_side_by_side() {
+    let (mut sockets, mut backend, ids, _others) = connected(4);
+    let large = 4 * SENT_PER_TURN_MAX;
+    let file = FileHandle::new("x".into());
+    sockets.queue_shared(ids[0].0, Bytes::from(vec![0; large]), Mono(0));
+    sockets.queue_file(ids[1].0, file.clone(), 0, 0, large, Mono(0));
+    sockets.queue_file(ids[2].0, file, 0, 0, large, Mono(0));
+    let (mut turns, mut totals) = (0, Map::<i32, usize>::default());
+    while sockets.has_work(false) {
+        sockets.queue_copy(ids[3].0, b"small", Mono(0));
+        sockets.flush(Mono(0), &mut backend, &mut Vec::new());
+        assert_eq!(backend.sent[0], (ids[3].1, 5), "before anything else");
+        let sent: usize = backend.sent.iter().map(|(_, len)| len).sum();
+        assert!(sent <= SENT_PER_TURN_MAX + 5, "{sent} bytes in a turn");
+        backend.sent.drain(..).for_each(|(fd, len)| *totals.entry(fd).or_default() += len);
+        turns += 1;
+        if turns == 3 {
+            assert!(ids[..3].iter().all(|(_, fd)| totals.contains_key(fd)), "each has had its turn");
+        }
+    }
+    assert_eq!(turns, 3 * large / SENT_PER_TURN_MAX);
+    assert!(ids[..3].iter().all(|(_, fd)| totals[fd] == large));
+}
+
+#[test]
+fn those_who_send_much_share_a_turn_out_and_hold_nobody_else_up() {
+    let (mut sockets, mut backend, ids, _others) = connected(40);
+    let readable = Readiness { readable: true, ..Readiness::default() };
+    let (mut events, mut heard) = (Vec::new(), Map::<ConnId, usize>::default());
+    for turn in 0..600 {
+        // The last one begins late: the buffers of the others have grown by then, as they always fill them.
+        let count = if turn < 300 { 39 } else { 40 };
+        for (conn, _) in &ids[..count] {
+            sockets.changed(WatchKey(conn.0), readable, &mut backend);
+        }
+        sockets.read(Mono(0), &mut backend, &mut events);
+        let mut bytes = 0;
+        for event in events.drain(..) {
+            let Event::Frame { conn, frame } = event else { panic!("only frames come") };
+            *heard.entry(conn).or_default() += 1;
+            bytes += frame.len();
+        }
+        assert!(bytes < 2 * RECEIVED_PER_TURN_MAX, "{bytes} bytes in a turn");
+        assert!(turn != 300 || heard.contains_key(&ids[39].0), "a small one is heard at once");
+    }
+    assert_eq!(heard.len(), 40);
+}
