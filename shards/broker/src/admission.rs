@@ -5,7 +5,7 @@
 //! nothing comes here.
 //!
 //! Invariants:
-//! - what is let in belongs to a transaction that has not ended in the partition since it was asked about: a marker refuses all that waits, and
+//! - what is let in belongs to a transaction that has not ended in the partition since it was asked about: its marker refuses all that waits, and
 //!   the answer that comes later is about nobody;
 //! - of one producer, parts of one epoch wait;
 //! - every part is given back once, with `ErrorCode::None` if it is let in.
@@ -211,9 +211,17 @@ impl<T> Admission<T> {
     }
 
     /// A marker is written: the transaction has ended in the partition, whatever its coordinator is about to answer.
-    pub fn marked(&mut self, place: Place, decided: &mut Decided<T>) {
-        // What waits for the end of the transaction before has waited for this marker, and is asked about behind it.
-        if self.queues.get(&place).is_some_and(|queue| matches!(queue.question, Question::Postponed(..))) {
+    pub fn marked(&mut self, place: Place, epoch: ProducerEpoch, decided: &mut Decided<T>) {
+        let is_of_the_next = |queue: &Queue<T>| match queue.question {
+            // It has waited for this marker, and is asked about behind it.
+            Question::Postponed(..) => true,
+            // Who adds partitions has a new epoch for each transaction, and the marker of the one before bears it. Kafka's coordinators
+            // let the producer go on before that marker is written.
+            Question::UnderWay { again: Some(_), .. } => epoch <= queue.epoch,
+            Question::UnderWay { again: None, .. } => epoch < queue.epoch,
+            Question::None => false,
+        };
+        if self.queues.get(&place).is_some_and(is_of_the_next) {
             return;
         }
         if let Some(queue) = self.queues.remove(&place) {
@@ -284,7 +292,7 @@ mod tests {
     }
 
     /// Runs a script for one producer: `E:S` a part of epoch E with sequence S comes, `ok`, `busy`, `no` answer the question before the last
-    /// comma, `late` answers the one before that, `marker`, `gone`, `open`, and `+N` lets N ms pass. Shows `?` for a question, and each part
+    /// comma, `late` answers the one before that, `marker` (of epoch 1), `gone`, `open`, and `+N` lets N ms pass. Shows `?` for a question, and each part
     /// with what became of it.
     fn run(is_added: bool, script: &str) -> String {
         let patience = Patience { backoff_ms: 20, wait_ms_max: 50 };
@@ -319,7 +327,7 @@ mod tests {
                     "late" => answer(asked - 1, ErrorCode::None),
                     "busy" => answer(asked, ErrorCode::ConcurrentTransactions),
                     "no" => answer(asked, ErrorCode::NotCoordinator),
-                    "marker" => admission.marked(place(0), &mut decided),
+                    "marker" => admission.marked(place(0), ProducerEpoch(1), &mut decided),
                     "gone" => {
                         admission.left(place(0).partition, ErrorCode::NotLeaderOrFollower, &mut decided);
                     }
@@ -347,6 +355,13 @@ mod tests {
     fn a_marker_refuses_what_waits_and_the_answer_that_was_on_its_way_lets_nobody_in() {
         assert_eq!(run(true, "0:0 marker ok"), "? 0:0=InvalidTxnState");
         assert_eq!(run(true, "0:0 marker 0:0 late ok"), "? 0:0=InvalidTxnState ? 0:0");
+    }
+
+    #[test]
+    fn the_marker_of_the_transaction_before_refuses_nothing_of_the_next() {
+        assert_eq!(run(true, "1:0 marker ok"), "? 1:0");
+        assert_eq!(run(false, "2:0 marker ok"), "? 2:0");
+        assert_eq!(run(false, "1:0 marker ok"), "? 1:0=InvalidTxnState", "older producers keep their epoch");
     }
 
     #[test]

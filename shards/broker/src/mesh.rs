@@ -22,6 +22,7 @@ use storage::{ReadRange, SegmentId};
 
 use crate::api::fetch::session::Loan;
 use crate::coordinators::Question;
+use crate::coordinators::remote::Errand;
 use crate::event::{ConnId, CoreId, Token};
 use crate::node::quotas::Used;
 use crate::partitions::checkpoints::Entries;
@@ -82,6 +83,8 @@ pub enum Mesh {
     Ask { asker: Asker, key: PartitionKey, ask: Ask },
     /// A question for the coordinator of a partition, on the core that owns that; an `Answer` comes for it too.
     Coordinate { asker: Asker, key: PartitionKey, question: Box<Question> },
+    /// What a transaction needs of another broker, for the core that asks itself; an `Answer` comes for it too.
+    Errand { asker: Asker, broker: BrokerId, errand: Box<Errand> },
     /// What do these logs of yours take in their log dirs, or all of them? An `Answer` comes for it too.
     Sizes { asker: Asker, wanted: Option<Vec<PartitionKey>> },
     /// The answer to an `Ask`; exactly one comes for each, and to `Ask::Follow` one more with every change.

@@ -145,6 +145,7 @@ impl Shard {
                     lifecycle.answered(now, &mut self.node, token, &result, effects);
                 }
             }
+            Issuer::Coordinator => self.coordinators.remote.answered(&mut self.node, token, &result),
             Issuer::Request | Issuer::AutoCreate | Issuer::ProducerIds => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.answered(&mut turn, token, result);
@@ -153,7 +154,7 @@ impl Shard {
                     coordinators.on_producer_ids(&mut turn);
                 }
             }
-            Issuer::Nobody | Issuer::Partition | Issuer::Quorum | Issuer::Coordinator | Issuer::Links => {}
+            Issuer::Nobody | Issuer::Partition | Issuer::Quorum | Issuer::Links => {}
         }
     }
 }

@@ -5,6 +5,7 @@
 //! ever. Where the transaction is open in the partition already, nothing waits.
 
 use coordinator::Request;
+use coordinator::ask::Marker;
 use protocol::client::add_partitions_to_txn::{
     AddPartitionsToTxnResult, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
@@ -105,9 +106,13 @@ impl Coordinators {
     }
 
     /// A transaction ends in a partition: what waits to become part of it comes too late.
-    pub(super) fn ended(&mut self, turn: &mut Turn<'_>, key: PartitionKey, producer: ProducerId) {
+    pub(super) fn ended(&mut self, turn: &mut Turn<'_>, key: PartitionKey, marker: &Marker) {
         let mut decided = Vec::new();
-        self.admission.marked(Place { partition: key, producer }, &mut decided);
+        self.admission.marked(
+            Place { partition: key, producer: marker.producer_id },
+            marker.producer_epoch,
+            &mut decided,
+        );
         self.decide(turn, key, decided);
     }
 

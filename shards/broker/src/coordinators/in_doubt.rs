@@ -16,12 +16,13 @@ use std::sync::Arc;
 
 use coordinator::Request;
 use coordinator::ask::{Client, Fate, Marker, OpenTransaction};
-use protocol::{BrokerId, ErrorCode, Mono, PartitionIndex, ProducerEpoch, Uuid};
+use protocol::{ErrorCode, Mono, PartitionIndex, ProducerEpoch};
 
-use super::{Coordinators, Question, TRANSACTION_TOPIC, guest, owed};
+use super::{Coordinators, Question, TRANSACTION_TOPIC, guest, owed, remote};
 use crate::effect::Level;
 use crate::event::{Issuer, Token};
 use crate::mesh::{Mesh, PartitionKey};
+use crate::node::Node;
 use crate::timer::Due;
 use crate::turn::Turn;
 
@@ -72,14 +73,8 @@ impl Coordinators {
             let found = turn.partitions.doubts_of(key).into_iter();
             doubts.extend(found.map(|(open, marker)| Doubt { key, open, marker }));
         }
-        let (topic, count) = turn
-            .node
-            .topic_named(TRANSACTION_TOPIC)
-            .map_or((Uuid::ZERO, 0), |topic| (topic.id, topic.partitions));
-        let is_here = |partition: &u32| {
-            let image = turn.node.image.partition(topic, PartitionIndex(*partition as i32));
-            image.is_some_and(|image| [turn.node.identity.id, BrokerId::NONE].contains(&image.leader))
-        };
+        let count = turn.node.topic_named(TRANSACTION_TOPIC).map_or(0, |topic| topic.partitions);
+        let is_here = |partition: &u32| !is_elsewhere(turn.node, *partition);
         let waiting: BTreeSet<u32> = (0..count as u32).filter(is_here).collect();
         if waiting.is_empty() {
             // Whoever has begun them does without the coordinators of this broker.
@@ -134,9 +129,16 @@ impl Coordinators {
         fates: Result<Vec<Option<Fate>>, ErrorCode>,
     ) {
         let Some(round) = self.in_doubt.rounds.get_mut(&token) else { return };
-        let Ok(fates) = fates else {
-            round.again.insert(row);
-            return turn.node.timers.insert(turn.now.mono.after_ms(AGAIN_MS), Due::Admission);
+        let fates = match fates {
+            Ok(fates) => fates,
+            Err(_) if is_elsewhere(turn.node, row) => {
+                round.is_partial = true;
+                Vec::new()
+            }
+            Err(_) => {
+                round.again.insert(row);
+                return turn.node.timers.insert(turn.now.mono.after_ms(AGAIN_MS), Due::Admission);
+            }
         };
         round.waiting.remove(&row);
         let mut decided = Vec::new();
@@ -197,4 +199,13 @@ impl Coordinators {
         self.in_doubt.ending.remove(&token);
         true
     }
+}
+
+/// Whether the coordinator of a partition of `__transaction_state` is another broker's, or is going to be.
+fn is_elsewhere(node: &Node, partition: u32) -> bool {
+    let Some(topic) = node.topic_named(TRANSACTION_TOPIC) else { return false };
+    let key = PartitionKey { topic: topic.id, partition: PartitionIndex(partition as i32) };
+    let image = node.image.partition(key.topic, key.partition);
+    remote::leader_elsewhere(node, key).is_some()
+        || image.is_none_or(|image| !image.replicas.contains(&node.identity.id))
 }

@@ -16,6 +16,7 @@ mod journal;
 pub mod load;
 mod owed;
 pub mod refusal;
+pub mod remote;
 mod report;
 mod served;
 mod world;
@@ -44,6 +45,7 @@ use any::AnyCoordinator;
 use in_doubt::InDoubt;
 use journal::{Journal, Limits};
 use load::{Load, PIECE_BYTES_MAX, Read};
+use remote::{Errand, Remote};
 use served::Served;
 use world::View;
 pub use world::has_consumer_protocol;
@@ -93,6 +95,9 @@ pub fn place_of(node: &Node, topic: &str, name: &str) -> Option<PartitionKey> {
 /// Asks the coordinator of a transaction whether partitions belong to it, or has them added (KIP-890). An [`Answer::Group`] comes for it.
 pub fn ask_transaction(node: &mut Node, asker: Asker, transaction: AddPartitionsToTxnTransaction<'static>) {
     let coordinator = transactions_of(node, &transaction.transactional_id);
+    if let Some(broker) = coordinator.and_then(|key| remote::leader_elsewhere(node, key)) {
+        return remote::send(node, asker, broker, Errand::Add(transaction));
+    }
     let request = Request::AddPartitions(transaction);
     let Some(key) = coordinator else {
         let code = ErrorCode::CoordinatorNotAvailable;
@@ -137,6 +142,8 @@ pub struct Coordinators {
     admission: Admission<admitted::Commit>,
     /// Transactions that may have lost their coordinators.
     in_doubt: InDoubt,
+    /// What is asked of other brokers.
+    pub remote: Remote,
     view: View,
     compression: Compression,
     rng: Rng,
@@ -176,6 +183,7 @@ impl Coordinators {
             dirty: Vec::new(),
             admission: Admission::new(Patience::of(&node.identity)),
             in_doubt: InDoubt::default(),
+            remote: Remote::default(),
             view: View::new(node),
             compression: journal::compression(node.identity.config.fixed.offsets_topic_compression_codec),
             rng,
@@ -291,7 +299,7 @@ impl Coordinators {
             {
                 return Self::refuse(turn, asker, &question, ErrorCode::CoordinatorLoadInProgress);
             }
-            Request::Mark(marker) => self.ended(turn, key, marker.producer_id),
+            Request::Mark(marker) => self.ended(turn, key, marker),
             Request::CommitInTransaction(_)
                 if self.is_serving(key) && self.must_be_let_in(turn, key, &question) =>
             {
@@ -542,11 +550,12 @@ impl Coordinators {
     /// Whether a pass cannot end yet.
     #[must_use]
     pub fn has_writes(&self) -> bool {
-        !self.dirty.is_empty()
+        !self.dirty.is_empty() || self.remote.has_ready()
     }
 
-    /// Ends a pass: what coordinators have written in it goes to their logs.
+    /// Ends a pass: what coordinators have written in it goes to their logs, and errands to other brokers.
     pub fn finish(&mut self, turn: &mut Turn<'_>) {
+        self.remote.finish(turn.node, turn.effects);
         for key in std::mem::take(&mut self.dirty) {
             let Some(host) = self.hosts.get_mut(&key) else { continue };
             let asker = guest(self.core, host.token, host.life);

@@ -11,6 +11,7 @@ use coordinator::Request;
 use coordinator::ask::{Client, Marker, Owed};
 use protocol::{ErrorCode, Map, Mono, PartitionIndex};
 
+use super::remote::{self, Errand, Mark};
 use super::{Question, TOPIC};
 use crate::event::Token;
 use crate::mesh::{Ask, Asker, Mesh, PartitionKey, Who};
@@ -73,7 +74,13 @@ impl OwedMarkers {
                 return self.owed.remove(&row).map(|owed| owed.number);
             };
             let asker = Asker { who: Who::Guest(self.token), row, core: node.core };
-            send(node, asker, key, topic, *marker);
+            match remote::leader_elsewhere(node, key) {
+                Some(broker) => {
+                    let mark = Mark { topic: topic.to_string(), partition: *partition, marker: *marker };
+                    remote::send(node, asker, broker, Errand::Mark(mark));
+                }
+                None => send(node, asker, key, topic, *marker),
+            }
             self.under_way_count += 1;
         }
         None
@@ -96,7 +103,7 @@ impl OwedMarkers {
     }
 }
 
-/// Sends a marker to whoever writes it for a partition.
+/// Sends a marker to whoever writes it for a partition on this broker.
 pub fn send(node: &mut Node, asker: Asker, key: PartitionKey, topic: &str, marker: Marker) {
     let message = if topic == TOPIC {
         let question = Question { client: Client::default(), request: Request::Mark(marker) };

@@ -311,7 +311,11 @@ impl Partitions {
             self.dirty.push(key);
         }
         let mut decided = Vec::new();
-        self.admission.marked(Place { partition: key, producer: marker.producer_id }, &mut decided);
+        self.admission.marked(
+            Place { partition: key, producer: marker.producer_id },
+            marker.producer_epoch,
+            &mut decided,
+        );
         for (batch, code) in decided {
             let code = if partition.has_fenced(&batch.info) { ErrorCode::InvalidProducerEpoch } else { code };
             self.answers.push((batch.asker, partition.refused_here(code, None)));

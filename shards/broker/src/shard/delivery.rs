@@ -105,6 +105,9 @@ impl Shard {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.ask(&mut turn, asker, key, *question);
             }
+            Mesh::Errand { asker, broker, errand } => {
+                self.coordinators.remote.push(&mut self.node, asker, broker, *errand);
+            }
             Mesh::Sizes { asker, wanted } => {
                 let answer = Answer::Sizes(self.partitions.sizes(wanted.as_deref()));
                 effects.push(Effect::Mesh { to: from, message: Mesh::Answer { asker, answer } });

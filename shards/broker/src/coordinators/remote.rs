@@ -1,0 +1,312 @@
+//! What transactions need of other brokers: markers for the partitions they lead, and their coordinators' word that a partition belongs to a
+//! transaction (KIP-890).
+//!
+//! For each broker one WriteTxnMarkers and one AddPartitionsToTxn are in flight; what comes meanwhile goes together in the next. Whoever asks hears
+//! what it would hear from a core of this node, and tries again in the same way.
+//!
+//! Invariants:
+//! - every errand is answered once;
+//! - a request names a producer or a transactional id once, since its answer goes by these.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use bytes::Bytes;
+use coordinator::Request;
+use coordinator::ask::Marker;
+use protocol::client::add_partitions_to_txn::{
+    AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
+};
+use protocol::client::write_txn_markers::{
+    WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
+};
+use protocol::{BrokerId, ErrorCode, Map};
+
+use super::{ADD_PARTITIONS_VERSION, refusal};
+use crate::effect::Effects;
+use crate::event::{Issuer, Token};
+use crate::mesh::{Answer, Asker, Mesh, PartitionKey};
+use crate::node::Node;
+use crate::peers::{self, Peer, PeerError};
+
+/// Errands that are looked at for one request.
+const BATCH_COUNT_MAX: usize = 1_000;
+/// Errands of one kind that wait for one broker.
+const QUEUED_COUNT_MAX: usize = 65_536;
+
+/// What another broker is to do.
+pub enum Errand {
+    Mark(Mark),
+    /// Of one partition.
+    Add(AddPartitionsToTxnTransaction<'static>),
+}
+
+/// A marker and its partition.
+pub struct Mark {
+    pub topic: String,
+    pub partition: i32,
+    pub marker: Marker,
+}
+
+/// The leader of a partition, where that is another broker.
+#[must_use]
+pub fn leader_elsewhere(node: &Node, key: PartitionKey) -> Option<BrokerId> {
+    let leader = node.image.partition(key.topic, key.partition)?.leader;
+    (leader != node.identity.id && leader != BrokerId::NONE).then_some(leader)
+}
+
+/// Has an errand run; a `Mesh::Answer` comes for it.
+pub fn send(node: &mut Node, asker: Asker, broker: BrokerId, errand: Errand) {
+    node.send(node.core, Mesh::Errand { asker, broker, errand: Box::new(errand) });
+}
+
+/// See the module's comment.
+#[derive(Default)]
+pub struct Remote {
+    marks: Queues<Mark>,
+    adds: Queues<AddPartitionsToTxnTransaction<'static>>,
+}
+
+impl Remote {
+    /// It leaves at the end of the pass at the earliest.
+    pub fn push(&mut self, node: &mut Node, asker: Asker, broker: BrokerId, errand: Errand) {
+        match errand {
+            Errand::Mark(mark) => self.marks.push(node, asker, broker, mark),
+            Errand::Add(add) => self.adds.push(node, asker, broker, add),
+        }
+    }
+
+    /// Whether a request can leave.
+    #[must_use]
+    pub fn has_ready(&self) -> bool {
+        !self.marks.ready.is_empty() || !self.adds.ready.is_empty()
+    }
+
+    /// Ends a pass.
+    pub fn finish(&mut self, node: &mut Node, effects: &mut Effects) {
+        self.marks.finish(node, effects);
+        self.adds.finish(node, effects);
+    }
+
+    /// A broker has answered, or has not.
+    pub fn answered(&mut self, node: &mut Node, token: Token, result: &Result<Bytes, PeerError>) {
+        self.marks.answered(node, token, result.as_deref().ok());
+        self.adds.answered(node, token, result.as_deref().ok());
+    }
+}
+
+/// A kind of errand: a row of a request.
+trait Row: Sized {
+    /// By what the answer names its transaction.
+    type Name: Ord;
+
+    fn name(&self) -> Self::Name;
+    fn partition(&self) -> (&str, i32);
+    /// Whether two of one name differ in their partitions alone.
+    fn is_like(&self, other: &Self) -> bool;
+    fn ask(batch: &Batch<Self>, node: &mut Node, peer: Peer, effects: &mut Effects) -> Option<Token>;
+    fn read(body: &[u8]) -> Option<Codes<Self::Name>>;
+    /// Without a code where the broker has said none.
+    fn answer(self, code: Option<ErrorCode>) -> Answer;
+}
+
+/// The rows of a request; no name is without one.
+type Batch<T> = BTreeMap<<T as Row>::Name, Vec<(Asker, T)>>;
+type Codes<Name> = BTreeMap<(Name, String, i32), i16>;
+
+struct Queues<T: Row> {
+    /// A broker that has an entry is ready, or has a request in flight.
+    waiting: Map<BrokerId, VecDeque<(Asker, T)>>,
+    ready: Vec<BrokerId>,
+    in_flight: Map<Token, (BrokerId, Batch<T>)>,
+}
+
+impl<T: Row> Default for Queues<T> {
+    fn default() -> Self {
+        Self { waiting: Map::default(), ready: Vec::new(), in_flight: Map::default() }
+    }
+}
+
+impl<T: Row> Queues<T> {
+    fn push(&mut self, node: &mut Node, asker: Asker, broker: BrokerId, row: T) {
+        let queue = self.waiting.entry(broker).or_insert_with(|| {
+            self.ready.push(broker);
+            VecDeque::new()
+        });
+        if queue.len() < QUEUED_COUNT_MAX {
+            queue.push_back((asker, row));
+        } else {
+            node.send(asker.core, Mesh::Answer { asker, answer: row.answer(None) });
+        }
+    }
+
+    fn finish(&mut self, node: &mut Node, effects: &mut Effects) {
+        for broker in std::mem::take(&mut self.ready) {
+            let Some(queue) = self.waiting.get_mut(&broker) else { continue };
+            let (mut batch, mut later) = (Batch::<T>::new(), Vec::new());
+            for (asker, row) in queue.drain(..queue.len().min(BATCH_COUNT_MAX)) {
+                let rows = batch.entry(row.name()).or_default();
+                let fits = rows.first().is_none_or(|(_, first)| first.is_like(&row));
+                if fits { rows } else { &mut later }.push((asker, row));
+            }
+            later.into_iter().rev().for_each(|row| queue.push_front(row));
+            match T::ask(&batch, node, Peer::Broker(broker), effects) {
+                Some(token) => drop(self.in_flight.insert(token, (broker, batch))),
+                None => self.conclude(node, broker, batch, None),
+            }
+        }
+    }
+
+    fn answered(&mut self, node: &mut Node, token: Token, body: Option<&[u8]>) {
+        if let Some((broker, batch)) = self.in_flight.remove(&token) {
+            self.conclude(node, broker, batch, body.and_then(T::read));
+        }
+    }
+
+    fn conclude(
+        &mut self,
+        node: &mut Node,
+        broker: BrokerId,
+        batch: Batch<T>,
+        codes: Option<Codes<T::Name>>,
+    ) {
+        let mut rows: Vec<(Asker, T)> = batch.into_values().flatten().collect();
+        // What waits for a broker that is not reached may be for another one by now.
+        if codes.is_none() || self.waiting.get(&broker).is_none_or(VecDeque::is_empty) {
+            rows.extend(self.waiting.remove(&broker).into_iter().flatten());
+        } else {
+            self.ready.push(broker);
+        }
+        for (asker, row) in rows {
+            let (topic, partition) = row.partition();
+            let code = codes.as_ref().and_then(|codes| codes.get(&(row.name(), topic.to_owned(), partition)));
+            let answer = row.answer(code.and_then(|code| ErrorCode::try_from(*code).ok()));
+            node.send(asker.core, Mesh::Answer { asker, answer });
+        }
+    }
+}
+
+/// Each partition once.
+fn by_topic<T: Row>(rows: &[(Asker, T)]) -> impl Iterator<Item = (&str, Vec<i32>)> {
+    let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
+    for (topic, partition) in rows.iter().map(|(_, row)| row.partition()) {
+        topics.entry(topic).or_default().push(partition);
+    }
+    for partitions in topics.values_mut() {
+        partitions.sort_unstable();
+        partitions.dedup();
+    }
+    topics.into_iter()
+}
+
+impl Row for Mark {
+    type Name = i64;
+
+    fn name(&self) -> i64 {
+        self.marker.producer_id.0
+    }
+
+    fn partition(&self) -> (&str, i32) {
+        (&self.topic, self.partition)
+    }
+
+    fn is_like(&self, other: &Self) -> bool {
+        self.marker == other.marker
+    }
+
+    fn ask(batch: &Batch<Self>, node: &mut Node, peer: Peer, effects: &mut Effects) -> Option<Token> {
+        let markers = batch.values().map(|rows| {
+            let marker = rows[0].1.marker;
+            let topics = by_topic(rows).map(|(name, partition_indexes)| WritableTxnMarkerTopic {
+                name: name.into(),
+                partition_indexes,
+            });
+            WritableTxnMarker {
+                producer_id: marker.producer_id.0,
+                producer_epoch: marker.producer_epoch.0,
+                transaction_result: marker.is_committed,
+                topics: topics.collect(),
+                coordinator_epoch: marker.coordinator_epoch,
+                transaction_version: marker.transaction_version,
+            }
+        });
+        let request = WriteTxnMarkersRequest { markers: markers.collect() };
+        peers::ask(node, Issuer::Coordinator, peer, &request, None, effects).ok()
+    }
+
+    fn read(body: &[u8]) -> Option<Codes<i64>> {
+        let mut codes = Codes::new();
+        for marker in peers::read::<WriteTxnMarkersRequest<'_>>(body).ok()?.markers {
+            for topic in &marker.topics {
+                for row in &topic.partitions {
+                    codes.insert(
+                        (marker.producer_id, topic.name.to_string(), row.partition_index),
+                        row.error_code,
+                    );
+                }
+            }
+        }
+        Some(codes)
+    }
+
+    fn answer(self, code: Option<ErrorCode>) -> Answer {
+        Answer::Marked(code.unwrap_or(ErrorCode::NetworkException))
+    }
+}
+
+impl Row for AddPartitionsToTxnTransaction<'static> {
+    type Name = String;
+
+    fn name(&self) -> String {
+        self.transactional_id.to_string()
+    }
+
+    fn partition(&self) -> (&str, i32) {
+        (&self.topics[0].name, self.topics[0].partitions[0])
+    }
+
+    fn is_like(&self, other: &Self) -> bool {
+        let of = |it: &Self| (it.producer_id, it.producer_epoch, it.verify_only);
+        of(self) == of(other)
+    }
+
+    fn ask(batch: &Batch<Self>, node: &mut Node, peer: Peer, effects: &mut Effects) -> Option<Token> {
+        let transactions = batch.iter().map(|(id, rows)| {
+            let topics = by_topic(rows)
+                .map(|(name, partitions)| AddPartitionsToTxnTopic { name: name.into(), partitions });
+            AddPartitionsToTxnTransaction {
+                transactional_id: id.into(),
+                topics: topics.collect(),
+                ..rows[0].1
+            }
+        });
+        let request =
+            AddPartitionsToTxnRequest { transactions: transactions.collect(), ..Default::default() };
+        peers::ask(node, Issuer::Coordinator, peer, &request, None, effects).ok()
+    }
+
+    fn read(body: &[u8]) -> Option<Codes<String>> {
+        let mut codes = Codes::new();
+        for result in peers::read::<AddPartitionsToTxnRequest<'_>>(body).ok()?.results_by_transaction {
+            for topic in &result.topic_results {
+                for row in &topic.results_by_partition {
+                    let key =
+                        (result.transactional_id.to_string(), topic.name.to_string(), row.partition_index);
+                    codes.insert(key, row.partition_error_code);
+                }
+            }
+        }
+        Some(codes)
+    }
+
+    fn answer(self, code: Option<ErrorCode>) -> Answer {
+        let code = match code {
+            // The coordinator's broker may not have heard of a new topic yet.
+            None | Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::OperationNotAttempted) => {
+                ErrorCode::CoordinatorNotAvailable
+            }
+            Some(code) => code,
+        };
+        let request = Request::AddPartitions(self);
+        Answer::Group(Box::new(refusal::to_request(&request, ADD_PARTITIONS_VERSION, code)))
+    }
+}
