@@ -95,6 +95,15 @@ impl Epochs {
         self.changes += u64::from(self.entries.len() != before);
     }
 
+    /// A batch of `epoch` lies at `offset`. A newer epoch that is said to begin there never had records: its leader became a follower,
+    /// and died before the file said so.
+    pub fn drop_overtaken(&mut self, epoch: LeaderEpoch, offset: Offset) {
+        if epoch.0 >= 0 && self.latest().is_some_and(|latest| latest.start == offset && latest.epoch > epoch)
+        {
+            self.truncate_from_end(offset);
+        }
+    }
+
     /// Drops epochs that begin above `end`, as after a write that failed: the one at the end stays, it was assigned when
     /// its leader was elected.
     pub fn take_back(&mut self, end: Offset) {

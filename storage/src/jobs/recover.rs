@@ -71,6 +71,9 @@ pub(super) fn segment(
             Step::Batch { header, bytes, .. } => {
                 let fits = header.crc_fits(bytes) && header.last < limit && first_offset(&header) >= end;
                 if fits {
+                    if let Some(epochs) = epochs.as_deref_mut().filter(|_| !options.clean) {
+                        epochs.drop_overtaken(header.epoch, end);
+                    }
                     take_in(&mut rebuilt, &header, at, options, epochs.as_deref_mut());
                     end = Offset(header.last.0 + 1);
                     valid = at + u64::from(header.size);

@@ -24,15 +24,8 @@ pub fn truncate_log(
     to: Offset,
     options: &OpenRules,
 ) -> io::Result<(Loaded, OpenReport)> {
-    let mut bases: Vec<Offset> =
-        disk.list(dir)?.iter().filter_map(|entry| names::offset_of(&entry.name, names::LOG)).collect();
-    bases.sort_unstable();
-    while let Some(base) = bases.pop_if(|base| *base >= to) {
-        remove_segment(disk, dir, base)?;
-        disk.sync_dir(dir)?;
-    }
-    match bases.last() {
-        Some(&base) => cut_segment(disk, dir, base, to)?,
+    match remove_from(disk, dir, to)? {
+        Some(base) => cut_segment(disk, dir, base, to)?,
         None => {
             disk.open(&names::segment_path(dir, to, names::LOG), OpenMode::Create)?;
         }
@@ -44,7 +37,40 @@ pub fn truncate_log(
         log_start: options.log_start.map(|start| start.min(to)),
         ..options.clone()
     };
-    open_log(disk, dir, &options)
+    let (mut loaded, report) = open_log(disk, dir, &options)?;
+    // Other records will lie where the epochs began that are cut off.
+    disk.write_atomic(&dir.join(names::LEADER_EPOCHS), &loaded.epochs.encode())?;
+    loaded.epochs_written = true;
+    Ok((loaded, report))
+}
+
+/// The same where nothing is kept, and the log begins anew at `start`.
+pub fn restart_log(
+    disk: &dyn Disk,
+    dir: &Path,
+    start: Offset,
+    options: &OpenRules,
+) -> io::Result<(Loaded, OpenReport)> {
+    remove_from(disk, dir, Offset::ZERO)?;
+    for entry in disk.list(dir)? {
+        if entry.name.ends_with(names::SNAPSHOT) || entry.name == names::LEADER_EPOCHS {
+            disk.remove_file(&dir.join(&entry.name))?;
+        }
+    }
+    disk.sync_dir(dir)?;
+    truncate_log(disk, dir, start, &OpenRules { log_start: Some(start), ..options.clone() })
+}
+
+/// Removes the segments that begin at or above `from`. Answers the last one that is left.
+fn remove_from(disk: &dyn Disk, dir: &Path, from: Offset) -> io::Result<Option<Offset>> {
+    let mut bases: Vec<Offset> =
+        disk.list(dir)?.iter().filter_map(|entry| names::offset_of(&entry.name, names::LOG)).collect();
+    bases.sort_unstable();
+    while let Some(base) = bases.pop_if(|base| *base >= from) {
+        remove_segment(disk, dir, base)?;
+        disk.sync_dir(dir)?;
+    }
+    Ok(bases.pop())
 }
 
 fn cut_segment(disk: &dyn Disk, dir: &Path, base: Offset, to: Offset) -> io::Result<()> {
@@ -67,6 +93,10 @@ fn cut_segment(disk: &dyn Disk, dir: &Path, base: Offset, to: Offset) -> io::Res
         ignore_missing(disk.remove_file(&names::segment_path(dir, base, suffix)))?;
     }
     disk.sync_dir(dir)?;
+    if cut == 0 {
+        // An empty segment is appended to, and a reader may still hold a range of this file.
+        return disk.write_whole(&names::segment_path(dir, base, names::LOG), &[]);
+    }
     file.set_len(cut)?;
     file.sync_all()
 }

@@ -90,7 +90,7 @@ impl Log {
     }
 
     /// Appends a batch that has its offsets and epoch already, as a follower and a quorum's log do. Offsets may leave gaps,
-    /// but not go back. Formats 0 and 1 cannot be appended.
+    /// but not go back. What the leader has taken is never too large.
     pub fn plan_append_as_follower(
         &mut self,
         now: Now,
@@ -115,13 +115,17 @@ impl Log {
         base: Offset,
         info: &BatchInfo,
     ) -> Result<Placement, AppendError> {
-        if size > self.config.segment_bytes as usize {
+        if size > self.config.segment_bytes as usize && origin != Origin::Replication {
             return Err(AppendError::LargerThanSegment);
         }
         self.producers.check(info, origin)?;
         let size = size as u32;
         let last = Offset(base.0 + i64::from(info.last_offset_delta));
-        let rolled = self.must_roll(now, size, last, info.max_timestamp) && self.roll_to(now, base);
+        let rolled = self.must_roll(now, size, last, info.max_timestamp) && {
+            // Where no gaps are expected, one between two segments would pass for a lost segment.
+            let is_seamless = !self.config.has_gaps && last.0 - self.planned_end.0 <= i64::from(i32::MAX);
+            self.roll_to(now, if is_seamless { self.planned_end } else { base })
+        };
         self.epochs.assign(epoch, base);
         let interval = self.config.index_interval_bytes;
         let segment = self.segments.back_mut().expect("a log always has a segment");

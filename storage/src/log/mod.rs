@@ -173,6 +173,8 @@ pub struct Log {
     snapshots: VecDeque<(Offset, Vec<u8>)>,
     epochs: Epochs,
     epochs_owed: u64,
+    /// The file may still have the line of an epoch without records that the opening has dropped.
+    may_have_stale_epoch: bool,
     holes: Vec<Hole>,
     /// Up to where the cleaner has come; none where it has never been here.
     cleaned: Option<Offset>,
@@ -218,6 +220,7 @@ impl Log {
             snapshots: VecDeque::new(),
             epochs,
             epochs_owed,
+            may_have_stale_epoch: true,
             holes,
             cleaned: None,
             is_replacing: false,
@@ -387,6 +390,17 @@ impl Log {
     /// A leader of this epoch begins at the log end.
     pub fn assign_epoch(&mut self, epoch: LeaderEpoch) {
         self.epochs.assign(epoch, self.planned_end);
+    }
+
+    /// To be called before a follower appends: an epoch in which this replica has led and written nothing is forgotten, in the file too.
+    /// What comes may be of an older one.
+    pub fn drop_empty_epoch(&mut self) {
+        if self.epochs.latest().is_some_and(|latest| latest.start >= self.planned_end) {
+            self.epochs.truncate_from_end(self.planned_end);
+        }
+        if std::mem::take(&mut self.may_have_stale_epoch) {
+            self.epochs_owed = u64::MAX;
+        }
     }
 
     /// The largest known epoch not above `epoch` and its end (KIP-320); `None` where Kafka answers "undefined".
