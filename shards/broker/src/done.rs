@@ -36,6 +36,8 @@ pub enum Done {
     Cleaned(Token, Box<Stepped>),
     /// A step of a partition's move to another log dir.
     Moved(Token, Box<Moved>),
+    /// A follower's log is cut, and this is left.
+    Truncated(Token, IoResult<Box<storage::Loaded>>),
     /// Logs of partitions are open or made, or cannot be.
     Opened(Vec<(Token, IoResult<Opened>)>),
     /// Logs are closed for a clean stop, or cannot be.

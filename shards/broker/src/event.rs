@@ -46,6 +46,8 @@ pub enum Issuer {
     Quorum,
     /// A coordinator.
     Coordinator,
+    /// Fetches from leaders, and changes of ISRs.
+    Replicas,
     /// Connections to other nodes.
     Links,
 }
@@ -69,7 +71,7 @@ impl Token {
     /// Who started it.
     #[must_use]
     pub fn issuer(self) -> Issuer {
-        const ALL: [Issuer; 10] = [
+        const ALL: [Issuer; 11] = [
             Issuer::Nobody,
             Issuer::Partition,
             Issuer::Request,
@@ -79,6 +81,7 @@ impl Token {
             Issuer::ProducerIds,
             Issuer::Quorum,
             Issuer::Coordinator,
+            Issuer::Replicas,
             Issuer::Links,
         ];
         ALL[(self.0 >> Self::NUMBER_BITS) as usize]

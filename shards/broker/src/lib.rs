@@ -20,6 +20,7 @@ pub mod node;
 pub mod partitions;
 pub mod peers;
 pub mod quorum;
+pub mod replicas;
 pub mod report;
 pub mod shard;
 pub mod timer;

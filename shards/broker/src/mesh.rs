@@ -14,7 +14,7 @@ use metadata::image::Image;
 use protocol::client::describe_producers::ProducerState;
 use protocol::client::fetch::AbortedTransaction;
 use protocol::client::produce::BatchIndexAndErrorMessage;
-use protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, Timestamp, Uuid};
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, Mono, Offset, PartitionIndex, Timestamp, Uuid};
 use storage::batch::BatchInfo;
 use storage::lookup::Outcome;
 use storage::producers::Origin;
@@ -121,6 +121,8 @@ pub enum Mesh {
     Prefer(Arc<[(Arc<str>, i32, u16)]>),
     /// What clients of a core have used of their quotas.
     Used(Vec<Used>),
+    /// What throttled replicas of a core have sent as leaders, and received as followers.
+    Throttled([u64; 2]),
     /// A logger has another level, or the root's.
     LogLevel { logger: u8, level: Option<u8> },
     /// A log dir is out of service; nothing from it is acknowledged any more.
@@ -175,18 +177,7 @@ pub enum Ask {
     /// A batch was refused before it came here; the answer says where the log starts.
     Refused { error: ErrorCode, why: Option<Box<Why>> },
     /// Where the bytes from an offset on lie.
-    Fetch {
-        offset: Offset,
-        max_bytes: i32,
-        /// What the client believes the leader epoch to be; -1 for no check.
-        leader_epoch: LeaderEpoch,
-        /// The epoch of the last record the client has (KIP-595 truncation detection), -1 for no check.
-        last_fetched_epoch: LeaderEpoch,
-        /// Read up to the last stable offset instead of the high watermark.
-        committed: bool,
-        /// Leave a watch if there is less than this to read: it fires once there is more than now. 0 leaves none.
-        watch_below: i32,
-    },
+    Fetch(FetchAsk),
     /// A fetch again: where the answer to it said, no sound batch was found. Measured first.
     Damaged { ask: FetchAsk, segment: SegmentId, position: u32 },
     /// ListOffsets: a timestamp or one of the special values.
@@ -198,21 +189,15 @@ pub enum Ask {
         any_replica: bool,
         leader_epoch: LeaderEpoch,
     },
-    /// DeleteRecords: the log is to begin there, or at the high watermark for -1. Answered once that is durable.
-    DeleteRecords { before: Offset },
+    /// DeleteRecords: the log is to begin there, or at the high watermark for -1. Answered once that is durable and all live
+    /// replicas have followed, or the deadline has passed.
+    DeleteRecords { before: Offset, deadline: Mono },
     /// AlterReplicaLogDirs: the log is to lie in this log dir. Answered once a restart would go on with that.
     Move { to: u16 },
     /// OffsetForLeaderEpoch.
     EpochEnd { current: LeaderEpoch, epoch: LeaderEpoch },
     /// DescribeProducers.
     Producers,
-}
-
-impl From<FetchAsk> for Ask {
-    fn from(ask: FetchAsk) -> Self {
-        let FetchAsk { offset, max_bytes, leader_epoch, last_fetched_epoch, committed, watch_below } = ask;
-        Self::Fetch { offset, max_bytes, leader_epoch, last_fetched_epoch, committed, watch_below }
-    }
 }
 
 /// A transactional id, and how its client speaks.
@@ -329,6 +314,10 @@ pub struct Fetched {
     pub watching: bool,
     /// Aborted transactions in the range, when the client reads committed.
     pub aborted: Option<Box<[AbortedTransaction]>>,
-    /// Who leads, for a client that has asked the wrong one (KIP-951).
-    pub leader: Option<(BrokerId, LeaderEpoch)>,
+    /// The log end offset.
+    pub end: Offset,
+    /// The replica that the client is to read from instead (KIP-392), or -1.
+    pub preferred: BrokerId,
+    /// It says something for which no fetch is to wait, records or not.
+    pub is_urgent: bool,
 }

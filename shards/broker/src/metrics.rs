@@ -48,6 +48,27 @@ pub struct Metrics {
     pub produces_expired: u64,
     /// Connections that were closed since a request had no answer: one that cannot be read, or is not served.
     pub closed_unanswered: u64,
+    /// Of leaders and followers.
+    pub replication: ReplicationCounts,
+}
+
+/// What is counted of replication.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct ReplicationCounts {
+    /// Bytes of batches from leaders.
+    pub bytes_in: u64,
+    /// Bytes of batches given to followers.
+    pub bytes_out: u64,
+    /// Those of the first that were for replicas which a reassignment adds.
+    pub reassignment_bytes_in: u64,
+    /// Likewise of the second.
+    pub reassignment_bytes_out: u64,
+    /// Larger ISRs that were proposed here and committed.
+    pub isr_expands: u64,
+    /// Smaller ones.
+    pub isr_shrinks: u64,
+    /// Proposals that the controller has refused.
+    pub failed_isr_updates: u64,
 }
 
 /// What is counted of one API.

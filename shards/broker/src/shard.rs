@@ -28,6 +28,7 @@ use crate::partitions::checkpoints::Dirs;
 use crate::partitions::partition::Answers;
 use crate::peers::PeerError;
 use crate::peers::links::Links;
+use crate::replicas::Replicas;
 use crate::report::{Question, Report};
 use crate::timer::Due;
 use crate::turn::Turn;
@@ -38,6 +39,7 @@ pub struct Shard {
     requests: Requests,
     partitions: Partitions,
     coordinators: Coordinators,
+    replicas: Replicas,
     producer_ids: ProducerIds,
     dirs: Dirs,
     links: Links,
@@ -59,6 +61,7 @@ impl Shard {
             requests,
             partitions,
             coordinators: Coordinators::new(&node, for_coordinators),
+            replicas: Replicas::default(),
             producer_ids: ProducerIds::default(),
             dirs: Dirs::new(core, &identity),
             lifecycle: (core.0 == 0).then(|| Lifecycle::new(identity)),
@@ -93,6 +96,12 @@ impl Shard {
         (&mut self.coordinators, Turn { now, node, partitions, producer_ids, effects })
     }
 
+    /// The fetchers, and all that they reach beside themselves.
+    fn replicas<'a>(&'a mut self, now: Now, effects: &'a mut Effects) -> (&'a mut Replicas, Turn<'a>) {
+        let Self { node, partitions, producer_ids, .. } = self;
+        (&mut self.replicas, Turn { now, node, partitions, producer_ids, effects })
+    }
+
     /// Something that a client's request waits for has happened.
     fn wake(&mut self, now: Now, request: RequestRef, wake: Wake, effects: &mut Effects) {
         let (requests, mut turn) = self.requests(now, effects);
@@ -111,12 +120,15 @@ impl Shard {
                 self.partitions.worked(now, &mut self.node, token, result, effects);
             }
             Done::Surveyed(token, hole) => self.partitions.surveyed(&mut self.node, token, hole, effects),
-            Done::Found(token, found) => self.partitions.found(&mut self.node, token, found, effects),
+            Done::Found(token, found) => self.partitions.found(now, &mut self.node, token, found, effects),
             Done::Cleaned(token, stepped) => {
                 self.partitions.cleaned(now, &mut self.node, token, *stepped, effects);
             }
             Done::Moved(token, moved) => {
                 self.partitions.moved(now, &mut self.node, token, *moved, effects);
+            }
+            Done::Truncated(token, left) => {
+                self.partitions.truncated(now, &mut self.node, token, left, effects);
             }
             Done::Opened(opened) => self.partitions.opened(now, &mut self.node, opened, effects),
             Done::Closed(closed) => self.partitions.closed(&mut self.node, closed, effects),
@@ -154,6 +166,10 @@ impl Shard {
                     coordinators.on_producer_ids(&mut turn);
                 }
             }
+            Issuer::Replicas => {
+                let (replicas, mut turn) = self.replicas(now, effects);
+                replicas.answered(&mut turn, token, &result);
+            }
             Issuer::Nobody | Issuer::Partition | Issuer::Quorum | Issuer::Links => {}
         }
     }
@@ -186,7 +202,7 @@ impl Machine for Shard {
                 self.partitions.synced(now, &mut self.node, token, result, effects);
             }
             Event::Read { token, result } if token.issuer() == Issuer::Partition => {
-                self.partitions.read(&mut self.node, token, result, effects);
+                self.partitions.read(now, &mut self.node, token, result, effects);
             }
             Event::Read { token, result } => {
                 let (requests, mut turn) = self.requests(now, effects);
@@ -238,12 +254,18 @@ impl Machine for Shard {
     }
 
     fn finish(&mut self, now: Now, effects: &mut Effects) {
+        if self.partitions.has_cuts() {
+            self.partitions.begin_cuts(now, &mut self.node, effects);
+            self.deliver(now, effects);
+        }
         // Whoever is refused may ask again at once.
         while self.coordinators.has_writes() {
             let (coordinators, mut turn) = self.coordinators(now, effects);
             coordinators.finish(&mut turn);
             self.deliver(now, effects);
         }
+        let (replicas, mut turn) = self.replicas(now, effects);
+        replicas.finish(&mut turn);
         self.partitions.finish(&mut self.node, effects);
         self.links.finish(now.mono, &mut self.node, effects);
         self.node.loggers.filter(effects);
@@ -264,6 +286,6 @@ impl Machine for Shard {
 
     fn deadline(&self) -> Mono {
         let lifecycle = self.lifecycle.as_ref().map_or(Mono::NEVER, Lifecycle::deadline);
-        self.node.timers.deadline().min(lifecycle).min(self.links.deadline())
+        self.node.timers.deadline().min(lifecycle).min(self.replicas.deadline()).min(self.links.deadline())
     }
 }

@@ -31,6 +31,8 @@ pub enum Due {
     Removal,
     /// See to produces of a partition that its replicas have not got in time.
     Produces(PartitionKey),
+    /// The same for its DeleteRecords.
+    Deletions(PartitionKey),
     /// See to produces that wait until a partition's log is open.
     Early(PartitionKey),
     /// Ask the coordinators of transactions again that were busy.

@@ -3,7 +3,7 @@
 //! Moves the log start of partitions up. Each is asked of its owner, who answers once the new start is durable: what was deleted
 //! does not come back. A partition that is named twice is asked once, for the last offset given.
 //!
-//! The timeout is for followers, which are not built. Versions: 2 flexible.
+//! The timeout is for followers: the answer waits until all that are alive have moved their log starts too. Versions: 2 flexible.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -33,6 +33,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         let partitions = topic.partitions.iter().map(|row| (row.partition_index, row.offset));
         wanted.entry(&topic.name).or_default().extend(partitions);
     }
+    let deadline = cx.now.mono.after_ms(i64::from(request.timeout_ms.max(0)));
     let mut gather = cx.waiting.gather(cx.head, finish);
     for (name, partitions) in wanted {
         gather.topic(name, Uuid::ZERO);
@@ -47,7 +48,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 Some(_) if topics::is_internal(name) => Some(not_deleted(ErrorCode::InvalidTopicException)),
                 Some((topic, _)) => {
                     let key = PartitionKey { topic, partition: PartitionIndex(partition) };
-                    cx.ask_owner(row, key, Ask::DeleteRecords { before: Offset(offset) })
+                    cx.ask_owner(row, key, Ask::DeleteRecords { before: Offset(offset), deadline })
                 }
             };
             if let Some(answer) = answer {

@@ -31,7 +31,7 @@ use crate::partitions::search::special;
 /// The replica id of consumers.
 const CONSUMER: i32 = -1;
 /// The replica id of tools that look at followers.
-const DEBUGGING: i32 = -2;
+pub const DEBUGGING: i32 = -2;
 
 /// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {

@@ -24,6 +24,7 @@ pub mod forward;
 pub mod gather;
 pub mod groups;
 pub mod init_producer_id;
+mod leaders;
 mod list_config_resources;
 pub mod list_offsets;
 pub mod metadata;

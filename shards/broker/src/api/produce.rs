@@ -17,7 +17,7 @@
 use std::sync::Arc;
 
 use bytes::{Buf, BytesMut};
-use protocol::client::produce::ProduceRequestView;
+use protocol::client::produce::{NodeEndpoint, ProduceRequestView};
 use protocol::compress::{Codec, Scratch};
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::records::{self, BatchView, Reject, Rewrite, ValidateRules, Verdict};
@@ -28,6 +28,7 @@ use storage::batch::BatchInfo;
 
 use super::{Cx, Outcome};
 use crate::api::gather::{Gather, Row};
+use crate::api::leaders::Leaders;
 use crate::done::Done;
 use crate::effect::Lane;
 use crate::mesh::{Answer, Ask, PartitionKey, RequestRef};
@@ -309,18 +310,30 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     }
     let throttle_ms = cx.client.throttle_ms();
     super::encode(&mut cx.effects.bytes, cx.head, |out, version| {
-        if gather.repeats {
-            return put_merged(out, version, throttle_ms, gather);
-        }
-        let topics = gather.topics().filter(|(_, _, rows)| !rows.is_empty());
-        let mut writer = ProduceResponseWriter::begin(out, version, topics.clone().count())?;
-        for (name, id, rows) in topics {
-            writer.topic(out, name, id, rows.len())?;
-            for row in rows {
-                put_row(out, &mut writer, row)?;
+        let mut leaders = Leaders::new(&cx.node.image);
+        let writer = if gather.repeats {
+            put_merged(out, version, gather, &mut leaders)?
+        } else {
+            let topics = gather.topics().filter(|(_, _, rows)| !rows.is_empty());
+            let mut writer = ProduceResponseWriter::begin(out, version, topics.clone().count())?;
+            for (name, id, rows) in topics {
+                writer.topic(out, name, id, rows.len())?;
+                for row in rows {
+                    put_row(out, &mut writer, row, || {
+                        (version >= 10).then(|| leaders.name(name, id, row.partition))
+                    })?;
+                }
             }
+            writer
+        };
+        if is_plain {
+            return writer.end(out, throttle_ms, &[]);
         }
-        writer.end(out, throttle_ms, &[])
+        let endpoints =
+            leaders.endpoints(&cx.node.listener(cx.client.listener).name, |node_id, host, port, rack| {
+                NodeEndpoint { node_id, host: host.into(), port, rack: rack.map(Into::into) }
+            });
+        writer.end(out, throttle_ms, &endpoints)
     })
 }
 
@@ -343,7 +356,12 @@ fn count(node: &mut Node, gather: &Gather) {
 }
 
 /// The answer to a request that names a topic or a partition more than once: each has one place in it.
-fn put_merged(out: &mut Vec<u8>, version: i16, throttle_ms: i32, gather: &Gather) -> Result<(), EncodeError> {
+fn put_merged(
+    out: &mut Vec<u8>,
+    version: i16,
+    gather: &Gather,
+    leaders: &mut Leaders<'_>,
+) -> Result<ProduceResponseWriter, EncodeError> {
     let mut places: Map<(&str, Uuid), usize> = Map::default();
     let mut merged: Vec<(&str, Uuid, Vec<&Row>)> = Vec::new();
     let mut said: Set<(usize, i32)> = Set::default();
@@ -362,17 +380,24 @@ fn put_merged(out: &mut Vec<u8>, version: i16, throttle_ms: i32, gather: &Gather
     for (name, id, rows) in merged {
         writer.topic(out, name, id, rows.len())?;
         for row in rows {
-            put_row(out, &mut writer, row)?;
+            put_row(out, &mut writer, row, || {
+                (version >= 10).then(|| leaders.name(name, id, row.partition))
+            })?;
         }
     }
-    writer.end(out, throttle_ms, &[])
+    Ok(writer)
 }
 
-fn put_row(out: &mut Vec<u8>, writer: &mut ProduceResponseWriter, row: &Row) -> Result<(), EncodeError> {
+fn put_row(
+    out: &mut Vec<u8>,
+    writer: &mut ProduceResponseWriter,
+    row: &Row,
+    leader: impl FnOnce() -> Option<(i32, i32)>,
+) -> Result<(), EncodeError> {
     let Some(Answer::Produced { error, base_offset, log_append_time, log_start, why }) = &row.answer else {
         return Ok(());
     };
-    let said = ProduceRow {
+    let mut said = ProduceRow {
         index: row.partition,
         error_code: error.code(),
         base_offset: base_offset.0,
@@ -382,5 +407,10 @@ fn put_row(out: &mut Vec<u8>, writer: &mut ProduceResponseWriter, row: &Row) -> 
         error_message: why.as_ref().and_then(|why| why.message.as_deref()),
         ..ProduceRow::default()
     };
+    if *error == ErrorCode::NotLeaderOrFollower
+        && let Some(leader) = leader()
+    {
+        (said.current_leader.leader_id, said.current_leader.leader_epoch) = leader;
+    }
     writer.partition(out, &said)
 }

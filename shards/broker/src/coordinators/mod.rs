@@ -38,7 +38,7 @@ use crate::effect::{Lane, Level, io_result};
 use crate::event::{CoreId, IoResult, Issuer, Token};
 use crate::mesh::{Answer, Ask, Asker, Change, Fetched, Mesh, PartitionKey, Published, Who};
 use crate::node::Node;
-use crate::partitions::reads::FetchAsk;
+use crate::partitions::reads::{FetchAsk, FetchedBy};
 use crate::timer::Due;
 use crate::turn::Turn;
 use any::AnyCoordinator;
@@ -422,7 +422,7 @@ impl Coordinators {
         }
         if load.wants_more() {
             let ask = fetch(load.next, load.epoch);
-            self.read(turn, key, ask.into());
+            self.read(turn, key, Ask::Fetch(ask));
         }
         let Some(host) = self.hosts.get_mut(&key) else { return };
         let State::Loading(load) = &mut host.state else { return };
@@ -605,6 +605,7 @@ fn fetch(offset: Offset, leader_epoch: LeaderEpoch) -> FetchAsk {
         last_fetched_epoch: LeaderEpoch::NONE,
         committed: false,
         watch_below: 0,
+        by: FetchedBy::LeadersClient,
     }
 }
 

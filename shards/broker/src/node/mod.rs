@@ -268,6 +268,8 @@ pub struct Node {
     pub rng: Rng,
     /// The broker epoch of this run, -1 before registration.
     pub broker_epoch: Offset,
+    /// Whether consumers are sent to a replica in their rack (`replica.selector.class`).
+    pub selects_by_rack: bool,
     /// What is logged.
     pub loggers: Loggers,
     /// What was said in the log and is not said again.
@@ -305,6 +307,10 @@ impl Node {
                 identity.config.quotas.clone(),
             ),
             timers: Wheel::default(),
+            selects_by_rack: layers
+                .settings
+                .read::<Option<String>>("replica.selector.class")
+                .is_some_and(|class| class.ends_with(".RackAwareReplicaSelector")),
             metrics: Metrics::default(),
             image: Arc::new(Image::empty()),
             metadata_offset: Offset::NONE,

@@ -74,9 +74,8 @@ impl Partitions {
     pub(super) fn weigh(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         let is_moving = self.is_moving(key);
         let Some(partition) = self.get(key).filter(|_| !is_moving) else { return };
-        // Who does not lead may not know yet which transactions were aborted.
-        let leads = matches!(partition.role, Role::Leader(_));
-        if !partition.config.is_compacted() || !leads {
+        let serves = matches!(partition.role, Role::Leader(_)) || partition.followed().is_some();
+        if !partition.config.is_compacted() || !serves || partition.following.cut.is_some() {
             return;
         }
         let rules = rules(&partition.config);
@@ -205,8 +204,12 @@ impl Partitions {
         let Stepped { cleaning, came_to } = stepped;
         let is_running = self.queue.stage < Stage::Closing;
         let partition = self.entries.get_mut(&key).and_then(Entry::open);
-        let goes_on =
-            |open: &&mut Partition| is_running && open.role != Role::Offline && open.config.is_compacted();
+        let goes_on = |open: &&mut Partition| {
+            is_running
+                && open.role != Role::Offline
+                && open.config.is_compacted()
+                && open.following.cut.is_none()
+        };
         let Some(partition) = partition.filter(goes_on) else {
             self.drop_cleaning(node, key, cleaning, effects);
             return self.step(node, key, effects);

@@ -64,6 +64,11 @@ impl Partitions {
                 self.give_up(node, key);
                 return None;
             }
+            Life::Truncating(_) => {
+                // It may have found no room, and is tried once more.
+                self.cuts.push(key);
+                return None;
+            }
             Life::Leaving(_) => {
                 // Something was in its way, and may be no more.
                 self.leaving.push(key);

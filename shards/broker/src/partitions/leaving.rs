@@ -54,6 +54,7 @@ impl Partitions {
                 self.noted(now, node, key, effects);
                 self.step(node, key, effects);
             }
+            Some((key, Operation::Truncate)) => self.reopen(now, node, key, effects),
             Some((key, _)) => self.leaving.push(key),
             None => {}
         }

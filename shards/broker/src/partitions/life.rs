@@ -17,6 +17,7 @@ use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use metadata::config::topic::is_throttled;
 use metadata::delta::TopicChange;
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Now, PartitionIndex};
 use storage::names::DirName;
@@ -55,6 +56,8 @@ pub enum Life {
     Opening,
     /// It serves.
     Open(Box<Partition>),
+    /// Its log is being cut (`truncation`); it is open again behind that.
+    Truncating(Box<Partition>),
     /// Its log could not be opened, and its log dir is out of service.
     Offline,
     /// The node stops: its log is being closed.
@@ -102,7 +105,11 @@ pub(super) enum Stage {
 impl Partitions {
     /// Takes newer metadata in.
     pub fn publish(&mut self, now: Now, node: &mut Node, published: &Published, effects: &mut Effects) {
+        let layers = Arc::clone(&node.layers);
         let changed = node.publish(published);
+        if !Arc::ptr_eq(&layers, &node.layers) {
+            self.throttles.configure(now.mono, node);
+        }
         for topic in &published.delta.topics {
             for change in &topic.partitions {
                 let key = PartitionKey { topic: topic.topic.id, partition: change.key };
@@ -114,7 +121,7 @@ impl Partitions {
                 let is_wanted = topic.kind != TopicChange::Deleted && is_wanted(node, key);
                 match (is_wanted, self.entries.contains_key(&key)) {
                     (true, false) => self.enter(key, Arc::clone(&topic.topic.name)),
-                    (true, true) => self.lead(node, key),
+                    (true, true) => self.lead(now, node, key, effects),
                     (false, true) => self.leave(node, key, effects),
                     (false, false) => {}
                 }
@@ -126,9 +133,16 @@ impl Partitions {
                 if let Some(partition) = self.get(key) {
                     partition.config = Arc::clone(&entry.config);
                     partition.log.set_config(super::log_config(&entry.config, node));
+                    if partition.replica_count > 1 {
+                        // `min.insync.replicas` may be another, or who is throttled.
+                        self.lead(now, node, key, effects);
+                    }
                 }
                 self.note_unsynced(key);
             }
+        }
+        if !published.delta.brokers.is_empty() {
+            self.check_lags_anew(now, node, effects);
         }
         if self.queue.stage == Stage::Blank {
             self.queue.stage = Stage::Starting;
@@ -183,12 +197,11 @@ impl Partitions {
     }
 
     /// Gives a partition the role that the metadata has for it.
-    pub(super) fn lead(&mut self, node: &Node, key: PartitionKey) {
+    pub(super) fn lead(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
-        let Some(image) = node.image.partition(key.topic, key.partition) else { return };
-        partition.isr_count = image.isr.len() as i32;
+        let Some(image) = node.image.partition(key.topic, key.partition).cloned() else { return };
         partition.replica_count = image.replicas.len() as i32;
-        partition.leader = Some((image.leader, image.leader_epoch));
+        partition.adding.clone_from(&image.adding);
         let role = if node.dirs.is_failed(partition.dir) {
             Role::Offline
         } else if image.leader == self.identity.id {
@@ -200,18 +213,39 @@ impl Partitions {
         if !is_same && matches!(role, Role::Leader(_)) && !partition.in_doubt.is_empty() {
             self.in_doubt.push(key);
         }
+        let (own, leads) = (self.identity.id, matches!(role, Role::Leader(_)));
+        let throttled = match leads {
+            true => &partition.config.leader_replication_throttled_replicas,
+            false => &partition.config.follower_replication_throttled_replicas,
+        };
+        partition.is_throttled = is_throttled(throttled, key.partition.0, own.0);
+        if partition.isr.pending().is_some_and(|pending| pending.partition_epoch < image.partition_epoch) {
+            partition.tell_altered(node, &image.isr, effects);
+        }
+        partition.isr.publish(
+            now.mono,
+            own,
+            &image,
+            (leads && !is_same).then(|| partition.log.planned_end()),
+        );
+        let has_followed = partition.followed().is_some();
         partition.become_role(role, &mut self.answers, &mut self.fired);
+        if has_followed || partition.followed().is_some() {
+            self.stirred.push(key);
+        }
+        if !partition.isr.followers.is_empty() {
+            self.begin_lag_checks(now, node);
+        }
         // The replica that was waited for may be in sync no more.
-        partition.advance(&mut self.answers);
-        partition.fire(&mut self.fired);
+        self.settle_leader(now, node, key);
         if !is_same {
             self.turn_away(key, ErrorCode::NotLeaderOrFollower);
         }
-        self.note_changed(key);
     }
 
     /// A partition is wanted here no more.
     pub(super) fn leave(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        self.stirred.push(key);
         self.settle(key);
         self.turn_away(key, ErrorCode::NotLeaderOrFollower);
         self.refuse_early(key, ErrorCode::NotLeaderOrFollower);
@@ -240,7 +274,7 @@ impl Partitions {
                     .join(DirName::current(&entry.topic, key.partition))
             }
             // Looked at again when its job has ended.
-            Life::Opening | Life::Closing(_) | Life::Leaving(_) => return,
+            Life::Opening | Life::Truncating(_) | Life::Closing(_) | Life::Leaving(_) => return,
         };
         entry.life = Life::Leaving(path);
         self.forget_again(node, key);
@@ -251,6 +285,9 @@ impl Partitions {
     pub(super) fn step(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         self.settle_held(node, key, effects);
         let Some(entry) = self.entries.get_mut(&key) else { return };
+        if entry.open().is_some_and(|partition| partition.followed().is_some()) {
+            self.stirred.push(key);
+        }
         if entry.under_way > 0 {
             return;
         }
@@ -266,6 +303,9 @@ impl Partitions {
                 self.queue.waiting.push_back(key);
                 self.close_next(node, effects);
             }
+            Life::Open(partition) | Life::Truncating(partition) if partition.following.cut.is_some() => {
+                self.cuts.push(key);
+            }
             _ => {}
         }
     }
@@ -277,6 +317,7 @@ impl Partitions {
             partition.become_role(Role::Offline, &mut self.answers, &mut self.fired);
             keys.push(partition.key);
         }
+        self.stirred.extend(&keys);
         keys.into_iter().for_each(|key| self.turn_away(key, ErrorCode::KafkaStorageError));
     }
 

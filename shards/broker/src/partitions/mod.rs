@@ -7,7 +7,8 @@
 //! `life` says how partitions come and go, `making` how they begin, `opening` how their logs are opened, `early` what waits for that, `closing` how they are
 //! closed, `leaving` how their directories go, `writes` and `reads` what is done to one, `upkeep` what the clock asks of all,
 //! `idle` what becomes of logs that nobody writes to, `cleaning` how logs are compacted, `moving` how they get to another log dir, `in_turn` what there may be thousands of jobs for, `checkpoints` what the files of a log dir say, `sizes` what logs take there, `report` how all stand,
-//! `transactions` what waits for their coordinator.
+//! `transactions` what waits for their coordinator. `leading` and `isr` are about a leader's followers, `following` and `truncation` about a follower's log,
+//! `throttle` about how fast that may catch up.
 
 mod bundle;
 mod check;
@@ -15,8 +16,11 @@ pub mod checkpoints;
 pub mod cleaning;
 mod closing;
 mod early;
+pub mod following;
 mod idle;
 mod in_turn;
+pub mod isr;
+mod leading;
 mod leaving;
 pub mod life;
 mod making;
@@ -29,7 +33,9 @@ pub mod records;
 mod report;
 pub mod search;
 pub mod sizes;
+pub mod throttle;
 pub mod transactions;
+mod truncation;
 pub mod upkeep;
 mod writes;
 
@@ -55,13 +61,12 @@ use crate::mesh::{Answer, Ask, Asker, Fetched, Mesh, PartitionKey};
 use crate::node::{Identity, Node};
 use crate::timer::Due;
 
-use checkpoints::Entries;
 use in_turn::InTurn;
 use life::{Entry, Life};
 pub use opening::Opened;
 use page_cache::PageCache;
 use partition::{Answers, Partition};
-use reads::{FetchAsk, FetchStep};
+use reads::{FetchStep, FetchedBy};
 use records::Found;
 use search::{Brought, Search, Step, Stopped};
 
@@ -75,6 +80,14 @@ pub struct Partitions {
     pub asks: Vec<(Token, AddPartitionsToTxnTransaction<'static>)>,
     /// Partitions that begin to lead with transactions in doubt, likewise.
     pub in_doubt: Vec<PartitionKey>,
+    /// Partitions that follow another broker or did, and to which something has happened; taken away at the end of a pass.
+    pub stirred: Vec<PartitionKey>,
+    /// Partitions that propose another ISR, likewise.
+    pub proposed: Vec<PartitionKey>,
+    /// How fast replicas may catch up.
+    pub throttles: throttle::Throttles,
+    /// Partitions whose logs are cut at the end of the pass.
+    cuts: Vec<PartitionKey>,
     /// Batches that wait for those answers.
     admission: Admission<transactions::Batch>,
     core: CoreId,
@@ -147,6 +160,8 @@ enum Operation {
     Note,
     /// A copy of it in another log dir is worked on.
     Move,
+    /// Its log is cut, or the checkpoint files are written behind that.
+    Truncate,
     /// Its directory gets this name, under which it is removed later.
     Rename(PathBuf),
 }
@@ -160,6 +175,10 @@ impl Partitions {
             fired: Vec::new(),
             asks: Vec::new(),
             in_doubt: Vec::new(),
+            stirred: Vec::new(),
+            proposed: Vec::new(),
+            throttles: throttle::Throttles::default(),
+            cuts: Vec::new(),
             admission: Admission::new(Patience::of(identity)),
             core,
             identity: Arc::clone(identity),
@@ -264,16 +283,35 @@ impl Partitions {
                 Ok(_) => partition.refused_here(error, why),
                 Err(code) => partition::refused(code, None),
             }),
-            Ask::Fetch { offset, max_bytes, leader_epoch, last_fetched_epoch, committed, watch_below } => {
-                let ask =
-                    FetchAsk { offset, max_bytes, leader_epoch, last_fetched_epoch, committed, watch_below };
+            Ask::Fetch(ask) => {
                 node.metrics.topics.of(partition.place).fetches += 1;
+                let partition = match &ask.by {
+                    FetchedBy::Follower(replica) => match self.on_follower(now, node, key, &ask, replica) {
+                        Some(row) => return Some(Answer::Fetched(row)),
+                        None => {
+                            self.entries.get_mut(&key).and_then(Entry::open).expect("a fetch closes no log")
+                        }
+                    },
+                    FetchedBy::Consumer { neighbour: Some(neighbour) } => {
+                        if let Some(preferred) = partition.closest(node, *neighbour, ask.offset)
+                            && partition.objection(&ask).is_none()
+                        {
+                            return Some(Answer::Fetched(Fetched {
+                                preferred,
+                                is_urgent: true,
+                                ..partition.row(false)
+                            }));
+                        }
+                        partition
+                    }
+                    _ => partition,
+                };
                 match partition.fetch(&ask) {
                     FetchStep::Done(mut row) => {
                         if let Some(plan) = row.plan.as_ref().filter(|plan| !plan.resident) {
                             self.page_cache.pass(u64::from(plan.len));
                         }
-                        partition.maybe_watch(&ask, asker, &mut row);
+                        partition.hand_out(now, &ask, asker, &mut row, &mut self.throttles);
                         Some(Answer::Fetched(row))
                     }
                     FetchStep::Lookup(lookup) => {
@@ -293,23 +331,15 @@ impl Partitions {
                 let step = Search::offset(partition, timestamp, end, any_replica, leader_epoch);
                 self.go_on(node, key, asker, step, effects)
             }
-            Ask::DeleteRecords { before } if partition.log.is_held() => {
-                self.moves.delete_later(key, asker, before);
+            Ask::DeleteRecords { .. } if partition.log.is_held() => {
+                self.moves.delete_later(key, asker, ask);
                 None
             }
-            Ask::DeleteRecords { before } => match partition.delete_records(before) {
-                Err(error) => Some(partition::not_deleted(error)),
-                Ok(log_start) => {
-                    // The last stable offset is never before the log start.
-                    partition.fire(&mut self.fired);
-                    let mut entries = Entries::of(partition.dir);
-                    entries.open(partition);
-                    entries.owe(asker, Answer::Deleted { error: ErrorCode::None, log_start });
-                    node.send(self.identity.dir_owner(partition.dir), Mesh::Checkpoint(Box::new(entries)));
-                    self.work(node, key, effects);
-                    None
-                }
-            },
+            Ask::DeleteRecords { before, deadline } => {
+                let answer = self.delete_records(now, node, asker, key, before, deadline);
+                self.work(node, key, effects);
+                answer
+            }
             Ask::Move { to } => self.move_log(now, node, asker, key, to, effects),
             Ask::EpochEnd { current, epoch } => Some(partition.epoch_end(current, epoch)),
             Ask::Producers => Some(Answer::Producers(Ok(partition.producers()))),
@@ -393,14 +423,8 @@ impl Partitions {
     /// Where whoever reads a whole log goes on from an offset: behind what retention has taken, and behind damage. `None` where
     /// the log is not open.
     pub fn readable_from(&mut self, key: PartitionKey, offset: Offset) -> Option<Offset> {
-        let log = &self.get(key)?.log;
-        let from = offset.max(log.log_start());
-        // In the order of their offsets.
-        Some(
-            log.holes()
-                .iter()
-                .fold(from, |from, hole| if (hole.from..hole.end).contains(&from) { hole.end } else { from }),
-        )
+        let partition = self.get(key)?;
+        Some(partition.behind_holes(offset.max(partition.log.log_start())))
     }
 
     /// A reader on some core has met a batch: its next fetch begins there.
@@ -411,22 +435,43 @@ impl Partitions {
     }
 
     /// A read of a search ended.
-    pub fn read(&mut self, node: &mut Node, token: Token, result: IoResult<Bytes>, effects: &mut Effects) {
+    pub fn read(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        token: Token,
+        result: IoResult<Bytes>,
+        effects: &mut Effects,
+    ) {
         // An index may be missing, or the segment was deleted meanwhile: the search goes on without it.
         let result = result.or_else(|failure| match failure {
             IoFailure::NotFound => Ok(Bytes::new()),
             other => Err(other),
         });
-        self.searched(node, token, result.map(Brought::Bytes), effects);
+        self.searched(now, node, token, result.map(Brought::Bytes), effects);
     }
 
     /// A batch was searched.
-    pub fn found(&mut self, node: &mut Node, token: Token, result: IoResult<Found>, effects: &mut Effects) {
+    pub fn found(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        token: Token,
+        result: IoResult<Found>,
+        effects: &mut Effects,
+    ) {
         self.finds.ended(token, effects);
-        self.searched(node, token, result.map(Brought::Record), effects);
+        self.searched(now, node, token, result.map(Brought::Record), effects);
     }
 
-    fn searched(&mut self, node: &mut Node, token: Token, result: IoResult<Brought>, effects: &mut Effects) {
+    fn searched(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        token: Token,
+        result: IoResult<Brought>,
+        effects: &mut Effects,
+    ) {
         let Some((key, Operation::Search(asker, search))) = self.end(token) else { return };
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
             self.answers.push((asker, search.fail(self.missing(node, key))));
@@ -437,7 +482,7 @@ impl Partitions {
                 let asked = search.fetch_ask();
                 let mut step = search.step(partition, &brought);
                 if let (Some(ask), Step::Done(Answer::Fetched(row))) = (asked, &mut step) {
-                    partition.maybe_watch(&ask, asker, row);
+                    partition.hand_out(now, &ask, asker, row, &mut self.throttles);
                 }
                 if let Some(answer) = self.go_on(node, key, asker, step, effects) {
                     self.answers.push((asker, answer));
@@ -476,6 +521,7 @@ impl Partitions {
             | Operation::Forget
             | Operation::Note
             | Operation::Move
+            | Operation::Truncate
             | Operation::Append
             | Operation::Search(..)
             | Operation::Survey(..)
@@ -536,6 +582,7 @@ impl Partitions {
                 self.operations.insert(token, (key, Operation::Append));
             }
         }
+        self.throttles.tell(node, effects);
         if !self.leaving.is_empty() {
             self.rename_leaving(node, effects);
         }
@@ -587,7 +634,7 @@ impl Partitions {
 fn absent(ask: &Ask, error: ErrorCode) -> Answer {
     match ask {
         Ask::Produce { .. } | Ask::Refused { .. } => partition::refused(error, None),
-        Ask::Fetch { .. } | Ask::Damaged { .. } => Answer::Fetched(Fetched::error(error)),
+        Ask::Fetch(_) | Ask::Damaged { .. } => Answer::Fetched(Fetched::error(error)),
         Ask::Offset { .. } => partition::no_offset(error),
         Ask::DeleteRecords { .. } => partition::not_deleted(error),
         Ask::Move { .. } => Answer::Moved(match error {

@@ -61,7 +61,7 @@ pub(super) struct Moves {
     /// Where partitions are to begin that are not here yet, by topic and number.
     preferred: Map<(Arc<str>, i32), u16>,
     /// DeleteRecords of logs that are held: the other log dir's checkpoints are to know of them.
-    deletes: Vec<(PartitionKey, Asker, Offset)>,
+    deletes: Vec<(PartitionKey, Asker, Ask)>,
 }
 
 struct Move {
@@ -223,6 +223,13 @@ impl Partitions {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         if one.stage == Stage::Working {
             return;
+        }
+        if one.stage == Stage::Copying
+            && partition.following.cut.is_some()
+            && self.queue.stage < NodeStage::Closing
+        {
+            // The truncation waits for a moment in which nothing is copied.
+            return node.timers.insert(now.mono.after_ms(RETRY_MS), Due::Move(key));
         }
         let (place, is_stopping) = (partition.dir, self.queue.stage >= NodeStage::Closing);
         if partition.role == Role::Offline || node.dirs.is_failed(one.to) {
@@ -453,8 +460,8 @@ impl Partitions {
         if self.again.iter().any(|(other, what)| *other == key && matches!(what, Again::Work(_))) {
             self.retry_all(node, effects);
         }
-        for (asker, before) in self.moves.take_deletes(key) {
-            let answer = self.ask(now, node, asker, key, Ask::DeleteRecords { before }, effects);
+        for (asker, ask) in self.moves.take_deletes(key) {
+            let answer = self.ask(now, node, asker, key, ask, effects);
             self.answers.extend(answer.map(|answer| (asker, answer)));
         }
         self.after_write(now, node, key, effects);
@@ -662,7 +669,7 @@ impl Partitions {
             (one.replica, one.size_bytes, one.end, one.told, one.rest_ms) = (None, 0, None, None, 0);
         }
         if is_back {
-            self.lead(node, key);
+            self.lead(now, node, key, effects);
         }
         self.release(now, node, key, effects);
         self.tell_place(node, key, to);
@@ -703,13 +710,13 @@ impl Partitions {
 
 impl Moves {
     /// The log is held: its records are deleted when it is released.
-    pub(super) fn delete_later(&mut self, key: PartitionKey, asker: Asker, before: Offset) {
-        self.deletes.push((key, asker, before));
+    pub(super) fn delete_later(&mut self, key: PartitionKey, asker: Asker, ask: Ask) {
+        self.deletes.push((key, asker, ask));
     }
 
-    fn take_deletes(&mut self, key: PartitionKey) -> Vec<(Asker, Offset)> {
+    fn take_deletes(&mut self, key: PartitionKey) -> Vec<(Asker, Ask)> {
         let of_it = self.deletes.extract_if(.., |(other, ..)| *other == key);
-        of_it.map(|(_, asker, before)| (asker, before)).collect()
+        of_it.map(|(_, asker, ask)| (asker, ask)).collect()
     }
 
     /// A move is over, or has to wait: the one whose turn it is, if it was this one's.

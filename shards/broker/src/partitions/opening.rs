@@ -282,7 +282,7 @@ impl Partitions {
                 entry.life = Life::Open(partition);
                 (entry.found, entry.tries_count) = (None, 0);
                 self.note_changed(key);
-                self.lead(node, key);
+                self.lead(now, node, key, effects);
                 self.ask_early(now, node, key, effects);
                 self.tell_place(node, key, place);
                 if is_new {

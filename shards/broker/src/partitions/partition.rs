@@ -29,6 +29,9 @@ use crate::event::{IoResult, Token};
 use crate::mesh::{Acks, Answer, Asker, Change, PartitionKey, Why};
 use crate::metrics::TopicPlace;
 
+use super::following::Following;
+use super::isr::Isr;
+use super::leading::Deletion;
 use super::reads::Watch;
 
 /// What this broker is for the partition.
@@ -97,10 +100,14 @@ pub struct Partition {
     pub config: Arc<TopicConfig>,
     /// What this broker is for it.
     pub role: Role,
-    /// Who leads and in which epoch, as the metadata has it.
-    pub leader: Option<(BrokerId, LeaderEpoch)>,
-    /// How many replicas are in sync.
-    pub isr_count: i32,
+    /// Which replicas are in sync, and how far followers have come.
+    pub isr: Isr,
+    /// Replicas that a reassignment adds.
+    pub adding: Vec<BrokerId>,
+    /// Whether its topic names this replica as throttled, in the role that it has.
+    pub is_throttled: bool,
+    pub(super) following: Following,
+    pub(super) deletions: Vec<Deletion>,
     /// How many replicas there are to be.
     pub replica_count: i32,
     /// The segment with records of the future that was last told of.
@@ -138,7 +145,7 @@ pub struct Partition {
     produces: [VecDeque<Produce>; 2],
     pub(super) watches: Vec<Watch>,
     /// A failed write is being cut off the file: nothing is planned until that is done.
-    mending: bool,
+    pub(super) mending: bool,
     /// Since when a sync is under way.
     syncing: Option<Mono>,
 }
@@ -159,8 +166,11 @@ impl Partition {
             log,
             config,
             role: Role::Follower(BrokerId::NONE, LeaderEpoch::NONE),
-            leader: None,
-            isr_count: 1,
+            isr: Isr::default(),
+            adding: Vec::new(),
+            is_throttled: false,
+            following: Following::default(),
+            deletions: Vec::new(),
             replica_count: 1,
             dated_ahead: None,
             uncleanable_bytes: None,
@@ -216,8 +226,7 @@ impl Partition {
             Err(code) => return Some(refused(code, None)),
         };
         let deadline = self.deadline(now, acks);
-        // More than there are cannot be asked for.
-        if acks != Acks::Leader && self.isr_count < self.config.min_insync_replicas.min(self.replica_count) {
+        if acks != Acks::Leader && self.is_under_min_isr() {
             return Some(refused(ErrorCode::NotEnoughReplicas, None));
         }
         if self.mending {
@@ -310,7 +319,7 @@ impl Partition {
         origin: Origin,
         spare: &mut Vec<Vec<BytesMut>>,
     ) -> Result<(Offset, Offset), ErrorCode> {
-        if self.isr_count < self.config.min_insync_replicas.min(self.replica_count) {
+        if self.is_under_min_isr() {
             return Err(ErrorCode::NotEnoughReplicas);
         }
         if self.mending {
@@ -338,22 +347,22 @@ impl Partition {
         deadline
     }
 
-    /// Moves the log start up to an offset, or to the high watermark for -1. Answers where it is then; segments that lie before it
-    /// go with the next retention.
-    pub fn delete_records(&mut self, before: Offset) -> Result<Offset, ErrorCode> {
-        self.check_leader(LeaderEpoch::NONE)?;
-        if self.config.is_compacted() && !self.config.is_deleted() {
-            return Err(ErrorCode::PolicyViolation);
-        }
-        let before = if before == Offset::NONE { self.hw() } else { before };
-        if before.0 < 0 || self.log.delete_records(before).is_err() {
-            return Err(ErrorCode::OffsetOutOfRange);
-        }
-        Ok(self.log.log_start())
+    /// `min.insync.replicas`; more than there are cannot be asked for.
+    pub(super) fn min_isr(&self) -> usize {
+        self.config.min_insync_replicas.min(self.replica_count) as usize
+    }
+
+    fn is_under_min_isr(&self) -> bool {
+        self.isr.members.len() < self.min_isr()
     }
 
     /// A batch that has its place waits to be written. Answers its end.
-    fn enqueue(&mut self, placement: Placement, records: BytesMut, spare: &mut Vec<Vec<BytesMut>>) -> Offset {
+    pub(super) fn enqueue(
+        &mut self,
+        placement: Placement,
+        records: BytesMut,
+        spare: &mut Vec<Vec<BytesMut>>,
+    ) -> Offset {
         let len = records.len() as u64;
         let end = placement.last.plus(1);
         match self.queued.back_mut() {
@@ -414,11 +423,7 @@ impl Partition {
         produces.retain(|produce| {
             let is_over = produce.deadline <= now && produce.end > hw && produce.end <= end;
             if is_over {
-                let mut answer = self.appended_at(produce);
-                if let Answer::Produced { error, .. } | Answer::Marked(error) = &mut answer {
-                    *error = ErrorCode::RequestTimedOut;
-                }
-                answers.push((produce.asker, answer));
+                answers.push((produce.asker, self.unreplicated(produce, ErrorCode::RequestTimedOut)));
             }
             !is_over
         });
@@ -430,6 +435,15 @@ impl Partition {
         produce.end <= self.log.end()
             && (produce.acks == Acks::Leader || produce.end <= self.hw())
             && produce.end.0 - self.log.synced_end().0 < self.log.config().flush_messages
+    }
+
+    /// The answer for a batch that is in the log, and not with all who should have it.
+    fn unreplicated(&self, produce: &Produce, code: ErrorCode) -> Answer {
+        let mut answer = self.appended_at(produce);
+        if let Answer::Produced { error, .. } | Answer::Marked(error) = &mut answer {
+            *error = code;
+        }
+        answer
     }
 
     fn appended_at(&self, produce: &Produce) -> Answer {
@@ -505,6 +519,13 @@ impl Partition {
             answers.push((produce.asker, produce.lost(ErrorCode::KafkaStorageError)));
         }
         let back = self.log.take_back();
+        if let Role::Leader(epoch) = self.role
+            && self.log.end() < self.isr.epoch_start
+        {
+            // The epoch was to begin behind that write.
+            self.isr.epoch_start = self.log.end();
+            self.log.assign_epoch(epoch);
+        }
         self.tell_feed(Change::TakenBack(self.log.end()), answers);
         Some(back)
     }
@@ -568,12 +589,27 @@ impl Partition {
         took
     }
 
-    /// The written or synced end moved: the high watermark follows, and answers leave.
+    /// An end has moved, of this log or a follower's, or the ISR is another: the high watermark follows, and answers leave.
     pub fn advance(&mut self, answers: &mut Answers) {
-        let end = self.safe_end();
-        if matches!(self.role, Role::Leader(_)) && self.isr_count <= 1 && self.hw() < end {
-            self.log.on_high_watermark(end);
-            self.tell_feed(Change::Committed(end), answers);
+        match self.role {
+            // The high watermark stands still, so that those who have left the ISR last have all that is committed (KIP-966).
+            Role::Leader(_) if self.is_under_min_isr() => {
+                for produce in std::mem::take(&mut self.produces[1]) {
+                    answers.push((
+                        produce.asker,
+                        self.unreplicated(&produce, ErrorCode::NotEnoughReplicasAfterAppend),
+                    ));
+                }
+            }
+            Role::Leader(_) => {
+                let end = self.isr.replicated(self.safe_end());
+                if self.hw() < end {
+                    self.log.on_high_watermark(end);
+                    self.tell_feed(Change::Committed(end), answers);
+                }
+            }
+            Role::Follower(..) => self.follow_leader(),
+            Role::Offline => {}
         }
         for queue in 0..self.produces.len() {
             while self.produces[queue].front().is_some_and(|produce| self.is_answerable(produce)) {
@@ -584,7 +620,7 @@ impl Partition {
     }
 
     /// Up to where nothing waits for a sync that `flush.messages` asks for: what is committed stays when the power fails.
-    fn safe_end(&self) -> Offset {
+    pub(super) fn safe_end(&self) -> Offset {
         let (end, synced) = (self.log.end(), self.log.synced_end());
         if end.0 - synced.0 < self.log.config().flush_messages { end } else { synced }
     }
@@ -596,6 +632,7 @@ impl Partition {
             return;
         }
         self.role = role;
+        self.following = Following::default();
         if let Role::Leader(epoch) = role {
             self.log.assign_epoch(epoch);
             self.advance(answers);
@@ -608,9 +645,10 @@ impl Partition {
             for produce in self.produces.iter_mut().flat_map(|queue| queue.drain(..)) {
                 answers.push((produce.asker, produce.lost(code)));
             }
+            answers.extend(self.deletions.drain(..).map(|deletion| (deletion.asker, not_deleted(code))));
         }
         self.tell_feed(self.stands(), answers);
-        self.fire(fired);
+        self.fire_all(fired);
     }
 
     /// Panics where something does not hold that must between two turns.
@@ -632,7 +670,7 @@ impl Partition {
             );
         }
         for watch in &self.watches {
-            assert!(self.readable_end(watch.committed) <= watch.seen, "{key:?}: a watch has not fired");
+            assert!(self.end_for(watch.end) <= watch.seen, "{key:?}: a watch has not fired");
             assert!(log.log_start() <= watch.from, "{key:?}: somebody waits with what is deleted");
         }
     }
@@ -696,86 +734,4 @@ pub fn refused(error: ErrorCode, why: Option<Box<Why>>) -> Answer {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::path::PathBuf;
-
-    use protocol::records::BatchBuilder;
-    use protocol::{Mono, PartitionIndex, Rng, Uuid};
-    use storage::{Loaded, LogConfig};
-
-    use super::*;
-    use crate::event::{ConnId, CoreId, Issuer};
-    use crate::mesh::RequestRef;
-
-    const NOW: Now = Now { mono: Mono(1), wall: Timestamp(1_000) };
-
-    /// Leads with a follower in sync that has nothing yet.
-    fn leader() -> Partition {
-        let key = PartitionKey { topic: Uuid::ZERO, partition: PartitionIndex(0) };
-        let config = LogConfig::default();
-        let loaded = Loaded::empty(PathBuf::from("t-0"), Offset(0), &config, NOW.wall);
-        let log = Log::new(loaded, config, NOW, Rng::new(1));
-        let mut partition = Partition::new(key, "t".into(), 0, log, Arc::new(TopicConfig::presets()));
-        (partition.isr_count, partition.replica_count) = (2, 2);
-        partition.become_role(Role::Leader(LeaderEpoch(0)), &mut Vec::new(), &mut Vec::new());
-        partition
-    }
-
-    fn produce(partition: &mut Partition, row: u32, acks: Acks) {
-        let mut builder = BatchBuilder::new(Offset(0));
-        builder.append(NOW.wall, None, Some(b"value"), []);
-        let records = BytesMut::from(&builder.finish()[..]);
-        let info = BatchInfo::parse(&records).expect("the batch is whole");
-        let asker = Asker::row_of(CoreId(0), RequestRef { conn: ConnId(1), sequence: 0 }, row);
-        assert!(partition.produce(NOW, records, &info, acks, asker, &mut Vec::new()).is_none());
-    }
-
-    #[test]
-    fn a_produce_for_one_ack_does_not_wait_behind_one_for_all() {
-        let (mut partition, mut answers) = (leader(), Vec::new());
-        produce(&mut partition, 0, Acks::All { timeout_ms: 10 });
-        produce(&mut partition, 1, Acks::Leader);
-        let token = Token::new(Issuer::Partition, 1);
-        partition.write(token, &mut 0, &mut Effects::default());
-        assert!(partition.appended(token, Ok(()), &mut answers).is_none());
-        let rows: Vec<u32> = answers.iter().map(|(asker, _)| asker.row).collect();
-        assert_eq!(rows, [1], "the other one waits for the follower");
-        answers.clear();
-        assert_eq!(partition.next_expiry(), Some(NOW.mono.after_ms(10)));
-        partition.expire_produces(NOW.mono.after_ms(9), &mut answers);
-        assert!(answers.is_empty());
-        partition.expire_produces(NOW.mono.after_ms(10), &mut answers);
-        let [(_, Answer::Produced { error, base_offset, .. })] = answers[..] else {
-            panic!("one is answered")
-        };
-        assert_eq!(
-            (error, base_offset),
-            (ErrorCode::RequestTimedOut, Offset(0)),
-            "it is in the log all the same"
-        );
-    }
-
-    #[test]
-    fn each_produce_waits_for_replicas_as_long_as_it_says() {
-        let (mut partition, mut answers) = (leader(), Vec::new());
-        let mut write = |partition: &mut Partition, row, timeout_ms| {
-            produce(partition, row, Acks::All { timeout_ms });
-            let token = Token::new(Issuer::Partition, u64::from(row) + 1);
-            partition.write(token, &mut 0, &mut Effects::default());
-            assert!(partition.appended(token, Ok(()), &mut answers).is_none());
-            partition.next_expiry()
-        };
-        assert_eq!(write(&mut partition, 0, 1_000), Some(NOW.mono.after_ms(1_000)));
-        assert_eq!(write(&mut partition, 1, 2_000), None, "a timer runs");
-        assert_eq!(write(&mut partition, 2, 10), Some(NOW.mono.after_ms(10)));
-        partition.expire_produces(NOW.mono.after_ms(10), &mut answers);
-        let rows: Vec<u32> = answers.iter().map(|(asker, _)| asker.row).collect();
-        assert_eq!(rows, [2]);
-        assert_eq!(partition.next_expiry(), Some(NOW.mono.after_ms(1_000)));
-        // By now two timers run out then, and one goes on.
-        for next in [Some(NOW.mono.after_ms(2_000)), None] {
-            partition.expire_produces(NOW.mono.after_ms(1_000), &mut answers);
-            assert_eq!(partition.next_expiry(), next);
-        }
-    }
-}
+mod tests;

@@ -1,14 +1,16 @@
 //! Reading from a partition: what a fetch may read and where it lies, watches for those who want more, leader epochs.
 //!
-//! Says ranges of files, never bytes. A watch fires once: when there is more to read, or what was found is deleted.
+//! Says ranges of files, never bytes. A watch fires once: when there is more to read, what was found is deleted, or the
+//! partition has another role; a follower's also when there is a high watermark or a log start that it does not know.
 
 use protocol::client::fetch::AbortedTransaction;
-use protocol::{ErrorCode, LeaderEpoch, Offset};
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, Now, Offset};
 use storage::lookup::Lookup;
 use storage::{Located, ReadError};
 
-use super::partition::{Partition, Role, no_epoch_end};
-use crate::mesh::{Answer, Asker, Fetched};
+use super::partition::{Partition, no_epoch_end};
+use super::throttle::{Side, Throttles};
+use crate::mesh::{Answer, Asker, Fetched, ReadEnd};
 
 /// What a fetch asks of a partition.
 #[derive(Clone, Copy, Debug)]
@@ -25,13 +27,53 @@ pub struct FetchAsk {
     pub committed: bool,
     /// Leave a watch if there is less than this to read; 0 leaves none.
     pub watch_below: i32,
+    /// Who asks.
+    pub by: FetchedBy,
+}
+
+/// Who fetches.
+#[derive(Clone, Copy, Debug)]
+pub enum FetchedBy {
+    /// Somebody whom only the leader serves: a coordinator, a consumer before version 11.
+    LeadersClient,
+    /// A consumer that any replica serves (KIP-392). Where it is to be sent to one in its rack, `neighbour` is some broker there.
+    Consumer { neighbour: Option<BrokerId> },
+    /// Another replica: it reads up to the log end.
+    Follower(Replica),
+}
+
+/// What a follower says of itself.
+#[derive(Clone, Copy, Debug)]
+pub struct Replica {
+    /// Its broker.
+    pub id: BrokerId,
+    /// -1 before version 15.
+    pub broker_epoch: Offset,
+    /// Where its log begins.
+    pub log_start: Offset,
+    /// The high watermark that it knows; the largest offset where it is in no hurry to hear of another (KIP-1166).
+    pub hw: Offset,
+    /// It says so now. What a parked fetch has said may be true no more.
+    pub is_fresh: bool,
+}
+
+impl FetchAsk {
+    fn end(&self) -> ReadEnd {
+        match self.by {
+            FetchedBy::Follower(_) => ReadEnd::LogEnd,
+            _ if self.committed => ReadEnd::LastStable,
+            _ => ReadEnd::HighWatermark,
+        }
+    }
 }
 
 /// Somebody waits for more to read.
 pub(super) struct Watch {
     pub asker: Asker,
-    pub committed: bool,
-    /// Where it reads from.
+    pub end: ReadEnd,
+    /// It fires when the high watermark passes this,
+    pub hw: Offset,
+    /// or the log start this.
     pub from: Offset,
     /// The readable end when the watch was left.
     pub seen: Offset,
@@ -48,41 +90,67 @@ pub enum FetchStep {
 impl Partition {
     /// How far a reader may read.
     #[must_use]
-    pub fn readable_end(&self, committed: bool) -> Offset {
-        if committed { self.log.last_stable_offset() } else { self.hw() }
+    pub fn end_for(&self, end: ReadEnd) -> Offset {
+        match end {
+            ReadEnd::LastStable => self.log.last_stable_offset(),
+            ReadEnd::HighWatermark => self.hw(),
+            ReadEnd::LogEnd => self.log.end(),
+        }
     }
 
-    /// Finds what a fetch may read.
-    pub fn fetch(&mut self, ask: &FetchAsk) -> FetchStep {
+    /// The row for a fetch that has come to the wrong broker, or whose offset is not of this log.
+    #[inline]
+    pub(super) fn objection(&self, ask: &FetchAsk) -> Option<Fetched> {
         if let Err(code) = self.check_leader(ask.leader_epoch) {
-            let mut answer = Fetched::error(code);
-            if matches!(code, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch) {
-                answer.leader = self.leader;
+            let serves = matches!(ask.by, FetchedBy::Consumer { .. })
+                && self.followed().is_some()
+                && self.following.cut.is_none();
+            if code != ErrorCode::NotLeaderOrFollower || !serves {
+                return Some(Fetched::error(code));
             }
-            return FetchStep::Done(answer);
+        }
+        if ask.offset < self.log.log_start() {
+            return Some(Fetched::error(ErrorCode::OffsetOutOfRange));
         }
         if ask.last_fetched_epoch.0 >= 0 {
             match self.diverging(ask) {
                 Ok(None) => {}
                 Ok(Some(point)) => {
-                    let mut row = self.row(false);
-                    row.diverging = Some(Box::new(point));
-                    return FetchStep::Done(row);
+                    return Some(Fetched { diverging: Some(Box::new(point)), ..self.row(false) });
                 }
-                Err(code) => return FetchStep::Done(Fetched::error(code)),
+                Err(code) => return Some(Fetched::error(code)),
             }
         }
-        if ask.offset < self.log.log_start() || ask.offset > self.log.end() {
-            return FetchStep::Done(Fetched::error(ErrorCode::OffsetOutOfRange));
+        // A new leader may still be writing what it has fetched, and a follower may know that more is committed than it has.
+        let is_beyond =
+            ask.offset > self.log.end() && ask.offset > self.isr.epoch_start.max(self.following.leader_hw);
+        is_beyond.then(|| Fetched::error(ErrorCode::OffsetOutOfRange))
+    }
+
+    /// The first offset from this one on that lies in no hole.
+    pub(super) fn behind_holes(&self, from: Offset) -> Offset {
+        // In the order of their offsets.
+        self.log
+            .holes()
+            .iter()
+            .fold(from, |from, hole| if (hole.from..hole.end).contains(&from) { hole.end } else { from })
+    }
+
+    /// Finds what a fetch may read.
+    pub fn fetch(&mut self, ask: &FetchAsk) -> FetchStep {
+        if let Some(row) = self.objection(ask) {
+            return FetchStep::Done(row);
         }
-        let limit = self.readable_end(ask.committed);
-        if ask.offset >= limit {
+        let limit = self.end_for(ask.end());
+        // Or no follower would ever be in sync again.
+        let offset = if ask.end() == ReadEnd::LogEnd { self.behind_holes(ask.offset) } else { ask.offset };
+        if offset >= limit {
             return FetchStep::Done(self.row(ask.committed));
         }
         let Ok(most) = u32::try_from(ask.max_bytes) else {
             return FetchStep::Done(Fetched::error(ErrorCode::UnknownServerError));
         };
-        match self.log.locate(ask.offset, most, limit, true) {
+        match self.log.locate(offset, most, limit, true) {
             Ok(Located::Empty) => FetchStep::Done(self.row(ask.committed)),
             Ok(Located::Lookup(lookup)) => FetchStep::Lookup(lookup),
             Ok(Located::Range(range)) => {
@@ -108,7 +176,7 @@ impl Partition {
     }
 
     /// A row without records. Whoever reads committed hears of what was aborted, even if that is nothing.
-    fn row(&self, committed: bool) -> Fetched {
+    pub(super) fn row(&self, committed: bool) -> Fetched {
         Fetched {
             error: ErrorCode::None,
             hw: self.hw(),
@@ -118,7 +186,9 @@ impl Partition {
             diverging: None,
             watching: false,
             aborted: committed.then(Box::default),
-            leader: None,
+            end: self.log.end(),
+            preferred: BrokerId::NONE,
+            is_urgent: false,
         }
     }
 
@@ -130,12 +200,35 @@ impl Partition {
         Ok((epoch < ask.last_fetched_epoch || end < ask.offset).then_some((epoch, end)))
     }
 
-    /// Leaves a watch with a fetch that has not found enough.
-    pub fn maybe_watch(&mut self, ask: &FetchAsk, asker: Asker, row: &mut Fetched) {
+    /// A row is about to be given to a fetch. One that has not found enough leaves a watch.
+    pub(super) fn hand_out(
+        &mut self,
+        now: Now,
+        ask: &FetchAsk,
+        asker: Asker,
+        row: &mut Fetched,
+        throttles: &mut Throttles,
+    ) {
+        if row.error != ErrorCode::None {
+            return;
+        }
         let found = row.plan.as_ref().map_or(0, |plan| plan.len);
-        if i64::from(found) < i64::from(ask.watch_below) && row.error == ErrorCode::None {
-            let (committed, from) = (ask.committed, ask.offset);
-            self.watches.push(Watch { asker, committed, from, seen: self.readable_end(committed) });
+        let (mut from, mut hw) = (ask.offset, Offset(i64::MAX));
+        if let FetchedBy::Follower(replica) = &ask.by {
+            from = row.log_start;
+            // A follower's high watermark goes no further than its log.
+            if replica.hw < ask.offset {
+                hw = replica.hw;
+            }
+            let is_awaited = !self.deletions.is_empty() && (Offset::ZERO..from).contains(&replica.log_start);
+            row.is_urgent = hw < row.hw || is_awaited;
+            if self.is_throttled {
+                throttles.record(now.mono, Side::Leader, u64::from(found));
+            }
+        }
+        if i64::from(found) < i64::from(ask.watch_below) && !row.is_urgent {
+            let end = ask.end();
+            self.watches.push(Watch { asker, end, hw, from, seen: self.end_for(end) });
             row.watching = true;
         }
     }
@@ -147,22 +240,25 @@ impl Partition {
         self.watches.len() < before
     }
 
-    /// Hands out the watches whose readable end has moved, or that read what is deleted by now; all of them when the partition stops
-    /// leading.
+    /// Hands out all watches.
+    pub(super) fn fire_all(&mut self, fired: &mut Vec<Asker>) {
+        fired.extend(self.watches.drain(..).map(|watch| watch.asker));
+    }
+
+    /// Hands out the watches whose readable end has moved, or that read what is deleted by now.
     pub fn fire(&mut self, fired: &mut Vec<Asker>) {
         if self.watches.is_empty() {
             return;
         }
-        let leads = matches!(self.role, Role::Leader(_));
-        let (hw, lso, start) = (self.hw(), self.log.last_stable_offset(), self.log.log_start());
-        self.watches.retain(|watch| {
-            let end = if watch.committed { lso } else { hw };
-            let keep = leads && end <= watch.seen && start <= watch.from;
+        let (hw, start, mut watches) = (self.hw(), self.log.log_start(), std::mem::take(&mut self.watches));
+        watches.retain(|watch| {
+            let keep = self.end_for(watch.end) <= watch.seen && hw <= watch.hw && start <= watch.from;
             if !keep {
                 fired.push(watch.asker);
             }
             keep
         });
+        self.watches = watches;
     }
 }
 
@@ -179,7 +275,9 @@ impl Fetched {
             diverging: None,
             watching: false,
             aborted: None,
-            leader: None,
+            end: Offset::NONE,
+            preferred: BrokerId::NONE,
+            is_urgent: false,
         }
     }
 }

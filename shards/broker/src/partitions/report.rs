@@ -25,7 +25,7 @@ impl Partitions {
 
 fn of_entry(key: PartitionKey, entry: &Entry) -> Option<PartitionReport> {
     match &entry.life {
-        Life::Open(partition) => Some(of(partition)),
+        Life::Open(partition) | Life::Truncating(partition) => Some(of(partition)),
         Life::Offline => Some(PartitionReport {
             topic: Arc::clone(&entry.topic),
             partition: key.partition.0,
@@ -52,7 +52,7 @@ fn of(partition: &Partition) -> PartitionReport {
         is_led: matches!(partition.role, Role::Leader(_)),
         is_offline: partition.role == Role::Offline,
         replicas,
-        isr: partition.isr_count,
+        isr: partition.isr.members.len() as i32,
         min_isr: partition.config.min_insync_replicas.min(replicas),
         producers: log.producers().count() as u64,
         producers_dropped: log.producers().dropped_count(),

@@ -156,7 +156,8 @@ impl Search {
             })
         };
         match timestamp.0 {
-            special::LATEST => at(end_of(partition, end), epoch),
+            special::LATEST if is_behind(partition, end) => unseen(partition, end),
+            special::LATEST => at(partition.end_for(end), epoch),
             special::EARLIEST | special::EARLIEST_LOCAL => {
                 let start = partition.log.log_start();
                 at(start, partition.epoch_of(start))
@@ -164,7 +165,7 @@ impl Search {
             special::LATEST_TIERED | special::EARLIEST_PENDING_UPLOAD => at(Offset::NONE, LeaderEpoch::NONE),
             special::MAX_TIMESTAMP => Self::max(partition, end, 0),
             _ => match partition.log.offset_for_timestamp(timestamp) {
-                storage::log::TimeAnswer::None => at(Offset::NONE, LeaderEpoch::NONE),
+                storage::log::TimeAnswer::None => unseen(partition, end),
                 storage::log::TimeAnswer::Lookup(lookup) => Self::read(Goal::Time(timestamp, end), lookup, 0),
             },
         }
@@ -245,9 +246,9 @@ impl Search {
             }
             (Reading::Batch(looked_up, range), Brought::Record(found)) => match (*found, self.goal) {
                 (Some((offset, _)), Goal::Time(_, end) | Goal::Max(_, end))
-                    if offset >= end_of(partition, end) =>
+                    if offset >= partition.end_for(end) =>
                 {
-                    Step::Done(nothing())
+                    unseen(partition, end)
                 }
                 // The log start has passed it meanwhile.
                 (Some((offset, _)), Goal::Time(..)) if offset < partition.log.log_start() => {
@@ -289,12 +290,15 @@ impl Search {
     }
 }
 
-fn end_of(partition: &Partition, end: ReadEnd) -> Offset {
-    match end {
-        ReadEnd::LastStable => partition.readable_end(true),
-        ReadEnd::HighWatermark => partition.readable_end(false),
-        ReadEnd::LogEnd => partition.log.end(),
-    }
+/// Whether a consumer may have seen more under the leader before than it would now (KIP-207).
+fn is_behind(partition: &Partition, end: ReadEnd) -> bool {
+    end != ReadEnd::LogEnd && partition.hw() < partition.isr.epoch_start
+}
+
+/// The answer where nothing is found that may be seen.
+fn unseen(partition: &Partition, end: ReadEnd) -> Step {
+    let error = if is_behind(partition, end) { ErrorCode::OffsetNotAvailable } else { ErrorCode::None };
+    Step::Done(crate::partitions::partition::no_offset(error))
 }
 
 fn nothing() -> Answer {

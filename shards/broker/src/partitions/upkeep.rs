@@ -48,6 +48,8 @@ pub enum Round {
     Clean,
     /// Producers that were not heard of for long.
     Expiry,
+    /// Followers that do not keep up. Begins when there is a first follower.
+    Lag,
 }
 
 /// Something to be removed later.
@@ -64,6 +66,8 @@ pub(super) struct Upkeep {
     removals: Vec<(Mono, Removal)>,
     /// Partitions whose configs ask for a sync by age and that may have something unsynced.
     unsynced: Vec<PartitionKey>,
+    /// Whether [`Round::Lag`] has begun.
+    has_followers: bool,
 }
 
 /// How often things are done, by the settings of the node.
@@ -91,7 +95,13 @@ impl Upkeep {
             expiry_ms: i64::from(fixed.producer_id_expiration_check_interval_ms).max(1),
             initial_ms: fixed.log_initial_task_delay_ms.max(0),
         };
-        Self { intervals, rounds: Vec::new(), removals: Vec::new(), unsynced: Vec::new() }
+        Self {
+            intervals,
+            rounds: Vec::new(),
+            removals: Vec::new(),
+            unsynced: Vec::new(),
+            has_followers: false,
+        }
     }
 
     fn period_ms(&self, node: &Node, round: Round) -> i64 {
@@ -103,6 +113,7 @@ impl Upkeep {
                 node.layers.settings.read::<i64>("log.cleaner.backoff.ms").max(CLEAN_CHECK_MS_MIN)
             }
             Round::Expiry => self.intervals.expiry_ms,
+            Round::Lag => (node.identity.config.fixed.replica_lag_time_max_ms / 2).max(1),
         }
     }
 }
@@ -118,6 +129,22 @@ impl Partitions {
                 _ => self.upkeep.period_ms(node, round),
             };
             node.timers.insert(now.mono.after_ms(first_ms), Due::Round(round));
+        }
+    }
+
+    /// A partition has followers.
+    pub(super) fn begin_lag_checks(&mut self, now: Now, node: &mut Node) {
+        if !std::mem::replace(&mut self.upkeep.has_followers, true) {
+            node.timers
+                .insert(now.mono.after_ms(self.upkeep.period_ms(node, Round::Lag)), Due::Round(Round::Lag));
+        }
+    }
+
+    /// Brokers have come or gone: nothing is to wait for one that is fenced.
+    pub(super) fn check_lags_anew(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
+        if self.upkeep.has_followers && !self.are_closing() {
+            self.upkeep.rounds.retain(|(round, _)| *round != Round::Lag);
+            self.begin_round(now, node, Round::Lag, effects);
         }
     }
 
@@ -137,6 +164,7 @@ impl Partitions {
             Due::FileWork => self.retry_all(node, effects),
             Due::Removal => self.remove_due(now, node, effects),
             Due::Produces(key) => self.expire_produces(now, node, key),
+            Due::Deletions(key) => self.settle_leader(now, node, key),
             Due::Early(key) => self.expire_early(now, key),
             Due::Admission => self.ask_again(now, node),
             Due::Open(key) => {
@@ -160,7 +188,9 @@ impl Partitions {
                 std::mem::take(&mut self.changed)
             }
             Round::Sync => std::mem::take(&mut self.upkeep.unsynced),
-            Round::Retention | Round::Clean | Round::Expiry => self.entries.keys().copied().collect(),
+            Round::Retention | Round::Clean | Round::Expiry | Round::Lag => {
+                self.entries.keys().copied().collect()
+            }
         };
         if round == Round::Clean {
             self.cleaner.seen.looked_at = Some(now.wall);
@@ -186,6 +216,7 @@ impl Partitions {
                 Round::Sync => part.iter().for_each(|key| self.sync_if_due(now, node, *key, effects)),
                 Round::Retention => part.iter().for_each(|key| self.retain(now, node, *key, effects)),
                 Round::Clean => part.iter().for_each(|key| self.weigh(now, node, *key, effects)),
+                Round::Lag => part.iter().for_each(|key| self.check_lag(now, node, *key)),
                 Round::Expiry => part.iter().for_each(|key| {
                     if let Some(partition) = self.get(*key) {
                         partition.log.expire_producers(now);

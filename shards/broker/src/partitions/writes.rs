@@ -46,7 +46,7 @@ impl Partitions {
         };
         let (size, end) = (partition.written_size(), partition.log.end());
         let back = partition.appended(token, result, &mut self.answers);
-        if result.is_ok() {
+        if result.is_ok() && partition.followed().is_none() {
             let counts = node.metrics.topics.of(partition.place);
             counts.bytes_in += size;
             counts.messages_in += (partition.log.end().0 - end.0) as u64;
@@ -263,7 +263,8 @@ impl Partitions {
                     Some(partition) if partition.log.is_owed(&work) => {
                         self.work_on(node, key, *work, effects);
                     }
-                    _ => {}
+                    // A truncation may have waited for it.
+                    _ => self.cuts.push(key),
                 },
                 Again::Sync(plan) => {
                     if self.get(key).is_some() {

@@ -147,6 +147,7 @@ impl Shard {
                 self.on_lifecycle(now, message, effects);
             }
             Mesh::Used(used) => self.node.quotas.heard(now.mono, used),
+            Mesh::Throttled(bytes) => self.partitions.throttles.heard(now.mono, bytes),
             Mesh::LogLevel { logger, level } => self.node.loggers.set(logger, level),
             Mesh::Stop => effects.push(Effect::Stopped),
             Mesh::Learn { key, outcome } => self.partitions.learn(key, &outcome),

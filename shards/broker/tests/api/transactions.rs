@@ -13,7 +13,7 @@ use protocol::records::{BatchBuilder, Batches};
 use protocol::{Offset, ProducerEpoch, ProducerId};
 use sim::rig::Rig;
 use sim::rig::clients::Sent;
-use sim::rig::records::{partition, partition_in, uuid};
+use sim::rig::records::{partition_in, uuid};
 
 const UNVERIFIED: (&str, &str) = ("transaction.partition.verification.enable", "false");
 
@@ -306,9 +306,9 @@ fn a_marker_is_answered_when_it_is_committed_and_not_where_it_is_lost() {
 fn a_marker_waits_for_the_replicas_of_a_batch_and_no_longer_than_its_leader_leads() {
     let mut rig = node(&[UNVERIFIED]);
     assert_eq!(produce(&mut rig, 11, (7, 0), 0), (0, 0));
-    rig.apply(&[partition(1, 0, &[1, 2], &[1, 2], 1)]);
+    rig.apply(&[partition_in(6, 1, 0, &[1, 2], &[1, 2], 1)]);
     let sent = rig.send(1, &marker((7, 0), 0, true));
     assert!(rig.answer(sent).is_none());
-    rig.apply(&[partition_in(6, 1, 0, &[1, 2], &[1, 2], 2)]);
+    rig.apply(&[partition_in(7, 1, 0, &[1, 2], &[1, 2], 2)]);
     assert!(rig.answer(sent).is_some_and(|answer| answer.markers[0].topics[0].partitions[0].error_code == 6));
 }

@@ -8,7 +8,7 @@ use protocol::{Offset, ProducerEpoch, ProducerId, Timestamp};
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
 use sim::rig::clients::Sent;
-use sim::rig::records::{config, partition};
+use sim::rig::records::{config, partition_in};
 
 use crate::trouble::fetch_from;
 
@@ -140,7 +140,7 @@ fn a_produce_is_not_timed_out_by_a_slow_sync() {
 #[test]
 fn a_retry_waits_for_replicas_no_longer_than_it_says() {
     let mut rig = with_topic(&[]);
-    rig.apply(&[partition(1, 0, &[1, 2], &[1, 2], 1)]);
+    rig.apply(&[partition_in(6, 1, 0, &[1, 2], &[1, 2], 1)]);
     for _ in 0..2 {
         let sent = produce(&mut rig, -1, 1_000);
         assert_eq!(code(&mut rig, sent), None);
@@ -152,10 +152,10 @@ fn a_retry_waits_for_replicas_no_longer_than_it_says() {
 #[test]
 fn a_replica_that_falls_out_of_sync_is_no_longer_waited_for() {
     let mut rig = with_topic(&[]);
-    rig.apply(&[partition(1, 0, &[1, 2], &[1, 2], 1)]);
+    rig.apply(&[partition_in(6, 1, 0, &[1, 2], &[1, 2], 1)]);
     let sent = produce(&mut rig, -1, 30_000);
     assert_eq!(code(&mut rig, sent), None);
-    rig.apply(&[partition(1, 0, &[1, 2], &[1], 1)]);
+    rig.apply(&[partition_in(7, 1, 0, &[1, 2], &[1], 1)]);
     assert_eq!(code(&mut rig, sent), Some(0));
 }
 

@@ -15,6 +15,7 @@ use broker::event::{ConnId, CoreId, Event, IoResult, Issuer, Token};
 use broker::machine::Machine;
 use broker::mesh::{Answer, Ask, Asker, Change, Fetched, Mesh, PartitionKey, Who};
 use broker::node::Identity;
+use broker::partitions::reads::{FetchAsk, FetchedBy};
 use bytes::{Bytes, BytesMut};
 use protocol::client::produce::{
     PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceResponse,
@@ -173,14 +174,15 @@ impl Guests {
         if *next >= *end {
             hosted.state = State::Serving(*epoch);
         } else if !std::mem::replace(is_asking, true) {
-            let ask = Ask::Fetch {
+            let ask = Ask::Fetch(FetchAsk {
+                by: FetchedBy::LeadersClient,
                 offset: *next,
                 max_bytes: READ_BYTES_MAX,
                 leader_epoch: *epoch,
                 last_fetched_epoch: LeaderEpoch::NONE,
                 committed: false,
                 watch_below: 0,
-            };
+            });
             self.ask(key, Question::Load, ask, effects);
         }
     }

@@ -39,8 +39,8 @@ pub(super) const TOPIC: &[Key] = &[
     string("message.timestamp.type", "CreateTime").one_of(&["CreateTime", "LogAppendTime"]),
     long("message.timestamp.before.max.ms", "9223372036854775807").at_least(0),
     long("message.timestamp.after.max.ms", "3600000").at_least(0),
-    list("leader.replication.throttled.replicas", "").rule(Rule::ThrottledReplicas).unbuilt(),
-    list("follower.replication.throttled.replicas", "").rule(Rule::ThrottledReplicas).unbuilt(),
+    list("leader.replication.throttled.replicas", "").rule(Rule::ThrottledReplicas),
+    list("follower.replication.throttled.replicas", "").rule(Rule::ThrottledReplicas),
     boolean("remote.storage.enable", "false").unbuilt(),
     long("local.retention.ms", "-2").at_least(-2).unbuilt(),
     long("local.retention.bytes", "-2").at_least(-2).unbuilt(),
@@ -89,8 +89,8 @@ pub(super) const CLIENT_METRICS: &[Key] =
 
 /// Broker keys that exist only at run time: the limits of replication traffic.
 pub(super) const DYNAMIC_ONLY: &[Key] = &[
-    long("leader.replication.throttled.rate", "9223372036854775807").at_least(0).cluster_wide().unbuilt(),
-    long("follower.replication.throttled.rate", "9223372036854775807").at_least(0).cluster_wide().unbuilt(),
+    long("leader.replication.throttled.rate", "9223372036854775807").at_least(0).cluster_wide(),
+    long("follower.replication.throttled.rate", "9223372036854775807").at_least(0).cluster_wide(),
     long("replica.alter.log.dirs.io.max.bytes.per.second", "9223372036854775807").at_least(0).cluster_wide(),
 ];
 

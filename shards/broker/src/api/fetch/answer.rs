@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use protocol::ErrorCode;
-use protocol::client::fetch::{EpochEndOffset, LeaderIdAndEpoch};
+use protocol::client::fetch::{EpochEndOffset, LeaderIdAndEpoch, NodeEndpoint};
 use protocol::wire::EncodeError;
 use protocol::writers::{FetchResponseWriter, FetchRow as SaidRow};
 
@@ -11,10 +11,13 @@ use crate::api::fetch::cold::ColdRange;
 use crate::api::fetch::session::Row as SessionRow;
 use crate::api::fetch::stream::{self, Source, Stream};
 use crate::api::fetch::wait::{FetchRow, FetchWait};
+use crate::api::leaders::Leaders;
 use crate::api::{Cx, Outcome};
 use crate::connections::reply::{self, FileRange};
+use crate::event::ListenerId;
 use crate::mesh::Fetched;
-use crate::metrics::Metrics;
+use crate::node::Node;
+use crate::partitions::reads::FetchedBy;
 
 /// The ranges that follow the header fields, each with its place behind them.
 struct Ranges<'a> {
@@ -31,7 +34,7 @@ pub fn answer(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
     let mut ranges = Ranges { files: &mut cx.scratch.pieces, cold: Vec::new(), size: 0 };
     ranges.files.clear();
     let throttle_ms = cx.client.throttle_ms();
-    let written = put_body(out, &mut ranges, &mut cx.node.metrics, throttle_ms, fetch)
+    let written = put_body(out, &mut ranges, cx.node, cx.client.listener, throttle_ms, fetch)
         .and_then(|()| reply::end(out, from, ranges.size));
     if written.is_err() {
         out.truncate(from);
@@ -66,7 +69,7 @@ fn note_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
             hw: answer.hw,
             log_start: answer.log_start,
             records: row.given,
-            diverging: answer.diverging.is_some(),
+            is_urgent: answer.diverging.is_some() || answer.is_urgent,
         };
         let say = session.note(row.place, row_said);
         if incremental && !say {
@@ -78,12 +81,14 @@ fn note_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 fn put_body(
     out: &mut Vec<u8>,
     ranges: &mut Ranges<'_>,
-    metrics: &mut Metrics,
+    node: &mut Node,
+    listener: ListenerId,
     throttle_ms: i32,
     fetch: &mut FetchWait,
 ) -> Result<(), EncodeError> {
     let (version, session) = (fetch.head.version, fetch.session);
     let mut writer = FetchResponseWriter::begin(out, version, throttle_ms, 0, session, topics_said(fetch))?;
+    let (metrics, mut leaders) = (&mut node.metrics, Leaders::new(&node.image));
     let mut number = 0;
     while number < fetch.rows.len() {
         if fetch.rows[number].answer.is_none() {
@@ -95,20 +100,44 @@ fn put_body(
         let end = number + fetch.rows[number..].iter().take_while(|row| of_topic(row)).count();
         let count = fetch.rows[number..end].iter().filter(|row| row.answer.is_some()).count();
         writer.topic(out, fetch.name(topic), fetch.id(topic), count)?;
-        let (place, size) = (fetch.place(topic), ranges.size);
+        let (id, place) = (fetch.id(topic), fetch.place(topic));
         for row in &mut fetch.rows[number..end] {
             if let Some(answer) = row.answer.take() {
+                let (mut leader, before) = (LeaderIdAndEpoch::default(), ranges.size);
                 if answer.error != ErrorCode::None {
                     metrics.fetch_failed(place, answer.error);
+                    if version >= 16
+                        && matches!(
+                            answer.error,
+                            ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch
+                        )
+                    {
+                        (leader.leader_id, leader.leader_epoch) = leaders.name("", id, row.partition);
+                    }
                 }
-                put_row(out, &mut writer, ranges, answer, row, version)?;
+                put_row(out, &mut writer, ranges, answer, row, leader)?;
+                let size = (ranges.size - before) as u64;
+                let FetchedBy::Follower(replica) = &fetch.by else {
+                    metrics.topics.of(place).bytes_out += size;
+                    continue;
+                };
+                metrics.replication.bytes_out += size;
+                let image = row
+                    .key
+                    .filter(|_| size > 0)
+                    .and_then(|key| node.image.partition(key.topic, key.partition));
+                if image.is_some_and(|image| image.adding.contains(&replica.id)) {
+                    metrics.replication.reassignment_bytes_out += size;
+                }
             }
         }
-        metrics.topics.of(place).bytes_out += (ranges.size - size) as u64;
         metrics.fetch_rows += count as u64;
         number = end;
     }
-    writer.end(out, &[])
+    let endpoints = leaders.endpoints(&node.listener(listener).name, |node_id, host, port, rack| {
+        NodeEndpoint { node_id, host: host.into(), port, rack: rack.map(Into::into) }
+    });
+    writer.end(out, &endpoints)
 }
 
 /// How many topics the answer has: rows of one topic that follow one another make one.
@@ -130,7 +159,7 @@ fn put_row(
     ranges: &mut Ranges<'_>,
     mut answer: Fetched,
     row: &mut FetchRow,
-    version: i16,
+    current_leader: LeaderIdAndEpoch,
 ) -> Result<(), EncodeError> {
     let hot = answer.plan.take_if(|plan| row.given > 0 && plan.resident);
     let hot = hot.map(|plan| FileRange { file: plan.file, position: plan.position, len: row.given });
@@ -146,14 +175,12 @@ fn put_row(
         last_stable_offset: answer.lso.0,
         log_start_offset: answer.log_start.0,
         aborted_transactions: answer.aborted.as_deref(),
+        current_leader,
+        preferred_read_replica: answer.preferred.0,
         ..SaidRow::default()
     };
     if let Some((epoch, end_offset)) = answer.diverging.as_deref() {
         said.diverging_epoch = EpochEndOffset { epoch: epoch.0, end_offset: end_offset.0 };
-    }
-    // From version 16 on (KIP-951).
-    if let Some((leader, epoch)) = answer.leader.filter(|_| version >= 16) {
-        said.current_leader = LeaderIdAndEpoch { leader_id: leader.0, leader_epoch: epoch.0 };
     }
     let at = writer.partition(out, &said, Some(len as usize))?;
     ranges.size += len as usize;

@@ -43,9 +43,9 @@ enum Piece {
 }
 
 impl ColdRange {
-    /// The first `len` bytes of what answers a fetch from `from`; all of it lies below `hw`.
+    /// The first `len` bytes of what answers a fetch from `from`; all of it lies below `end`.
     #[must_use]
-    pub fn new(key: PartitionKey, plan: &ReadRange, len: u32, from: Offset, hw: Offset) -> Box<Self> {
+    pub fn new(key: PartitionKey, plan: &ReadRange, len: u32, from: Offset, end: Offset) -> Box<Self> {
         Box::new(Self {
             key,
             segment: plan.segment,
@@ -53,7 +53,7 @@ impl ColdRange {
             asked: plan.position,
             sent: plan.position,
             end: plan.position + u64::from(len),
-            checker: Checker::new(plan.position, from, hw),
+            checker: Checker::new(plan.position, from, end),
             pieces: VecDeque::new(),
             is_cut: false,
         })

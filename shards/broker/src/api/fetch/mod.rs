@@ -8,7 +8,7 @@
 //!
 //! Versions: 5 log start offset; 7 sessions (KIP-227); 9 leader epoch; 11 rack; 12 flexible, divergence; 13 topic ids;
 //! 15 replica state; 16 node endpoints; 17 directory ids; 18 high watermark.
-//! Not implemented: followers (a fetch with a replica id is served as a consumer's would be), preferred read replicas.
+//! A follower's fetch is one like any other here, but that no client's quota holds for it.
 
 pub mod answer;
 pub mod cold;
@@ -37,7 +37,7 @@ use crate::metrics::TopicPlace;
 use crate::node::quotas::Kind;
 use crate::node::{Node, TopicEntry};
 use crate::partitions::Partitions;
-use crate::partitions::reads::FetchAsk;
+use crate::partitions::reads::{FetchedBy, Replica};
 use crate::turn::Turn;
 
 /// First reads of one fetch at most: rows can be very small.
@@ -87,15 +87,15 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
     }
     let mut fetch = cx.waiting.fetch(cx.head);
     fetch.since = cx.now.mono;
-    fetch.committed = request.isolation_level == 1;
+    fetch.by = fetched_by(cx, request);
+    fetch.committed = request.isolation_level == 1 && !fetch.is_of_follower();
     fetch.max_bytes = i64::from(request.max_bytes.min(cx.node.identity.config.fixed.fetch_max_bytes));
-    if cx.node.quotas.are_set(Kind::Fetch) {
+    if cx.node.quotas.are_set(Kind::Fetch) && !fetch.is_of_follower() {
         fetch.max_bytes = fetch.max_bytes.min(cx.client.most_at_once(cx.node, Kind::Fetch) as i64);
     }
     fetch.min_bytes = i64::from(request.min_bytes).min(fetch.max_bytes);
     fetch.deadline = cx.now.mono.after_ms(i64::from(request.max_wait_ms));
-    let replica = if cx.head.version >= 15 { request.replica_state.replica_id } else { request.replica_id };
-    collect(cx, request, opening, replica >= 0, &mut fetch);
+    collect(cx, request, opening, fetch.is_of_follower(), &mut fetch);
     if !(0..=1).contains(&request.isolation_level) && fetch.rows.iter().any(|row| row.answer.is_none()) {
         if !fetch.incremental {
             cx.fetch_sessions.remove(fetch.session);
@@ -109,9 +109,6 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
     {
         // Kafka takes it for what is left for the first partition, and for the others it is nothing then.
         row.wanted.max_bytes = -1;
-    }
-    if replica >= 0 {
-        refuse_strangers(cx.node, BrokerId(replica), &mut fetch);
     }
     let watch = request.max_wait_ms > 0 && fetch.min_bytes > 0;
     fetch.watch_below = if watch { fetch.min_bytes.clamp(0, i64::from(i32::MAX)) as i32 } else { 0 };
@@ -132,7 +129,7 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
     }
     if fetch.reading == 0 && fetch.rows.iter().all(|row| row.cold.is_none()) {
         fetch.share();
-        if cx.node.quotas.are_set(Kind::Fetch) {
+        if cx.node.quotas.are_set(Kind::Fetch) && !fetch.is_of_follower() {
             charge(cx, &mut fetch);
         }
         read_cold(cx, &mut fetch);
@@ -151,7 +148,7 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
 
 /// A watch has fired: its row is asked for again.
 pub fn ask_again(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, row: u32) -> Outcome {
-    if let Some(answer) = ask_row(cx, &fetch, row) {
+    if let Some(answer) = ask_row(cx, &fetch, row, false) {
         fetch.fill(row, answer);
     }
     proceed(cx, fetch)
@@ -217,17 +214,27 @@ fn unreadable(cx: &mut Cx<'_>, request: &FetchRequestView<'_>) -> Outcome {
     })
 }
 
-/// A replica that is none of a partition's may not fetch it as one, nor may the leader itself.
-fn refuse_strangers(node: &Node, replica: BrokerId, fetch: &mut FetchWait) {
-    for row in &mut fetch.rows {
-        let Some(key) = row.key else { continue };
-        let partition = node.image.partition(key.topic, key.partition);
-        if let Some(partition) = partition.filter(|p| !p.replicas.contains(&replica) || p.leader == replica) {
-            let mut answer = Fetched::error(ErrorCode::NotLeaderOrFollower);
-            answer.leader = Some((partition.leader, partition.leader_epoch));
-            row.answer = Some(answer);
-        }
+fn fetched_by(cx: &Cx<'_>, request: &FetchRequestView<'_>) -> FetchedBy {
+    let id = if cx.head.version >= 15 { request.replica_state.replica_id } else { request.replica_id };
+    if id >= 0 {
+        let (id, broker_epoch) = (BrokerId(id), Offset(request.replica_state.replica_epoch));
+        return FetchedBy::Follower(Replica {
+            id,
+            broker_epoch,
+            log_start: Offset::NONE,
+            hw: Offset::NONE,
+            is_fresh: true,
+        });
     }
+    if cx.head.version < 11 && id != super::list_offsets::DEBUGGING {
+        return FetchedBy::LeadersClient;
+    }
+    if !cx.node.selects_by_rack || request.rack_id.is_empty() {
+        return FetchedBy::Consumer { neighbour: None };
+    }
+    let rack = request.rack_id.to_lossy();
+    let neighbour = cx.node.image.alive_brokers().find(|broker| broker.rack.as_deref() == Some(&*rack));
+    FetchedBy::Consumer { neighbour: neighbour.map(|broker| broker.id) }
 }
 
 /// Makes the rows, from the request or from the session it continues.
@@ -366,6 +373,7 @@ fn wanted(partition: &FetchPartitionView) -> Wanted {
         leader_epoch: LeaderEpoch(partition.current_leader_epoch.max(-1)),
         last_fetched_epoch: LeaderEpoch(partition.last_fetched_epoch),
         log_start: Offset(partition.log_start_offset),
+        hw: Offset(partition.high_watermark),
     }
 }
 
@@ -414,25 +422,16 @@ fn ask_all(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
         if fetch.rows[number].answer.is_some() {
             continue;
         }
-        if let Some(answer) = ask_row(cx, fetch, number as u32) {
+        if let Some(answer) = ask_row(cx, fetch, number as u32, true) {
             fetch.fill(number as u32, answer);
         }
     }
 }
 
 /// Asks the owner of one row; `None` when the answer comes later.
-fn ask_row(cx: &mut Cx<'_>, fetch: &FetchWait, number: u32) -> Option<Fetched> {
-    let row = &fetch.rows[number as usize];
-    let key = row.key?;
-    let ask = Ask::Fetch {
-        offset: row.wanted.offset,
-        max_bytes: row.wanted.max_bytes,
-        leader_epoch: row.wanted.leader_epoch,
-        last_fetched_epoch: row.wanted.last_fetched_epoch,
-        committed: fetch.committed,
-        watch_below: fetch.watch_below,
-    };
-    send_ask(cx, number, key, ask)
+fn ask_row(cx: &mut Cx<'_>, fetch: &FetchWait, number: u32, is_fresh: bool) -> Option<Fetched> {
+    let key = fetch.rows[number as usize].key?;
+    send_ask(cx, number, key, Ask::Fetch(fetch.ask(number as usize, is_fresh)))
 }
 
 fn send_ask(cx: &mut Cx<'_>, number: u32, key: PartitionKey, ask: Ask) -> Option<Fetched> {
@@ -486,15 +485,7 @@ fn ask_damaged(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
             continue;
         };
         fetch.missing += 1;
-        let row = &fetch.rows[number];
-        let ask = FetchAsk {
-            offset: row.wanted.offset,
-            max_bytes: row.wanted.max_bytes,
-            leader_epoch: row.wanted.leader_epoch,
-            last_fetched_epoch: row.wanted.last_fetched_epoch,
-            committed: fetch.committed,
-            watch_below: fetch.watch_below,
-        };
+        let ask = fetch.ask(number, false);
         let ask = Ask::Damaged { ask, segment: plan.segment, position: plan.position as u32 };
         if let Some(answer) = send_ask(cx, number as u32, key, ask) {
             fetch.fill(number as u32, answer);

@@ -48,6 +48,8 @@ pub struct Wanted {
     pub last_fetched_epoch: LeaderEpoch,
     /// A follower's log start.
     pub log_start: Offset,
+    /// The high watermark that a follower knows.
+    pub hw: Offset,
 }
 
 /// A topic as the client named it, by name or by id (the other one is empty).
@@ -209,7 +211,7 @@ impl Session {
     /// bytes it gives.
     pub fn note(&mut self, place: u64, row: Row) -> bool {
         let Some(member) = self.members.get_mut(&place) else { return true };
-        let mut say = row.records > 0 || row.diverging || row.error != ErrorCode::None;
+        let mut say = row.records > 0 || row.is_urgent || row.error != ErrorCode::None;
         say |= member.hw != row.hw.0 || member.log_start != row.log_start.0 || member.failed;
         member.failed = row.error != ErrorCode::None;
         member.hw = row.hw.0;
@@ -236,8 +238,8 @@ pub struct Row {
     pub log_start: Offset,
     /// How many bytes of records it gives.
     pub records: u32,
-    /// Whether it tells the client to truncate.
-    pub diverging: bool,
+    /// Whether it tells the client to truncate, or something else that cannot wait.
+    pub is_urgent: bool,
 }
 
 /// The sessions that a core holds.
@@ -432,10 +434,11 @@ pub mod tests {
         leader_epoch: LeaderEpoch::NONE,
         last_fetched_epoch: LeaderEpoch::NONE,
         log_start: Offset(-1),
+        hw: Offset(i64::MAX),
     };
 
     fn row(hw: i64, records: u32) -> Row {
-        Row { error: ErrorCode::None, hw: Offset(hw), log_start: Offset(0), records, diverging: false }
+        Row { error: ErrorCode::None, hw: Offset(hw), log_start: Offset(0), records, is_urgent: false }
     }
 
     #[test]

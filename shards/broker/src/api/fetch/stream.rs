@@ -22,7 +22,7 @@ use crate::connections::reply::{FileRange, RequestHead};
 use crate::effect::Effect;
 use crate::event::{IoResult, Issuer, Token};
 use crate::mesh::{Ask, Mesh};
-use crate::partitions::reads::FetchAsk;
+use crate::partitions::reads::{FetchAsk, FetchedBy};
 
 /// A piece: small enough to stay in a core's cache between being read, checked and sent.
 pub const PIECE_SIZE: u32 = 256 << 10;
@@ -236,6 +236,7 @@ fn report(cx: &mut Cx<'_>, range: &ColdRange, unsound: Unsound) {
         last_fetched_epoch: LeaderEpoch::NONE,
         committed: false,
         watch_below: 0,
+        by: FetchedBy::LeadersClient,
     };
     let ask = Ask::Damaged { ask, segment: range.segment, position: unsound.position as u32 };
     cx.ask_owner(0, range.key, ask);

@@ -16,6 +16,7 @@ use crate::connections::reply::RequestHead;
 use crate::event::{IoResult, Token};
 use crate::mesh::{Fetched, PartitionKey};
 use crate::metrics::TopicPlace;
+use crate::partitions::reads::{FetchAsk, FetchedBy};
 
 /// One partition of a fetch.
 pub struct FetchRow {
@@ -53,7 +54,7 @@ impl FetchRow {
     #[must_use]
     pub fn cold_range(&self, answer: &Fetched) -> Option<Box<ColdRange>> {
         let plan = answer.plan.as_ref().filter(|plan| self.given > 0 && !plan.resident)?;
-        Some(ColdRange::new(self.key?, plan, self.given, self.wanted.offset, answer.hw))
+        Some(ColdRange::new(self.key?, plan, self.given, self.wanted.offset, answer.end))
     }
 }
 
@@ -92,6 +93,8 @@ pub struct FetchWait {
     pub max_bytes: i64,
     /// Up to the last stable offset.
     pub committed: bool,
+    /// Who fetches; what a follower says of each log is in the rows.
+    pub by: FetchedBy,
     /// The session to be told in the answer; 0 for none.
     pub session: i32,
     /// Whether unchanged rows are left out.
@@ -123,6 +126,7 @@ impl FetchWait {
             min_bytes: 0,
             max_bytes: 0,
             committed: false,
+            by: FetchedBy::LeadersClient,
             session: 0,
             incremental: false,
             watch_below: 0,
@@ -206,6 +210,24 @@ impl FetchWait {
         });
     }
 
+    /// What the owner of a row's partition is asked; `is_fresh` when the request has just come.
+    #[must_use]
+    pub fn ask(&self, row: usize, is_fresh: bool) -> FetchAsk {
+        let Wanted { offset, max_bytes, leader_epoch, last_fetched_epoch, log_start, hw } =
+            self.rows[row].wanted;
+        let Self { committed, watch_below, mut by, .. } = *self;
+        if let FetchedBy::Follower(replica) = &mut by {
+            (replica.log_start, replica.hw, replica.is_fresh) = (log_start, hw, is_fresh);
+        }
+        FetchAsk { offset, max_bytes, leader_epoch, last_fetched_epoch, committed, watch_below, by }
+    }
+
+    /// Whether another replica fetches.
+    #[must_use]
+    pub fn is_of_follower(&self) -> bool {
+        matches!(self.by, FetchedBy::Follower(_))
+    }
+
     /// Fills a row that was asked for.
     pub fn fill(&mut self, row: u32, answer: Fetched) {
         let Some(row) = self.rows.get_mut(row as usize) else { return };
@@ -259,7 +281,7 @@ impl FetchWait {
                 continue;
             }
             asked = true;
-            if answer.error != ErrorCode::None || answer.diverging.is_some() {
+            if answer.error != ErrorCode::None || answer.diverging.is_some() || answer.is_urgent {
                 return true;
             }
             if let Some(plan) = &answer.plan {

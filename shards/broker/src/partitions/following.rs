@@ -1,0 +1,340 @@
+//! A partition that another broker leads: from where it is to be fetched, and what becomes of the leader's response.
+//!
+//! Knows no session and no connection; `replicas` does the asking. Invariants:
+//! - A fetch offset acknowledges all before it. So none is named while a write is in flight, or a sync that `flush.messages` asks for.
+//! - A response counts only if leader epoch and offset are still those that were asked with.
+//! - A response that tells of a divergence says nothing else (KAFKA-14704).
+//! - Batches are written as they came, and only if their checksums fit.
+//!
+//! A log with a hole is fetched from the hole. That shows whether the leader has what is missing, and takes this replica out of the ISR.
+//! Only when both are so is the log cut there: nobody who may be elected gives up a committed record.
+
+use bytes::BytesMut;
+use protocol::client::fetch::PartitionData;
+use protocol::{BrokerId, LeaderEpoch, Now, Offset};
+use storage::Placement;
+use storage::batch::{Broken, Header};
+use storage::log::Hole;
+
+use super::Partitions;
+use super::life::{Entry, Life, Stage};
+use super::partition::{Partition, Role};
+use super::throttle::Side;
+use super::truncation::Cut;
+use crate::effect::Effects;
+use crate::mesh::PartitionKey;
+use crate::node::Node;
+
+/// What a follower knows within one leader epoch.
+#[derive(Default)]
+pub(super) struct Following {
+    /// As the leader last said while the logs agreed.
+    pub leader_hw: Offset,
+    leader_start: Offset,
+    /// The log is to be cut as soon as nothing works on it.
+    pub cut: Option<Box<Cut>>,
+    /// Holes before this offset stay: the leader lacks those records too.
+    holes_from: Offset,
+    /// It has named its log end while it was not in sync: the controller may have it in the ISR before the metadata here does.
+    may_have_joined: bool,
+}
+
+/// What a fetch says of a follower's log.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Position {
+    /// In which the leader is believed to lead.
+    pub leader_epoch: LeaderEpoch,
+    /// The next offset that is wanted.
+    pub offset: Offset,
+    /// Of the record before it.
+    pub last_epoch: LeaderEpoch,
+    /// Where the log begins.
+    pub log_start: Offset,
+    /// The high watermark that it knows of (KIP-1166).
+    pub hw: Offset,
+}
+
+/// Whether a follower can be fetched for. It is among [`Partitions::stirred`] when that may have changed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Readiness {
+    /// From here.
+    Ready(Position),
+    /// In a moment.
+    Writing,
+    /// Its files are worked on, which may take long.
+    Paused,
+    /// In so many milliseconds.
+    Throttled(i64),
+}
+
+/// Why a response has brought a follower no further.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Setback {
+    /// It is to be asked for again in a while.
+    Retry,
+    /// Likewise, and a human should know: the leader has sent what cannot be appended.
+    Unsound,
+}
+
+impl Partitions {
+    /// Whom a partition is fetched from.
+    #[must_use]
+    pub fn leader_of(&self, key: PartitionKey) -> Option<BrokerId> {
+        let (Life::Open(partition) | Life::Truncating(partition)) = &self.entries.get(&key)?.life else {
+            return None;
+        };
+        partition.followed().map(|(leader, _)| leader)
+    }
+
+    /// Whether the node stops, so that nothing is to be asked of others any more.
+    #[must_use]
+    pub fn are_closing(&self) -> bool {
+        self.queue.stage >= Stage::Closing
+    }
+
+    /// Whether a follower can be fetched for.
+    pub fn readiness(&mut self, now: Now, node: &Node, key: PartitionKey) -> Readiness {
+        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
+            return Readiness::Paused;
+        };
+        let is_in_sync = partition.isr.members.contains(&node.identity.id);
+        if partition.is_throttled
+            && !is_in_sync
+            && partition.log.end() < partition.following.leader_hw
+            && let wait_ms @ 1.. = self.throttles.wait_ms(now.mono, Side::Follower)
+        {
+            return Readiness::Throttled(wait_ms);
+        }
+        partition.following.may_have_joined &= !is_in_sync;
+        let readiness = partition.readiness(node);
+        if matches!(readiness, Readiness::Ready(position) if position.offset == partition.log.end()) {
+            partition.following.may_have_joined = !is_in_sync;
+        }
+        readiness
+    }
+
+    /// Takes in a row without an error of the leader's response to a fetch from `asked`.
+    pub fn replicate(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        asked: &Position,
+        row: &PartitionData<'_>,
+        effects: &mut Effects,
+    ) -> Result<(), Setback> {
+        let partition = self.still_at(node, key, asked)?;
+        if row.diverging_epoch.epoch >= 0 {
+            let theirs = Offset(row.diverging_epoch.end_offset);
+            let own = partition.log.end_offset_for_epoch(LeaderEpoch(row.diverging_epoch.epoch));
+            let to = own.map_or(theirs, |(_, own)| own.min(theirs));
+            if !(Offset::ZERO..asked.offset).contains(&to) {
+                return Err(Setback::Unsound);
+            }
+            self.cut(node, key, Cut::back_to(to), effects);
+            return Ok(());
+        }
+        let records = row.records.as_deref().unwrap_or_default();
+        let first = Header::parse(records).ok();
+        if let Some(hole) = partition.hole_to_fill(node) {
+            // A leader without records there is throttled, or has nothing from there on.
+            let is_there =
+                first.map_or(Offset(row.high_watermark) <= hole.from, |first| first.base < hole.end);
+            if is_there && !partition.isr.members.contains(&node.identity.id) {
+                self.cut(node, key, Cut::back_to(asked.offset), effects);
+            } else if first.is_some() && !is_there {
+                partition.following.holes_from = hole.end;
+            }
+            return Err(Setback::Retry);
+        }
+        partition.following.leader_hw = Offset(row.high_watermark);
+        partition.following.leader_start = Offset(row.log_start_offset);
+        if let Some(first) = first.filter(|first| first.base < asked.offset && asked.offset <= first.last)
+            && partition.log.log_start() == asked.offset
+        {
+            // The leader's log starts within a batch, which cannot be asked for by its first offset.
+            self.cut(node, key, Cut::anew_at(first.base, records.to_vec()), effects);
+            return Ok(());
+        }
+        self.append_replicated(now, node, key, records, effects)
+    }
+
+    /// The leader has nothing at the offset that was asked for, and its log begins at `start`. Whether that explains it.
+    pub fn on_leader_start(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        asked: &Position,
+        start: Offset,
+        effects: &mut Effects,
+    ) -> Result<bool, Setback> {
+        let partition = self.still_at(node, key, asked)?;
+        if start > partition.log.end() {
+            self.cut(node, key, Cut::anew_at(start, Vec::new()), effects);
+        } else {
+            partition.following.holes_from = start.max(partition.following.holes_from);
+        }
+        Ok(start > asked.offset)
+    }
+
+    /// The same where its log ends at `end`, as after an unclean election.
+    pub fn on_leader_end(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        asked: &Position,
+        end: Offset,
+        effects: &mut Effects,
+    ) -> Result<(), Setback> {
+        self.still_at(node, key, asked)?;
+        if end >= asked.offset {
+            return Err(Setback::Retry);
+        }
+        self.cut(node, key, Cut::back_to(end), effects);
+        Ok(())
+    }
+
+    fn still_at(
+        &mut self,
+        node: &Node,
+        key: PartitionKey,
+        asked: &Position,
+    ) -> Result<&mut Partition, Setback> {
+        let place = |at: &Position| (at.leader_epoch, at.offset);
+        let is_there = |it: &&mut Partition| matches!(it.readiness(node), Readiness::Ready(at) if place(&at) == place(asked));
+        self.get(key).filter(is_there).ok_or(Setback::Retry)
+    }
+
+    /// Appends the leader's batches, and follows its high watermark and log start.
+    pub(super) fn append_replicated(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        records: &[u8],
+        effects: &mut Effects,
+    ) -> Result<(), Setback> {
+        let partition = self.entries.get_mut(&key).and_then(Entry::open).ok_or(Setback::Retry)?;
+        let size = records.len() as u64;
+        partition.log.enter_age(self.page_cache.age());
+        self.page_cache.pass(size);
+        node.metrics.replication.bytes_in += size;
+        if partition.adding.contains(&node.identity.id) {
+            node.metrics.replication.reassignment_bytes_in += size;
+        }
+        if partition.is_throttled {
+            self.throttles.record(now.mono, Side::Follower, size);
+        }
+        let planned = partition.plan_replicated(now, records, &mut self.spare);
+        partition.follow_leader();
+        partition.fire(&mut self.fired);
+        if partition.has_queued() && !std::mem::replace(&mut partition.dirty, true) {
+            self.dirty.push(key);
+        }
+        if partition.log.owes_work() {
+            self.work(node, key, effects);
+        }
+        self.note_changed(key);
+        planned
+    }
+}
+
+impl Partition {
+    /// The other broker that leads it, and in which epoch.
+    pub(super) fn followed(&self) -> Option<(BrokerId, LeaderEpoch)> {
+        match self.role {
+            Role::Follower(leader, epoch) if leader != BrokerId::NONE => Some((leader, epoch)),
+            _ => None,
+        }
+    }
+
+    /// Moves high watermark and log start to the leader's, as far as this log goes.
+    pub(super) fn follow_leader(&mut self) {
+        let hw = self.following.leader_hw.min(self.safe_end());
+        if hw > self.hw() {
+            self.log.on_high_watermark(hw);
+        }
+        if !self.log.is_held() {
+            let start = self.following.leader_start.min(self.hw());
+            self.log.delete_records(start).expect("it is not above the high watermark");
+        }
+    }
+
+    fn readiness(&self, node: &Node) -> Readiness {
+        let Some((_, leader_epoch)) = self.followed() else { return Readiness::Paused };
+        if self.following.cut.is_some() || self.mending || self.log.is_held() {
+            return Readiness::Paused;
+        }
+        if self.safe_end() < self.log.planned_end() {
+            return Readiness::Writing;
+        }
+        let log_start = self.log.log_start();
+        let offset = self.hole_to_fill(node).map_or(self.log.end(), |hole| hole.from);
+        let last_epoch = self.epoch_of(Offset(offset.0 - 1));
+        Readiness::Ready(Position { leader_epoch, offset, last_epoch, log_start, hw: self.hw() })
+    }
+
+    /// The first hole that is to be fetched again; none while the partition cannot do without this replica.
+    fn hole_to_fill(&self, node: &Node) -> Option<Hole> {
+        let from = self.following.holes_from.max(self.log.log_start());
+        let hole = self.log.holes().iter().find(|hole| hole.end > from.max(hole.from))?;
+        let image = node.image.partition(self.key.topic, self.key.partition)?;
+        let own = &node.identity.id;
+        let is_needed =
+            image.elr.contains(own) || (image.isr.contains(own) && image.isr.len() <= self.min_isr());
+        (!is_needed && !self.following.may_have_joined).then_some(Hole { from: hole.from.max(from), ..*hole })
+    }
+
+    /// Queues the whole batches in `records`, up to the first that is unsound. Those of one segment make one buffer.
+    fn plan_replicated(
+        &mut self,
+        now: Now,
+        mut records: &[u8],
+        spare: &mut Vec<Vec<BytesMut>>,
+    ) -> Result<(), Setback> {
+        let (mut run, mut size): (Option<Placement>, usize) = (None, 0);
+        loop {
+            let next = self.plan_batch(now, &records[size..]);
+            let goes_on = matches!(&next, Ok(Some((placement, _))) if !placement.rolled);
+            if let Some(run) = run.take_if(|_| !goes_on) {
+                self.enqueue(run, BytesMut::from(&records[..size]), spare);
+                records = &records[std::mem::take(&mut size)..];
+            }
+            let Some((placement, batch_size)) = next? else { return Ok(()) };
+            let last = placement.last;
+            run.get_or_insert(placement).last = last;
+            size += batch_size;
+        }
+    }
+
+    /// Gives the batch at the front of `bytes` its place, and says its size. None where it is cut short, as the last of a response may be.
+    fn plan_batch(&mut self, now: Now, bytes: &[u8]) -> Result<Option<(Placement, usize)>, Setback> {
+        let mut header = match Header::parse(bytes) {
+            Ok(header) => header,
+            Err(Broken::Short(_)) => return Ok(None),
+            Err(Broken::Invalid) => return Err(Setback::Unsound),
+        };
+        let Some(batch) = bytes.get(..header.size as usize) else { return Ok(None) };
+        if !header.crc_fits(batch) {
+            return Err(Setback::Unsound);
+        }
+        // The leader's log was cut and written anew while the response was on its way (KAFKA-18723).
+        if self.followed().is_none_or(|(_, epoch)| header.epoch > epoch) {
+            return Err(Setback::Retry);
+        }
+        if header.magic < 2 {
+            // It names its last offset alone.
+            header.base =
+                self.log.planned_end().clamp(Offset(header.last.0 - i64::from(i32::MAX)), header.last);
+        }
+        self.log.drop_empty_epoch();
+        let placed = self.log.plan_append_as_follower(
+            now,
+            header.epoch,
+            header.base,
+            batch.len(),
+            &header.info(batch),
+        );
+        placed.map(|placement| Some((placement, batch.len()))).map_err(|_| Setback::Unsound)
+    }
+}

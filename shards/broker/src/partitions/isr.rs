@@ -1,0 +1,236 @@
+//! What a leader knows of its followers: how far each has come, who is in sync, and which change the controller is asked for.
+//!
+//! Knows no log and no request. Invariants:
+//! - The high watermark waits for the maximal ISR: the committed one and whoever is proposed, until it is known what became of that (KIP-497).
+//! - Only what a follower has said in this leader epoch counts.
+//! - One change is in flight at a time. It is forgotten when the controller has refused it for good, or the partition epoch has moved on.
+
+use metadata::image::Image;
+use metadata::topics;
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, Mono, Offset};
+
+use super::reads::Replica;
+
+/// How long nothing is proposed after a refusal: the metadata that explains it is on its way.
+const REFUSED_MS: i64 = 100;
+
+/// See the module's comment. A replica that does not lead has the members from the metadata, and no followers.
+#[derive(Default)]
+pub struct Isr {
+    /// As the controller has committed them.
+    pub members: Vec<BrokerId>,
+    /// All other replicas.
+    pub followers: Vec<Follower>,
+    /// Where the log ended when this leader epoch began.
+    pub epoch_start: Offset,
+    /// That of `members`. The controller's response may bring it before the metadata does.
+    partition_epoch: i32,
+    pending: Option<Box<Proposal>>,
+    quiet_until: Mono,
+}
+
+/// Another replica, as its fetches show it.
+pub struct Follower {
+    /// Its broker.
+    pub id: BrokerId,
+    /// It has everything before this; -1 until it has fetched.
+    pub end: Offset,
+    /// Likewise.
+    pub log_start: Offset,
+    /// When it last had all that the leader had.
+    pub caught_up_at: Option<Mono>,
+    /// -1 where it has not said (KIP-903).
+    broker_epoch: Offset,
+    /// When it last fetched, and where the leader's log ended then.
+    last_fetch: Option<(Mono, Offset)>,
+    /// It is not in sync and keeps up. The high watermark waits for it, or under load it would never get there.
+    is_joining: bool,
+}
+
+/// An ISR that the controller is asked for.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Proposal {
+    /// In which this broker leads.
+    pub leader_epoch: LeaderEpoch,
+    /// Of the ISR that it is to replace.
+    pub partition_epoch: i32,
+    /// Each with the broker epoch that it had when it was found in sync.
+    pub members: Vec<(BrokerId, Offset)>,
+}
+
+/// What followers are measured against.
+pub struct Measure<'a> {
+    /// The time.
+    pub now: Mono,
+    /// `replica.lag.time.max.ms`
+    pub lag_ms_max: i64,
+    /// Says which brokers may be in sync.
+    pub image: &'a Image,
+    /// The leader's own.
+    pub broker_epoch: Offset,
+    /// In which it leads.
+    pub leader_epoch: LeaderEpoch,
+    /// Its high watermark.
+    pub hw: Offset,
+    /// Its log end.
+    pub end: Offset,
+}
+
+impl Isr {
+    /// Takes in what the metadata says. `begins_at` is the log end where a leader epoch of this broker begins with it.
+    pub fn publish(
+        &mut self,
+        now: Mono,
+        own: BrokerId,
+        image: &topics::Partition,
+        begins_at: Option<Offset>,
+    ) {
+        if image.leader != own || begins_at.is_some() {
+            self.followers.clear();
+            self.epoch_start = begins_at.unwrap_or(Offset::NONE);
+            self.commit(&image.isr, image.partition_epoch);
+        } else if image.partition_epoch > self.partition_epoch {
+            self.commit(&image.isr, image.partition_epoch);
+        }
+        if image.leader != own {
+            return;
+        }
+        self.followers.retain(|follower| image.replicas.contains(&follower.id));
+        for &id in &image.replicas {
+            if id != own && self.follower(id).is_none() {
+                self.followers.push(Follower {
+                    id,
+                    end: Offset::NONE,
+                    log_start: Offset::NONE,
+                    caught_up_at: self.members.contains(&id).then_some(now),
+                    broker_epoch: Offset::NONE,
+                    last_fetch: None,
+                    is_joining: false,
+                });
+            }
+        }
+    }
+
+    /// The controller has committed an ISR.
+    pub fn commit(&mut self, members: &[BrokerId], partition_epoch: i32) {
+        members.clone_into(&mut self.members);
+        (self.partition_epoch, self.pending) = (partition_epoch, None);
+        self.followers.iter_mut().for_each(|follower| follower.is_joining = false);
+    }
+
+    /// The controller has refused what was proposed, and has changed nothing.
+    pub fn take_back(&mut self, now: Mono) {
+        (self.pending, self.quiet_until) = (None, now.after_ms(REFUSED_MS));
+    }
+
+    /// The change in flight.
+    #[must_use]
+    pub fn pending(&self) -> Option<&Proposal> {
+        self.pending.as_deref()
+    }
+
+    /// How far all have come that the high watermark waits for, where the leader has come to `end`.
+    #[must_use]
+    pub fn replicated(&self, end: Offset) -> Offset {
+        let is_proposed =
+            |id| self.pending().is_some_and(|it| it.members.iter().any(|(other, _)| *other == id));
+        let counts = |it: &&Follower| self.members.contains(&it.id) || is_proposed(it.id) || it.is_joining;
+        self.followers.iter().filter(counts).fold(end, |end, follower| end.min(follower.end))
+    }
+
+    /// Whether a broker may fetch as a follower. One that names a leader epoch may know of an assignment that has not come here yet.
+    pub fn admits(&self, replica: &Replica, believed: LeaderEpoch, image: &Image) -> Result<(), ErrorCode> {
+        let Some(follower) = self.follower(replica.id) else {
+            let has_epoch = believed != LeaderEpoch::NONE;
+            return Err(if has_epoch {
+                ErrorCode::UnknownLeaderEpoch
+            } else {
+                ErrorCode::NotLeaderOrFollower
+            });
+        };
+        let registered = image.brokers.get(&replica.id).map_or(Offset::NONE, |broker| broker.epoch);
+        if replica.broker_epoch != Offset::NONE
+            && replica.broker_epoch < registered.max(follower.broker_epoch)
+        {
+            // Of an earlier run: what it had then may be lost.
+            return Err(ErrorCode::NotLeaderOrFollower);
+        }
+        Ok(())
+    }
+
+    /// A follower whose log agrees with the leader's has everything before `offset`. Whether a change is proposed for that.
+    pub fn on_fetch(&mut self, replica: &Replica, offset: Offset, measure: &Measure<'_>) -> bool {
+        let Some(follower) = self.followers.iter_mut().find(|it| it.id == replica.id) else { return false };
+        let fetch = (measure.now, measure.end);
+        let reached =
+            [Some(fetch), follower.last_fetch].into_iter().flatten().find(|(_, end)| offset >= *end);
+        follower.caught_up_at = follower.caught_up_at.max(reached.map(|(at, _)| at));
+        if offset < follower.end {
+            follower.caught_up_at = follower.caught_up_at.filter(|_| offset >= measure.hw);
+        }
+        follower.last_fetch = Some(fetch);
+        (follower.end, follower.log_start) = (offset, replica.log_start);
+        follower.broker_epoch = replica.broker_epoch;
+        if self.members.contains(&replica.id) {
+            if offset >= measure.hw {
+                return false;
+            }
+            // It lacks what is committed, and must not be elected.
+            follower.caught_up_at = None;
+            return self.maybe_shrink(measure);
+        }
+        let is_eligible = follower.is_eligible(measure.image);
+        follower.is_joining = is_eligible && follower.keeps_up(measure);
+        // A new leader's high watermark may lie below what was committed before it (KAFKA-7128).
+        if !is_eligible || offset < measure.hw.max(self.epoch_start) {
+            return false;
+        }
+        follower.caught_up_at = follower.caught_up_at.or(Some(measure.now));
+        self.maybe_propose([&self.members[..], &[replica.id]].concat(), measure)
+    }
+
+    /// Stops waiting for followers that do not keep up. Whether a change is proposed for that.
+    pub fn maybe_shrink(&mut self, measure: &Measure<'_>) -> bool {
+        for follower in self.followers.iter_mut().filter(|follower| follower.is_joining) {
+            follower.is_joining = follower.is_eligible(measure.image) && follower.keeps_up(measure);
+        }
+        let stays = |id: &BrokerId| self.follower(*id).is_none_or(|follower| follower.keeps_up(measure));
+        if self.members.iter().all(stays) {
+            return false;
+        }
+        let members = self.members.iter().copied().filter(stays).collect();
+        self.maybe_propose(members, measure)
+    }
+
+    fn maybe_propose(&mut self, members: Vec<BrokerId>, measure: &Measure<'_>) -> bool {
+        if self.pending.is_some() || measure.now < self.quiet_until {
+            return false;
+        }
+        let with_epoch = |id| (id, self.follower(id).map_or(measure.broker_epoch, |it| it.broker_epoch));
+        self.pending = Some(Box::new(Proposal {
+            leader_epoch: measure.leader_epoch,
+            partition_epoch: self.partition_epoch,
+            members: members.into_iter().map(with_epoch).collect(),
+        }));
+        true
+    }
+
+    fn follower(&self, id: BrokerId) -> Option<&Follower> {
+        self.followers.iter().find(|follower| follower.id == id)
+    }
+}
+
+impl Follower {
+    fn keeps_up(&self, measure: &Measure<'_>) -> bool {
+        self.end == measure.end
+            || self.caught_up_at.is_some_and(|at| measure.now <= at.after_ms(measure.lag_ms_max))
+    }
+
+    /// Neither fenced nor shutting down (KIP-841), and the run that is registered (KIP-903).
+    fn is_eligible(&self, image: &Image) -> bool {
+        let broker = image.brokers.get(&self.id);
+        broker.is_some_and(|broker| {
+            broker.is_active() && [Offset::NONE, broker.epoch].contains(&self.broker_epoch)
+        })
+    }
+}

@@ -1,0 +1,239 @@
+//! A partition that leads others: what follows from their fetches, from their silence and from the controller's responses; which of
+//! them a consumer is sent to; DeleteRecords, which waits for them.
+//!
+//! The rules of who is in sync are in `isr`. Proposals are carried to the controller by `replicas`.
+
+use metadata::image::Image;
+use protocol::{BrokerId, ErrorCode, Mono, Now, Offset};
+use storage::names::DirName;
+
+use super::Partitions;
+use super::checkpoints::Entries;
+use super::isr::{Follower, Measure, Proposal};
+use super::life::Entry;
+use super::partition::{Partition, Role, not_deleted};
+use super::reads::{FetchAsk, Replica};
+use super::throttle::Side;
+use crate::effect::{Effects, Level};
+use crate::mesh::{Answer, Asker, Fetched, Mesh, PartitionKey};
+use crate::node::Node;
+use crate::timer::Due;
+
+/// A DeleteRecords that waits until the logs of all live replicas begin at `before`.
+pub(super) struct Deletion {
+    pub asker: Asker,
+    before: Offset,
+    deadline: Mono,
+}
+
+impl Partition {
+    /// `None` where it does not lead.
+    fn measure<'a>(&self, now: Now, node: &'a Node) -> Option<Measure<'a>> {
+        let Role::Leader(leader_epoch) = self.role else { return None };
+        Some(Measure {
+            now: now.mono,
+            lag_ms_max: node.identity.config.fixed.replica_lag_time_max_ms,
+            image: &node.image,
+            broker_epoch: node.broker_epoch,
+            leader_epoch,
+            hw: self.hw(),
+            end: self.log.end(),
+        })
+    }
+
+    /// The follower in sync that a consumer in the rack of `neighbour` is to read from, unless the leader is there itself (KIP-392).
+    pub(super) fn closest(&self, node: &Node, neighbour: BrokerId, offset: Offset) -> Option<BrokerId> {
+        let rack_of = |id| node.image.brokers.get(&id).and_then(|broker| broker.rack.as_deref());
+        let rack = rack_of(neighbour).filter(|rack| Some(*rack) != rack_of(node.identity.id))?;
+        let serves = |it: &&Follower| {
+            self.isr.members.contains(&it.id)
+                && (it.log_start..=it.end).contains(&offset)
+                && rack_of(it.id) == Some(rack)
+        };
+        self.isr
+            .followers
+            .iter()
+            .filter(serves)
+            .max_by_key(|it| (it.end, it.caught_up_at, it.id))
+            .map(|it| it.id)
+    }
+
+    /// Moves the log start up to an offset, or to the high watermark for -1, and answers that offset. Segments that lie before it go
+    /// with the next retention.
+    fn delete_records(&mut self, before: Offset) -> Result<Offset, ErrorCode> {
+        self.check_leader(protocol::LeaderEpoch::NONE)?;
+        if self.config.is_compacted() && !self.config.is_deleted() {
+            return Err(ErrorCode::PolicyViolation);
+        }
+        let before = if before == Offset::NONE { self.hw() } else { before };
+        if before.0 < 0 || self.log.delete_records(before).is_err() {
+            return Err(ErrorCode::OffsetOutOfRange);
+        }
+        Ok(before)
+    }
+
+    /// The least log start of all live replicas.
+    fn low_watermark(&self, image: &Image) -> Offset {
+        let is_alive = |it: &&Follower| image.brokers.get(&it.id).is_some_and(|broker| !broker.fenced);
+        self.isr.followers.iter().filter(is_alive).fold(self.log.log_start(), |low, it| low.min(it.log_start))
+    }
+}
+
+impl Partitions {
+    /// Takes in what a follower's fetch says of its log. The row, where nothing is to be read for it.
+    pub(super) fn on_follower(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        ask: &FetchAsk,
+        replica: &Replica,
+    ) -> Option<Fetched> {
+        let partition = self.entries.get_mut(&key).and_then(Entry::open)?;
+        let leads = partition.check_leader(ask.leader_epoch);
+        if let Err(code) = leads.and_then(|_| partition.isr.admits(replica, ask.leader_epoch, &node.image)) {
+            return Some(Fetched::error(code));
+        }
+        if let Some(row) = partition.objection(ask) {
+            return Some(row);
+        }
+        let hw = partition.hw();
+        if replica.is_fresh && ask.offset <= partition.log.end() {
+            let measure = partition.measure(now, node)?;
+            if partition.isr.on_fetch(replica, ask.offset, &measure) {
+                self.proposed.push(key);
+            }
+            partition.advance(&mut self.answers);
+        }
+        let is_withheld = partition.is_throttled
+            && ask.offset < partition.log.end()
+            && !partition.isr.members.contains(&replica.id)
+            && self.throttles.wait_ms(now.mono, Side::Leader) > 0;
+        let row = is_withheld.then(|| partition.row(false));
+        if partition.hw() != hw || !partition.deletions.is_empty() {
+            self.settle_leader(now, node, key);
+        }
+        row
+    }
+
+    /// Looks whether the followers of a partition keep up.
+    pub(super) fn check_lag(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
+        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
+        let Some(measure) = partition.measure(now, node) else { return };
+        if partition.isr.maybe_shrink(&measure) {
+            self.proposed.push(key);
+        }
+        if partition.hw() < partition.log.end() || !partition.deletions.is_empty() {
+            self.settle_leader(now, node, key);
+        }
+    }
+
+    /// What the controller is to be asked for a partition.
+    pub fn proposal(&mut self, key: PartitionKey) -> Option<&Proposal> {
+        self.get(key).filter(|partition| matches!(partition.role, Role::Leader(_)))?.isr.pending()
+    }
+
+    /// The controller has answered a proposal: with the ISR and its partition epoch, or why not. Whether it is to be asked again.
+    pub fn altered(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        proposal: &Proposal,
+        result: Result<(Vec<BrokerId>, i32), ErrorCode>,
+        effects: &mut Effects,
+    ) -> bool {
+        node.metrics.replication.failed_isr_updates += u64::from(result.is_err());
+        if self.proposal(key) != Some(proposal) {
+            return false;
+        }
+        let Some(partition) = self.get(key) else { return false };
+        match result {
+            Ok((members, epoch)) if epoch >= proposal.partition_epoch => {
+                partition.tell_altered(node, &members, effects);
+                partition.isr.commit(&members, epoch);
+            }
+            Err(ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted) => {
+                partition.isr.take_back(now.mono)
+            }
+            // The controller is ahead, perhaps by an earlier try of this very change. The metadata will say.
+            Ok(_)
+            | Err(
+                ErrorCode::UnknownTopicOrPartition
+                | ErrorCode::UnknownTopicId
+                | ErrorCode::FencedLeaderEpoch
+                | ErrorCode::InvalidUpdateVersion
+                | ErrorCode::InvalidRequest
+                | ErrorCode::NewLeaderElected,
+            ) => {}
+            Err(_) => return true,
+        }
+        self.settle_leader(now, node, key);
+        false
+    }
+
+    /// DeleteRecords. `None` means that the answer comes later.
+    pub(super) fn delete_records(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        asker: Asker,
+        key: PartitionKey,
+        before: Offset,
+        deadline: Mono,
+    ) -> Option<Answer> {
+        let partition = self.get(key)?;
+        let before = match partition.delete_records(before) {
+            Ok(before) => before,
+            Err(error) => return Some(not_deleted(error)),
+        };
+        partition.deletions.push(Deletion { asker, before, deadline });
+        node.timers.insert(deadline, Due::Deletions(key));
+        self.settle_leader(now, node, key);
+        None
+    }
+
+    /// Followers have come further, or others are waited for: whoever has waited for that goes on.
+    pub(super) fn settle_leader(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
+        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
+        partition.advance(&mut self.answers);
+        partition.fire(&mut self.fired);
+        if !partition.deletions.is_empty() {
+            let low = partition.low_watermark(&node.image);
+            let is_over = |deletion: &mut Deletion| deletion.before <= low || deletion.deadline <= now.mono;
+            for deletion in partition.deletions.extract_if(.., is_over).collect::<Vec<_>>() {
+                node.timers.remove(deletion.deadline, &Due::Deletions(key));
+                let error = if deletion.before <= low { ErrorCode::None } else { ErrorCode::RequestTimedOut };
+                let mut entries = Entries::of(partition.dir);
+                entries.open(partition);
+                entries.owe(deletion.asker, Answer::Deleted { error, log_start: low });
+                node.send(self.identity.dir_owner(partition.dir), Mesh::Checkpoint(Box::new(entries)));
+            }
+        }
+        self.note_changed(key);
+    }
+}
+
+impl Partition {
+    /// Counts and logs an ISR that is about to be taken in, if it is the one that was proposed.
+    pub(super) fn tell_altered(&self, node: &mut Node, members: &[BrokerId], effects: &mut Effects) {
+        let Some(proposal) = self.isr.pending() else { return };
+        let is_proposed = |id: &BrokerId| proposal.members.iter().any(|(other, _)| other == id);
+        let counts = &mut node.metrics.replication;
+        let (count, what) = if members.iter().any(|id| is_proposed(id) && !self.isr.members.contains(id)) {
+            (&mut counts.isr_expands, "a follower is in sync")
+        } else if self.isr.members.iter().any(|id| !is_proposed(id) && !members.contains(id)) {
+            (&mut counts.isr_shrinks, "a follower has fallen out of sync")
+        } else {
+            return;
+        };
+        *count += 1;
+        let list = |ids: &[BrokerId]| ids.iter().map(|id| id.0.to_string()).collect::<Vec<_>>().join(",");
+        let name = DirName::current(&self.topic, self.key.partition);
+        effects.log(
+            Level::Info,
+            what,
+            vec![("partition", name), ("was", list(&self.isr.members)), ("isr", list(members))],
+        );
+    }
+}

@@ -1,0 +1,95 @@
+//! How long produces wait for replicas, and behind whom.
+
+use std::path::PathBuf;
+
+use protocol::records::BatchBuilder;
+use protocol::{Mono, PartitionIndex, Rng, Uuid};
+use storage::{Loaded, LogConfig};
+
+use super::*;
+use crate::event::{ConnId, CoreId, Issuer};
+use crate::mesh::RequestRef;
+
+const NOW: Now = Now { mono: Mono(1), wall: Timestamp(1_000) };
+
+/// Leads with a follower in sync that has nothing yet.
+fn leader() -> Partition {
+    let key = PartitionKey { topic: Uuid::ZERO, partition: PartitionIndex(0) };
+    let config = LogConfig::default();
+    let loaded = Loaded::empty(PathBuf::from("t-0"), Offset(0), &config, NOW.wall);
+    let log = Log::new(loaded, config, NOW, Rng::new(1));
+    let mut partition = Partition::new(key, "t".into(), 0, log, Arc::new(TopicConfig::presets()));
+    let both = vec![BrokerId(1), BrokerId(2)];
+    let image = metadata::topics::Partition {
+        replicas: both.clone(),
+        directories: Vec::new(),
+        isr: both,
+        removing: Vec::new(),
+        adding: Vec::new(),
+        elr: Vec::new(),
+        last_known_elr: Vec::new(),
+        leader: BrokerId(1),
+        leader_epoch: LeaderEpoch(0),
+        partition_epoch: 0,
+        recovery: metadata::topics::LeaderRecovery::Recovered,
+    };
+    partition.isr.publish(NOW.mono, BrokerId(1), &image, Some(Offset(0)));
+    partition.become_role(Role::Leader(LeaderEpoch(0)), &mut Vec::new(), &mut Vec::new());
+    partition
+}
+
+fn produce(partition: &mut Partition, row: u32, acks: Acks) {
+    let mut builder = BatchBuilder::new(Offset(0));
+    builder.append(NOW.wall, None, Some(b"value"), []);
+    let records = BytesMut::from(&builder.finish()[..]);
+    let info = BatchInfo::parse(&records).expect("the batch is whole");
+    let asker = Asker::row_of(CoreId(0), RequestRef { conn: ConnId(1), sequence: 0 }, row);
+    assert!(partition.produce(NOW, records, &info, acks, asker, &mut Vec::new()).is_none());
+}
+
+#[test]
+fn a_produce_for_one_ack_does_not_wait_behind_one_for_all() {
+    let (mut partition, mut answers) = (leader(), Vec::new());
+    produce(&mut partition, 0, Acks::All { timeout_ms: 10 });
+    produce(&mut partition, 1, Acks::Leader);
+    let token = Token::new(Issuer::Partition, 1);
+    partition.write(token, &mut 0, &mut Effects::default());
+    assert!(partition.appended(token, Ok(()), &mut answers).is_none());
+    let rows: Vec<u32> = answers.iter().map(|(asker, _)| asker.row).collect();
+    assert_eq!(rows, [1], "the other one waits for the follower");
+    answers.clear();
+    assert_eq!(partition.next_expiry(), Some(NOW.mono.after_ms(10)));
+    partition.expire_produces(NOW.mono.after_ms(9), &mut answers);
+    assert!(answers.is_empty());
+    partition.expire_produces(NOW.mono.after_ms(10), &mut answers);
+    let [(_, Answer::Produced { error, base_offset, .. })] = answers[..] else { panic!("one is answered") };
+    assert_eq!(
+        (error, base_offset),
+        (ErrorCode::RequestTimedOut, Offset(0)),
+        "it is in the log all the same"
+    );
+}
+
+#[test]
+fn each_produce_waits_for_replicas_as_long_as_it_says() {
+    let (mut partition, mut answers) = (leader(), Vec::new());
+    let mut write = |partition: &mut Partition, row, timeout_ms| {
+        produce(partition, row, Acks::All { timeout_ms });
+        let token = Token::new(Issuer::Partition, u64::from(row) + 1);
+        partition.write(token, &mut 0, &mut Effects::default());
+        assert!(partition.appended(token, Ok(()), &mut answers).is_none());
+        partition.next_expiry()
+    };
+    assert_eq!(write(&mut partition, 0, 1_000), Some(NOW.mono.after_ms(1_000)));
+    assert_eq!(write(&mut partition, 1, 2_000), None, "a timer runs");
+    assert_eq!(write(&mut partition, 2, 10), Some(NOW.mono.after_ms(10)));
+    partition.expire_produces(NOW.mono.after_ms(10), &mut answers);
+    let rows: Vec<u32> = answers.iter().map(|(asker, _)| asker.row).collect();
+    assert_eq!(rows, [2]);
+    assert_eq!(partition.next_expiry(), Some(NOW.mono.after_ms(1_000)));
+    // By now two timers run out then, and one goes on.
+    for next in [Some(NOW.mono.after_ms(2_000)), None] {
+        partition.expire_produces(NOW.mono.after_ms(1_000), &mut answers);
+        assert_eq!(partition.next_expiry(), next);
+    }
+}

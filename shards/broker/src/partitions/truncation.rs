@@ -1,0 +1,191 @@
+//! A follower's log is cut back to where it agrees with the leader's, or begins anew where that one does.
+//!
+//! ```text
+//! wanted -> nothing works on the log -> a job cuts and opens it -> the checkpoints are written -> it serves again
+//! ```
+//!
+//! Invariants:
+//! - A cut that has not begun is forgotten with the leader epoch that asked for it.
+//! - From the job on the partition serves nobody, and nothing is appended before the checkpoints have the lower recovery point.
+//! - A file that was cut is never appended to: the log goes on in a new segment. So a range that was planned for a reader before, on
+//!   whichever core, comes up short and closes its connection, and never holds other records.
+
+use std::sync::Arc;
+
+use protocol::{Now, Offset};
+use storage::Loaded;
+use storage::jobs::open::OpenRules;
+use storage::jobs::truncate::{restart_log, truncate_log};
+use storage::names::DirName;
+
+use super::checkpoints::Entries;
+use super::following::Following;
+use super::life::{Life, is_wanted};
+use super::{Operation, Partitions, log_config};
+use crate::done::Done;
+use crate::effect::{Effects, Lane, Level, io_result};
+use crate::event::{IoFailure, IoResult, Token};
+use crate::mesh::{Mesh, PartitionKey};
+use crate::node::Node;
+
+/// What is to become of a log.
+pub(super) struct Cut {
+    /// Where it ends afterwards, at most.
+    to: Offset,
+    /// Where nothing of it is kept: the batches that it begins with.
+    anew: Option<Vec<u8>>,
+}
+
+impl Cut {
+    pub fn back_to(to: Offset) -> Self {
+        Self { to, anew: None }
+    }
+
+    pub fn anew_at(to: Offset, records: Vec<u8>) -> Self {
+        Self { to, anew: Some(records) }
+    }
+}
+
+impl Partitions {
+    /// Has a follower's log cut.
+    pub(super) fn cut(&mut self, node: &mut Node, key: PartitionKey, cut: Cut, effects: &mut Effects) {
+        let Some(partition) = self.get(key) else { return };
+        let (level, what) = match cut.anew {
+            Some(_) => (Level::Info, "the log begins anew where the leader's does"),
+            None if partition.log.holes().iter().any(|hole| (hole.from..hole.end).contains(&cut.to)) => {
+                (Level::Warn, "the log is fetched again from where it is damaged")
+            }
+            None if cut.to < partition.hw() => (Level::Warn, "the log is truncated below its high watermark"),
+            None => (Level::Info, "the log is truncated to agree with the leader's"),
+        };
+        let fields = vec![
+            ("partition", DirName::current(&partition.topic, key.partition)),
+            ("to", cut.to.0.to_string()),
+            ("hw", partition.hw().0.to_string()),
+            ("end", partition.log.end().0.to_string()),
+        ];
+        effects.log(level, what, fields);
+        partition.following.cut = Some(Box::new(cut));
+        self.forget_cleaning(node, Some(key), effects);
+        self.work(node, key, effects);
+        self.step(node, key, effects);
+    }
+
+    /// Begins the cuts of logs on which no operation is in flight.
+    pub fn begin_cuts(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
+        while let Some(key) = self.cuts.pop() {
+            let is_busy = self.cleaner.at == Some(key) || self.again.iter().any(|(other, _)| *other == key);
+            let Some(entry) = self.entries.get_mut(&key).filter(|it| it.under_way == 0 && !is_busy) else {
+                continue;
+            };
+            let (Life::Open(partition) | Life::Truncating(partition)) = &mut entry.life else { continue };
+            let log = &partition.log;
+            let Some(cut) = partition.following.cut.as_ref().filter(|_| !log.is_held()) else { continue };
+            let (to, is_anew, dir) =
+                (cut.to, cut.anew.is_some() || cut.to < log.log_start(), log.dir().to_owned());
+            let rules = OpenRules {
+                config: log.config().clone(),
+                now: now.wall,
+                clean: true,
+                recovery_point: log.recovery_point(),
+                log_start: Some(log.log_start()),
+                holes_above_recovery_point: true,
+            };
+            log.give_up();
+            partition.fire_all(&mut self.fired);
+            entry.life = match std::mem::replace(&mut entry.life, Life::Offline) {
+                Life::Open(partition) => Life::Truncating(partition),
+                again => again,
+            };
+            let token = self.begin(node, key, Operation::Truncate);
+            effects.job(Lane::Long, move |disk| {
+                let cut = if is_anew { restart_log } else { truncate_log };
+                Done::Truncated(
+                    token,
+                    io_result(cut(disk, &dir, to, &rules)).map(|(loaded, _)| Box::new(loaded)),
+                )
+            });
+        }
+    }
+
+    /// Whether [`Self::begin_cuts`] has something to look at.
+    #[must_use]
+    pub fn has_cuts(&self) -> bool {
+        !self.cuts.is_empty()
+    }
+
+    /// The files of a log are cut, or cannot be.
+    pub fn truncated(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        token: Token,
+        result: IoResult<Box<Loaded>>,
+        effects: &mut Effects,
+    ) {
+        let Some((key, _)) = self.end(token) else { return };
+        let is_closing = self.are_closing();
+        let Some(entry) = self.entries.get_mut(&key) else { return };
+        let Life::Truncating(partition) = &mut entry.life else { return };
+        let (dir, mut entries) = (partition.dir, Entries::of(partition.dir));
+        match result {
+            Ok(loaded) => {
+                entry.tries_count = 0;
+                partition.log.reload(*loaded, now);
+                entries.open(partition);
+                entries.tell_noted(self.core, self.begin(node, key, Operation::Truncate));
+            }
+            Err(_) if !is_wanted(node, key) => entry.life = Life::Leaving(partition.log.dir().to_owned()),
+            Err(IoFailure::Full) if !is_closing => {
+                return self.try_later(now, node, key, "no room to truncate a log; tried again", effects);
+            }
+            Err(failure) => {
+                let name = DirName::current(&entry.topic, key.partition);
+                let fields = vec![("partition", name), ("error", format!("{failure:?}"))];
+                effects.log(
+                    Level::Error,
+                    "the log cannot be truncated; its log dir is out of service until restart",
+                    fields,
+                );
+                entry.life = Life::Offline;
+                self.forget_move(node, key, effects);
+                self.fail_dir(node, dir);
+            }
+        }
+        node.send(self.identity.dir_owner(dir), Mesh::Checkpoint(Box::new(entries)));
+        self.stirred.push(key);
+        self.step(node, key, effects);
+    }
+
+    /// The checkpoints say where a log ends that was cut: it serves again, and takes in all that it has missed meanwhile.
+    pub(super) fn reopen(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        let Some(entry) = self.entries.get_mut(&key) else { return };
+        let Life::Truncating(mut partition) = std::mem::replace(&mut entry.life, Life::Offline) else {
+            unreachable!("a partition stays as it is while it is truncated");
+        };
+        let records = partition.following.cut.take().and_then(|cut| cut.anew).unwrap_or_default();
+        if records.is_empty() {
+            partition.following = Following::default();
+        }
+        if let Some(topic) = node.topic(key.topic) {
+            partition.config = Arc::clone(&topic.config);
+            partition.log.set_config(log_config(&topic.config, node));
+        }
+        partition.feed = self.feeds.get(&key).cloned().unwrap_or_default();
+        (partition.is_changed, partition.is_unsynced, partition.is_ahead) = (false, false, false);
+        partition.log.roll(now);
+        let role = partition.role;
+        entry.life = Life::Open(partition);
+        if !is_wanted(node, key) {
+            return self.leave(node, key, effects);
+        }
+        self.lead(now, node, key, effects);
+        if !self.are_closing() && self.get(key).is_some_and(|partition| partition.role == role) {
+            // What is wrong with them shows again with the next fetch.
+            let _ = self.append_replicated(now, node, key, &records, effects);
+        }
+        self.work(node, key, effects);
+        self.wake_move(now, node, key, effects);
+        self.step(node, key, effects);
+    }
+}

@@ -1,0 +1,108 @@
+//! AlterPartition: the ISRs that leaders of this core propose, many in one request and one request at a time.
+//!
+//! A proposal is sent until the controller has said something of it, or its partition has forgotten it. Every one says that the leader
+//! has recovered (KIP-704): after an unclean election there is nothing to be done for that, here as in Kafka.
+
+use std::collections::BTreeSet;
+
+use metadata::topics::LeaderRecovery;
+use protocol::client::alter_partition::{
+    AlterPartitionRequest, BrokerState, RequestPartitionData, RequestTopicData,
+};
+use protocol::{BrokerId, ErrorCode, Map, Mono};
+
+use super::{Backoff, by_topic, error_of};
+use crate::effect::Level;
+use crate::event::{Issuer, Token};
+use crate::mesh::PartitionKey;
+use crate::partitions::isr::Proposal;
+use crate::peers::{self, Peer};
+use crate::turn::Turn;
+
+/// Partitions in one request: the controller writes their records at once.
+const PARTITIONS_MAX: usize = 2_000;
+
+/// See the module's comment.
+#[derive(Default)]
+pub(super) struct Alterations {
+    pub unsent: BTreeSet<PartitionKey>,
+    in_flight: Option<(Token, Vec<(PartitionKey, Proposal)>)>,
+    backoff: Backoff,
+}
+
+impl Alterations {
+    /// Sends what waits, or says when it will.
+    pub fn maybe_ask(&mut self, turn: &mut Turn<'_>) -> Option<Mono> {
+        if self.in_flight.is_some() || self.unsent.is_empty() {
+            return None;
+        }
+        if turn.now.mono < self.backoff.until {
+            return Some(self.backoff.until);
+        }
+        let keys = std::iter::from_fn(|| self.unsent.pop_first());
+        let proposals = keys.filter_map(|key| Some((key, turn.partitions.proposal(key)?.clone())));
+        let proposals: Vec<_> = proposals.take(PARTITIONS_MAX).collect();
+        if proposals.is_empty() {
+            return None;
+        }
+        let topics = by_topic(&proposals, |partition_index, proposal| {
+            let members = proposal
+                .members
+                .iter()
+                .map(|(id, epoch)| BrokerState { broker_id: id.0, broker_epoch: epoch.0 });
+            RequestPartitionData {
+                partition_index,
+                leader_epoch: proposal.leader_epoch.0,
+                new_isr: Vec::new(),
+                new_isr_with_epochs: members.collect(),
+                leader_recovery_state: LeaderRecovery::Recovered.to_wire(),
+                partition_epoch: proposal.partition_epoch,
+            }
+        });
+        let request = AlterPartitionRequest {
+            broker_id: turn.node.identity.id.0,
+            broker_epoch: turn.node.broker_epoch.0,
+            topics: topics.map(|(topic_id, partitions)| RequestTopicData { topic_id, partitions }).collect(),
+        };
+        let token = peers::ask(turn.node, Issuer::Replicas, Peer::Controller, &request, None, turn.effects);
+        self.in_flight = Some((token.expect("numbers alone can always be written"), proposals));
+        None
+    }
+
+    /// The controller has answered, or nobody did.
+    pub fn answered(&mut self, turn: &mut Turn<'_>, token: Token, body: Option<&[u8]>) {
+        let Some((_, proposals)) = self.in_flight.take_if(|(asked, _)| *asked == token) else { return };
+        let response = body.and_then(|body| peers::read::<AlterPartitionRequest>(body).ok());
+        let mut rows = Map::default();
+        for topic in response.iter().filter(|response| response.error_code == 0).flat_map(|it| &it.topics) {
+            rows.extend(topic.partitions.iter().map(|row| ((topic.topic_id, row.partition_index), row)));
+        }
+        let mut has_failed = false;
+        for (key, proposal) in proposals {
+            let is_again = rows.get(&(key.topic, key.partition.0)).is_none_or(|row| {
+                let result = match error_of(row.error_code) {
+                    ErrorCode::None if row.leader_epoch != proposal.leader_epoch.0 => {
+                        Err(ErrorCode::FencedLeaderEpoch)
+                    }
+                    ErrorCode::None => {
+                        Ok((row.isr.iter().copied().map(BrokerId).collect(), row.partition_epoch))
+                    }
+                    error => Err(error),
+                };
+                turn.partitions.altered(turn.now, turn.node, key, &proposal, result, turn.effects)
+            });
+            if is_again {
+                has_failed = true;
+                self.unsent.insert(key);
+            }
+        }
+        if !has_failed {
+            self.backoff = Backoff::default();
+        } else if self.backoff.fail(turn) {
+            let error =
+                response.map_or(ErrorCode::NetworkException, |response| error_of(response.error_code));
+            let what = "the controller takes no changes of in-sync replicas; tried again";
+            turn.effects.log(Level::Warn, what, vec![("error", error.name().to_owned())]);
+        }
+    }
+}

@@ -1,0 +1,301 @@
+//! Fetches from one leader for all partitions of this core that it leads, one request at a time.
+//!
+//! The next fetch leaves when what the last one brought is written, since it acknowledges that. A partition that cannot go on (an error, a
+//! truncation, a throttle, a slow disk) leaves the session until it can, and holds up no other. Where the leader says that an offset is
+//! out of range, it is asked between two fetches where its log begins, and then where it ends.
+//!
+//! A round costs what has changed in it; only a new session names every partition.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use protocol::client::fetch::FetchRequest;
+use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use protocol::{BrokerId, ErrorCode, Map, Mono, Offset, PartitionIndex, Request};
+use storage::names::DirName;
+
+use super::session::Session;
+use super::{Backoff, by_topic, error_of};
+use crate::effect::Level;
+use crate::event::{Issuer, Token};
+use crate::mesh::PartitionKey;
+use crate::partitions::following::{Position, Readiness, Setback};
+use crate::partitions::search::special;
+use crate::peers::{self, Peer};
+use crate::turn::Turn;
+
+/// How long a fetch waits for writes before it goes without their partitions, and how long it may be parked while any is left out.
+const PATIENCE_MS: i64 = 50;
+/// A throttled partition is looked at again after so long at most: the rate may be another by then.
+const THROTTLED_MS_MAX: i64 = 1_000;
+
+/// See the module's comment.
+pub(super) struct Fetcher {
+    leader: BrokerId,
+    members: Map<PartitionKey, Member>,
+    session: Session,
+    /// To be looked at before the next fetch; those that have left too.
+    stirred: BTreeSet<PartitionKey>,
+    /// Left out until they stir.
+    paused: BTreeSet<PartitionKey>,
+    /// Left out until then.
+    resting: BTreeSet<(Mono, PartitionKey)>,
+    /// The next fetch waits for these, until `patient_until`.
+    writing: BTreeSet<PartitionKey>,
+    patient_until: Mono,
+    /// Each with the special timestamp that is to be asked for.
+    out_of_range: BTreeMap<PartitionKey, (Position, i64)>,
+    in_flight: Option<(Token, Asked)>,
+    backoff: Backoff,
+}
+
+#[derive(Default)]
+struct Member {
+    backoff: Backoff,
+    /// What it last asked with. A backoff ends with that leader epoch.
+    asked: Option<Position>,
+    /// Records have come for that.
+    was_served: bool,
+}
+
+enum Asked {
+    Fetch,
+    Offsets(Vec<(PartitionKey, (Position, i64))>),
+}
+
+impl Fetcher {
+    pub fn new(leader: BrokerId) -> Self {
+        Self {
+            leader,
+            members: Map::default(),
+            session: Session::default(),
+            stirred: BTreeSet::new(),
+            paused: BTreeSet::new(),
+            resting: BTreeSet::new(),
+            writing: BTreeSet::new(),
+            patient_until: Mono(0),
+            out_of_range: BTreeMap::new(),
+            in_flight: None,
+            backoff: Backoff::default(),
+        }
+    }
+
+    /// A partition is new here, or something has happened to it.
+    pub fn stir(&mut self, key: PartitionKey) {
+        self.members.entry(key).or_insert_with(|| {
+            // Who is given partitions is alive.
+            self.backoff = Backoff::default();
+            Member::default()
+        });
+        self.stirred.insert(key);
+    }
+
+    pub fn remove(&mut self, key: PartitionKey) {
+        self.members.remove(&key);
+        self.stirred.insert(key);
+    }
+
+    pub fn is_over(&self) -> bool {
+        self.members.is_empty() && self.in_flight.is_none()
+    }
+
+    pub fn awaits(&self, token: Token) -> bool {
+        self.in_flight.as_ref().is_some_and(|(asked, _)| *asked == token)
+    }
+
+    /// Sends the next request if it can. Says when to come again, unless something will happen by itself.
+    pub fn maybe_ask(&mut self, turn: &mut Turn<'_>) -> Option<Mono> {
+        let now = turn.now.mono;
+        if self.in_flight.is_some() {
+            return None;
+        }
+        if now < self.backoff.until {
+            return Some(self.backoff.until);
+        }
+        if !self.out_of_range.is_empty() {
+            self.ask_offsets(turn);
+            return None;
+        }
+        while self.resting.first().is_some_and(|(until, _)| *until <= now) {
+            self.stirred.extend(self.resting.pop_first().map(|(_, key)| key));
+        }
+        while let Some(key) = self.stirred.pop_first() {
+            let position = self.look_at(turn, key);
+            self.session.set(key, position);
+        }
+        if !self.writing.is_empty() && now < self.patient_until {
+            return Some(self.patient_until);
+        }
+        self.paused.append(&mut self.writing);
+        // Nothing can be added to a fetch that is parked.
+        let rested = self.resting.first().map(|(until, _)| *until);
+        let mut wait_ms = i64::from(turn.node.identity.config.fixed.replica_fetch_wait_max_ms);
+        if let Some(until) = rested {
+            wait_ms = wait_ms.min(until.since(now).as_millis() as i64 + 1);
+        }
+        if !self.paused.is_empty() {
+            wait_ms = wait_ms.min(PATIENCE_MS);
+        }
+        let Some(request) = self.session.request(turn.node, wait_ms as i32) else { return rested };
+        self.send(turn, &request, Asked::Fetch);
+        None
+    }
+
+    /// The leader has answered, or nobody did.
+    pub fn answered(&mut self, turn: &mut Turn<'_>, body: Option<&[u8]>) {
+        let result = match self.in_flight.take() {
+            Some((_, Asked::Offsets(asked))) => return self.on_offsets(turn, asked, body),
+            _ => self.on_fetched(turn, body),
+        };
+        let Err(error) = result else {
+            self.backoff = Backoff::default();
+            return;
+        };
+        self.session.reset();
+        if self.backoff.fail(turn) {
+            let fields = vec![("leader", self.leader.0.to_string()), ("error", error.name().to_owned())];
+            turn.effects.log(Level::Warn, "a leader cannot be fetched from; tried again", fields);
+        }
+    }
+
+    /// From where a partition is fetched next, if it is.
+    fn look_at(&mut self, turn: &mut Turn<'_>, key: PartitionKey) -> Option<Position> {
+        let now = turn.now.mono;
+        let was_paused = self.paused.remove(&key);
+        self.writing.remove(&key);
+        let member = self.members.get_mut(&key)?;
+        match turn.partitions.readiness(turn.now, turn.node, key) {
+            Readiness::Ready(position) => {
+                let (asked, was_served) =
+                    (member.asked.replace(position), std::mem::take(&mut member.was_served));
+                if asked
+                    .is_none_or(|it| it.leader_epoch != position.leader_epoch || it.offset < position.offset)
+                {
+                    member.backoff = Backoff::default();
+                } else if was_served && asked.is_some_and(|it| it.offset == position.offset) {
+                    // They could not be written, as on a full disk.
+                    member.backoff.fail(turn);
+                }
+                if member.backoff.until <= now {
+                    return Some(position);
+                }
+                self.resting.insert((member.backoff.until, key))
+            }
+            Readiness::Writing if !was_paused => self.writing.insert(key),
+            Readiness::Writing | Readiness::Paused => self.paused.insert(key),
+            Readiness::Throttled(wait_ms) => {
+                if member.backoff.until <= now {
+                    member.backoff.until = now.after_ms(wait_ms.min(THROTTLED_MS_MAX));
+                }
+                self.resting.insert((member.backoff.until, key))
+            }
+        };
+        None
+    }
+
+    fn send<'m>(&mut self, turn: &mut Turn<'_>, request: &impl Request<'m>, asked: Asked) {
+        let token =
+            peers::ask(turn.node, Issuer::Replicas, Peer::Broker(self.leader), request, None, turn.effects);
+        self.in_flight = Some((token.expect("numbers and names of topics can always be written"), asked));
+    }
+
+    fn on_fetched(&mut self, turn: &mut Turn<'_>, body: Option<&[u8]>) -> Result<(), ErrorCode> {
+        let body = body.ok_or(ErrorCode::NetworkException)?;
+        let response = peers::read::<FetchRequest<'_>>(body).map_err(|_| ErrorCode::CorruptMessage)?;
+        if response.error_code != 0 {
+            return Err(error_of(response.error_code));
+        }
+        self.session.answered(response.session_id);
+        self.patient_until = turn.now.mono.after_ms(PATIENCE_MS);
+        for topic in &response.responses {
+            for row in &topic.partitions {
+                let key =
+                    PartitionKey { topic: topic.topic_id, partition: PartitionIndex(row.partition_index) };
+                let (Some(asked), Some(member)) = (self.session.position(key), self.members.get_mut(&key))
+                else {
+                    continue;
+                };
+                self.stirred.insert(key);
+                match error_of(row.error_code) {
+                    ErrorCode::None => {
+                        match turn.partitions.replicate(turn.now, turn.node, key, &asked, row, turn.effects) {
+                            Ok(()) if row.records.as_ref().is_some_and(|records| !records.is_empty()) => {
+                                (member.was_served, self.session.last_served) = (true, Some(key));
+                            }
+                            Ok(()) => member.backoff = Backoff::default(),
+                            Err(Setback::Retry) => self.set_back(turn, key, ErrorCode::None),
+                            Err(Setback::Unsound) => self.set_back(turn, key, ErrorCode::CorruptMessage),
+                        }
+                    }
+                    ErrorCode::OffsetOutOfRange => {
+                        _ = self.out_of_range.insert(key, (asked, special::EARLIEST))
+                    }
+                    error => self.set_back(turn, key, error),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn ask_offsets(&mut self, turn: &mut Turn<'_>) {
+        let asked: Vec<_> = std::mem::take(&mut self.out_of_range).into_iter().collect();
+        let topics = by_topic(&asked, |partition_index, &(position, timestamp)| ListOffsetsPartition {
+            partition_index,
+            current_leader_epoch: position.leader_epoch.0,
+            timestamp,
+        });
+        let topics = topics.filter_map(|(id, partitions)| {
+            Some(ListOffsetsTopic { name: turn.node.topic(id)?.name.to_string().into(), partitions })
+        });
+        let request = ListOffsetsRequest {
+            replica_id: turn.node.identity.id.0,
+            topics: topics.collect(),
+            ..Default::default()
+        };
+        self.send(turn, &request, Asked::Offsets(asked));
+    }
+
+    fn on_offsets(
+        &mut self,
+        turn: &mut Turn<'_>,
+        asked: Vec<(PartitionKey, (Position, i64))>,
+        body: Option<&[u8]>,
+    ) {
+        let response = body.and_then(|body| peers::read::<ListOffsetsRequest<'_>>(body).ok());
+        let mut offsets = Map::default();
+        for topic in response.iter().flat_map(|response| &response.topics) {
+            let Some(id) = turn.node.topic_named(&topic.name).map(|topic| topic.id) else { continue };
+            let rows = topic.partitions.iter().filter(|row| row.error_code == 0 && row.offset >= 0);
+            offsets.extend(rows.map(|row| ((id, row.partition_index), Offset(row.offset))));
+        }
+        for (key, (position, timestamp)) in asked {
+            let Turn { partitions, node, effects, .. } = turn;
+            let is_explained = match (offsets.get(&(key.topic, key.partition.0)), timestamp) {
+                (Some(start), special::EARLIEST) => {
+                    partitions.on_leader_start(node, key, &position, *start, effects)
+                }
+                (Some(end), _) => {
+                    partitions.on_leader_end(node, key, &position, *end, effects).map(|()| true)
+                }
+                (None, _) => Err(Setback::Retry),
+            };
+            match is_explained {
+                Ok(true) => {}
+                Ok(false) => _ = self.out_of_range.insert(key, (position, special::LATEST)),
+                Err(_) => self.set_back(turn, key, ErrorCode::OffsetOutOfRange),
+            }
+        }
+    }
+
+    /// A partition is left out for a while.
+    fn set_back(&mut self, turn: &mut Turn<'_>, key: PartitionKey, error: ErrorCode) {
+        let is_lasting = self.members.get_mut(&key).is_some_and(|member| member.backoff.fail(turn));
+        if let Some(topic) = turn.node.topic(key.topic).filter(|_| is_lasting && error != ErrorCode::None) {
+            let fields = vec![
+                ("partition", DirName::current(&topic.name, key.partition)),
+                ("leader", self.leader.0.to_string()),
+                ("error", error.name().to_owned()),
+            ];
+            turn.effects.log(Level::Warn, "a partition cannot be replicated; tried again", fields);
+        }
+    }
+}
