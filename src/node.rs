@@ -60,7 +60,7 @@ fn run(settings: &Settings) -> Result<(), String> {
     let result = serve(settings, &mut running, &seen, &life);
     drop(running);
     if result.is_ok() {
-        dirs.release(&node.log_dirs);
+        dirs.release(if node.is_broker { &node.log_dirs } else { &[] });
         log::info("stopped", &[]);
     }
     result

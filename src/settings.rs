@@ -75,7 +75,8 @@ impl Settings {
         } else {
             format!("log.dirs is not set, its default is {}. ", self.config.node.log_dirs.join(","))
         };
-        let quorum = if self.config.node.voters.is_empty() { " --standalone" } else { "" };
+        let node = &self.config.node;
+        let quorum = if node.is_controller && node.voters.is_empty() { " --standalone" } else { "" };
         format!(
             "{default}Format once, with the log.dirs of the file: corelog storage format{quorum} -t $(corelog storage \
              random-uuid) -c {file}"

@@ -22,6 +22,8 @@ pub const PARKED_FETCHES_MAX: usize = 4096;
 pub const OBSERVERS_MAX: usize = 4096;
 /// A follower that should change its entry in the voter set asks the leader this often.
 pub const UPDATE_VOTER_PERIOD_MS: i64 = 3000;
+/// Followers that know their leader to be gone stand for election this far apart, so that they do not split the votes.
+pub const SUCCESSION_STEP_MS: i64 = 75;
 
 /// The settings of one node's quorum log. Times are in milliseconds.
 #[derive(Clone, Debug)]
@@ -41,8 +43,10 @@ pub struct RaftConfig {
     pub endpoints: Endpoints,
     /// `controller.quorum.voters`; empty with a dynamic quorum.
     pub static_voters: VoterSet,
-    /// `controller.quorum.bootstrap.servers`; when empty, the voters serve as such.
+    /// `controller.quorum.bootstrap.servers`; when it names no other node, the voters serve as such.
     pub bootstrap_servers: Vec<(String, u16)>,
+    /// `controller.quorum.auto.join.enable`.
+    pub auto_join: bool,
     /// `controller.quorum.election.timeout.ms`.
     pub election_timeout_ms: i64,
     /// `controller.quorum.election.backoff.max.ms`.
@@ -78,6 +82,7 @@ impl RaftConfig {
             endpoints: Endpoints::EMPTY,
             static_voters: VoterSet::EMPTY,
             bootstrap_servers: Vec::new(),
+            auto_join: false,
             election_timeout_ms: 1000,
             election_backoff_ms_max: 1000,
             fetch_timeout_ms: 2000,

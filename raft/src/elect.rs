@@ -135,6 +135,8 @@ impl Raft {
         let backoff_ms = self.succession_backoff_ms(&end.successors);
         if let Role::Follower(follower) = &mut self.role {
             follower.deadline = now.mono.after_ms(backoff_ms);
+            // Or it would refuse the successor its pre-vote.
+            follower.has_fetched = false;
         }
         Response::EndQuorumEpoch(self.standing(code::NONE))
     }
@@ -314,6 +316,7 @@ impl Raft {
             deadline: now.mono.after_ms(self.config.fetch_timeout_ms),
             has_fetched: false,
             download: None,
+            has_updated_leader: false,
             update_voter_at: now.mono.after_ms(UPDATE_VOTER_PERIOD_MS),
         };
         self.enter(Role::Follower(follower), fx);

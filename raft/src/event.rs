@@ -38,8 +38,10 @@ pub enum RaftEvent {
     Request { token: RequestToken, request: Request },
     /// The answer to a `RaftEffect::Send`.
     Response { call: CallToken, response: Response },
-    /// A `RaftEffect::Send` has failed: no connection, a broken one, or an answer that can't be read.
+    /// A `RaftEffect::Send` has failed: a broken connection, or an answer that can't be read.
     CallFailed { call: CallToken },
+    /// The same where no connection could be made. If that was the leader, nobody waits for the fetch timeout.
+    Unreachable { call: CallToken },
     /// All appends before that `RaftEffect::Sync` are durable.
     LogSynced { token: SyncToken },
     /// An append failed and was taken back: the log really ends at `end`.

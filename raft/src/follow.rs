@@ -10,12 +10,10 @@ use bytes::Bytes;
 use protocol::records::Batches;
 use protocol::{BrokerId, Mono, Now, Offset};
 
-use crate::config::{FETCH_WAIT_MS_MAX, UPDATE_VOTER_PERIOD_MS};
+use crate::config::{FETCH_WAIT_MS_MAX, SUCCESSION_STEP_MS, UPDATE_VOTER_PERIOD_MS};
 use crate::control::{self, Control};
 use crate::event::{Fault, Peer, RaftEffect, RaftEffects};
-use crate::message::{
-    Fetch, FetchSnapshot, Fetched, FetchedSnapshot, Records, Request, SnapshotBytes, UpdateVoter, code,
-};
+use crate::message::{Fetch, FetchSnapshot, Fetched, FetchedSnapshot, Records, Request, SnapshotBytes, code};
 use crate::peers::Readiness;
 use crate::raft::Raft;
 use crate::role::{Download, Follower, Role};
@@ -31,44 +29,41 @@ impl Raft {
         if self.is_stopping() {
             return Mono::NEVER;
         }
-        if !self.may_stand() {
-            return self.fetch_from_best(now, fx);
-        }
+        let deadline = if self.may_stand() { deadline } else { Mono::NEVER };
         if now.mono >= deadline {
             self.become_prospective(now, fx);
             return now.mono;
         }
         if now.mono >= update_at {
-            let mine = self.config.as_voter();
-            let outdated =
-                self.kraft_version() > 0 && self.is_voter() && self.voters().get(mine.key.id) != Some(&mine);
+            let request = self.own_change();
             let leader = self.leader_peer();
-            let free =
-                leader.as_ref().is_some_and(|p| self.peers.readiness(now.mono, p.id) == Readiness::Ready);
-            if (!outdated || free)
+            let free = leader.filter(|peer| self.peers.readiness(now.mono, peer.id) == Readiness::Ready);
+            if (request.is_none() || free.is_some())
                 && let Role::Follower(follower) = &mut self.role
             {
                 follower.update_voter_at = now.mono.after_ms(UPDATE_VOTER_PERIOD_MS);
             }
-            if outdated
-                && free
-                && let Some(peer) = leader
-            {
-                let request = Request::UpdateVoter(UpdateVoter {
-                    cluster_id: Some(self.config.cluster_id.clone()),
-                    epoch: self.election.epoch,
-                    voter: mine.key,
-                    endpoints: mine.endpoints,
-                    kraft_version_min: mine.kraft_version_min,
-                    kraft_version_max: mine.kraft_version_max,
-                });
+            if let (Some(request), Some(peer)) = (request, free) {
                 return self.send(now, peer, request, fx).min(deadline);
             }
         }
         self.fetch_from_best(now, fx).min(deadline)
     }
 
-    /// Where the leader listens, if that is known.
+    /// That peer does not listen, or says that it does not lead. If it has led until now, the voters stand for election one
+    /// after the other. A follower that is wrong about it does no harm: the others refuse it their pre-votes.
+    pub(crate) fn maybe_give_leader_up(&mut self, now: Now, peer: BrokerId) {
+        let me = self.config.node_id;
+        let before = self.other_voters().into_iter().filter(|id| *id != peer && *id < me).count() as i64;
+        if let Role::Follower(follower) = &mut self.role
+            && self.election.leader == Some(peer)
+        {
+            follower.has_fetched = false;
+            follower.deadline = follower.deadline.min(now.mono.after_ms((before + 1) * SUCCESSION_STEP_MS));
+        }
+    }
+
+    /// Where the leader listens, if one is known.
     #[must_use]
     pub fn leader_peer(&self) -> Option<Peer> {
         let id = self.election.leader?;
@@ -109,6 +104,14 @@ impl Raft {
         if ready.is_empty() {
             return wake;
         }
+        // A leader that is known has just failed to answer.
+        if let Some(leader) = self.leader_peer()
+            && ready.len() > 1
+            && let Some(at) =
+                ready.iter().position(|peer| peer.host == leader.host && peer.port == leader.port)
+        {
+            ready.remove(at);
+        }
         let chosen = ready.swap_remove(self.rng.below(ready.len() as u64) as usize);
         self.fetch_from(now, chosen, fx)
     }
@@ -122,7 +125,7 @@ impl Raft {
         });
         let servers = servers.filter(|peer| mine.is_none_or(|m| m.host != peer.host || m.port != peer.port));
         let mut list: Vec<_> = servers.collect();
-        if self.config.bootstrap_servers.is_empty() {
+        if list.is_empty() {
             list.extend(self.other_voters().into_iter().filter_map(|id| self.voter_peer(id)));
         }
         list
@@ -162,9 +165,19 @@ impl Raft {
         self.send(now, peer, request, fx)
     }
 
-    pub(crate) fn on_fetched(&mut self, now: Now, fetched: Fetched, fx: &mut RaftEffects) -> bool {
+    pub(crate) fn on_fetched(
+        &mut self,
+        now: Now,
+        peer: BrokerId,
+        fetched: Fetched,
+        fx: &mut RaftEffects,
+    ) -> bool {
         if let Some(good) = self.common(now, &fetched.at, fx) {
-            return good;
+            if fetched.at.error == code::NOT_LEADER_OR_FOLLOWER {
+                self.maybe_give_leader_up(now, peer);
+            }
+            // Whoever has no news is not asked again at once: without a leader that would never pause.
+            return good && fetched.at.error == code::NONE;
         }
         if !matches!(self.role, Role::Follower(_)) {
             return true;
@@ -265,7 +278,7 @@ impl Raft {
     }
 
     fn begin_download(&mut self, id: LogPosition, fx: &mut RaftEffects) -> bool {
-        let ahead = id > self.log.position();
+        let ahead = id > self.log.position() || id.end > self.log.end;
         if id.end.0 < 0 || id.epoch.0 < 0 || !ahead || id.end < self.committed {
             fx.push(RaftEffect::Fault(Fault::BadSnapshot { id }));
             return false;

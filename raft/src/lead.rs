@@ -35,6 +35,7 @@ impl Leader {
             fetched: Vec::new(),
             begin_epoch_at: now.mono,
             change: None,
+            updates: Vec::new(),
         }
     }
 

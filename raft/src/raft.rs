@@ -171,10 +171,17 @@ impl Raft {
                 }
             }
             RaftEvent::CallFailed { call } => self.peers.answered(now.mono, call, false),
+            RaftEvent::Unreachable { call } => {
+                if let Some(peer) = self.peers.waiting_for(call) {
+                    self.maybe_give_leader_up(now, peer);
+                }
+                self.peers.answered(now.mono, call, false);
+            }
             RaftEvent::LogSynced { token } => self.on_synced(now, token, fx),
             RaftEvent::LogFailed { end } => self.on_log_failed(now, end, fx),
             RaftEvent::SnapshotFrozen { id, size } => {
-                if id.end <= self.committed {
+                // One from the leader may have taken the place of the log meanwhile.
+                if (self.log.start..=self.committed).contains(&id.end) {
                     self.log.add_snapshot(id, size);
                 }
             }
@@ -528,13 +535,16 @@ impl Raft {
                     self.become_candidate(now, fx);
                     return true;
                 }
+                self.note_updated(error);
                 if error != code::BROKER_NOT_AVAILABLE {
                     fx.push(RaftEffect::Fault(Fault::UnexpectedError { code: error }));
                 }
                 false
             }
             Response::Vote { at, granted } => self.on_vote_answer(now, peer, &at, granted, fx),
-            Response::BeginQuorumEpoch(at) | Response::UpdateVoter(at) => {
+            Response::BeginQuorumEpoch(at) => self.common(now, &at, fx).unwrap_or(at.error == code::NONE),
+            Response::UpdateVoter(at) => {
+                self.note_updated(at.error);
                 self.common(now, &at, fx).unwrap_or(at.error == code::NONE)
             }
             Response::EndQuorumEpoch(at) => {
@@ -546,12 +556,12 @@ impl Raft {
                 }
                 at.error == code::NONE
             }
-            Response::Fetch(fetched) => self.on_fetched(now, fetched, fx),
+            Response::Fetch(fetched) => self.on_fetched(now, peer, fetched, fx),
             Response::FetchSnapshot(piece) => self.on_fetched_snapshot(now, piece, fx),
             Response::ApiVersions { error, kraft_versions } => {
                 self.on_api_versions(now, peer, error, kraft_versions, fx)
             }
-            // Never asked for.
+            // Whether the voters have changed is read in the log.
             Response::DescribeQuorum(_) | Response::AddVoter(_) | Response::RemoveVoter(_) => true,
         }
     }

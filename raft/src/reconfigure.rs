@@ -1,12 +1,12 @@
-//! Changes of the voter set by request (KIP-853): AddRaftVoter, RemoveRaftVoter, UpdateRaftVoter, by the leader only.
+//! Changes of the voter set by request (KIP-853): AddRaftVoter, RemoveRaftVoter, UpdateRaftVoter.
 //!
 //! A change is one voters record. It counts from the moment it is in the log, committed or not; so there is one at a
 //! time, and none before the last one and a record of the leader's epoch are committed.
 //!
-//! Raising `kraft.version` from 0 to 1 (`UpdateFeatures`) puts the voters into the log in the first place: only where this node
-//! is the only one, since at 0 nobody tells the directories of others.
+//! Raising `kraft.version` from 0 to 1 (`UpdateFeatures`) puts the voters into the log in the first place: once each of them has
+//! told the leader its directory by UpdateRaftVoter.
 //!
-//! Not here: joining by itself (`controller.quorum.auto.join.enable`), which is an AddRaftVoter that an observer sends to its leader.
+//! What a follower asks for itself is here too: to join (`controller.quorum.auto.join.enable`), or to have its entry set right.
 
 use protocol::{BrokerId, LeaderEpoch, Mono, Now, Offset};
 
@@ -53,6 +53,52 @@ impl Raft {
         }
     }
 
+    /// The voters as `kraft.version` 1 would have them, if this node leads and all have said that they can run it.
+    #[must_use]
+    pub fn raised_voters(&self) -> Option<VoterSet> {
+        let Role::Leader(leader) = &self.role else { return None };
+        let able = leader.updates.iter().filter(|voter| voter.kraft_version_max >= 1).cloned();
+        let set = VoterSet::new(std::iter::once(self.config.as_voter()).chain(able).collect());
+        (set.list().len() == self.voters().list().len() && self.is_recordable(&set)).then_some(set)
+    }
+
+    /// What this follower has to ask of its leader so that the voter set is right about it.
+    pub(crate) fn own_change(&self) -> Option<Request> {
+        let Role::Follower(follower) = &self.role else { return None };
+        let (mine, cluster_id) = (self.config.as_voter(), Some(self.config.cluster_id.clone()));
+        let (entry, is_dynamic) = (self.voters().get(mine.key.id), self.kraft_version() > 0);
+        if self.is_voter() {
+            let is_known = if is_dynamic { entry == Some(&mine) } else { follower.has_updated_leader };
+            return (!is_known).then_some(Request::UpdateVoter(UpdateVoter {
+                cluster_id,
+                epoch: self.election.epoch,
+                voter: mine.key,
+                endpoints: mine.endpoints,
+                kraft_version_min: mine.kraft_version_min,
+                kraft_version_max: mine.kraft_version_max,
+            }));
+        }
+        (self.config.auto_join && is_dynamic).then(|| match entry {
+            // This node with the disk it had before.
+            Some(old) => Request::RemoveVoter(RemoveVoter { cluster_id, voter: old.key }),
+            None => Request::AddVoter(AddVoter {
+                cluster_id,
+                timeout_ms: i32::try_from(self.config.request_timeout_ms).unwrap_or(i32::MAX),
+                voter: mine.key,
+                endpoints: mine.endpoints,
+                // The commit may need this node's next Fetch, which waits for the answer.
+                ack_when_committed: false,
+            }),
+        })
+    }
+
+    /// The leader has answered an UpdateRaftVoter. One that has no use for it is not told again either.
+    pub(crate) fn note_updated(&mut self, error: Code) {
+        if let Role::Follower(follower) = &mut self.role {
+            follower.has_updated_leader |= matches!(error, code::NONE | code::UNSUPPORTED_VERSION);
+        }
+    }
+
     /// Raises `kraft.version` to 1, and says where the two records of that are.
     pub fn raise_kraft_version(
         &mut self,
@@ -60,12 +106,9 @@ impl Raft {
         epoch: LeaderEpoch,
         fx: &mut RaftEffects,
     ) -> Result<Proposed, ProposeError> {
-        let is_leader = epoch == self.election.epoch && matches!(self.role, Role::Leader(_));
-        if !is_leader || self.is_stopping() || !self.voters().is_only(self.me()) {
-            return Err(ProposeError::NotLeader);
-        }
+        let voters = self.raised_voters().filter(|_| epoch == self.election.epoch && !self.is_stopping());
+        let voters = voters.ok_or(ProposeError::NotLeader)?;
         let first = self.log.end;
-        let voters = VoterSet::new(vec![self.config.as_voter()]);
         self.append_controls(now, &[Control::KraftVersion(1), Control::Voters(voters)], fx);
         self.take_latest_voters();
         self.wake_parked(fx);
@@ -239,20 +282,23 @@ impl Raft {
         if !valid {
             return Err(code::INVALID_REQUEST);
         }
+        let endpoints = update.endpoints.clone();
+        let voter = Voter { key: update.voter, endpoints, kraft_version_min: min, kraft_version_max: max };
         if self.kraft_version() == 0 {
-            // Nothing is written then; a follower only needs to know that it was heard.
+            // Nothing is written then; it is kept for the day that the version is raised.
+            if self.voters().updated(&voter).is_some_and(|set| self.is_recordable(&set))
+                && let Some(leader) = self.leader()
+            {
+                leader.updates.retain(|known| known.key.id != voter.key.id);
+                leader.updates.push(voter);
+            }
             return if self.high_watermark.is_some() { Ok(()) } else { Err(code::REQUEST_TIMED_OUT) };
         }
         let version = self.kraft_version();
         let set = match self.changeable_voters() {
             Err((error, _)) => return Err(error),
             Ok(_) if !(min..=max).contains(&version) => return Err(code::INVALID_REQUEST),
-            Ok(voters) => voters.updated(&Voter {
-                key: update.voter,
-                endpoints: update.endpoints.clone(),
-                kraft_version_min: min,
-                kraft_version_max: max,
-            }),
+            Ok(voters) => voters.updated(&voter),
         };
         let set = set.ok_or(code::VOTER_NOT_FOUND)?;
         if !self.is_recordable(&set) {

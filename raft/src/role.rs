@@ -93,6 +93,8 @@ pub(crate) struct Follower {
     pub(crate) download: Option<Download>,
     /// When to look again whether the own entry in the voter set is right.
     pub(crate) update_voter_at: Mono,
+    /// Whether this leader has heard where the voter lies, which no record says while `kraft.version` is 0.
+    pub(crate) has_updated_leader: bool,
 }
 
 /// A snapshot on its way.
@@ -120,6 +122,8 @@ pub(crate) struct Leader {
     pub(crate) begin_epoch_at: Mono,
     /// The change of the voter set in progress; one at a time.
     pub(crate) change: Option<Change>,
+    /// While `kraft.version` is 0: what static voters have said of themselves, each once.
+    pub(crate) updates: Vec<Voter>,
 }
 
 /// A replica as its leader sees it.

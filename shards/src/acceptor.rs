@@ -68,6 +68,8 @@ pub struct Controls {
     pub bell: Arc<Bell>,
     /// The node is ready for clients.
     pub is_ready: AtomicBool,
+    /// Accept for the controller alone: the quorum needs this node until it has handed over.
+    pub is_stopping: AtomicBool,
     /// Accept no more.
     pub is_stopped: AtomicBool,
     /// What to take over of the broker's config.
@@ -160,6 +162,9 @@ impl Acceptor {
                 self.controller_quotas.set_limits(limits.clone(), limits::resolve);
                 self.quotas.set_limits(limits, limits::resolve);
                 self.make_room();
+            }
+            if self.controls.is_stopping.load(Ordering::Acquire) {
+                self.listeners.close_for_clients();
             }
             let now = clock::mono();
             let (open, next, is_full) = self.gates(now, paused_until, is_ready);

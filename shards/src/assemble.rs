@@ -131,11 +131,13 @@ impl Machine for Core {
     }
 }
 
-/// Starts a combined node. Whoever wants to can look at it by the second.
+/// Starts a node of either role or both. Whoever wants to can look at it by the second.
 pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::with(parts.dirs.iter().map(|dir| &dir.path)));
     let usable = sys::thread::usable();
-    let layout = Layout::of(&usable, parts.shards, parts.cpus.as_deref())
+    // Without a broker one shard is left, which sleeps until the stop.
+    let wanted = if parts.config.node.is_broker { parts.shards } else { Some(1) };
+    let layout = Layout::of(&usable, wanted, parts.cpus.as_deref())
         .map_err(|cpu| AssembleError::Start(StartError::Cpu(cpu.0, usable.cpus)))?;
     let mut setup = setup(&parts, Arc::clone(&disk));
     let shards = layout.shards;

@@ -172,6 +172,7 @@ where
     let controls = Arc::new(Controls {
         bell: bell()?,
         is_ready: AtomicBool::new(false),
+        is_stopping: AtomicBool::new(false),
         is_stopped: AtomicBool::new(false),
         configured: Mutex::new(None),
         listeners: Mutex::new(Vec::new()),

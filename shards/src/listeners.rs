@@ -88,6 +88,13 @@ impl Listeners {
         closed
     }
 
+    /// Closes all but the controller's.
+    pub fn close_for_clients(&mut self) {
+        for listener in self.all.iter_mut().filter(|listener| !listener.for_controller) {
+            listener.socket = None;
+        }
+    }
+
     /// Whether a listener of that name is open.
     pub fn has(&self, name: &str) -> bool {
         self.iter().any(|(_, listener)| listener.name == name)

@@ -1,7 +1,7 @@
 //! A node's cores: started in order, stopped in reverse.
 //!
 //! Start: choose the backend, open the listeners, start one thread per core, and accept once every core runs. Stop: accept
-//! no more, tell every machine, wait until each has stopped, has flushed its connections and owns no operation any more;
+//! no more clients, tell every machine, wait until each has stopped, has flushed its connections and owns no operation any more;
 //! only then are rings closed, all together.
 //!
 //! Knows nothing of what the machines do.
@@ -74,7 +74,7 @@ pub struct StillRunning(pub Vec<CoreId>);
 impl Stopper {
     /// Begins the controlled shutdown; the second time ends it.
     pub fn request(&self) {
-        self.controls.is_stopped.store(true, Ordering::Release);
+        self.controls.is_stopping.store(true, Ordering::Release);
         self.controls.bell.raise();
         let is_second = self.asked.swap(true, Ordering::AcqRel);
         for inbox in &self.inboxes {

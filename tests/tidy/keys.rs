@@ -34,6 +34,7 @@ const TOGETHER: &[(&str, &str)] = &[
     ("max.connections.per.ip.overrides", "connections_per_ip_max"),
     ("metadata.log.dir", "metadata_log_dir"),
     ("node.id", "node.id"),
+    ("process.roles", "is_broker"),
     ("replica.alter.log.dirs.io.max.bytes.per.second", "replica_alter_log_dirs_rate_max"),
 ];
 

@@ -128,8 +128,6 @@ fn kafkas_stock_file_loads_with_nothing_refused_and_nothing_unknown() {
 #[test]
 fn what_is_not_built_is_refused_by_name() {
     for (changes, key) in [
-        ("process.roles=broker|listeners=PLAINTEXT://:9092", "process.roles"),
-        ("process.roles=controller|listeners=CONTROLLER://:9093", "process.roles"),
         (
             "listeners=PLAINTEXT://:9092,SSL://:9094,CONTROLLER://:9093|listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
             "listeners",

@@ -155,21 +155,6 @@ fn what_is_not_built_is_refused_by_name_before_anything_is_opened() {
     let node = Node::format("not-built", &[]);
     let protocol = "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,EXTERNAL:";
     for (overrides, key) in [
-        (
-            "process.roles=broker listeners=PLAINTEXT://127.0.0.1:0 advertised.listeners=PLAINTEXT://127.0.0.1:1 \
-             controller.quorum.voters=2@127.0.0.1:1"
-                .to_string(),
-            "process.roles",
-        ),
-        (
-            "process.roles=controller listeners=CONTROLLER://127.0.0.1:0 advertised.listeners=CONTROLLER://127.0.0.1:1"
-                .to_string(),
-            "process.roles",
-        ),
-        (
-            "controller.quorum.voters=1@127.0.0.1:1,2@127.0.0.1:2".to_string(),
-            "controller.quorum.voters",
-        ),
         (format!("{protocol}SSL"), "listeners"),
         (format!("{protocol}SASL_PLAINTEXT"), "listeners"),
         (format!("{protocol}SASL_SSL"), "listeners"),
@@ -228,27 +213,15 @@ fn what_is_set_without_effect_is_named_at_the_start() {
 }
 
 #[test]
-fn a_directory_of_a_quorum_that_this_node_cannot_lead_alone_is_refused_by_name() {
-    for (voters, words) in [
-        (&["--no-initial-controllers"][..], "The quorum has no voters"),
-        (
-            &[
-                "--initial-controllers",
-                "1@127.0.0.1:1:AAAAAAAAAAAAAAAAAAAAZA,2@127.0.0.1:2:AAAAAAAAAAAAAAAAAAAAZQ",
-            ],
-            "The quorum has the voters 1, 2",
-        ),
-        (&["--initial-controllers", "2@127.0.0.1:2:AAAAAAAAAAAAAAAAAAAAZQ"], "The quorum has the voters 2"),
-    ] {
-        let mut node = Node::format_standalone("voters", &[]);
-        std::fs::remove_dir_all(node.data()).expect("it is there");
-        let format = ["storage", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qk", "-c"];
-        let done = Command::new(binary()).args(format).arg(node.properties()).args(voters).output();
-        assert!(done.as_ref().is_ok_and(|done| done.status.success()), "{done:?}");
-        node.start();
-        assert_eq!(node.wait().code(), Some(1));
-        assert!(node.log().contains(words), "{voters:?}: {}", node.log());
-    }
+fn a_controller_that_is_no_voter_and_knows_no_other_is_refused_by_name() {
+    let mut node = Node::format_standalone("voters", &[]);
+    std::fs::remove_dir_all(node.data()).expect("it is there");
+    let format = ["storage", "format", "--no-initial-controllers", "-t", "MkU3OEVBNTcwNTJENDM2Qk", "-c"];
+    let done = Command::new(binary()).args(format).arg(node.properties()).output();
+    assert!(done.as_ref().is_ok_and(|done| done.status.success()), "{done:?}");
+    node.start();
+    assert_eq!(node.wait().code(), Some(1));
+    assert!(node.log().contains("The quorum has no voters"), "{}", node.log());
 }
 
 #[test]

@@ -117,10 +117,6 @@ fn notices(originals: &Props, node: &NodeConfig) -> Notices {
     if let Some(why) = node.secured() {
         notices.refused.push(Refused { key: "listeners".to_string(), why });
     }
-    if node.voters.len() > 1 {
-        let why = "a quorum of several controllers is not built yet; name this node alone";
-        notices.refused.push(Refused { key: "controller.quorum.voters".to_string(), why });
-    }
     notices
 }
 

@@ -246,10 +246,7 @@ impl Turn<'_> {
 
     /// What a broker that comes back as a new incarnation means for the partitions it was in.
     fn new_incarnation(&mut self, id: BrokerId, clean: bool) -> Vec<Record> {
-        if !self.level().has_elr() {
-            return Vec::new();
-        }
-        if clean {
+        if clean || !self.level().has_elr() {
             return self
                 .partitions_after(Move { remove: Some(id), ..Move::default() }, |p| p.isr.contains(&id));
         }
@@ -302,6 +299,10 @@ impl Turn<'_> {
         } else if next == BrokerState::ControlledShutdown && session.shutdown_offset.is_none() {
             session.shutdown_offset = Some(Offset(end.0 - 1));
         }
+        if next == BrokerState::ShutdownNow {
+            // Its next run may register at once, also where it had nothing to hand over.
+            self.active.sessions.remove(&id);
+        }
         let response = BrokerHeartbeatResponse {
             is_caught_up: caught_up,
             is_fenced: fenced,
@@ -309,10 +310,6 @@ impl Turn<'_> {
             ..Default::default()
         };
         Ok(Outcome { records, response: Response::BrokerHeartbeat(response) })
-    }
-
-    fn is_held_back(&self, id: BrokerId) -> bool {
-        self.settings.is_alone && id != self.settings.node
     }
 
     fn next_state(
@@ -337,7 +334,7 @@ impl Turn<'_> {
             None if broker.fenced => {
                 let next = match (request.want_shut_down, request.want_fence) {
                     (true, _) => ShutdownNow,
-                    (false, false) if caught_up && !self.is_held_back(broker.id) => Unfenced,
+                    (false, false) if caught_up => Unfenced,
                     (false, _) => Fenced,
                 };
                 (Fenced, next)

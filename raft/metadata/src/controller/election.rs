@@ -138,7 +138,9 @@ impl<'a> Target<'a> {
             from.iter().copied().filter(|r| !self.removing.contains(r)).collect()
         };
         let (isr, replicas) = (kept(&self.isr), kept(&self.replicas));
-        if isr.is_empty() || replicas.is_empty() || !replicas.iter().all(|r| isr.contains(r)) {
+        // Where fewer are left than there were, all of them must be in sync.
+        let awaited = if self.adding.len() < self.removing.len() { &replicas } else { &self.adding };
+        if isr.is_empty() || replicas.is_empty() || !awaited.iter().all(|r| isr.contains(r)) {
             return;
         }
         self.isr = isr;

@@ -130,8 +130,8 @@ impl Turn<'_> {
             // The quorum's own level stands in its own records, not in these.
             return if level < current {
                 Err(invalid("Can't downgrade the version of this feature."))
-            } else if level > current && self.settings.voters.len() > 1 {
-                Err(invalid("The directories of the other voters are not known."))
+            } else if level > current && !self.settings.may_raise_quorum {
+                Err(invalid("Not all voters have told the leader yet that they support it."))
             } else {
                 Ok(Vec::new())
             };

@@ -62,12 +62,12 @@ pub struct Token(pub u64);
 pub struct Settings {
     /// `node.id`.
     pub node: BrokerId,
-    /// Brokers of other nodes stay fenced: this node's broker neither follows a leader nor is followed.
-    pub is_alone: bool,
     /// `cluster.id` of `meta.properties`.
     pub cluster_id: String,
     /// The voters of the quorum; updates of features wait until all have registered.
     pub voters: Vec<BrokerId>,
+    /// Whether the quorum knows of every voter what `kraft.version` 1 records of it.
+    pub may_raise_quorum: bool,
     /// The records that format left for an empty log; they pass [`crate::bootstrap::check`].
     pub bootstrap: Vec<Record>,
     /// `server.properties`.
@@ -110,7 +110,7 @@ impl Settings {
         let imbalance_seconds: i64 = settings.read("leader.imbalance.check.interval.seconds");
         Self {
             node,
-            is_alone: false,
+            may_raise_quorum: voters.len() <= 1,
             cluster_id,
             voters,
             bootstrap,
@@ -165,6 +165,20 @@ pub enum Event<'a> {
     Committed {
         /// The quorum's high watermark, exclusive.
         end: Offset,
+    },
+    /// The process that has registered with this epoch has ended: nobody needs to wait for the end of its session.
+    BrokerGone {
+        /// The broker.
+        id: BrokerId,
+        /// Its epoch.
+        epoch: Offset,
+    },
+    /// The node that led the quorum before was last heard then. Its broker's session counts from there, but has half its time at least.
+    LastHeard {
+        /// The node.
+        id: BrokerId,
+        /// When.
+        at: Mono,
     },
     /// The time [`Controller::next_timer`] named has come.
     Tick,
@@ -286,6 +300,13 @@ impl Controller {
         Self { settings, rng, active: None }
     }
 
+    /// Takes over who the voters are now; see [`Settings`].
+    pub fn set_voters(&mut self, voters: impl Iterator<Item = BrokerId>, may_raise_quorum: bool) {
+        self.settings.voters.clear();
+        self.settings.voters.extend(voters);
+        self.settings.may_raise_quorum = may_raise_quorum;
+    }
+
     /// Whether this node leads, and so answers requests.
     #[must_use]
     pub fn is_active(&self) -> bool {
@@ -360,6 +381,19 @@ impl Controller {
                     }
                 }
             }
+            Event::BrokerGone { id, epoch } => {
+                if let Some(active) = &mut self.active
+                    && active.broker(id).is_some_and(|broker| broker.epoch == epoch)
+                {
+                    Turn::new(&self.settings, &mut self.rng, active, now).end_session(id, effects);
+                }
+            }
+            Event::LastHeard { id, at } => {
+                if let Some(session) = self.active.as_mut().and_then(|active| active.sessions.get_mut(&id)) {
+                    let half = Mono(0).after_ms(self.settings.session_timeout_ms / 2);
+                    *session = Session::at(at.max(Mono(now.mono.0.saturating_sub(half.0))));
+                }
+            }
             Event::Tick => self.tick(now, effects),
         }
     }
@@ -378,13 +412,7 @@ impl Controller {
         active.maybe_extend_sessions(now.mono);
         // One at a time, so that each sees what became of the partitions of the one before.
         while let Some(broker) = active.expired_session(now.mono, timeout) {
-            active.sessions.remove(&broker);
-            if active.broker(broker).is_none_or(|b| b.fenced) {
-                continue;
-            }
-            let mut turn = Turn::new(&self.settings, &mut self.rng, active, now);
-            let records = turn.fence(broker);
-            active.propose_own(&self.settings, records, effects);
+            Turn::new(&self.settings, &mut self.rng, active, now).end_session(broker, effects);
         }
         if active.idle_at <= now.mono {
             active.idle_at = now.mono.after_ms(self.settings.idle_interval_ms);
@@ -526,6 +554,15 @@ impl<'a> Turn<'a> {
 }
 
 impl Turn<'_> {
+    /// Fences a broker that will not be heard from any more.
+    fn end_session(&mut self, id: BrokerId, effects: &mut Vec<Effect>) {
+        self.active.sessions.remove(&id);
+        if self.active.broker(id).is_some_and(|broker| !broker.fenced) {
+            let records = self.fence(id);
+            self.active.propose_own(self.settings, records, effects);
+        }
+    }
+
     fn state(&self) -> &Image {
         &self.active.state
     }

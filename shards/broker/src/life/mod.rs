@@ -7,7 +7,9 @@
 //!   every partition that the first metadata named is open;
 //! - register anew when the controller does not know this run any more, since somebody has unregistered the broker;
 //! - a stop asks with `want_shut_down` until the controller has moved the leaders away, then the logs are closed; with
-//!   `controlled.shutdown.enable=false` they are closed at once.
+//!   `controlled.shutdown.enable=false` they are closed at once, and so they are when no controller has answered for a whole session.
+//!
+//! A node without the role `broker` does none of this; its stop is passed on to the quorum.
 //!
 //! ```text
 //! Registering -> Fenced -> Running -> Leaving -> Closing -> Stopped
@@ -34,23 +36,26 @@ use crate::effect::{Effect, Effects, Level};
 use crate::event::{CoreId, Issuer, Token};
 use crate::life::assignments::Assignments;
 use crate::mesh::{Mesh, PartitionKey};
+use crate::node::edge::configure_edge;
 use crate::node::{Identity, ListenerKind, Node};
 use crate::peers::{self, Peer, PeerError};
 
-/// How long to wait before a registration or heartbeat that failed is tried again.
+/// How long to wait before a registration or heartbeat that failed is tried again: twice as long each time.
 const RETRY_MS: i64 = 5;
+const RETRY_MS_MAX: i64 = 160;
 /// The same while the session of the run before lasts.
 const SESSION_RETRY_MS: i64 = 50;
 /// The same where the controller refused it.
 const REFUSED_RETRY_MS: i64 = 500;
 /// How long the controller may be silent before the log says so.
 const SILENCE_MS: i64 = 5_000;
-/// How long a controlled shutdown waits for the controller. Kafka has no setting for it with KRaft; its own wait is five
+/// How long a controlled shutdown waits for a controller that answers. Kafka has no setting for it with KRaft; its own wait is five
 /// minutes, after which it stops all the same.
 const CONTROLLED_SHUTDOWN_MS: i64 = 300_000;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum State {
+    NoBroker,
     Registering,
     Fenced,
     Running,
@@ -65,6 +70,9 @@ pub struct Lifecycle {
     state: State,
     asked: Option<Token>,
     next: Mono,
+    retry_ms: i64,
+    /// While it leaves: by then a controller that has not heard it has fenced it, or there is none.
+    session_end: Mono,
     /// Cores whose partitions of the first metadata are open.
     open_cores: u16,
     open_partitions: u32,
@@ -87,8 +95,10 @@ impl Lifecycle {
     pub fn new(identity: Arc<Identity>) -> Self {
         Self {
             assignments: Assignments::new(Arc::clone(&identity)),
+            state: if identity.config.node.is_broker { State::Registering } else { State::NoBroker },
             identity,
-            state: State::Registering,
+            retry_ms: RETRY_MS,
+            session_end: Mono::NEVER,
             asked: None,
             next: Mono(0),
             open_cores: 0,
@@ -109,8 +119,8 @@ impl Lifecycle {
         // While an answer is waited for, nothing is due: a controller that takes its time must not cost a core.
         let next = if self.asked.is_some() { Mono::NEVER } else { self.next };
         match self.state {
-            State::Closing | State::Stopped => Mono::NEVER,
-            State::Leaving => next.min(self.leave_by),
+            State::NoBroker | State::Closing | State::Stopped => Mono::NEVER,
+            State::Leaving => next.min(self.leave_by).min(self.session_end),
             State::Registering => next,
             State::Fenced | State::Running => next.min(self.assignments.deadline()),
         }
@@ -118,7 +128,7 @@ impl Lifecycle {
 
     /// Sends what is due.
     pub fn tick(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
-        if self.state == State::Leaving && now.mono >= self.leave_by {
+        if self.state == State::Leaving && now.mono >= self.leave_by.min(self.session_end) {
             effects.log(
                 Level::Warn,
                 "the controller did not let go in time; stopping all the same",
@@ -136,7 +146,7 @@ impl Lifecycle {
         match self.state {
             State::Registering => self.register(now, node, effects),
             State::Fenced | State::Running | State::Leaving => self.heartbeat(now, node, effects),
-            State::Closing | State::Stopped => {}
+            State::NoBroker | State::Closing | State::Stopped => {}
         }
     }
 
@@ -229,8 +239,11 @@ impl Lifecycle {
         if result.is_ok() {
             self.silent_from = Mono::NEVER;
         }
-        if !done {
-            self.next = now.mono.after_ms(RETRY_MS);
+        if done {
+            self.retry_ms = RETRY_MS;
+        } else {
+            self.next = now.mono.after_ms(self.retry_ms);
+            self.retry_ms = (2 * self.retry_ms).min(RETRY_MS_MAX);
         }
         true
     }
@@ -319,8 +332,11 @@ impl Lifecycle {
             return true;
         }
         self.refused = None;
+        self.extend_session(now);
+        // Its first clients are to find it in the metadata.
+        let is_listed = node.image.brokers.get(&self.identity.id).is_some_and(|broker| !broker.fenced);
         match self.state {
-            State::Fenced if !response.is_fenced => {
+            State::Fenced if !response.is_fenced && is_listed => {
                 self.state = State::Running;
                 if !self.ready_said {
                     self.ready_said = true;
@@ -338,6 +354,10 @@ impl Lifecycle {
         true
     }
 
+    fn extend_session(&mut self, now: Now) {
+        self.session_end = now.mono.after_ms(self.identity.config.fixed.broker_session_timeout_ms.into());
+    }
+
     /// Newer metadata is in: a heartbeat may have something to tell, and the edge other configs to follow.
     pub fn published(
         &mut self,
@@ -348,25 +368,17 @@ impl Lifecycle {
         effects: &mut Effects,
     ) {
         let layers = &node.layers;
-        if matches!(self.state, State::Fenced | State::Leaving) {
+        // A broker that leaves waits until all others have said that they know. And this one may have been fenced.
+        if matches!(self.state, State::Fenced | State::Leaving) || !delta.brokers.is_empty() {
             self.next = self.next.min(now.mono);
         }
-        let is_other = !Arc::ptr_eq(before, layers);
-        if is_other {
+        if !Arc::ptr_eq(before, layers) {
             let cordoned = |layers: &Layers| layers.settings.read::<Vec<String>>("cordoned.log.dirs");
             if cordoned(before) != cordoned(layers) {
                 self.next = self.next.min(now.mono);
             }
-            tell_ignored(layers, effects);
         }
-        if is_other || delta.quotas.iter().any(|entity| entity.get(IP).is_some()) {
-            let quotas = node.image.quotas.iter();
-            let rates = quotas.filter_map(|(entity, quotas)| {
-                let address = entity.get(IP)?.map(str::to_owned);
-                Some((address, *quotas.get("connection_creation_rate")?))
-            });
-            effects.push(Effect::Configured(Arc::clone(layers), rates.collect()));
-        }
+        configure_edge(before, node, delta, effects);
     }
 
     /// A partition lies in another log dir than the metadata says.
@@ -407,8 +419,10 @@ impl Lifecycle {
                 self.state = State::Leaving;
                 self.next = now.mono;
                 self.leave_by = now.mono.after_ms(CONTROLLED_SHUTDOWN_MS);
+                self.extend_session(now);
             }
             State::Registering => self.close(node),
+            State::NoBroker => self.stop_all(node),
             State::Leaving | State::Closing | State::Stopped => {}
         }
     }
@@ -457,20 +471,5 @@ impl Lifecycle {
     #[must_use]
     pub fn is_stopping(&self) -> bool {
         matches!(self.state, State::Leaving | State::Closing | State::Stopped)
-    }
-}
-
-/// The type of a quota's entity that is an address.
-const IP: &str = "ip";
-
-/// Says what cannot be followed of changed configs.
-fn tell_ignored(layers: &Arc<Layers>, effects: &mut Effects) {
-    if let Some(error) = &layers.ignored {
-        let why = vec![("error", error.message.clone())];
-        effects.log(Level::Warn, "settings made at run time do not go together; they have no effect", why);
-    }
-    for refused in layers.refused() {
-        let why = vec![("key", refused.key), ("why", refused.why.to_owned())];
-        effects.log(Level::Warn, "a setting made at run time has no effect here", why);
     }
 }

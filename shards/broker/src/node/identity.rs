@@ -133,7 +133,7 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
         all.push((&held.path, held, dir::open_log_dir(disk, &held.path).map_err(unreadable(&held.path))?));
     }
     let found_partitions = check(disk, node, &metadata_path, &all)?;
-    let is_log_dir = |path: &Path| node.log_dirs.iter().any(|name| path == Path::new(name));
+    let is_log_dir = |path: &Path| node.is_broker && node.log_dirs.iter().any(|name| path == Path::new(name));
     let metadata_dir = origin.dirs.iter().find(|dir| dir.path == metadata_path);
     let mut dirs = Vec::new();
     let mut previous_epoch = None;
@@ -229,7 +229,13 @@ fn check(
     let dirs: Vec<&Listed<'_>> = all.iter().filter(is_log_dir).collect();
     let partitions = partitions(&dirs)?;
     // Other voters would have the metadata log still.
-    if node.voters.len() <= 1
+    let is_own_port = |port: u16| node.advertised_controller.iter().any(|own| own.port == port);
+    let has_others = match &node.bootstrap_servers[..] {
+        _ if !node.voters.is_empty() => node.voters.iter().any(|voter| voter.id != node.id),
+        [(_, port)] => !is_own_port(*port),
+        _ => true,
+    };
+    if !has_others
         && let Some(first) = dirs.iter().flat_map(|(.., found)| placed(found)).next()
         && state_of(metadata_path)? != MetadataLog::Used
     {
@@ -342,6 +348,7 @@ fn raft_config(origin: &Origin, directory_id: Uuid) -> RaftConfig {
         static_voters: VoterSet::new(voters.collect()),
         listener,
         bootstrap_servers: node.bootstrap_servers.clone(),
+        auto_join: origin.config.settings().read("controller.quorum.auto.join.enable"),
         election_timeout_ms: i64::from(fixed.controller_quorum_election_timeout_ms),
         election_backoff_ms_max: i64::from(fixed.controller_quorum_election_backoff_max_ms),
         fetch_timeout_ms: i64::from(fixed.controller_quorum_fetch_timeout_ms),
@@ -362,7 +369,5 @@ fn controller_settings(origin: &Origin) -> controller::Settings {
         false => node.voters.iter().map(|voter| BrokerId(voter.id)).collect(),
     };
     let file = Arc::new(origin.config.clone());
-    let own = controller::Settings::new(file, BrokerId(node.id), origin.cluster.clone(), voters, Vec::new());
-    // Until replication is built.
-    controller::Settings { is_alone: true, ..own }
+    controller::Settings::new(file, BrokerId(node.id), origin.cluster.clone(), voters, Vec::new())
 }

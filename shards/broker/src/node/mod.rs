@@ -3,6 +3,7 @@
 //! The metadata comes as (image, delta); beside the image each core keeps a table of topics with what a request needs
 //! at once (id, partition count, resolved config), changed only by deltas.
 
+pub mod edge;
 pub mod found;
 pub mod identity;
 pub mod log_dirs;

@@ -7,8 +7,7 @@
 //!   what is missing wherever the process is killed. A sync covers everything appended before it.
 //! - A full disk loses nothing and is no failure: the writes wait for space, and with them the sync that every answer rests
 //!   on. Raft is not told, because nothing that it has said depends on the writes yet.
-//! - Any other failed write, and any failed sync, ends the node: what is on the disk is not known any more, and the only
-//!   voter of a quorum has nobody to fetch it from.
+//! - Any other failed write, and any failed sync, ends the node: what is on the disk is not known any more.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -45,6 +44,17 @@ pub(super) struct Writes {
     /// When what found the disk full is tried again.
     pub(super) retry_at: Option<Mono>,
     is_full: bool,
+}
+
+impl Writes {
+    pub(super) fn is_idle(&self) -> bool {
+        self.waiting.is_empty()
+    }
+
+    /// Whether so much waits that no more is to be fetched.
+    pub(super) fn is_backed_up(&self) -> bool {
+        self.waiting.iter().map(|write| write.bytes.len()).sum::<usize>() > raft::BATCH_BYTES_MAX
+    }
 }
 
 struct Write {
@@ -152,6 +162,10 @@ impl Quorum {
         self.retry_pending_reads(effects);
         self.write_next(effects);
         self.maybe_sync(effects);
+        // An observer has no syncs that this could follow.
+        if !self.identity.raft.controller {
+            self.work(effects);
+        }
         if self.stopping {
             self.close(effects);
         }
@@ -206,6 +220,7 @@ impl Quorum {
                 return;
             }
         }
+        running.is_syncing = false;
         self.raft_event(now, RaftEvent::LogSynced { token }, effects);
         self.work(effects);
         if self.stopping {
@@ -215,7 +230,8 @@ impl Quorum {
 
     /// Starts what the log owes.
     pub(super) fn work(&mut self, effects: &mut Effects) {
-        while let Some(work) = self.running.as_mut().and_then(|running| running.log.next_work()) {
+        let Some(running) = self.running.as_mut().filter(|running| !running.is_rewriting) else { return };
+        while let Some(work) = running.log.next_work() {
             job(effects, move |disk| {
                 let result = io_result(perform::work(disk, &work));
                 Finished::Worked(work, result)
@@ -264,8 +280,9 @@ impl Quorum {
             return;
         };
         let writes = &running.writes;
-        if self.closing || writes.under_way > 0 || (running.sync.is_some() && writes.waiting.is_empty()) {
-            self.stopping = true;
+        self.stopping = true;
+        let is_busy = writes.under_way > 0 || running.is_rewriting;
+        if self.closing || is_busy || (running.sync.is_some() && writes.waiting.is_empty()) {
             return;
         }
         self.closing = true;

@@ -8,10 +8,14 @@
 //! - An image is published before any answer that rests on it leaves, on the same lanes.
 //! - What a shard is told was committed.
 
+mod calls;
 mod envelope;
+pub mod follower;
 mod forward;
 mod log;
 pub mod offline;
+mod probes;
+mod publish;
 mod recovery;
 mod registration;
 pub mod replicas;
@@ -26,28 +30,26 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use metadata::cluster::Broker;
 use metadata::controller::{self, Controller};
-use metadata::delta::Delta;
 use metadata::replay::Replay;
-use protocol::{ErrorCode, LeaderEpoch, Map, Mono, Now, Offset, Rng, Timestamp};
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Now, Offset, Rng, Timestamp};
 use raft::snapshot::{Policy, SnapshotFile};
 use raft::{
-    Fault, ProposeError, Proposed, Raft, RaftEffect, RaftEffects, RaftEvent, RequestToken, SnapshotId,
-    SyncToken,
+    Fault, LeaderAndEpoch, ProposeError, Proposed, Raft, RaftEffect, RaftEffects, RaftEvent, RequestToken,
+    RoleName, SnapshotId, SyncToken,
 };
 use storage::lookup::Outcome;
 use storage::work::{DeleteSegments, SyncPlan, Work};
 use storage::{Disk, Log};
 
 use crate::connections::Connections;
-use crate::connections::client::{ANONYMOUS, Client};
+use crate::connections::client::Client;
 use crate::connections::reply::RequestHead;
 use crate::done::Done;
-use crate::effect::{Effect, Effects, Lane, Level, io_result};
+use crate::effect::{Effect, Effects, Lane, Level};
 use crate::event::{ConnId, CoreId, Event, IoFailure, IoResult, Token};
 use crate::machine::Machine;
-use crate::mesh::{Mesh, Published, RequestRef};
+use crate::mesh::{Mesh, RequestRef};
 use crate::node::{Identity, Node};
 use crate::peers::PeerError;
 use crate::peers::links::Links;
@@ -93,8 +95,8 @@ enum Operation {
 pub enum Finished {
     /// The directory is read.
     Found(IoResult<store::Found>),
-    /// `quorum-state` has this text now.
-    QuorumState(String, IoResult<()>),
+    /// An effect of raft is performed, behind which all others have waited.
+    Performed(RaftEffect, IoResult<follower::Performed>),
     /// The log is synced; without a plan there was nothing to be done.
     Synced(SyncToken, Option<SyncPlan>, IoResult<()>),
     /// A snapshot is written.
@@ -126,13 +128,18 @@ struct Running {
     blocked: bool,
     writes: log::Writes,
     reserve: log::Reserve,
-    /// A vote that waits for space, and when it is tried again.
-    unwritten_state: Option<(Mono, String)>,
+    /// When the first of them is tried again, which has found no space.
+    unblock_at: Option<Mono>,
+    /// A job cuts the log or replaces it: nothing else may touch its files.
+    is_rewriting: bool,
+    /// From raft's wish for a sync to the end of it.
+    is_syncing: bool,
     sync: Option<SyncToken>,
     /// One that found no descriptor, and when it is tried again.
     late_sync: Option<(Mono, SyncToken, SyncPlan)>,
     policy: Policy,
     snapshotting: bool,
+    is_snapshot_due: bool,
     /// From old to new.
     snapshots: Vec<SnapshotFile>,
     /// The last one that this run has written: when, and its size.
@@ -149,11 +156,25 @@ struct Running {
     last_timestamp: Timestamp,
     /// Whether the controller has led in this run; from then on it is asked things.
     has_led: bool,
+    /// Whether the image is known to be of this run's time; see `publish`.
+    is_current: bool,
+    /// The other node that has last answered as the leader, and when.
+    last_heard: Option<(BrokerId, Mono)>,
 }
 
 impl Running {
+    /// Raft may be ahead of the effects that are being performed.
+    fn leads(&self, epoch: LeaderEpoch) -> bool {
+        self.raft.role() == RoleName::Leader && self.raft.leader_and_epoch().epoch == epoch
+    }
+
     /// Hands an event to the controller, whose records go behind those that the quorum has written itself.
     fn control(&mut self, now: Now, event: controller::Event<'_>, made: &mut Vec<controller::Effect>) {
+        if let controller::Event::Request { request, .. } = &event {
+            let may_raise = matches!(request, controller::Request::UpdateFeatures(_))
+                && self.raft.raised_voters().is_some();
+            self.controller.set_voters(self.raft.voters().list().iter().map(|voter| voter.key.id), may_raise);
+        }
         let end = self.raft.log_position().end;
         self.controller.handle(now, controller::Event::LogEnds { end }, made);
         self.controller.handle(now, event, made);
@@ -202,6 +223,11 @@ pub struct Quorum {
     /// It was said that the disk has no room to start on.
     is_full: bool,
     stranger_lines: StrangerLines,
+    calls: Map<Token, calls::Call>,
+    registration: registration::Registration,
+    probes: probes::Probes,
+    /// Until when a leader that stops waits for its successor.
+    hand_over_by: Option<Mono>,
     raft_effects: RaftEffects,
     controller_effects: Vec<controller::Effect>,
 }
@@ -231,6 +257,10 @@ impl Quorum {
             closing: false,
             is_full: false,
             stranger_lines: StrangerLines::default(),
+            calls: Map::default(),
+            registration: registration::Registration::default(),
+            probes: probes::Probes::default(),
+            hand_over_by: None,
             raft_effects: RaftEffects::new(),
             controller_effects: Vec::new(),
         }
@@ -253,10 +283,12 @@ impl Quorum {
                 for effect in std::mem::take(&mut self.controller_effects) {
                     self.controller_effect(now, effect, effects);
                 }
-            } else if running.blocked {
+            } else if running.blocked || self.closing {
                 return;
             } else {
-                let Some(effect) = running.out.pop_front() else { return };
+                let is_idle = running.writes.is_idle() && !running.is_syncing && self.operations.is_empty();
+                let next = running.out.pop_front_if(|effect| is_idle || !follower::rewrites_log(effect));
+                let Some(effect) = next else { return };
                 self.raft_effect(now, effect, effects);
             }
         }
@@ -313,8 +345,8 @@ impl Quorum {
         if proposed.is_ok_and(|proposed| proposed.first == base) {
             return;
         }
-        // A quorum on its way out takes none.
-        if !self.stopping {
+        // A quorum on its way out takes none, nor does a leader that was deposed a moment ago.
+        if !self.stopping && running.leads(epoch) {
             let what = vec![("epoch", epoch.to_string()), ("offset", base.to_string())];
             effects.log(Level::Error, "the quorum did not take the controller's records", what);
         }
@@ -324,39 +356,17 @@ impl Quorum {
     fn raft_effect(&mut self, now: Now, effect: RaftEffect, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         match effect {
-            RaftEffect::WriteQuorumState { text } => {
-                running.blocked = true;
-                self.write_quorum_state(text, effects);
-            }
             RaftEffect::Append { batches, .. } => self.append(now, &batches, effects),
             RaftEffect::Sync { token } => {
                 running.sync = Some(token);
+                running.is_syncing = true;
                 self.maybe_sync(effects);
             }
             RaftEffect::Committed { end } => self.committed(now, end, effects),
-            RaftEffect::LeaderChanged(at) => {
-                running.leaders_seen += u64::from(at.leader.is_some());
-                if at.leader == Some(self.identity.id) {
-                    let event = controller::Event::Elected {
-                        epoch: at.epoch,
-                        end: running.raft.log_position().end,
-                        state: running.replay.image().clone(),
-                        in_transaction: running.replay.in_transaction(),
-                    };
-                    running.control(now, event, &mut self.controller_effects);
-                    let end = running.raft.committed();
-                    running.control(now, controller::Event::Committed { end }, &mut self.controller_effects);
-                    self.maybe_register(now);
-                } else {
-                    running.control(now, controller::Event::Resigned, &mut self.controller_effects);
-                }
-            }
+            RaftEffect::LeaderChanged(at) => self.leader_changed(now, at, effects),
             RaftEffect::DeletePrefix { snapshot } => self.delete_prefix(now, snapshot, effects),
             RaftEffect::ShutdownComplete => self.close(effects),
-            RaftEffect::Send { call, .. } => {
-                // No other node is reached yet.
-                running.raft.handle(now, RaftEvent::CallFailed { call }, &mut self.raft_effects);
-            }
+            RaftEffect::Send { to, call, request } => self.call(now, to, call, &request, effects),
             RaftEffect::Reply { token, response } => self.respond(token, response, effects),
             RaftEffect::Fault(fault) => {
                 // Whoever reaches the listener may name a leader.
@@ -369,117 +379,53 @@ impl Quorum {
                     effects.log(level, "the quorum met what cannot be", what);
                 }
             }
-            RaftEffect::Truncate { .. }
+            RaftEffect::WriteQuorumState { .. }
+            | RaftEffect::Truncate { .. }
             | RaftEffect::ResetLog { .. }
             | RaftEffect::SnapshotBegin { .. }
             | RaftEffect::SnapshotWrite { .. }
             | RaftEffect::SnapshotFinish { .. }
-            | RaftEffect::SnapshotAbandon { .. } => {
-                effects.push(Effect::Fatal("the only voter of a quorum was asked to follow".into()));
-            }
+            | RaftEffect::SnapshotAbandon { .. } => self.perform(now, effect, effects),
         }
     }
 
-    /// Replaces `quorum-state`; behind it everything waits.
-    fn write_quorum_state(&mut self, text: String, effects: &mut Effects) {
-        let path = self.path.join(store::QUORUM_STATE);
-        job(effects, move |disk| {
-            let written = io_result(disk.write_atomic(&path, text.as_bytes()));
-            Finished::QuorumState(text, written)
-        });
-    }
-
-    /// Says which brokers of other nodes have registered, since they will wait for a cluster that is not built yet.
-    fn log_foreign_brokers(&mut self, now: Now, delta: &Delta, effects: &mut Effects) {
-        let of = |broker: &Option<Arc<Broker>>| broker.as_ref().map(|broker| broker.incarnation);
-        let id = self.identity.id;
-        let registered = delta.brokers.iter().filter(|change| {
-            change.key != id && change.after.is_some() && of(&change.before) != of(&change.after)
-        });
-        for change in registered.take_while(|_| self.stranger_lines.allows(now.mono)) {
-            let what =
-                "a broker of another node is registered; it stays fenced, since replication is not built yet";
-            effects.log(Level::Warn, what, vec![("broker", change.key.to_string())]);
-        }
-    }
-
-    /// Applies what is committed, tells the shards, then lets answers go.
-    fn committed(&mut self, now: Now, end: Offset, effects: &mut Effects) {
+    fn leader_changed(&mut self, now: Now, at: LeaderAndEpoch, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
-        running.log.on_high_watermark(end.min(running.log.end()));
-        let mut bytes = 0;
-        while running.unapplied.front().is_some_and(|batch| batch.end <= end) {
-            let batch = running.unapplied.pop_front().expect("it was there a line ago");
-            bytes += batch.bytes.len() as u64;
-            if let Err(why) = recovery::apply(&mut running.replay, &batch.bytes, &mut running.last_timestamp)
-            {
-                effects.push(Effect::Fatal(why.into()));
-                return;
-            }
+        running.leaders_seen += u64::from(at.leader.is_some());
+        if !running.raft.voters().is_only(self.identity.raft.key()) {
+            let leader = at.leader.map_or_else(|| "none".to_owned(), |id| id.to_string());
+            let what = vec![("leader", leader), ("epoch", at.epoch.to_string())];
+            effects.log(Level::Info, "the quorum's leader has changed", what);
         }
-        running.replay.set_kraft_version(running.raft.kraft_version());
-        let snapshot_due = running.policy.note_committed(now, bytes) && !running.snapshotting;
-        if let Some((image, delta)) = running.replay.publish() {
-            let offset = image.provenance.last;
-            self.log_foreign_brokers(now, &delta, effects);
-            let published = Arc::new(Published { image: Arc::new(image), delta, offset });
-            self.node.publish(&published);
-            for core in 0..self.identity.shards {
-                effects.push(Effect::Mesh {
-                    to: CoreId(core),
-                    message: Mesh::Published(Arc::clone(&published)),
-                });
-            }
-        }
-        if let Some(running) = &mut self.running {
-            running.control(now, controller::Event::Committed { end }, &mut self.controller_effects);
-        }
-        if snapshot_due {
-            self.snapshot(now, end, effects);
-        }
-        self.maybe_register(now);
-    }
-
-    /// A controller that leads for the first time in this run registers itself, if the level has such records; what brokers
-    /// ask comes behind that, as with Kafka.
-    fn maybe_register(&mut self, now: Now) {
-        let Some(running) = &mut self.running else { return };
-        let level = running.replay.image().metadata_version();
-        // A log that was empty has its level only once what the controller has put into it is committed.
-        let leads = running.controller.state().is_some_and(|state| state.metadata_version() == level);
-        if running.has_led || !leads {
-            return;
-        }
-        running.has_led = true;
-        if !level.has_controller_registration() {
-            return;
-        }
-        self.next_request += 1;
-        let token = self.next_request;
-        self.pending_requests.insert(token, (Origin::Own, 0));
-        registration::make(&self.identity, |request| {
-            let caller = controller::Caller {
-                version: 0,
-                principal: ANONYMOUS,
-                client_id: "",
-                throttle_ms: 0,
-                is_own: true,
-                allows: &|_, _, _| true,
+        let made = &mut self.controller_effects;
+        if at.leader == Some(self.identity.id) && running.leads(at.epoch) {
+            let event = controller::Event::Elected {
+                epoch: at.epoch,
+                end: running.raft.log_position().end,
+                state: running.replay.image().clone(),
+                in_transaction: running.replay.in_transaction(),
             };
-            let event = controller::Event::Request { token: controller::Token(token), caller, request };
-            running.control(now, event, &mut self.controller_effects);
-        });
+            running.control(now, event, made);
+            let end = running.raft.committed();
+            running.control(now, controller::Event::Committed { end }, made);
+            if let Some((id, at)) = running.last_heard.take() {
+                running.control(now, controller::Event::LastHeard { id, at }, made);
+            }
+            self.probes.suspect_all(now.mono);
+        } else {
+            running.control(now, controller::Event::Resigned, made);
+        }
+        self.maybe_register(now, effects);
     }
 
     /// What is due by the clock and no state machine's affair.
     fn run_periodic_tasks(&mut self, now: Now, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
-        let due = running.unwritten_state.take_if(|(at, _)| *at <= now.mono);
+        if running.unblock_at.take_if(|at| *at <= now.mono).is_some() {
+            running.blocked = false;
+        }
         let late_sync = running.late_sync.take_if(|(at, ..)| *at <= now.mono);
         let retain = running.retention_at <= now.mono;
-        if let Some((_, text)) = due {
-            self.write_quorum_state(text, effects);
-        }
         if let Some((_, token, plan)) = late_sync {
             self.sync(token, plan, effects);
         }
@@ -487,15 +433,30 @@ impl Quorum {
             self.retain(now, effects);
         }
         self.remove_segments(now, effects);
+        self.probes.tick(now.mono, &mut self.node, effects);
+        if self.registration.retry_at.take_if(|at| *at <= now.mono).is_some() {
+            self.maybe_register(now, effects);
+        }
+        if self.hand_over_by.take_if(|by| *by <= now.mono).is_some() {
+            self.close(effects);
+        }
     }
 
+    /// A leader resigns, and stays to vote until it has a successor or an election's time is over. Anybody else just goes.
     fn stop(&mut self, now: Now, effects: &mut Effects) {
-        self.stopping = true;
-        if self.running.is_some() {
-            self.raft_event(now, RaftEvent::Shutdown, effects);
-            self.close(effects);
-        } else {
+        let Some(running) = &self.running else {
+            self.stopping = true;
             effects.push(Effect::Stopped);
+            return;
+        };
+        if running.raft.role() == RoleName::Leader && running.raft.voters().list().len() > 1 {
+            self.hand_over_by = Some(now.mono.after_ms(2 * self.identity.raft.election_timeout_ms));
+        } else {
+            self.stopping = true;
+        }
+        self.raft_event(now, RaftEvent::Shutdown, effects);
+        if self.stopping {
+            self.close(effects);
         }
     }
 
@@ -520,23 +481,7 @@ impl Quorum {
                 let why = format!("the metadata log cannot be opened: {failure:?}");
                 effects.push(Effect::Fatal(why.into()));
             }
-            Finished::QuorumState(_, Ok(())) => {
-                self.is_full = false;
-                if let Some(running) = &mut self.running {
-                    running.blocked = false;
-                }
-                self.drive(now, effects);
-            }
-            // The old content stands: a vote may wait for space like everything else.
-            Finished::QuorumState(text, Err(IoFailure::Full)) => {
-                if let Some(running) = &mut self.running {
-                    running.unwritten_state = Some((now.mono.after_ms(log::RETRY_MS), text));
-                }
-                self.log_full(effects);
-            }
-            Finished::QuorumState(_, Err(failure)) => {
-                effects.push(Effect::Fatal(format!("quorum-state cannot be written: {failure:?}").into()));
-            }
+            Finished::Performed(effect, result) => self.performed(now, effect, result, effects),
             Finished::Synced(sync, plan, result) => self.synced(now, sync, plan, result, effects),
             Finished::Snapshot(id, result) => self.snapshot_done(now, id, result, effects),
             Finished::LookedUp(reading, result) => self.looked_up(reading, result, effects),
@@ -554,7 +499,8 @@ impl Machine for Quorum {
     fn handle(&mut self, now: Now, event: Event, effects: &mut Effects) {
         match event {
             event if self.links.owns(&event) => self.links.handle(now.mono, &mut self.node, event, effects),
-            Event::Dialed { .. } => {}
+            Event::Dialed { token, result } => self.probed(now, token, result, effects),
+            Event::Answer { token, result } => self.answered(now, token, result, effects),
             // Its own stay as they are.
             Event::Listens { .. } => {}
             Event::Opened { conn, listener, address } => {
@@ -565,7 +511,10 @@ impl Machine for Quorum {
                 self.ready.push_back(conn);
             }
             Event::Finished { conn } => self.connections.finished(conn, effects),
-            Event::Closed { conn } => drop(self.connections.closed(conn)),
+            Event::Closed { conn } => {
+                self.connections.closed(conn);
+                self.probes.on_closed(now.mono, conn);
+            }
             Event::Drained { conn } => {
                 self.connections.drained(conn);
                 self.ready.push_back(conn);
@@ -588,7 +537,7 @@ impl Machine for Quorum {
                     self.read_done(*reading, result, effects);
                 }
             }
-            Event::Stop | Event::Mesh { .. } | Event::Answer { .. } | Event::Job(_) => {}
+            Event::Stop | Event::Mesh { .. } | Event::Job(_) => {}
         }
     }
 
@@ -614,6 +563,8 @@ impl Machine for Quorum {
     }
 
     fn finish(&mut self, now: Now, effects: &mut Effects) {
+        // What has waited for the log's files to rest.
+        self.drive(now, effects);
         self.pump(now, effects);
         self.forward(now, effects);
         self.links.tick(now.mono, &mut self.node, effects);
@@ -645,7 +596,8 @@ impl Quorum {
         }
         match &self.running {
             Some(running) if !self.closing => {
-                let state = running.unwritten_state.as_ref().map_or(Mono::NEVER, |(at, _)| *at);
+                let state = [running.unblock_at, self.registration.retry_at, self.hand_over_by];
+                let state = state.into_iter().flatten().fold(self.probes.deadline(), Mono::min);
                 let late_sync = running.late_sync.as_ref().map_or(Mono::NEVER, |(at, ..)| *at);
                 let removal = running.removals.iter().map(|(at, _)| *at).min().unwrap_or(Mono::NEVER);
                 let machines = running.raft.deadline().min(running.controller.next_timer());

@@ -12,8 +12,8 @@ use metadata::records::Record;
 use metadata::replay::Replay;
 use protocol::records::{BatchView, Batches};
 use protocol::{Now, Offset, Rng, Timestamp};
-use raft::snapshot::{Policy, SnapshotFile};
-use raft::{Raft, Recovery, ReplicaKey, SnapshotId, VoterSet};
+use raft::snapshot::{Contents, Policy, SnapshotFile};
+use raft::{Raft, RaftConfig, Recovery, ReplicaKey, SnapshotId, VoterSet};
 use storage::{Disk, Log};
 
 use super::log::{self, Reserve};
@@ -45,7 +45,9 @@ impl Quorum {
         match dirs.iter().find(|dir| self.path.parent() == Some(&dir.path)) {
             Some(dir) => store::LastRun { in_order: dir.clean || in_order, unsynced: !dir.clean },
             // One of its own has no marker: the same run has written to the others.
-            None => store::LastRun { in_order, unsynced: !dirs.iter().all(|dir| dir.clean) },
+            None => {
+                store::LastRun { in_order, unsynced: dirs.is_empty() || !dirs.iter().all(|dir| dir.clean) }
+            }
         }
     }
 
@@ -116,17 +118,7 @@ impl Quorum {
         let config = self.identity.raft.clone();
         let batch_bytes = self.identity.metadata_log.clone();
         let mut recovery = Recovery::new(&config);
-        if let Some(text) = &found.quorum_state
-            && let Err(error) = recovery.quorum_state(text)
-        {
-            // The only voter may go on without its vote: nobody else has one.
-            effects.log(
-                Level::Warn,
-                "quorum-state cannot be read; made anew",
-                vec![("error", format!("{error:?}"))],
-            );
-            recovery = Recovery::new(&config);
-        }
+        let unread_state = found.quorum_state.as_ref().and_then(|text| recovery.quorum_state(text).err());
         for file in &found.older {
             recovery.older_snapshot(file.id, file.size);
         }
@@ -149,20 +141,10 @@ impl Quorum {
             last_timestamp = contents.last_log_timestamp;
             let size = bytes.len() as u64;
             snapshots.push(SnapshotFile { id: *id, size, last_log_timestamp: last_timestamp });
-            let records: Vec<Record> = decode_all(contents.records.iter().copied())?;
             if *id == SnapshotId::BOOTSTRAP {
-                bootstrap = records;
+                bootstrap = decode_all(contents.records.iter().copied())?;
             } else {
-                for record in &records {
-                    replay
-                        .apply(record)
-                        .map_err(|error| format!("the newest metadata snapshot does not hold: {error}"))?;
-                }
-                replay.advance(Provenance {
-                    last: Offset(id.end.0 - 1),
-                    epoch: id.epoch,
-                    timestamp: last_timestamp,
-                });
+                replay.load(image_of(*id, &contents)?);
             }
             replay.set_kraft_version(contents.kraft_version);
         }
@@ -187,7 +169,24 @@ impl Quorum {
         let raft_rng = Rng::new(self.rng.next_u64());
         let me = config.key();
         let raft = Raft::start(config, raft_rng, recovery, now, &mut self.raft_effects);
-        check_voters(raft.voters(), me, found.log_from > Offset::ZERO || !found.log.is_empty())?;
+        if !names_others(&self.identity.raft) {
+            check_voters(raft.voters(), me, found.log_from > Offset::ZERO || !found.log.is_empty())?;
+        }
+        if let Some(error) = unread_state {
+            // The only voter may go on without its vote, since nobody else has one; and a broker has none.
+            if self.identity.raft.controller && !raft.voters().is_only(me) {
+                return Err(format!(
+                    "{} cannot be read ({error:?}), and without it this controller could vote twice in one election. Remove \
+                     the file while the other controllers have a leader, and start again",
+                    self.path.join(store::QUORUM_STATE).display()
+                ));
+            }
+            effects.log(
+                Level::Warn,
+                "quorum-state cannot be read; made anew",
+                vec![("error", format!("{error:?}"))],
+            );
+        }
         let controller_rng = Rng::new(self.rng.next_u64());
         let settings = controller::Settings { bootstrap, ..self.identity.controller.clone() };
         Ok(Box::new(Running {
@@ -200,11 +199,14 @@ impl Quorum {
             blocked: false,
             writes: log::Writes::default(),
             reserve: Reserve::default(),
-            unwritten_state: None,
+            unblock_at: None,
+            is_rewriting: false,
+            is_syncing: false,
             sync: None,
             late_sync: None,
             policy: Policy::new(self.identity.snapshot_bytes_max, self.identity.snapshot_interval_ms, now),
             snapshotting: false,
+            is_snapshot_due: false,
             snapshots,
             snapshot: None,
             snapshots_read: u64::from(found.newest.is_some()),
@@ -214,11 +216,22 @@ impl Quorum {
             pending_reads: Vec::new(),
             last_timestamp,
             has_led: false,
+            is_current: false,
+            last_heard: None,
         }))
     }
 }
 
-/// Until a quorum of several controllers is built, a node that cannot lead it alone would wait for ever.
+/// Whether `controller.quorum.bootstrap.servers` names anybody but this node.
+fn names_others(config: &RaftConfig) -> bool {
+    let is_own = |(host, port): &(String, u16)| {
+        let is_here = matches!(host.as_str(), "localhost" | "127.0.0.1");
+        config.endpoints.list().iter().any(|own| own.port == *port && (is_here || own.host == *host))
+    };
+    !config.bootstrap_servers.iter().all(is_own)
+}
+
+/// A node that cannot lead and knows nobody to ask would wait for ever.
 fn check_voters(voters: &VoterSet, me: ReplicaKey, is_used: bool) -> Result<(), String> {
     match voters.list() {
         _ if voters.is_only(me) => Ok(()),
@@ -227,22 +240,32 @@ fn check_voters(voters: &VoterSet, me: ReplicaKey, is_used: bool) -> Result<(), 
              when the log was written, such as controller.quorum.voters={}@localhost:9093",
             me.id
         )),
-        [] => Err("The quorum has no voters: this node was formatted to join controllers that run elsewhere, which is not \
-                   built yet. Format it with --standalone for a quorum of its own"
+        [] => Err("The quorum has no voters: this node was formatted to join controllers that run elsewhere, but \
+                   controller.quorum.bootstrap.servers names none of them. Format it with --standalone for a quorum of its own"
             .into()),
         [voter] if voter.key.id == me.id => Err(format!(
             "The quorum's voter {} lies in the directory with the id {}, and this metadata log in the one with the id {}: it was \
              moved. Move it back, and set metadata.log.dir to that directory",
             me.id, voter.key.directory, me.directory
         )),
-        voters => {
-            let ids: Vec<String> = voters.iter().map(|voter| voter.key.id.to_string()).collect();
-            Err(format!(
-                "The quorum has the voters {}. A quorum of other or several controllers is not built yet",
-                ids.join(", ")
-            ))
-        }
+        _ => Ok(()),
     }
+}
+
+/// The cluster as a snapshot has it.
+pub(super) fn image_of(id: SnapshotId, contents: &Contents<'_>) -> Result<Image, String> {
+    let mut replay = Replay::default();
+    for record in decode_all(contents.records.iter().copied())? {
+        replay
+            .apply(&record)
+            .map_err(|error| format!("the newest metadata snapshot does not hold: {error}"))?;
+    }
+    replay.advance(Provenance {
+        last: id.end.plus(-1),
+        epoch: id.epoch,
+        timestamp: contents.last_log_timestamp,
+    });
+    Ok(replay.image().clone())
 }
 
 pub(super) fn decode_all<'a>(values: impl Iterator<Item = &'a [u8]>) -> Result<Vec<Record>, String> {

@@ -1,15 +1,90 @@
-//! The registration of this controller in the metadata log.
+//! The registration of this controller in the metadata log: once a run, from the level on that has such records. It is asked
+//! for again until it is read there.
 
-use metadata::controller::Request;
+use metadata::controller::{self, Request};
+use metadata::image::Image;
 use protocol::client as wire;
+use protocol::{Mono, Now};
 
+use super::{Origin, Quorum};
+use crate::connections::client::ANONYMOUS;
+use crate::effect::Effects;
+use crate::event::{Issuer, Token};
 use crate::node::{Identity, ListenerKind};
+use crate::peers::{self, Peer};
 
-/// Makes the registration of this controller.
-pub fn make(identity: &Identity, hand: impl FnOnce(Request<'_>)) {
+/// How long the record may take to show after an answer.
+const RETRY_MS: i64 = 1_000;
+
+/// How far it is.
+#[derive(Default)]
+pub(super) struct Registration {
+    is_done: bool,
+    asked: Option<Token>,
+    pub(super) retry_at: Option<Mono>,
+}
+
+impl Registration {
+    /// Whether it stands in this image, or has stood in an earlier one.
+    pub(super) fn is_in(&mut self, identity: &Identity, image: &Image) -> bool {
+        self.is_done |= has_registered(identity, image);
+        self.is_done
+    }
+
+    pub(super) fn answered(&mut self, now: Mono, token: Token) {
+        if self.asked.take_if(|asked| *asked == token).is_some() {
+            self.retry_at = Some(now.after_ms(RETRY_MS));
+        }
+    }
+}
+
+impl Quorum {
+    /// Where this controller leads, what brokers ask comes behind its registration, as with Kafka.
+    pub(super) fn maybe_register(&mut self, now: Now, effects: &mut Effects) {
+        let Some(running) = self.running.as_mut().filter(|_| self.identity.raft.controller) else { return };
+        let (identity, registration) = (&*self.identity, &mut self.registration);
+        let level = running.replay.image().metadata_version();
+        let state = running.controller.state();
+        // A log that was empty has its level only once what the controller has put into it is committed.
+        running.has_led |= state.is_some_and(|state| state.metadata_version() == level);
+        if !level.has_controller_registration() || registration.is_in(identity, running.replay.image()) {
+            return;
+        }
+        let is_led = running.raft.leader_and_epoch().leader.is_some_and(|leader| leader != identity.id);
+        if state.is_some_and(|state| !has_registered(identity, state)) {
+            self.next_request += 1;
+            let token = controller::Token(self.next_request);
+            self.pending_requests.insert(token.0, (Origin::Own, 0));
+            let caller = controller::Caller {
+                version: 0,
+                principal: ANONYMOUS,
+                client_id: "",
+                throttle_ms: 0,
+                is_own: true,
+                allows: &|_, _, _| true,
+            };
+            let request = Request::ControllerRegistration(&make(identity));
+            running.control(
+                now,
+                controller::Event::Request { token, caller, request },
+                &mut self.controller_effects,
+            );
+        } else if is_led && registration.asked.is_none() && registration.retry_at.is_none() {
+            let asked =
+                peers::ask(&mut self.node, Issuer::Quorum, Peer::Controller, &make(identity), None, effects);
+            registration.asked = asked.ok();
+        }
+    }
+}
+
+fn has_registered(identity: &Identity, image: &Image) -> bool {
+    image.controllers.get(&identity.id).is_some_and(|own| own.incarnation == identity.controller_incarnation)
+}
+
+fn make(identity: &Identity) -> wire::controller_registration::ControllerRegistrationRequest<'_> {
     let own = identity.listeners.iter().filter(|listener| listener.kind == ListenerKind::Controller);
     let listeners = own.filter_map(|listener| Some((listener, listener.advertised.as_ref()?)));
-    let request = wire::controller_registration::ControllerRegistrationRequest {
+    wire::controller_registration::ControllerRegistrationRequest {
         controller_id: identity.id.0,
         incarnation_id: identity.controller_incarnation,
         zk_migration_ready: false,
@@ -28,6 +103,5 @@ pub fn make(identity: &Identity, hand: impl FnOnce(Request<'_>)) {
                 max_supported_version: feature.max,
             })
             .collect(),
-    };
-    hand(Request::ControllerRegistration(&request));
+    }
 }

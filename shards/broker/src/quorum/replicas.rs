@@ -127,6 +127,9 @@ impl Quorum {
 
     fn read_log(&mut self, mut reading: PendingRead, read: ReadLog, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
+        if running.is_rewriting {
+            return self.read_done(reading, Ok(Bytes::new()), effects);
+        }
         if running.log.end() < read.end {
             if running.pending_reads.len() < PENDING_READS_MAX {
                 running.pending_reads.push(reading);

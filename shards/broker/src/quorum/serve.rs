@@ -72,6 +72,11 @@ impl Quorum {
         };
         let principal = client.map_or(ANONYMOUS, |client| &*client.principal);
         let handed = controller::Request::decode(key, version, body, |request| {
+            if let (controller::Request::BrokerHeartbeat(heartbeat), Origin::Conn { request, .. }) =
+                (request, &origin)
+            {
+                self.probes.on_heartbeat(BrokerId(heartbeat.broker_id), request.conn);
+            }
             let caller = controller::Caller {
                 version,
                 principal,

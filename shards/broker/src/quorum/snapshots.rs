@@ -9,7 +9,7 @@ use bytes::Bytes;
 use protocol::{Now, Offset};
 use raft::snapshot::{SnapshotFile, retain_from};
 use raft::{RaftEvent, SnapshotId};
-use storage::Disk;
+use storage::{Disk, OpenMode, names};
 
 use super::log::Reserve;
 use super::{Finished, Quorum, job, store};
@@ -25,15 +25,22 @@ impl Quorum {
     pub(super) fn snapshot(&mut self, now: Now, end: Offset, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         let Some(id) = running.raft.snapshot_id(end) else { return };
-        if running.replay.in_transaction() {
+        if running.replay.in_transaction() || running.snapshotting || running.log.end() < end {
             return;
         }
-        running.snapshotting = true;
+        (running.snapshotting, running.is_snapshot_due) = (true, false);
+        // A start takes the log before a snapshot's end for synced, and others may have committed it without this node.
+        let is_alone = running.raft.voters().is_only(self.identity.raft.key());
+        let unsynced =
+            (!is_alone).then(|| names::segment_path(&self.path, running.log.active_base(), names::LOG));
         let (kraft_version, voters) = running.raft.voters_at(end);
         let image = running.replay.image().clone();
         let (last_timestamp, path) = (running.last_timestamp, self.path.clone());
         let batch_bytes_max = self.identity.raft.batch_bytes_max;
         let write = move |disk: &dyn Disk| -> io::Result<SnapshotFile> {
+            if let Some(segment) = unsynced {
+                disk.open(&segment, OpenMode::Create)?.sync_data()?;
+            }
             let mut writer =
                 raft::snapshot::Writer::new(id, last_timestamp, kraft_version, voters, batch_bytes_max, now);
             let level = image.metadata_version();
@@ -105,7 +112,7 @@ impl Quorum {
         running.log.delete_old_segments(now);
         let path = self.path.clone();
         effects.job(Lane::File, move |disk| {
-            let _ = store::remove_snapshots(disk, &path, snapshot);
+            let _ = store::remove_snapshots(disk, &path, snapshot.end);
             Done::Nothing
         });
         self.work(effects);

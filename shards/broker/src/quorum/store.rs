@@ -111,10 +111,8 @@ pub fn find(
     };
     let lost_from = Some(loaded.end).filter(|end| *end < start);
     if lost_from.is_some() {
-        for segment in &loaded.segments {
-            disk.remove_file(&names::segment_path(path, segment.base, names::LOG))?;
-        }
-        dir::create_partition(disk, path, Some(Uuid::METADATA_TOPIC), start)?;
+        older.clear();
+        reset_log(disk, path, start)?;
         loaded = Loaded::empty(path.to_path_buf(), start, config, now.wall);
     }
     if last_run.unsynced {
@@ -239,11 +237,26 @@ pub fn write_snapshot(disk: &dyn Disk, path: &Path, id: SnapshotId, bytes: &[u8]
     Ok(bytes.len() as u64)
 }
 
-/// Removes the snapshots before one.
-pub fn remove_snapshots(disk: &dyn Disk, path: &Path, before: SnapshotId) -> io::Result<()> {
+/// Leaves an empty log that begins at `start`, where a snapshot ends. Interrupted, it leaves a shorter log without a gap.
+pub(super) fn reset_log(disk: &dyn Disk, path: &Path, start: Offset) -> io::Result<()> {
+    remove_snapshots(disk, path, start)?;
+    let mut files: Vec<String> = disk.list(path)?.into_iter().map(|entry| entry.name).collect();
+    let suffixes =
+        [names::LOG, names::INDEX, names::TIMEINDEX, names::TXNINDEX, names::SNAPSHOT, names::LEADER_EPOCHS];
+    files.retain(|name| suffixes.iter().any(|suffix| name.ends_with(suffix)));
+    files.sort_unstable();
+    for name in files.iter().rev() {
+        disk.remove_file(&path.join(name))?;
+        disk.sync_dir(path)?;
+    }
+    dir::create_partition(disk, path, Some(Uuid::METADATA_TOPIC), start)
+}
+
+/// Removes the snapshots that end before an offset.
+pub fn remove_snapshots(disk: &dyn Disk, path: &Path, before: Offset) -> io::Result<()> {
     for entry in disk.list(path)? {
         if let Some((id, FileKind::Whole)) = snapshot::parse_file_name(&entry.name)
-            && id.end < before.end
+            && id.end < before
         {
             disk.remove_file(&path.join(&entry.name))?;
         }

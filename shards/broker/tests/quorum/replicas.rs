@@ -72,16 +72,15 @@ fn heartbeat(broker_id: i32, epoch: i64) -> BrokerHeartbeatRequest {
 }
 
 #[test]
-fn a_broker_of_another_node_may_register_and_stays_fenced() {
+fn a_broker_of_another_node_registers_and_is_unfenced() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
     let registered = rig.ask_controller(4, &registration(2, Uuid([2; 16])));
     assert_eq!(registered.error_code, 0);
     for _ in 0..2 {
         let answer = rig.ask_controller(2, &heartbeat(2, registered.broker_epoch));
-        assert!(answer.is_caught_up && answer.is_fenced && answer.error_code == 0);
+        assert!(answer.is_caught_up && !answer.is_fenced && answer.error_code == 0);
     }
-    assert_eq!(rig.lines("a broker of another node is registered"), 1);
 }
 
 #[test]

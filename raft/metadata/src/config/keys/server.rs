@@ -39,11 +39,7 @@ pub(super) const SERVER: &[Key] = &[
 pub(super) const KRAFT: &[Key] = &[
     list("process.roles", "")
         .required()
-        .rule(Rule::List { one_of: &["broker", "controller"], may_be_empty: false })
-        .refused_unless(
-            &["broker,controller", "controller,broker"],
-            "a node with a single role is not built yet",
-        ),
+        .rule(Rule::List { one_of: &["broker", "controller"], may_be_empty: false }),
     int("node.id", "").required().at_least(0),
     // Where Kafka ends the process, the broker goes on asking.
     int("initial.broker.registration.timeout.ms", "60000").tuning(),
@@ -102,7 +98,7 @@ pub(super) const QUORUM: &[Key] = &[
     int("controller.quorum.append.linger.ms", "25").at_least(0).tuning(),
     int("controller.quorum.request.timeout.ms", "2000").at_least(0),
     int("controller.quorum.retry.backoff.ms", "20").at_least(0),
-    boolean("controller.quorum.auto.join.enable", "false").refused("joining a quorum is not built yet"),
+    boolean("controller.quorum.auto.join.enable", "false"),
     int("controller.quorum.fetch.snapshot.max.bytes", "1048576").at_least(1),
     int("controller.quorum.fetch.max.bytes", "1048576").at_least(1),
 ];

@@ -1,0 +1,41 @@
+//! What of newer metadata is for the edge: the limits of connections, and the listeners.
+
+use std::sync::Arc;
+
+use metadata::config::dynamic::Layers;
+use metadata::delta::Delta;
+
+use crate::effect::{Effect, Effects, Level};
+use crate::node::Node;
+
+/// The type of a quota's entity that is an address.
+const IP: &str = "ip";
+
+/// Has the edge follow the configs and quotas of newer metadata.
+pub fn configure_edge(before: &Arc<Layers>, node: &Node, delta: &Delta, effects: &mut Effects) {
+    let layers = &node.layers;
+    let is_other = !Arc::ptr_eq(before, layers);
+    if is_other {
+        tell_ignored(layers, effects);
+    }
+    if is_other || delta.quotas.iter().any(|entity| entity.get(IP).is_some()) {
+        let quotas = node.image.quotas.iter();
+        let rates = quotas.filter_map(|(entity, quotas)| {
+            let address = entity.get(IP)?.map(str::to_owned);
+            Some((address, *quotas.get("connection_creation_rate")?))
+        });
+        effects.push(Effect::Configured(Arc::clone(layers), rates.collect()));
+    }
+}
+
+/// Says what cannot be followed of changed configs.
+fn tell_ignored(layers: &Arc<Layers>, effects: &mut Effects) {
+    if let Some(error) = &layers.ignored {
+        let why = vec![("error", error.message.clone())];
+        effects.log(Level::Warn, "settings made at run time do not go together; they have no effect", why);
+    }
+    for refused in layers.refused() {
+        let why = vec![("key", refused.key), ("why", refused.why.to_owned())];
+        effects.log(Level::Warn, "a setting made at run time has no effect here", why);
+    }
+}

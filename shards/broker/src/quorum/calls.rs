@@ -1,0 +1,77 @@
+//! What raft asks of other nodes, over the peer seam, and their answers. Raft itself times calls out and tries again.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use protocol::{ApiKey, Now};
+use raft::message::{Request, Response, code};
+use raft::wire::{decode_response, encode_request, key_and_version};
+use raft::{CallToken, RaftEvent};
+
+use super::Quorum;
+use crate::effect::{Effect, Effects};
+use crate::event::{Issuer, Token};
+use crate::peers::{Address, Peer, PeerError, PeerRequest};
+
+/// A request of raft that is not answered yet.
+pub(super) struct Call {
+    call: CallToken,
+    key: ApiKey,
+    version: i16,
+}
+
+impl Quorum {
+    pub(super) fn call(
+        &mut self,
+        now: Now,
+        to: raft::Peer,
+        call: CallToken,
+        request: &Request,
+        effects: &mut Effects,
+    ) {
+        let Some(running) = &mut self.running else { return };
+        let (key, version) = key_and_version(request);
+        let mut body = Vec::new();
+        // An observer waits for no sync, so nothing else holds it back when its disk takes nothing.
+        let is_held = key == ApiKey::Fetch && running.writes.is_backed_up();
+        if is_held || encode_request(&mut body, version, request).is_err() {
+            running.raft.handle(now, RaftEvent::CallFailed { call }, &mut self.raft_effects);
+            return;
+        }
+        let token = self.node.token(Issuer::Quorum);
+        self.calls.insert(token, Call { call, key, version });
+        let peer = Peer::Voter(Arc::new(Address { host: to.host, port: to.port }));
+        let request = PeerRequest { key: key.code(), version, body: body.into(), client: None };
+        effects.push(Effect::Ask { token, peer, request: Box::new(request) });
+    }
+
+    /// The answer to something that this core has asked for itself.
+    pub(super) fn answered(
+        &mut self,
+        now: Now,
+        token: Token,
+        result: Result<Bytes, PeerError>,
+        effects: &mut Effects,
+    ) {
+        let Some(Call { call, key, version }) = self.calls.remove(&token) else {
+            return self.registration.answered(now.mono, token);
+        };
+        let listener = &self.identity.raft.listener;
+        let event = match result.map(|body| decode_response(key, version, &body, listener)) {
+            Ok(Some(Ok(response))) => {
+                if let (Response::Fetch(fetched), Some(running)) = (&response, &mut self.running)
+                    && fetched.at.error == code::NONE
+                {
+                    running.last_heard = Some((fetched.at.leader, now.mono));
+                }
+                RaftEvent::Response { call, response }
+            }
+            Err(PeerError::Unsupported) => {
+                RaftEvent::Response { call, response: Response::Refused(code::UNSUPPORTED_VERSION) }
+            }
+            Err(PeerError::Unreachable) => RaftEvent::Unreachable { call },
+            Ok(_) | Err(PeerError::Disconnected) => RaftEvent::CallFailed { call },
+        };
+        self.raft_event(now, event, effects);
+    }
+}

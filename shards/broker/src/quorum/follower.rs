@@ -1,0 +1,174 @@
+//! What raft wants done to files before anything else may happen: a vote written down, the log cut back to agree with the
+//! leader's, a snapshot received and put in the log's place.
+//!
+//! Each is one job, and can be done again: one that finds no space is, a little later. Any other failure ends the node.
+//!
+//! Invariants:
+//! - The log is cut or replaced only while nothing is written to it, synced or read.
+//! - A snapshot gets its name only when it has been read whole.
+
+use std::io;
+use std::path::Path;
+
+use metadata::image::Image;
+use protocol::{Now, Offset};
+use raft::snapshot::{self, SnapshotFile};
+use raft::{RaftEffect, SnapshotId};
+use storage::jobs::open::OpenRules;
+use storage::jobs::truncate::truncate_log;
+use storage::{Disk, Loaded, OpenMode};
+
+use super::log::{RETRY_MS, Reserve};
+use super::{Finished, Quorum, job, recovery, store};
+use crate::effect::{Effect, Effects, Level, io_result};
+use crate::event::{IoFailure, IoResult};
+
+/// What such a job brings back.
+pub enum Performed {
+    /// The log is as it was.
+    Written,
+    /// What is left of the log.
+    Truncated(Box<Loaded>),
+    /// The log is empty, and this was before it.
+    Reset(SnapshotFile, Box<Image>),
+    /// What is wrong with the leader's snapshot.
+    BadSnapshot(String),
+}
+
+/// Whether the log's files must rest before it begins.
+pub(super) fn rewrites_log(effect: &RaftEffect) -> bool {
+    matches!(effect, RaftEffect::Truncate { .. } | RaftEffect::ResetLog { .. })
+}
+
+impl Quorum {
+    /// Begins the job; behind it everything waits.
+    pub(super) fn perform(&mut self, now: Now, effect: RaftEffect, effects: &mut Effects) {
+        if rewrites_log(&effect) {
+            // What the log owes comes first in the same lane.
+            self.work(effects);
+        }
+        let Some(running) = &mut self.running else { return };
+        (running.blocked, running.is_rewriting) = (true, rewrites_log(&effect));
+        let rules = OpenRules {
+            config: self.identity.metadata_log.clone(),
+            now: now.wall,
+            clean: true,
+            recovery_point: running.snapshots.last().map_or(Offset::ZERO, |file| file.id.end),
+            log_start: Some(running.log.log_start()),
+            holes_above_recovery_point: true,
+        };
+        let path = self.path.clone();
+        job(effects, move |disk| {
+            let result = io_result(perform(disk, &path, &effect, &rules));
+            Finished::Performed(effect, result)
+        });
+    }
+
+    pub(super) fn performed(
+        &mut self,
+        now: Now,
+        effect: RaftEffect,
+        result: IoResult<Performed>,
+        effects: &mut Effects,
+    ) {
+        let Some(running) = &mut self.running else { return };
+        match result {
+            Ok(Performed::Written) => {}
+            Ok(Performed::Truncated(loaded)) => {
+                let end = loaded.end;
+                if effect != (RaftEffect::Truncate { end }) {
+                    let why = format!("the metadata log ends at {end} after {effect:?}");
+                    return effects.push(Effect::Fatal(why.into()));
+                }
+                let what = vec![("from", running.log.end().to_string()), ("to", end.to_string())];
+                effects.log(Level::Info, "cut the metadata log back to agree with the leader", what);
+                running.unapplied.retain(|batch| batch.end <= end);
+                running.log.reload(*loaded, now);
+            }
+            Ok(Performed::Reset(file, image)) => {
+                let end = file.id.end;
+                effects.log(
+                    Level::Info,
+                    "loaded the leader's metadata snapshot",
+                    vec![("end", end.to_string())],
+                );
+                running.unapplied.clear();
+                running.log.reload(
+                    Loaded::empty(self.path.clone(), end, &self.identity.metadata_log, now.wall),
+                    now,
+                );
+                running.replay.load(*image);
+                running.last_timestamp = file.last_log_timestamp;
+                running.snapshots = vec![file];
+                running.snapshots_read += 1;
+            }
+            Ok(Performed::BadSnapshot(why)) => return effects.push(Effect::Fatal(why.into())),
+            // The next start finds the log as after a crash.
+            Err(IoFailure::Full) if self.stopping && running.is_rewriting => {
+                return self.job_done(now, Finished::Closed, effects);
+            }
+            Err(IoFailure::Full) => {
+                running.out.push_front(effect);
+                running.unblock_at = Some(now.mono.after_ms(RETRY_MS));
+                return self.log_full(effects);
+            }
+            Err(failure) => {
+                let is_vote = matches!(effect, RaftEffect::WriteQuorumState { .. });
+                let what = if is_vote { store::QUORUM_STATE } else { "the metadata log" };
+                return effects.push(Effect::Fatal(format!("{what} cannot be written: {failure:?}").into()));
+            }
+        }
+        if std::mem::take(&mut running.is_rewriting) {
+            running.reserve = Reserve::default();
+        }
+        (running.blocked, self.is_full) = (false, false);
+        self.drive(now, effects);
+        if self.stopping {
+            self.close(effects);
+        }
+    }
+}
+
+fn perform(disk: &dyn Disk, dir: &Path, effect: &RaftEffect, rules: &OpenRules) -> io::Result<Performed> {
+    let part = |id: &SnapshotId| dir.join(snapshot::part_file_name(*id));
+    let whole = |id: &SnapshotId| dir.join(snapshot::file_name(*id));
+    match effect {
+        RaftEffect::WriteQuorumState { text } => {
+            disk.write_atomic(&dir.join(store::QUORUM_STATE), text.as_bytes())?
+        }
+        RaftEffect::Truncate { end } => {
+            let (loaded, _) = truncate_log(disk, dir, *end, rules)?;
+            return Ok(Performed::Truncated(Box::new(loaded)));
+        }
+        RaftEffect::SnapshotBegin { id } => drop(disk.open(&part(id), OpenMode::Truncate)?),
+        RaftEffect::SnapshotWrite { id, position, bytes } => {
+            disk.open(&part(id), OpenMode::Write)?.write_at(bytes, *position)?;
+        }
+        // What stays is removed at the next start.
+        RaftEffect::SnapshotAbandon { id } => drop(disk.remove_file(&part(id))),
+        RaftEffect::SnapshotFinish { id } => {
+            let bytes = disk.read_all(&part(id), store::FILE_BYTES_MAX)?;
+            if !snapshot::read(&bytes).is_ok_and(|contents| contents.is_complete) {
+                let why = format!("the leader's metadata snapshot {} is damaged", snapshot::file_name(*id));
+                return Ok(Performed::BadSnapshot(why));
+            }
+            // A sync that has failed is never tried again, whatever the reason was.
+            disk.open(&part(id), OpenMode::Write)?.sync_all().map_err(io::Error::other)?;
+            disk.rename(&part(id), &whole(id))?;
+            disk.sync_dir(dir)?;
+        }
+        RaftEffect::ResetLog { snapshot: id } => {
+            let bytes = disk.read_all(&whole(id), store::FILE_BYTES_MAX)?;
+            let contents = snapshot::read(&bytes).map_err(|_| io::ErrorKind::InvalidData)?;
+            let image = match recovery::image_of(*id, &contents) {
+                Ok(image) => Box::new(image),
+                Err(why) => return Ok(Performed::BadSnapshot(why)),
+            };
+            store::reset_log(disk, dir, id.end)?;
+            let (size, last_log_timestamp) = (bytes.len() as u64, contents.last_log_timestamp);
+            return Ok(Performed::Reset(SnapshotFile { id: *id, size, last_log_timestamp }, image));
+        }
+        _ => debug_assert!(false, "{effect:?} is no work on files"),
+    }
+    Ok(Performed::Written)
+}
