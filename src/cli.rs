@@ -2,6 +2,7 @@
 //!
 //! Invariant: nothing is read or written here; a wrong command line is a text to print, with exit code 1.
 
+use crate::cluster;
 use crate::log::{Format, Level};
 
 /// What was asked for.
@@ -26,6 +27,7 @@ pub enum Command {
         dirs: Vec<String>,
         takes_over: bool,
     },
+    Cluster(cluster::Command),
     Stop(Wanted),
     Storage(Storage),
     /// One of Kafka's tools, by name, with its own arguments.
@@ -96,6 +98,8 @@ corelog - a drop-in replacement for the Apache Kafka 4.4 broker
   corelog stop [--node-id N] [--process-role ROLE] SIGTERM to the nodes of this binary, or those of that id or role
   corelog storage format -t CLUSTER_ID -c FILE ... formats the log directories; also: info, random-uuid,
                                                    version-mapping, feature-dependencies; --help of each
+  corelog cluster start [-n 3]                     a cluster on this machine, for trying; for operators also: drain,
+                                                   restore, fill, check-downgrade, recover; --help of each
   corelog TOOL ...                                 Kafka's tool of that name; --help of each
   corelog link-tools DIR                           makes links in DIR that are called as Kafka's scripts
   corelog config check FILE [--override KEY=VALUE] what of a server.properties is not followed, and why
@@ -240,6 +244,12 @@ pub fn parse(name: &str, args: impl Iterator<Item = String>) -> Result<Command, 
         }
         _ => {}
     }
+    if let [first, word, rest @ ..] = args.as_slice()
+        && first == "cluster"
+        && let Some(command) = cluster::parse(word, rest)
+    {
+        return command;
+    }
     let first = args.as_slice().first().cloned();
     match first.as_deref() {
         Some("--help" | "-h" | "help") => Ok(Command::Help(help())),
@@ -272,10 +282,10 @@ pub fn parse(name: &str, args: impl Iterator<Item = String>) -> Result<Command, 
     }
 }
 
-type Args = std::vec::IntoIter<String>;
+pub type Args = std::vec::IntoIter<String>;
 
 /// One option of a start, with its value; false when it is none.
-fn start_option(arg: &str, args: &mut Args, options: &mut StartOptions) -> Result<bool, String> {
+pub fn start_option(arg: &str, args: &mut Args, options: &mut StartOptions) -> Result<bool, String> {
     let (option, attached) = match arg.split_once('=') {
         Some((option, value)) if option.starts_with("--") => (option, Some(value.to_string())),
         _ => (arg, None),

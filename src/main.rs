@@ -9,6 +9,7 @@
 mod admin;
 mod bootstrap;
 mod cli;
+mod cluster;
 mod config_check;
 mod console;
 mod development;
@@ -50,6 +51,7 @@ fn main() -> ExitCode {
         Command::Start { file, options } => start(settings::load(&file, &options.overrides), &options),
         Command::CheckConfig { file, overrides } => config_check::run(&file, &overrides),
         Command::Inspect { dirs, takes_over } => inspect::run(&dirs, takes_over),
+        Command::Cluster(command) => cluster::run(&command),
         Command::Stop(wanted) => stop::run(&wanted),
         Command::Storage(command) => storage_tool::run(&command),
         Command::Tool { name, args } => tool(name, &args),

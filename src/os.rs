@@ -75,6 +75,18 @@ pub fn wait_for_end_signal() -> i32 {
     }
 }
 
+/// Has the process that this starts get SIGTERM when the calling thread ends, however it does.
+pub fn end_with_parent(command: &mut std::process::Command) {
+    use std::os::unix::process::CommandExt;
+    // SAFETY: between fork and exec there is one system call, which involves no memory.
+    unsafe {
+        command.pre_exec(|| match libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGTERM as libc::c_ulong) {
+            0 => Ok(()),
+            _ => Err(io::Error::last_os_error()),
+        });
+    }
+}
+
 fn end_signals() -> libc::sigset_t {
     // SAFETY: zeroed sets are what sigemptyset expects to initialise; the calls get valid signal numbers; the old
     // action is read into a struct for which all zeros are valid.

@@ -71,3 +71,17 @@ pub fn image(disk: &dyn Disk, log_dir: &Path) -> Image {
     let found = offline::Found::read(disk, &log_dir.join(METADATA_DIR));
     found.map_or_else(|_| Image::empty(), |found| found.image().0)
 }
+
+/// The same, and why it cannot be read further. An error where its beginning is missing.
+pub fn salvage(disk: &dyn Disk, log_dir: &Path) -> Result<(Image, Option<String>), String> {
+    let path = log_dir.join(METADATA_DIR);
+    let found = offline::Found::read(disk, &path).map_err(|error| format!("{}: {error}", path.display()))?;
+    let (image, unread) = found.image();
+    if found.lacks_beginning() || image == Image::empty() {
+        return Err(format!(
+            "{} has neither a sound snapshot nor the log from its beginning",
+            path.display()
+        ));
+    }
+    Ok((image, unread))
+}

@@ -112,7 +112,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 
 type Results = BTreeMap<PartitionName, Option<Exception>>;
 
-fn elect(
+pub(crate) fn elect(
     cluster: &mut Cluster,
     kind: i8,
     partitions: Option<&[PartitionName]>,

@@ -21,6 +21,7 @@ pub mod hashed;
 pub mod json;
 pub mod leader_election;
 pub mod log_dirs;
+pub mod maintenance;
 pub mod metadata_quorum;
 pub mod options;
 pub mod pattern;
@@ -159,7 +160,8 @@ pub static TOOLS: &[&Tool] = &[
 #[must_use]
 pub fn find(name: &str) -> Option<&'static Tool> {
     let script = name.strip_suffix(".sh").unwrap_or(name);
-    TOOLS.iter().copied().find(|tool| tool.name == name || tool.script.trim_end_matches(".sh") == script)
+    let mut all = TOOLS.iter().chain(maintenance::TOOLS).copied();
+    all.find(|tool| tool.name == name || tool.script.trim_end_matches(".sh") == script)
 }
 
 /// Runs a tool and gives the exit code.

@@ -3,7 +3,7 @@
 //! `plan.rs` reads and writes the files that say what is to lie where; `verify.rs` says how far that is, `throttle.rs` limits what it
 //! costs the others.
 
-mod plan;
+pub(crate) mod plan;
 mod throttle;
 mod verify;
 
@@ -275,7 +275,7 @@ fn lines(errors: &BTreeMap<PartitionName, Exception>) -> String {
 }
 
 /// Asks for new replicas, or with none that a move is given up. Gives those that were refused.
-fn reassign(
+pub(crate) fn reassign(
     cluster: &mut Cluster,
     wanted: &BTreeMap<PartitionName, Option<Vec<i32>>>,
     may_change_factor: bool,

@@ -11,11 +11,11 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The brokers of each partition.
-pub(super) type Assignment = BTreeMap<PartitionName, Vec<i32>>;
+pub(crate) type Assignment = BTreeMap<PartitionName, Vec<i32>>;
 /// A broker and the partition that it has a replica of.
 pub(super) type Replica = (i32, String, i32);
 /// Log directories of replicas, where one is named.
-pub(super) type Dirs = BTreeMap<Replica, String>;
+pub(crate) type Dirs = BTreeMap<Replica, String>;
 /// What a file says, in its order: a partition may be there twice.
 pub(super) type Raw = (Vec<(PartitionName, Vec<i32>)>, Dirs);
 
@@ -41,7 +41,7 @@ fn parse(text: &str) -> Result<Value, Exception> {
     Ok(file)
 }
 
-pub(super) fn read(text: &str) -> Result<Raw, Exception> {
+pub(crate) fn read(text: &str) -> Result<Raw, Exception> {
     let file = parse(text)?;
     let (mut partitions, mut dirs) = (Vec::new(), Dirs::new());
     let none = Value::Array(Vec::new());
@@ -105,7 +105,7 @@ pub(super) fn checked((partitions, dirs): Raw) -> Result<(Assignment, Dirs), Exc
     Ok((partitions.into_iter().collect(), dirs))
 }
 
-pub(super) fn write(partitions: &Assignment, dirs: &Dirs) -> String {
+pub(crate) fn write(partitions: &Assignment, dirs: &Dirs) -> String {
     let row = |((topic, index), replicas): (&PartitionName, &Vec<i32>)| {
         let dir = |id: &i32| {
             let dir = dirs.get(&(*id, topic.clone(), *index));

@@ -13,7 +13,7 @@ use raft::SnapshotId;
 use raft::snapshot::{self, FileKind};
 use storage::{Disk, names};
 
-use super::recovery::{apply, decode_all};
+use super::recovery::{apply, image_of};
 use super::store::FILE_BYTES_MAX;
 
 /// The newest whole snapshot and all segments.
@@ -59,6 +59,14 @@ impl Found {
         self.snapshot.iter().map(|(_, bytes)| bytes).chain(&self.segments).map(Vec::as_slice)
     }
 
+    /// Whether records are missing before the first one of the log.
+    #[must_use]
+    pub fn lacks_beginning(&self) -> bool {
+        let first = self.segments.iter().find_map(|segment| Batches::new(segment).next()?.ok());
+        first
+            .is_some_and(|batch| batch.base_offset().0 > self.snapshot.as_ref().map_or(0, |(id, _)| id.end.0))
+    }
+
     /// The cluster as far as it can be read, and why not further.
     #[must_use]
     pub fn image(&self) -> (Image, Option<String>) {
@@ -69,11 +77,9 @@ impl Found {
 
     fn replay(&self, replay: &mut Replay) -> Result<(), String> {
         let mut last_timestamp = Timestamp::NONE;
-        if let Some((_, bytes)) = &self.snapshot {
+        if let Some((id, bytes)) = &self.snapshot {
             let contents = snapshot::read(bytes).map_err(|error| format!("{error:?}"))?;
-            for record in decode_all(contents.records.iter().copied())? {
-                replay.apply(&record).map_err(|error| error.to_string())?;
-            }
+            replay.load(image_of(*id, &contents)?);
         }
         for segment in &self.segments {
             let mut at = 0;

@@ -1,0 +1,177 @@
+//! `corelog cluster start`: a cluster on one machine, for trying and for tests.
+//!
+//! Each node is an ordinary `corelog start` with a file of its own, so that it can be killed and started again by hand.
+//!
+//! Invariants: a folder that holds anything else is never touched, and no node outlives this process.
+
+use crate::cli::FormatArgs;
+use crate::format::Plan;
+use crate::{console, os, settings, signal};
+use client::Connection;
+use protocol::Uuid;
+use std::fmt::Write as _;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::channel;
+use std::time::Duration;
+
+pub const NODES_MAX: u16 = 32;
+const CONTROLLERS_MAX: u16 = 3;
+const FILE: &str = "server.properties";
+const LOG: &str = "server.log";
+
+/// What the command line says.
+#[derive(Debug, PartialEq)]
+pub struct Shape {
+    pub count: Option<u16>,
+    pub dir: String,
+    pub port: u16,
+    pub overrides: Vec<(String, String)>,
+}
+
+struct Node {
+    folder: PathBuf,
+    address: String,
+    process: Child,
+}
+
+/// Runs until a signal comes or no node is left; the exit code.
+pub fn run(shape: &Shape) -> Result<u8, String> {
+    signal::block();
+    let (signal, signals) = channel();
+    std::thread::spawn(move || signal.send(os::wait_for_end_signal()));
+    let folders = prepare(shape)?.into_iter();
+    let mut nodes = folders.map(|folder| Node::start(folder, shape)).collect::<Result<Vec<_>, _>>()?;
+    let (count, mut is_ready, mut is_well) = (nodes.len(), false, true);
+    while is_well && signals.recv_timeout(Duration::from_millis(100)).is_err() {
+        nodes.retain_mut(Node::is_running);
+        is_well = if is_ready { !nodes.is_empty() } else { nodes.len() == count };
+        if !is_ready && is_well && nodes.iter().all(|node| node.brokers_count() == Some(count)) {
+            is_ready = true;
+            let _ = console::answer(&welcome(&nodes), 0);
+        }
+    }
+    // Brokers first, while there is a controller to let them go.
+    for together in nodes.chunks_mut(CONTROLLERS_MAX.into()).rev() {
+        for node in &*together {
+            let _ = os::terminate(node.process.id() as i32);
+        }
+        for node in together {
+            is_well &= node.process.wait().is_ok_and(|status| status.success());
+        }
+    }
+    Ok(u8::from(!is_well))
+}
+
+/// The nodes' folders, made and formatted unless they are there.
+fn prepare(shape: &Shape) -> Result<Vec<PathBuf>, String> {
+    let failed = |error: std::io::Error| format!("{}: {error}", shape.dir);
+    let dir = std::path::absolute(&shape.dir).map_err(failed)?;
+    let folders = |count: u16| (1..=count).map(|id| dir.join(format!("node-{id}")));
+    let found: Vec<PathBuf> = folders(NODES_MAX).take_while(|folder| folder.join(FILE).exists()).collect();
+    if !found.is_empty() && shape.count.is_none_or(|count| usize::from(count) == found.len()) {
+        return Ok(found);
+    }
+    let count = shape.count.unwrap_or(3);
+    if std::fs::read_dir(&dir).is_ok_and(|mut entries| entries.next().is_some()) {
+        return Err(format!(
+            "{} is not empty and has no cluster of {count} nodes: nothing was touched. Name another place with --dir",
+            shape.dir
+        ));
+    }
+    let mut rng = settings::rng();
+    let args = FormatArgs { cluster_id: Uuid::random(&mut rng).to_string(), ..FormatArgs::default() };
+    for (id, folder) in (1..).zip(folders(count)) {
+        std::fs::create_dir_all(&folder).map_err(failed)?;
+        std::fs::write(folder.join(FILE), properties(id, count, shape.port, &folder)).map_err(failed)?;
+        let settings = settings::load(&folder.join(FILE).to_string_lossy(), &[])?;
+        Plan::new(&args, &settings, &mut rng)?.run(&mut rng, settings::wall_clock(), &mut std::io::sink())?;
+    }
+    Ok(folders(count).collect())
+}
+
+fn properties(id: u16, count: u16, first_port: u16, folder: &Path) -> String {
+    let address = |id: u16, place: u16| format!("127.0.0.1:{}", first_port + 10 * (id - 1) + place);
+    let voters: Vec<String> =
+        (1..=count.min(CONTROLLERS_MAX)).map(|id| format!("{id}@{}", address(id, 1))).collect();
+    let (role, listener) = match id <= CONTROLLERS_MAX {
+        true => (",controller", format!(",CONTROLLER://{}", address(id, 1))),
+        false => ("", String::new()),
+    };
+    let (factor, min_isr) = (count.min(3), if count >= 3 { 2 } else { 1 });
+    // A properties file is read as Latin-1.
+    let escaped = |unit: u16| match u8::try_from(unit) {
+        Ok(byte @ b' '..=b'~') if byte != b'\\' => char::from(byte).to_string(),
+        _ => format!("\\u{unit:04x}"),
+    };
+    let data: String = folder.join("data").to_string_lossy().encode_utf16().map(escaped).collect();
+    format!(
+        "node.id={id}\n\
+         process.roles=broker{role}\n\
+         controller.quorum.voters={}\n\
+         controller.listener.names=CONTROLLER\n\
+         listeners=PLAINTEXT://{}{listener}\n\
+         log.dirs={data}\n\
+         default.replication.factor={factor}\n\
+         min.insync.replicas={min_isr}\n\
+         offsets.topic.replication.factor={factor}\n\
+         transaction.state.log.replication.factor={factor}\n\
+         transaction.state.log.min.isr={min_isr}\n\
+         group.initial.rebalance.delay.ms=0\n\
+         corelog.admin.listener={}\n\
+         corelog.shards=1\n",
+        voters.join(","),
+        address(id, 0),
+        address(id, 2),
+    )
+}
+
+impl Node {
+    fn start(folder: PathBuf, shape: &Shape) -> Result<Self, String> {
+        let settings = settings::load(&folder.join(FILE).to_string_lossy(), &shape.overrides)?;
+        let listener =
+            settings.config.node.advertised_broker.first().ok_or("a node has no listener for clients")?;
+        let address = format!("{}:{}", listener.host.as_deref().unwrap_or("127.0.0.1"), listener.port);
+        let spawn = || {
+            let log = std::fs::File::options().create(true).append(true).open(folder.join(LOG))?;
+            let mut command = Command::new(std::env::current_exe()?);
+            command.arg("start").arg(folder.join(FILE));
+            command.args(shape.overrides.iter().map(|(key, value)| format!("--override={key}={value}")));
+            os::end_with_parent(&mut command);
+            // In a group of its own Ctrl-C does not reach it.
+            command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).process_group(0).spawn()
+        };
+        let process = spawn().map_err(|error| format!("{}: {error}", folder.display()))?;
+        Ok(Self { folder, address, process })
+    }
+
+    /// Says so if it has ended.
+    fn is_running(&mut self) -> bool {
+        let Ok(Some(status)) = self.process.try_wait() else { return true };
+        let folder = self.folder.display();
+        console::complain(&format!(
+            "A node has ended ({status}); see {folder}/{LOG}. To start it again: corelog start {folder}/{FILE}"
+        ));
+        false
+    }
+
+    fn brokers_count(&self) -> Option<usize> {
+        let mut connection = Connection::connect(&self.address, "corelog", Duration::from_secs(1)).ok()?;
+        connection.metadata(Some(&[])).ok().map(|answer| answer.brokers.len())
+    }
+}
+
+fn welcome(nodes: &[Node]) -> String {
+    let mut text = format!("A cluster of {} nodes is ready.\n\n", nodes.len());
+    for node in nodes {
+        let _ = writeln!(text, "  {}   pid {}   {}", node.address, node.process.id(), node.folder.display());
+    }
+    let near = &nodes[0].address;
+    text + &format!(
+        "\nTry:\n  \
+         corelog topics --bootstrap-server {near} --create --topic greetings --partitions 6\n  \
+         corelog metadata-quorum --bootstrap-server {near} describe --status\n\n\
+         Ctrl-C stops it.\n"
+    )
+}

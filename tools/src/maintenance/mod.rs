@@ -1,0 +1,58 @@
+//! Commands of `corelog cluster` that Kafka has no script for. They ask only what any admin client may, so they work on a
+//! cluster of Kafka's nodes too.
+
+mod downgrade;
+mod drain;
+mod fill;
+
+use crate::admin::offsets::PartitionName;
+use crate::cluster::{Cluster, Partition};
+use crate::failure::{Exception, Outcome, Refusal};
+use crate::options::{Opt, Options};
+use crate::{Grammar, Streams, Tool, Uncaught};
+use std::collections::BTreeMap;
+
+/// Each is named with both of its words.
+pub static TOOLS: &[&Tool] = &[&drain::DRAIN, &drain::RESTORE, &fill::TOOL, &downgrade::TOOL];
+
+const SERVER: Opt = Opt::text(&["bootstrap-server"], "host:port", "REQUIRED: brokers of the cluster.");
+const CONFIG: Opt = Opt::text(&["command-config"], "file", "A file with settings of the client.");
+const BROKER: Opt = Opt::number(&["broker"], "Integer", "id", "REQUIRED: the broker.");
+
+const fn tool(
+    name: &'static str,
+    description: &'static str,
+    options: &'static [Opt],
+    run: fn(&Options, &mut Streams<'_>) -> Outcome,
+) -> Tool {
+    let (grammar, uncaught) = (Grammar::Flat, Uncaught::Error);
+    Tool {
+        name,
+        script: name,
+        class: name,
+        description,
+        grammar,
+        options,
+        uncaught,
+        runs_without_options: false,
+        run,
+    }
+}
+
+/// The cluster, and the broker that it is about, which must be running.
+fn cluster_and_broker(options: &Options) -> Result<(Cluster, i32), Refusal> {
+    options.require(&["bootstrap-server", "broker"])?;
+    let (mut cluster, broker) = (Cluster::of(options)?, options.number("broker")?.unwrap_or(-1));
+    if !cluster.nodes()?.iter().any(|node| node.id == broker) {
+        return Err(Exception::terse(format!("No broker {broker} is running in this cluster.")).into());
+    }
+    Ok((cluster, broker))
+}
+
+/// All there are.
+fn partitions(cluster: &mut Cluster) -> Result<BTreeMap<PartitionName, Partition>, Exception> {
+    let rows = cluster.topics(None)?.into_iter().flat_map(|topic| {
+        topic.partitions.into_iter().map(move |partition| ((topic.name.clone(), partition.index), partition))
+    });
+    Ok(rows.collect())
+}
