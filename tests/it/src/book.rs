@@ -53,6 +53,8 @@ pub struct Book {
     producer: Option<ProducerId>,
     batches: Vec<Sent>,
     next: u64,
+    /// In a cluster: the batches from this one on are still to be acknowledged.
+    open_from: usize,
     /// The timestamp of record 0. A recent one: producers whose records are old are forgotten.
     since: i64,
     rng: Rng,
@@ -117,6 +119,7 @@ impl Book {
             producer,
             batches,
             next: 0,
+            open_from: 0,
             since,
             rng,
             found,
@@ -207,6 +210,37 @@ impl Book {
                 Err(_) => return,
             }
         }
+    }
+
+    /// For an idempotent producer whose leader may change: sends what is not acknowledged yet, or else new batches, all in flight
+    /// together. After an error it is to be called again, with a new connection to whoever leads then.
+    pub fn write_round(&mut self, connection: &mut Connection) -> Result<(), Error> {
+        let is_again = self.open_from < self.batches.len();
+        while !is_again && self.batches.len() < self.open_from + IN_FLIGHT {
+            self.make();
+        }
+        for batch in &self.batches[self.open_from..] {
+            connection.send(&self.request(batch), PRODUCE_VERSION)?;
+        }
+        while self.open_from < self.batches.len() {
+            match Self::answer(connection) {
+                Ok(offset) => self.batches[self.open_from].at = Some(offset),
+                // See `Memory::SinceTheSnapshot`. That it is there all the same is for `check` to find.
+                Err(error) if error.code() == Some(ErrorCode::OutOfOrderSequenceNumber.code()) => {
+                    let is_last = self.open_from + 1 == self.batches.len();
+                    assert!(
+                        is_again && !is_last,
+                        "partition {}: acknowledged batches are missing",
+                        self.partition
+                    );
+                }
+                Err(error) => return Err(error),
+            }
+            self.open_from += 1;
+            self.acknowledged += 1;
+            self.retried += usize::from(is_again);
+        }
+        Ok(())
     }
 
     /// Sends again what was not answered, if that does no harm.

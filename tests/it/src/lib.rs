@@ -7,6 +7,7 @@
 
 pub mod ask;
 pub mod book;
+pub mod cluster;
 pub mod end_txn;
 pub mod folder;
 pub mod hostile;

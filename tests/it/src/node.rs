@@ -51,13 +51,23 @@ impl Node {
     }
 
     fn format_quorum(word: &str, settings: &[(&str, &str)], standalone: bool) -> Node {
+        Node::format_on(word, free_ports(), settings, standalone.then_some("--standalone"))
+    }
+
+    /// The same on ports that others know of. `voters` is the option of a dynamic quorum's format.
+    pub(crate) fn format_on(
+        word: &str,
+        ports: [u16; 3],
+        settings: &[(&str, &str)],
+        voters: Option<&str>,
+    ) -> Node {
         let folder = Folder::new(word);
-        let ports @ [client, external, controller] = free_ports::<3>();
+        let [client, external, controller] = ports;
         let listen = |name: &str, port: u16| format!("{name}://127.0.0.1:{port}");
         let own = [
             ("process.roles", "broker,controller".to_string()),
             ("node.id", "1".to_string()),
-            if standalone {
+            if voters.is_some() {
                 ("controller.quorum.bootstrap.servers", format!("127.0.0.1:{controller}"))
             } else {
                 ("controller.quorum.voters", format!("1@127.0.0.1:{controller}"))
@@ -98,7 +108,7 @@ impl Node {
         let done = Command::new(binary())
             .args(["storage", "format", "--ignore-formatted", "-t", "MkU3OEVBNTcwNTJENDM2Qk", "-c"])
             .arg(&node.file)
-            .args(standalone.then_some("--standalone"))
+            .args(voters)
             .output()
             .expect("the binary runs");
         assert!(done.status.success(), "format: {}", String::from_utf8_lossy(&done.stderr));
@@ -274,7 +284,7 @@ impl Node {
         std::fs::read_to_string(self.log_file()).unwrap_or_default()
     }
 
-    fn log_end(&self) -> String {
+    pub(crate) fn log_end(&self) -> String {
         let log = self.log_so_far();
         let lines: Vec<&str> = log.lines().collect();
         lines[lines.len().saturating_sub(30)..].join("\n")

@@ -1,0 +1,217 @@
+//! Several nodes of the built binary that make one cluster. Their ids count from 1; a test that fails shows all their logs.
+
+use crate::binary;
+use crate::node::{Node, free_ports};
+use client::Connection;
+use protocol::client::describe_quorum::{DescribeQuorumRequest, RequestPartitionData, RequestTopicData};
+use std::net::SocketAddr;
+use std::ops::{Index, IndexMut, RangeInclusive};
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+pub const BOTH: &str = "broker,controller";
+pub const BROKER: &str = "broker";
+pub const CONTROLLER: &str = "controller";
+
+/// Where the voters are named.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Voters {
+    /// All controllers, in the properties.
+    Static,
+    /// In the log; at first node 1 alone.
+    Dynamic,
+}
+
+#[derive(Debug)]
+pub struct Cluster {
+    nodes: Vec<(&'static str, Node)>,
+}
+
+/// As its leader describes it.
+#[derive(Debug)]
+pub struct Quorum {
+    pub leader: i32,
+    pub voters: Vec<i32>,
+    pub observers: Vec<i32>,
+}
+
+/// As one broker knows it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Partition {
+    pub leader: i32,
+    pub replicas: Vec<i32>,
+    pub isr: Vec<i32>,
+}
+
+impl Cluster {
+    /// Formats a node for each of the roles. `settings` are those of all.
+    pub fn format(word: &str, roles: &[&'static str], voters: Voters, settings: &[(&str, &str)]) -> Self {
+        let all: Vec<(i32, &str, [u16; 3])> =
+            (1..).zip(roles).map(|(id, role)| (id, *role, free_ports())).collect();
+        let controllers =
+            all.iter().filter(|(_, role, _)| *role != BROKER).map(|(id, _, ports)| match voters {
+                Voters::Static => format!("{id}@127.0.0.1:{}", ports[2]),
+                Voters::Dynamic => format!("127.0.0.1:{}", ports[2]),
+            });
+        let controllers = controllers.collect::<Vec<_>>().join(",");
+        let node = |(id, role, ports): (i32, &'static str, [u16; 3])| {
+            let (key, option) = match voters {
+                Voters::Static => ("controller.quorum.voters", None),
+                Voters::Dynamic => (
+                    "controller.quorum.bootstrap.servers",
+                    Some(if id == 1 { "--standalone" } else { "--no-initial-controllers" }),
+                ),
+            };
+            let listeners = role.split(',').map(|role| match role {
+                BROKER => format!("PLAINTEXT://127.0.0.1:{}", ports[0]),
+                _ => format!("CONTROLLER://127.0.0.1:{}", ports[2]),
+            });
+            let (id, listeners) = (id.to_string(), listeners.collect::<Vec<_>>().join(","));
+            let own = [
+                ("node.id", id.as_str()),
+                ("process.roles", role),
+                (key, &controllers),
+                ("listeners", &listeners),
+                ("advertised.listeners", &listeners),
+                ("controller.quorum.election.timeout.ms", "400"),
+            ];
+            (role, Node::format_on(word, ports, &[&own, settings].concat(), option))
+        };
+        Self { nodes: all.into_iter().map(node).collect() }
+    }
+
+    /// Formats a static quorum and starts all nodes.
+    pub fn up(word: &str, roles: &[&'static str], settings: &[(&str, &str)]) -> Self {
+        let mut cluster = Self::format(word, roles, Voters::Static, settings);
+        cluster.start(cluster.ids());
+        cluster
+    }
+
+    pub fn ids(&self) -> RangeInclusive<i32> {
+        1..=self.nodes.len() as i32
+    }
+
+    /// Starts nodes together, and waits until each has said that it is ready.
+    pub fn start(&mut self, ids: impl IntoIterator<Item = i32>) {
+        let readies = |node: &Node| node.times_logged("msg=ready");
+        let before: Vec<(i32, usize)> = ids.into_iter().map(|id| (id, readies(&self[id]))).collect();
+        before.iter().for_each(|(id, _)| self[*id].start());
+        for (id, count) in before {
+            self[id].wait_until("it is ready", |node| readies(node) > count);
+        }
+    }
+
+    fn running(&self, role: &str) -> impl Iterator<Item = &Node> {
+        let nodes =
+            self.nodes.iter().filter(move |(roles, node)| roles.contains(role) && node.pid().is_some());
+        nodes.map(|(_, node)| node)
+    }
+
+    /// Where those listen that run.
+    pub fn brokers(&self) -> Vec<SocketAddr> {
+        self.running(BROKER).map(Node::address).collect()
+    }
+
+    /// Waits until a controller leads.
+    pub fn quorum(&self) -> Quorum {
+        let partitions = vec![RequestPartitionData { partition_index: 0 }];
+        let topics = vec![RequestTopicData { topic_name: "__cluster_metadata".into(), partitions }];
+        let request = DescribeQuorumRequest { topics };
+        let describe = |node: &Node| {
+            let mut connection = connect(node.controller())?;
+            let answer = connection.call_highest(&request).ok()?;
+            let row = answer.topics.first()?.partitions.first().filter(|row| row.error_code == 0)?;
+            let [voters, observers] = [&row.current_voters, &row.observers].map(|replicas| {
+                let mut ids: Vec<i32> = replicas.iter().map(|replica| replica.replica_id).collect();
+                ids.sort_unstable();
+                ids
+            });
+            Some(Quorum { leader: row.leader_id, voters, observers })
+        };
+        eventually("a controller leads", || self.running(CONTROLLER).find_map(describe))
+    }
+
+    /// Makes a topic, and waits until all brokers know it.
+    pub fn create(&self, topic: &str, count: i32, factor: i16) {
+        let address = self.brokers()[0];
+        eventually("the topic is made", || {
+            partitions(address, topic)
+                .map(drop)
+                .or_else(|| connect(address)?.create_topic(topic, count, factor, &[]).ok().map(drop))
+        });
+        self.wait_for(topic, "it has leaders", |partition| partition.leader > 0);
+    }
+
+    /// Waits until all brokers that run say the same of a topic, and something holds of each partition.
+    pub fn wait_for(&self, topic: &str, what: &str, holds: impl Fn(&Partition) -> bool) -> Vec<Partition> {
+        eventually(&format!("{what}, of {topic}"), || {
+            let mut views = self.brokers().into_iter().map(|address| partitions(address, topic));
+            let first = views.next()??;
+            (first.iter().all(&holds) && views.all(|view| view.as_ref() == Some(&first))).then_some(first)
+        })
+    }
+
+    /// Runs a tool against the first broker that runs.
+    pub fn tool(&self, name: &str, args: &str) -> Result<String, String> {
+        corelog(&format!("{name} --bootstrap-server {} {args}", self.brokers()[0]))
+    }
+}
+
+impl Index<i32> for Cluster {
+    type Output = Node;
+
+    fn index(&self, id: i32) -> &Node {
+        &self.nodes[id as usize - 1].1
+    }
+}
+
+impl IndexMut<i32> for Cluster {
+    fn index_mut(&mut self, id: i32) -> &mut Node {
+        &mut self.nodes[id as usize - 1].1
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.ids().for_each(|id| println!("node {id}:\n{}", self[id].log_end()));
+        }
+    }
+}
+
+/// Runs the binary with these words. Its output; where it fails, with its complaints.
+pub fn corelog(line: &str) -> Result<String, String> {
+    let done = Command::new(binary()).args(line.split_whitespace()).output().expect("the binary runs");
+    let out = String::from_utf8_lossy(&done.stdout).into_owned();
+    if done.status.success() { Ok(out) } else { Err(out + &String::from_utf8_lossy(&done.stderr)) }
+}
+
+/// Tries until there is something, a minute at most.
+pub fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+    let end = Instant::now() + Duration::from_secs(60);
+    loop {
+        if let Some(found) = look() {
+            return found;
+        }
+        assert!(Instant::now() < end, "never saw that {what}");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+}
+
+/// With little patience: the node may be frozen.
+pub fn connect(address: SocketAddr) -> Option<Connection> {
+    Connection::connect(address, "cluster", Duration::from_millis(500)).ok()
+}
+
+/// Those of a topic by index, if that broker answers and knows it.
+pub fn partitions(address: SocketAddr, topic: &str) -> Option<Vec<Partition>> {
+    let mut connection = connect(address)?;
+    let answer = connection.metadata(None).ok()?;
+    let mut rows = answer.topics.into_iter().find(|row| row.name.as_deref() == Some(topic))?.partitions;
+    rows.sort_by_key(|row| row.partition_index);
+    Some(
+        rows.into_iter()
+            .map(|row| Partition { leader: row.leader_id, replicas: row.replica_nodes, isr: row.isr_nodes })
+            .collect(),
+    )
+}

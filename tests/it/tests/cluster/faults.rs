@@ -1,0 +1,94 @@
+//! Nodes are killed, frozen and restarted under load: nothing is lost, doubled or out of order.
+//!
+//! How long partitions took no records is printed and not asserted. `CLUSTER_KILLS` says how many kills there are, and
+//! `CLUSTER_SEED` in which order.
+
+use crate::SHORT_SESSIONS;
+use crate::load::Load;
+use it::cluster::{BOTH, Cluster};
+use it::lacks;
+use protocol::Rng;
+use std::time::{Duration, Instant};
+
+/// Kills of one cluster, so that its logs stay small.
+const KILLS_MAX: u64 = 50;
+
+fn under_load(word: &str, settings: &[(&str, &str)]) -> (Cluster, Load) {
+    let own = [("min.insync.replicas", "2"), ("corelog.shards", "2")];
+    let cluster = Cluster::up(word, &[BOTH; 3], &[&own, settings].concat());
+    let load = Load::start(&cluster, 3);
+    (cluster, load)
+}
+
+/// Who leads the first partition then.
+fn wait_until_in_sync(cluster: &Cluster) -> i32 {
+    cluster.wait_for("t", "all are in sync", |partition| partition.isr.len() == 3)[0].leader
+}
+
+#[test]
+fn kills_of_leaders_followers_controllers_and_all_at_once_lose_nothing() {
+    let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().expect("a number"));
+    let (kills, mut rng): (u64, _) = (number("CLUSTER_KILLS", 10), Rng::new(number("CLUSTER_SEED", 1)));
+    let mut pauses = Vec::new();
+    for first in (0..kills).step_by(KILLS_MAX as usize) {
+        let (mut cluster, load) = under_load("kills", &SHORT_SESSIONS);
+        for kill in first..kills.min(first + KILLS_MAX) {
+            let leader = wait_until_in_sync(&cluster);
+            let killed = match kill % 10 {
+                5 => cluster.ids().collect(),
+                0 | 3 | 7 => vec![leader],
+                1 | 4 | 8 => vec![cluster.quorum().leader],
+                _ => vec![(leader + rng.below(2) as i32) % 3 + 1],
+            };
+            std::thread::sleep(Duration::from_micros(rng.below(50_000)));
+            let since = Instant::now();
+            killed.iter().for_each(|id| cluster[*id].kill());
+            if killed.len() == 1 {
+                load.wait_for_progress();
+                pauses.push(since.elapsed());
+            }
+            cluster.start(killed);
+        }
+        load.wait_for_progress();
+        load.check(&cluster);
+    }
+    pauses.sort_unstable();
+    let [median, p99, most] = [50, 99, 100].map(|percent| pauses[(pauses.len() * percent).div_ceil(100) - 1]);
+    println!(
+        "{kills} kills; until all partitions took records again: median {median:.0?}, p99 {p99:.0?}, most {most:.0?}"
+    );
+}
+
+#[test]
+fn a_frozen_node_is_left_behind_and_does_no_harm_when_it_wakes() {
+    let (cluster, load) = under_load("frozen", &SHORT_SESSIONS);
+    for is_controller in [false, true] {
+        let controller = cluster.quorum().leader;
+        let (frozen, since) = (if is_controller { controller } else { controller % 3 + 1 }, Instant::now());
+        cluster[frozen].signal("STOP");
+        load.wait_for_progress();
+        println!(
+            "a frozen node (the controller: {is_controller}) held records up for {:.1?}",
+            since.elapsed()
+        );
+        cluster[frozen].signal("CONT");
+        // Until it has read on, it believes to be in sync.
+        cluster.create(&format!("after-{is_controller}"), 1, 1);
+        wait_until_in_sync(&cluster);
+    }
+    load.check(&cluster);
+}
+
+#[test]
+fn a_roll_hands_everything_over_and_waits_for_no_session() {
+    let (mut cluster, load) = under_load("roll", &[("broker.session.timeout.ms", "600000")]);
+    for id in cluster.ids() {
+        assert!(cluster[id].stop().success());
+        let log = cluster[id].log();
+        assert!(lacks(&log, "did not let go in time") && !log.contains("level=error"));
+        load.wait_for_progress();
+        cluster.start([id]);
+        wait_until_in_sync(&cluster);
+    }
+    load.check(&cluster);
+}

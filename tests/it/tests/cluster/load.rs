@@ -1,0 +1,90 @@
+//! An idempotent producer with `acks=all` for each partition of the topic `t`, which follows its leader as Kafka's clients do.
+
+use client::Connection;
+use it::book::Book;
+use it::cluster::{Cluster, connect, eventually, partitions};
+use protocol::ErrorCode;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+/// What a client tries again without telling its application.
+const RETRIABLE: [ErrorCode; 5] = [
+    ErrorCode::NotLeaderOrFollower,
+    ErrorCode::NotEnoughReplicas,
+    ErrorCode::NotEnoughReplicasAfterAppend,
+    ErrorCode::RequestTimedOut,
+    ErrorCode::UnknownTopicOrPartition,
+];
+
+/// Of each producer the rounds that were acknowledged. It ends when nobody looks at them any more.
+pub struct Load(Vec<(Arc<AtomicU64>, JoinHandle<Book>)>);
+
+impl Load {
+    /// Makes the topic, with three replicas.
+    pub fn start(cluster: &Cluster, count: i32) -> Self {
+        cluster.create("t", count, 3);
+        let producer = |partition| {
+            let book = Book::open(cluster.brokers()[0], "t", partition, -1, true, 11);
+            let nodes: Vec<SocketAddr> = cluster.ids().map(|id| cluster[id].address()).collect();
+            let rounds = Arc::new(AtomicU64::new(0));
+            (Arc::clone(&rounds), std::thread::spawn(move || produce(book, &nodes, &rounds)))
+        };
+        let load = Self((0..count).map(producer).collect());
+        load.wait_for_progress();
+        load
+    }
+
+    /// Waits until every partition has acknowledged what was sent after this call.
+    pub fn wait_for_progress(&self) {
+        let rounds = || self.0.iter().map(|(rounds, _)| rounds.load(Ordering::Relaxed));
+        let before: Vec<u64> = rounds().collect();
+        eventually("all partitions take records", || {
+            assert!(self.0.iter().all(|(_, thread)| !thread.is_finished()), "a producer has failed");
+            rounds().zip(&before).all(|(now, before)| now >= before + 2).then_some(())
+        });
+    }
+
+    /// Ends the load. Every record is there once, in order and where it was acknowledged, and all replicas have the same bytes.
+    pub fn check(self, cluster: &Cluster) {
+        let threads: Vec<_> = self.0.into_iter().map(|(_, thread)| thread).collect();
+        for thread in threads {
+            let mut book = thread.join().expect("no producer has failed");
+            let all = cluster.wait_for("t", "all are in sync", |partition| partition.isr.len() == 3);
+            let partition = &all[book.partition as usize];
+            book.check(cluster[partition.leader].address(), true);
+            let file = format!("t-{}/00000000000000000000.log", book.partition);
+            let log = |id: i32| std::fs::read(cluster[id].data().join(&file)).expect("it has a replica");
+            eventually("all replicas are the same", || {
+                partition.replicas.iter().all(|id| log(*id) == log(partition.leader)).then_some(())
+            });
+        }
+    }
+}
+
+fn produce(mut book: Book, nodes: &[SocketAddr], rounds: &Arc<AtomicU64>) -> Book {
+    let (mut kept, mut asked): (Option<Connection>, usize) = (None, 0);
+    while Arc::strong_count(rounds) > 1 {
+        eventually("a round is acknowledged", || {
+            let mut connection = kept.take().or_else(|| {
+                let known = partitions(nodes[asked % nodes.len()], "t");
+                asked += usize::from(known.is_none());
+                connect(nodes[usize::try_from(known?[book.partition as usize].leader - 1).ok()?])
+            })?;
+            if let Err(error) = book.write_round(&mut connection) {
+                assert!(
+                    error.code().is_none_or(|code| RETRIABLE.map(ErrorCode::code).contains(&code)),
+                    "{error}"
+                );
+                return None;
+            }
+            kept = Some(connection);
+            Some(())
+        });
+        rounds.fetch_add(1, Ordering::Relaxed);
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    book
+}

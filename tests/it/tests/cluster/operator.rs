@@ -1,0 +1,132 @@
+//! The commands of `corelog cluster`.
+
+use crate::SHORT_SESSIONS;
+use crate::load::Load;
+use it::binary;
+use it::cluster::{BOTH, BROKER, CONTROLLER, Cluster, Voters, corelog, eventually, partitions};
+use it::folder::Folder;
+use it::process::Process;
+use std::io::{BufRead, BufReader};
+use std::net::TcpListener;
+use std::process::{Command, Stdio};
+
+pub fn add_controller(cluster: &Cluster, id: i32) {
+    let args = format!("--command-config {} add-controller", cluster[id].properties().display());
+    eventually("it is added", || {
+        println!("{:?}", cluster.tool("metadata-quorum", &args));
+        cluster.quorum().voters.contains(&id).then_some(())
+    });
+}
+
+#[test]
+fn a_cluster_on_one_machine_starts_stops_and_goes_on_with_what_it_had() {
+    let folder = Folder::new("local");
+    // Below those of all other tests.
+    let is_free =
+        |first: &u16| (*first..first + 40).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok());
+    let port = (12_000 + (std::process::id() % 100) as u16 * 40..19_000)
+        .step_by(40)
+        .find(is_free)
+        .expect("free ports");
+    let start = format!(
+        "cluster start --dir {} --port {port} --override broker.session.timeout.ms=3000",
+        folder.path().display()
+    );
+    for (count, action, words) in
+        [("-n 4", "--create", "Created topic t"), ("", "--describe", "ReplicationFactor: 3")]
+    {
+        let mut command = Command::new(binary());
+        let mut process = Process::start(
+            command.args(format!("{start} {count}").split_whitespace()).stdout(Stdio::piped()),
+        );
+        let mut lines = BufReader::new(process.stdout.take().expect("it is piped")).lines();
+        assert_eq!(lines.next().and_then(Result::ok).as_deref(), Some("A cluster of 4 nodes is ready."));
+        let said = corelog(&format!("topics --bootstrap-server 127.0.0.1:{} {action} --topic t", port + 30));
+        assert!(said.as_ref().is_ok_and(|said| said.contains(words)), "{said:?}");
+        assert!(Command::new("kill").arg(process.id().to_string()).status().is_ok_and(|done| done.success()));
+        assert!(eventually("it ends", || process.try_wait().expect("it was started here")).success());
+    }
+    assert!(corelog(&format!("{start} -n 2")).is_err_and(|said| said.contains("nothing was touched")));
+}
+
+#[test]
+fn under_load_a_broker_is_drained_and_restored_and_a_new_one_is_filled() {
+    let mut cluster = Cluster::format("drain", &[BOTH, BROKER, BROKER, BROKER], Voters::Static, &[]);
+    cluster.start(1..=3);
+    let load = Load::start(&cluster, 4);
+    let before = cluster.wait_for("t", "all are in sync", |partition| partition.isr.len() == 3);
+    let args = format!("--broker 2 --file {}", cluster[2].folder().join("drained.json").display());
+    assert!(
+        cluster.tool("cluster drain", &args).expect("it is drained").ends_with("Broker 2 leads nothing.\n")
+    );
+    cluster.wait_for("t", "others lead", |partition| partition.leader != 2 && partition.replicas[0] != 2);
+    assert!(cluster[2].stop().success());
+    cluster.start([2, 4]);
+    cluster.tool("cluster restore", &args).expect("it is restored");
+    let after =
+        cluster.wait_for("t", "the first ones lead", |partition| partition.leader == partition.replicas[0]);
+    assert!(before.iter().zip(&after).all(|(before, after)| before.replicas == after.replicas), "{after:?}");
+
+    let plan =
+        cluster[4].folder().file("plan.json", &cluster.tool("cluster fill", "--broker 4").expect("a plan"));
+    let args = format!("--execute --reassignment-json-file {}", plan.display());
+    cluster.tool("reassign-partitions", &args).expect("it is begun");
+    let filled = cluster.wait_for("t", "it is done", |partition| partition.replicas.len() == 3);
+    for id in cluster.ids() {
+        assert_eq!(
+            filled.iter().filter(|partition| partition.replicas.contains(&id)).count(),
+            3,
+            "{filled:?}"
+        );
+    }
+    load.wait_for_progress();
+    load.check(&cluster);
+
+    let said = cluster.tool("cluster check-downgrade", "--release-version 4.2").expect_err("it is forbidden");
+    assert!(
+        said.contains("have changed with 4.3-IV0, 4.4-IV1, 4.4-IV2.")
+            && said.contains("share.version from 2 to 1: possible."),
+        "{said}"
+    );
+}
+
+#[test]
+fn a_lost_quorum_goes_on_with_a_survivor_that_knows_less_than_its_broker() {
+    let mut cluster = Cluster::up("lost", &[CONTROLLER, CONTROLLER, CONTROLLER, BROKER], &SHORT_SESSIONS);
+    cluster.create("kept", 1, 1);
+    let address = cluster[4].address();
+    let mut book = it::book::Book::open(address, "kept", 0, -1, true, 1);
+    let mut write =
+        || eventually("it is written", || book.write_round(&mut it::cluster::connect(address)?).ok());
+    write();
+    let recover = format!("cluster recover {}", cluster[1].properties().display());
+    assert!(corelog(&recover).is_err_and(|said| said.contains("Stop all nodes")));
+    let log = cluster[1].data().join("__cluster_metadata-0/00000000000000000000.log");
+    let read = || std::fs::read(&log).expect("it is there");
+    eventually("the survivor has the topic", || {
+        String::from_utf8_lossy(&read()).contains("kept").then_some(())
+    });
+    cluster[1].kill();
+    // The partition's log gets epochs that the survivor has never heard of.
+    assert!(cluster[4].stop().success());
+    cluster.start([4]);
+    write();
+    cluster.create("lost", 1, 1);
+    (2..=4).for_each(|id| cluster[id].kill());
+    std::fs::write(&log, [read(), vec![7; 100]].concat()).expect("it is ours");
+
+    let (before, said) = (read(), corelog(&recover).expect("it can be read"));
+    assert!(["has 1 topics", "it is damaged", "WARNING"].iter().all(|words| said.contains(words)), "{said}");
+    assert_eq!(read(), before);
+    corelog(&format!("{recover} --force")).expect("it is done");
+    std::fs::remove_dir_all(cluster[2].data().join("__cluster_metadata-0")).expect("it is there");
+    cluster.start([1, 4]);
+    cluster.start([2]);
+    add_controller(&cluster, 2);
+    write();
+    book.check(address, true);
+    assert_eq!(partitions(address, "lost"), None);
+    assert!(cluster[1].stop().success());
+    cluster.start([1]);
+    cluster.create("new", 1, 1);
+}

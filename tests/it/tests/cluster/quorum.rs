@@ -1,0 +1,149 @@
+//! Controllers elect, follow, catch up, come and go; brokers follow whoever leads.
+
+use crate::SHORT_SESSIONS;
+use it::cluster::{BOTH, BROKER, CONTROLLER, Cluster, Voters, connect, eventually, partitions};
+use it::lacks;
+
+fn wait_for_voters(cluster: &Cluster, voters: &[i32]) {
+    eventually(&format!("the voters are {voters:?}"), || (cluster.quorum().voters == voters).then_some(()));
+}
+
+/// Timeouts are longer than the test's patience: only the refused connections can tell that the node is gone.
+#[test]
+fn a_killed_node_is_replaced_as_controller_and_fenced_as_broker_without_any_timeout() {
+    let never = [("broker.session.timeout.ms", "600000"), ("controller.quorum.fetch.timeout.ms", "600000")];
+    let mut cluster = Cluster::up("killed", &[BOTH; 3], &never);
+    for (topic, takes_leader) in [("a", true), ("b", false)] {
+        cluster.create(topic, 3, 3);
+        let leader = cluster.quorum().leader;
+        let killed = if takes_leader { leader } else { leader % 3 + 1 };
+        cluster[killed].kill();
+        cluster.wait_for(topic, "others lead", |partition| {
+            partition.leader > 0 && !partition.isr.contains(&killed)
+        });
+        cluster.start([killed]);
+    }
+}
+
+#[test]
+fn brokers_follow_separate_controllers_through_a_roll_and_stop_when_all_are_gone() {
+    let mut cluster =
+        Cluster::up("roles", &[CONTROLLER, CONTROLLER, CONTROLLER, BROKER, BROKER], &SHORT_SESSIONS);
+    eventually("brokers observe", || (cluster.quorum().observers == [4, 5]).then_some(()));
+    for topic in ["a", "b"] {
+        let leader = cluster.quorum().leader;
+        assert!(cluster[leader].stop().success());
+        cluster.create(topic, 2, 2);
+        cluster.start([leader]);
+    }
+    for id in [5, 1, 2, 3, 4] {
+        assert!(cluster[id].stop().success());
+        assert!(!cluster[id].log().contains("level=error"), "node {id}");
+        assert_eq!(cluster[id].data().join(".kafka_cleanshutdown").exists(), id > 3);
+        assert_eq!(cluster[id].data().join("a-0").exists(), id > 3);
+    }
+    assert!(!lacks(&cluster[4].log(), "the controller did not let go in time"));
+}
+
+#[test]
+fn nodes_that_come_late_get_a_snapshot_in_pieces_and_start_from_it_again() {
+    let settings = [
+        ("metadata.log.max.record.bytes.between.snapshots", "2000"),
+        ("metadata.max.retention.bytes", "1"),
+        ("controller.quorum.fetch.snapshot.max.bytes", "1000"),
+    ];
+    let mut cluster = Cluster::format("late", &[BOTH, BOTH, BOTH, BROKER], Voters::Static, &settings);
+    cluster.start(1..=3);
+    assert!(cluster[3].stop().success());
+    for topic in ["a", "b", "c", "d"] {
+        cluster.create(topic, 30, 1);
+    }
+    // One has a log that ends before the leader's begins, the other has none.
+    cluster.start([3, 4]);
+    for id in [3, 4] {
+        assert!(cluster[id].stop().success());
+        assert!(cluster[id].log().contains("loaded the leader's metadata snapshot"), "node {id}");
+        cluster.start([id]);
+    }
+    assert_eq!(cluster.wait_for("a", "all know it", |_| true).len(), 30);
+}
+
+#[test]
+fn what_a_leader_has_written_without_a_majority_is_cut_off_and_never_seen() {
+    let mut cluster = Cluster::up("cut", &[BOTH; 3], &SHORT_SESSIONS);
+    let (leader, others) = eventually("a leader writes alone", || {
+        let leader = cluster.quorum().leader;
+        let others: Vec<i32> = cluster.ids().filter(|id| *id != leader).collect();
+        others.iter().for_each(|id| cluster[*id].kill());
+        let mut connection = connect(cluster[leader].controller()).expect("it listens");
+        assert!(connection.create_topic("uncommitted", 1, 1, &[]).is_err());
+        cluster[leader].kill();
+        let log = cluster[leader].data().join("__cluster_metadata-0/00000000000000000000.log");
+        if String::from_utf8_lossy(&std::fs::read(log).expect("it is there")).contains("uncommitted") {
+            return Some((leader, others));
+        }
+        // On a slow machine it has given up before it was asked.
+        cluster.start(1..=3);
+        None
+    });
+    cluster.start(others);
+    cluster.create("committed", 1, 2);
+    cluster.start([leader]);
+    assert!(cluster[leader].times_logged("cut the metadata log back") > 0);
+    cluster.wait_for("committed", "all know it", |_| true);
+    assert_eq!(partitions(cluster[leader].address(), "uncommitted"), None);
+}
+
+#[test]
+fn controllers_are_added_by_hand_and_by_themselves_and_the_first_one_is_removed() {
+    let mut cluster =
+        Cluster::format("dynamic", &[CONTROLLER, CONTROLLER, CONTROLLER, BROKER], Voters::Dynamic, &[]);
+    let joins = |command: &mut std::process::Command| {
+        command.args(["--override", "controller.quorum.auto.join.enable=true"]);
+    };
+    cluster[3].start_with(joins);
+    cluster.start([1, 2, 4]);
+    wait_for_voters(&cluster, &[1, 3]);
+    crate::operator::add_controller(&cluster, 2);
+
+    // With another disk it takes its own place.
+    let old = directory(&cluster, 3);
+    cluster[3].kill();
+    let (meta, new) = (cluster[3].data().join("meta.properties"), "BBBBBBBBBBBBBBBBBBBBBA");
+    let text = std::fs::read_to_string(&meta).expect("it is there");
+    std::fs::write(&meta, text.replace(&old, new)).expect("it is ours");
+    std::fs::remove_dir_all(cluster[3].data().join("__cluster_metadata-0")).expect("it is there");
+    cluster[3].start_with(joins);
+    eventually("the new disk votes", || {
+        let status = cluster.tool("metadata-quorum", "describe --status").ok()?;
+        status.lines().any(|line| line.starts_with("CurrentVoters") && line.contains(new)).then_some(())
+    });
+
+    remove_controller(&cluster, 1);
+    cluster[1].kill();
+    cluster.create("t", 1, 1);
+}
+
+#[test]
+fn a_static_quorum_becomes_a_dynamic_one() {
+    let cluster = Cluster::up("raised", &[BOTH; 3], &[]);
+    eventually("the level is raised", || cluster.tool("features", "upgrade --feature kraft.version=1").ok());
+    remove_controller(&cluster, 3);
+    cluster.create("t", 1, 3);
+}
+
+fn directory(cluster: &Cluster, id: i32) -> String {
+    let meta = std::fs::read_to_string(cluster[id].data().join("meta.properties")).expect("it is there");
+    meta.lines().find_map(|line| line.strip_prefix("directory.id=")).expect("it has one").to_owned()
+}
+
+fn remove_controller(cluster: &Cluster, id: i32) {
+    let args = format!(
+        "remove-controller --controller-id {id} --controller-directory-id={}",
+        directory(cluster, id)
+    );
+    eventually("it is removed", || {
+        println!("{:?}", cluster.tool("metadata-quorum", &args));
+        (!cluster.quorum().voters.contains(&id)).then_some(())
+    });
+}
