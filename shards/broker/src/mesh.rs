@@ -65,6 +65,8 @@ pub enum Who {
     Request { conn: ConnId, sequence: u32 },
     /// Another guest of the core; the token names it.
     Guest(Token),
+    /// A follower's fetch session, which asks nothing and has watches. `topic` is a number of its own, the row is the partition.
+    Session { id: i32, topic: u64 },
 }
 
 const _: () = assert!(size_of::<Asker>() == 24);
@@ -93,6 +95,8 @@ pub enum Mesh {
     Fired(Asker),
     /// Whoever asked is over: drop its watch on this partition, or what it follows.
     Unwatch { asker: Asker, key: PartitionKey },
+    /// A follower's fetch is over, and has told of this high watermark: its watch is its session's from now on.
+    KeepWatch { asker: Asker, key: PartitionKey, session: Asker, hw: Offset },
     /// About a fetch session that a client goes on with from another core.
     Loan(Loan),
     /// The metadata log moved: one image for everybody and what changed since the one before.

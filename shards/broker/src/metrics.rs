@@ -69,6 +69,8 @@ pub struct ReplicationCounts {
     pub isr_shrinks: u64,
     /// Proposals that the controller has refused.
     pub failed_isr_updates: u64,
+    /// Fetches of followers whose time was up.
+    pub fetches_expired: u64,
 }
 
 /// What is counted of one API.

@@ -9,9 +9,11 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
+use metadata::delta::Delta;
 use protocol::{ApiKey, Mono, Rng};
 
 use super::fetch::session::{Loan, SessionCache};
+use super::fetch::standing;
 use super::fetch::stream::ColdMemory;
 use super::telemetry::Instances;
 use super::waiting::{Wait, Waiting, Wake};
@@ -197,6 +199,23 @@ impl Requests {
         }
     }
 
+    /// The watch that a follower's session has on a partition has fired.
+    pub fn rouse(&mut self, turn: &mut Turn<'_>, id: i32, topic: u64, partition: i32) {
+        let session = self.shared.fetch_sessions.get(id);
+        if let Some((request, place)) = session.and_then(|session| session.rouse(topic, partition)) {
+            self.wake(turn, request, Wake::Roused(place));
+        }
+    }
+
+    /// Newer metadata, which the partitions have taken in.
+    pub fn publish(&mut self, turn: &mut Turn<'_>, delta: &Delta) {
+        if standing::leads_more(delta, turn.node.identity.id) {
+            for request in self.shared.fetch_sessions.hurry(turn.now.mono.after_ms(standing::HURRY_MS)) {
+                self.wake(turn, request, Wake::Hurry);
+            }
+        }
+    }
+
     /// Another core speaks of a fetch session.
     pub fn on_loan(&mut self, turn: &mut Turn<'_>, from: CoreId, loan: Loan) {
         match loan {
@@ -228,11 +247,16 @@ impl Requests {
         let wait = wait.remove();
         let Some(client) = self.connections.client_mut(request.conn) else { return };
         let (head, since) = (wait.head(), wait.since());
+        let is_of_follower = is_due && matches!(&wait, Wait::Fetch(fetch) if fetch.is_of_follower());
         let mut cx = self.shared.cx(turn, client, request, head);
         let outcome = wait.go_on(&mut cx, wake);
         if outcome != Outcome::Waiting {
             turn.node.metrics.answered(head.key, since, turn.now.mono);
-            turn.node.metrics.fetches_expired += u64::from(is_due && head.key == ApiKey::Fetch);
+            if is_of_follower {
+                turn.node.metrics.replication.fetches_expired += 1;
+            } else {
+                turn.node.metrics.fetches_expired += u64::from(is_due && head.key == ApiKey::Fetch);
+            }
         }
         if self.conclude(turn, request, outcome) || is_validated {
             self.pump(turn, request.conn);

@@ -47,6 +47,10 @@ pub enum Wake {
     Answer(u32, Answer),
     /// There is more to read in a row's partition than there was.
     Fired(u32),
+    /// The same for the member in this place of a follower's session, which has no row.
+    Roused(u64),
+    /// A follower may have more to ask for.
+    Hurry,
     /// A job has validated a batch.
     Validated(Box<Validated>),
     /// Cold bytes are read.
@@ -111,6 +115,7 @@ impl Wait {
             (Self::Fetch(fetch), Wake::Fired(row)) => {
                 (fetch.reading == 0 && fetch.reopen(row)).then_some(Wake::Fired(row))
             }
+            (Self::Fetch(fetch), Wake::Roused(_) | Wake::Hurry) if fetch.reading > 0 => None,
             (Self::Fetch(fetch), Wake::Due) => {
                 (fetch.reading == 0 && fetch.is_due(now)).then_some(Wake::Complete)
             }
@@ -134,6 +139,8 @@ impl Wait {
             (Self::Gather(gather), Wake::Validated(validated)) => produce::validated(cx, gather, *validated),
             (Self::Fetch(fetch), Wake::Complete) => fetch::proceed(cx, fetch),
             (Self::Fetch(fetch), Wake::Fired(row)) => fetch::ask_again(cx, fetch, row),
+            (Self::Fetch(fetch), Wake::Roused(place)) => fetch::standing::add_row(cx, fetch, place),
+            (Self::Fetch(fetch), Wake::Hurry) => fetch::standing::hurry(cx, fetch),
             (Self::Stream(stream), Wake::Complete) => stream::go_on(cx, stream),
             (Self::Stream(stream), Wake::Drained) => stream::drained(cx, stream),
             (Self::Session(_, body), Wake::Session(id, session)) => {

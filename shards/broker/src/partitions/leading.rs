@@ -15,7 +15,7 @@ use super::partition::{Partition, Role, not_deleted};
 use super::reads::{FetchAsk, Replica};
 use super::throttle::Side;
 use crate::effect::{Effects, Level};
-use crate::mesh::{Answer, Asker, Fetched, Mesh, PartitionKey};
+use crate::mesh::{Answer, Asker, Fetched, Mesh, PartitionKey, Who};
 use crate::node::Node;
 use crate::timer::Due;
 
@@ -114,6 +114,22 @@ impl Partitions {
             self.settle_leader(now, node, key);
         }
         row
+    }
+
+    /// The watch of a follower's fetch becomes its session's. Each follower has one such, so sessions that are gone leave no more behind.
+    pub fn keep_watch(&mut self, asker: Asker, key: PartitionKey, session: Asker, hw: Offset) {
+        let partition = self.entries.get_mut(&key).and_then(Entry::open);
+        let found =
+            partition.and_then(|it| Some((it.watches.iter().position(|watch| watch.asker == asker)?, it)));
+        let Some((at, partition)) = found else { return self.fired.push(session) };
+        let mut watch = partition.watches.swap_remove(at);
+        let earlier = partition.watches.extract_if(.., |it| {
+            it.follower == watch.follower && matches!(it.asker.who, Who::Session { .. })
+        });
+        self.fired.extend(earlier.map(|earlier| earlier.asker).filter(|earlier| *earlier != session));
+        (watch.asker, watch.hw) = (session, hw);
+        partition.watches.push(watch);
+        partition.fire(&mut self.fired);
     }
 
     /// Looks whether the followers of a partition keep up.

@@ -70,6 +70,8 @@ impl FetchAsk {
 /// Somebody waits for more to read.
 pub(super) struct Watch {
     pub asker: Asker,
+    /// -1 for who is none.
+    pub follower: BrokerId,
     pub end: ReadEnd,
     /// It fires when the high watermark passes this,
     pub hw: Offset,
@@ -213,9 +215,9 @@ impl Partition {
             return;
         }
         let found = row.plan.as_ref().map_or(0, |plan| plan.len);
-        let (mut from, mut hw) = (ask.offset, Offset(i64::MAX));
+        let (mut follower, mut from, mut hw) = (BrokerId::NONE, ask.offset, Offset(i64::MAX));
         if let FetchedBy::Follower(replica) = &ask.by {
-            from = row.log_start;
+            (follower, from) = (replica.id, row.log_start);
             // A follower's high watermark goes no further than its log.
             if replica.hw < ask.offset {
                 hw = replica.hw;
@@ -228,7 +230,7 @@ impl Partition {
         }
         if i64::from(found) < i64::from(ask.watch_below) && !row.is_urgent {
             let end = ask.end();
-            self.watches.push(Watch { asker, end, hw, from, seen: self.end_for(end) });
+            self.watches.push(Watch { asker, follower, end, hw, from, seen: self.end_for(end) });
             row.watching = true;
         }
     }

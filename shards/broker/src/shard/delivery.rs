@@ -64,6 +64,7 @@ impl Shard {
             Who::Request { conn, sequence } => {
                 self.wake(now, RequestRef { conn, sequence }, Wake::Answer(asker.row, answer), effects);
             }
+            Who::Session { .. } => {}
             Who::Guest(token) if token.issuer() == Issuer::Partition => {
                 self.partitions.coordinated(now, &mut self.node, token, answer);
             }
@@ -78,6 +79,10 @@ impl Shard {
         match asker.who {
             Who::Request { conn, sequence } => {
                 self.wake(now, RequestRef { conn, sequence }, Wake::Fired(asker.row), effects);
+            }
+            Who::Session { id, topic } => {
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.rouse(&mut turn, id, topic, asker.row as i32);
             }
             Who::Guest(_) => {}
         }
@@ -115,6 +120,9 @@ impl Shard {
             Mesh::Answer { asker, answer } => self.on_partition_answer(now, asker, answer, effects),
             Mesh::Fired(asker) => self.fired(now, asker, effects),
             Mesh::Unwatch { asker, key } => self.partitions.unwatch(asker, key),
+            Mesh::KeepWatch { asker, key, session, hw } => {
+                self.partitions.keep_watch(asker, key, session, hw)
+            }
             Mesh::Loan(loan) => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.on_loan(&mut turn, from, loan);
@@ -124,6 +132,8 @@ impl Shard {
                 self.partitions.publish(now, &mut self.node, &published, effects);
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.publish(&mut turn, &published);
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.publish(&mut turn, &published.delta);
                 if !published.delta.brokers.is_empty() {
                     self.links.on_brokers_changed(&self.node, effects);
                 }

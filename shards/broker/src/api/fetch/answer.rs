@@ -9,13 +9,14 @@ use protocol::writers::{FetchResponseWriter, FetchRow as SaidRow};
 
 use crate::api::fetch::cold::ColdRange;
 use crate::api::fetch::session::Row as SessionRow;
+use crate::api::fetch::standing::is_quiet;
 use crate::api::fetch::stream::{self, Source, Stream};
 use crate::api::fetch::wait::{FetchRow, FetchWait};
 use crate::api::leaders::Leaders;
 use crate::api::{Cx, Outcome};
 use crate::connections::reply::{self, FileRange};
 use crate::event::ListenerId;
-use crate::mesh::Fetched;
+use crate::mesh::{Asker, Fetched, Mesh, Who};
 use crate::node::Node;
 use crate::partitions::reads::FetchedBy;
 
@@ -60,9 +61,13 @@ fn note_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     if fetch.session == 0 {
         return;
     }
-    let incremental = fetch.incremental;
+    let (id, incremental, core) = (fetch.session, fetch.incremental, cx.node.core);
+    let may_sleep = fetch.is_of_follower() && cx.fetch_sessions.core_of(id) == core.0;
     let Some(session) = cx.fetch_sessions.get(fetch.session) else { return };
-    for row in &mut fetch.rows {
+    if let Some(standing) = &mut session.standing {
+        standing.parked = None;
+    }
+    for (number, row) in (0..).zip(&mut fetch.rows) {
         let Some(answer) = &row.answer else { continue };
         let row_said = SessionRow {
             error: answer.error,
@@ -72,6 +77,16 @@ fn note_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
             is_urgent: answer.diverging.is_some() || answer.is_urgent,
         };
         let say = session.note(row.place, row_said);
+        if may_sleep
+            && is_quiet(row)
+            && let Some((key, topic)) = row.key.zip(session.lull(row.place))
+        {
+            row.watching = false;
+            let asker = Asker::row_of(core, cx.request, number);
+            let session = Asker { who: Who::Session { id, topic }, row: row.partition as u32, core };
+            cx.node
+                .send(cx.node.identity.owner(key), Mesh::KeepWatch { asker, key, session, hw: row_said.hw });
+        }
         if incremental && !say {
             row.answer = None;
         }

@@ -8,11 +8,12 @@
 //!
 //! Versions: 5 log start offset; 7 sessions (KIP-227); 9 leader epoch; 11 rack; 12 flexible, divergence; 13 topic ids;
 //! 15 replica state; 16 node endpoints; 17 directory ids; 18 high watermark.
-//! A follower's fetch is one like any other here, but that no client's quota holds for it.
+//! A follower's fetch is one like any other here, but that no client's quota holds for it, and for `standing`.
 
 pub mod answer;
 pub mod cold;
 pub mod session;
+pub mod standing;
 pub mod stream;
 pub mod wait;
 
@@ -27,7 +28,7 @@ use protocol::writers::{FetchResponseWriter, FetchRow as SaidRow};
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Offset, PartitionIndex};
 
 use super::{Cx, Outcome};
-use crate::api::fetch::session::{Loan, Opening, Session, SessionCache, TopicRef, Wanted, size_of};
+use crate::api::fetch::session::{Loan, Member, Opening, Session, SessionCache, TopicRef, Wanted, size_of};
 use crate::api::fetch::wait::{Damage, FetchRow, FetchWait};
 use crate::api::waiting::{Wait, Waiting};
 use crate::effect::{Effect, Effects};
@@ -95,6 +96,9 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
     }
     fetch.min_bytes = i64::from(request.min_bytes).min(fetch.max_bytes);
     fetch.deadline = cx.now.mono.after_ms(i64::from(request.max_wait_ms));
+    if fetch.is_of_follower() && cx.now.mono < cx.fetch_sessions.hurried_until {
+        fetch.deadline = fetch.deadline.min(cx.now.mono.after_ms(standing::HURRIED_WAIT_MS));
+    }
     collect(cx, request, opening, fetch.is_of_follower(), &mut fetch);
     if !(0..=1).contains(&request.isolation_level) && fetch.rows.iter().any(|row| row.answer.is_none()) {
         if !fetch.incremental {
@@ -262,8 +266,10 @@ fn collect(
         }
         Opening::Full => {
             let sizes = request.topics.iter().map(|topic| size_of(topic.topic.len(), topic.partitions.len()));
-            cx.fetch_sessions.create(by_id, count, sizes.sum(), cx.now.mono).map(|(id, session)| {
+            let weight = if acts { usize::MAX } else { count };
+            cx.fetch_sessions.create(by_id, weight, sizes.sum(), cx.now.mono).map(|(id, session)| {
                 fetch.session = id;
+                session.standing = acts.then(Box::default);
                 session
             })
         }
@@ -301,7 +307,12 @@ fn collect(
         session.forget(&reference, topic.partitions.iter());
     }
     let mut last: Option<(&Arc<TopicRef>, _, _)> = None;
-    for (place, member) in session.members() {
+    if !acts {
+        session.standing = None;
+    }
+    let awake = session.standing.as_mut().and_then(|standing| standing.begin(cx.now.mono, node, cx.request));
+    let mut add = |place, member| {
+        let member: &Member = member;
         let (_, number, entry) = *match &mut last {
             Some(last) if Arc::ptr_eq(last.0, &member.topic) => last,
             last => {
@@ -311,6 +322,16 @@ fn collect(
             }
         };
         fetch.row(number, member.partition, member.wanted, key_in(entry, member.partition), place);
+    };
+    match awake {
+        Some(awake) => {
+            awake
+                .into_iter()
+                .filter_map(|at| Some((at, session.member(at)?)))
+                .for_each(|(at, it)| add(at, it));
+            fetch.has_sleepers = fetch.rows.len() < session.len();
+        }
+        None => session.members().for_each(|(place, member)| add(place, member)),
     }
     for number in 0..fetch.rows.len() {
         let id = fetch.id(fetch.rows[number].topic);

@@ -8,7 +8,7 @@
 //! - an answer leaves out partitions of which nothing has changed, and those that gave records go to the end of the
 //!   order, so that none starves.
 //! - the number of sessions is bounded; a new one takes the place of one that was not used for a while, or of a
-//!   smaller one, else there is none.
+//!   smaller one, else there is none. A follower's counts as larger than any consumer's.
 //!
 //! Ours alone: what all sessions of a core take is bounded too, since a request may name as much as it likes.
 
@@ -17,6 +17,7 @@ use std::sync::Arc;
 
 use protocol::{ErrorCode, LeaderEpoch, Map, Mono, Offset, Rng, Uuid};
 
+use super::standing::Standing;
 use crate::mesh::RequestRef;
 
 /// A session unused for this long may be replaced (`min.incremental.fetch.session.eviction.ms`).
@@ -79,6 +80,8 @@ pub struct Member {
     failed: bool,
     /// Whether its topic was there once, so that an id that is gone is known to be gone.
     found: bool,
+    /// Fetches have no row for it (`standing`).
+    is_asleep: bool,
 }
 
 /// What cores say of a session: its client may go on with it from a connection of another core.
@@ -98,6 +101,8 @@ pub enum Loan {
 pub struct Session {
     /// Whether it was opened with topic ids.
     pub by_id: bool,
+    /// Of a follower.
+    pub standing: Option<Box<Standing>>,
     epoch: i32,
     used: Mono,
     members: BTreeMap<u64, Member>,
@@ -115,6 +120,7 @@ impl Session {
     fn new(by_id: bool, now: Mono) -> Self {
         Self {
             by_id,
+            standing: None,
             epoch: 1,
             used: now,
             members: BTreeMap::new(),
@@ -135,6 +141,10 @@ impl Session {
             if let Some(place) = self.places.get(&(number, partition)) {
                 let member = self.members.get_mut(place).expect("every place has a member");
                 member.wanted = wanted;
+                if let Some(standing) = &mut self.standing {
+                    member.is_asleep = false;
+                    standing.awake.insert(*place);
+                }
                 continue;
             }
             let topic = Arc::clone(&topic);
@@ -147,9 +157,13 @@ impl Session {
                 log_start: -1,
                 failed: false,
                 found: false,
+                is_asleep: false,
             };
             self.places.insert((number, partition), self.next_place);
             self.members.insert(self.next_place, member);
+            if let Some(standing) = &mut self.standing {
+                standing.awake.insert(self.next_place);
+            }
             self.next_place += 1;
         }
         // One without partitions is not kept.
@@ -182,10 +196,43 @@ impl Session {
         self.members.iter().map(|(place, member)| (*place, member))
     }
 
-    /// Notes whether a partition is there now; answers whether it ever was.
+    /// The member in a place.
+    #[must_use]
+    pub fn member(&self, place: u64) -> Option<&Member> {
+        self.members.get(&place)
+    }
+
+    /// A member that was awake for the next fetch gets a row in this one.
+    pub fn take_awake(&mut self, place: u64) -> Option<&Member> {
+        self.standing.as_mut()?.awake.take(&place).and_then(|place| self.members.get(&place))
+    }
+
+    /// A member falls asleep. Answers the number of its topic.
+    pub fn lull(&mut self, place: u64) -> Option<u64> {
+        let member = self.members.get_mut(&place)?;
+        self.standing.as_mut()?.awake.remove(&place);
+        member.is_asleep = true;
+        Some(member.number)
+    }
+
+    /// A member wakes. Answers the fetch that lacks a row for it, and its place.
+    pub fn rouse(&mut self, topic: u64, partition: i32) -> Option<(RequestRef, u64)> {
+        let (place, standing) = (*self.places.get(&(topic, partition))?, self.standing.as_mut()?);
+        self.members.get_mut(&place).filter(|member| member.is_asleep)?.is_asleep = false;
+        standing.awake.insert(place);
+        Some((standing.parked?, place))
+    }
+
+    /// What it counts for when the cache is full.
+    fn weight(&self) -> usize {
+        if self.standing.is_some() { usize::MAX } else { self.len() }
+    }
+
+    /// A member has a row in a fetch. Notes whether its partition is there now; answers whether it ever was.
     pub fn find(&mut self, place: u64, is_there: bool) -> bool {
         let Some(member) = self.members.get_mut(&place) else { return is_there };
         member.found |= is_there;
+        member.is_asleep = false;
         member.found
     }
 
@@ -209,7 +256,7 @@ impl Session {
 
     /// Notes what one partition is about to be answered, and whether that has to be said at all. `records` is how many
     /// bytes it gives.
-    pub fn note(&mut self, place: u64, row: Row) -> bool {
+    pub fn note(&mut self, mut place: u64, row: Row) -> bool {
         let Some(member) = self.members.get_mut(&place) else { return true };
         let mut say = row.records > 0 || row.is_urgent || row.error != ErrorCode::None;
         say |= member.hw != row.hw.0 || member.log_start != row.log_start.0 || member.failed;
@@ -222,6 +269,10 @@ impl Session {
             self.next_place += 1;
             self.places.insert((member.number, member.partition), last);
             self.members.insert(last, member);
+            place = last;
+        }
+        if let Some(standing) = &mut self.standing {
+            standing.awake.insert(place);
         }
         say
     }
@@ -253,6 +304,8 @@ pub struct SessionCache {
     rng: Rng,
     /// How many sessions had to give way, for the metric.
     pub evictions: u64,
+    /// Until then followers are answered soon (`standing`).
+    pub hurried_until: Mono,
 }
 
 /// What a request's session id and epoch come to.
@@ -281,6 +334,7 @@ impl SessionCache {
             core_bits,
             rng,
             evictions: 0,
+            hurried_until: Mono(0),
         }
     }
 
@@ -330,7 +384,11 @@ impl SessionCache {
     }
 
     /// Takes a session of another core in for one request.
-    pub fn borrow(&mut self, id: i32, session: Session) {
+    pub fn borrow(&mut self, id: i32, mut session: Session) {
+        if let Some(standing) = &mut session.standing {
+            // Its watches fire where it is not, and a request of another core means nothing here.
+            **standing = Standing::default();
+        }
         self.borrowed.insert(id, session);
     }
 
@@ -344,8 +402,20 @@ impl SessionCache {
     }
 
     /// Takes a session back that was lent.
-    pub fn take_back(&mut self, id: i32, session: Session) {
+    pub fn take_back(&mut self, id: i32, mut session: Session) {
+        if let Some(standing) = &mut session.standing {
+            **standing = Standing::default();
+        }
         self.sessions.insert(id, session);
+    }
+
+    /// Followers are answered soon from now on. Answers their fetches that are parked.
+    pub fn hurry(&mut self, until: Mono) -> Vec<RequestRef> {
+        self.hurried_until = until;
+        let mut parked: Vec<_> =
+            self.sessions.values().filter_map(|it| it.standing.as_ref()?.parked).collect();
+        parked.sort_unstable_by_key(|request| request.conn);
+        parked
     }
 
     /// Ends a session.
@@ -372,8 +442,8 @@ impl SessionCache {
             let victim = if stale {
                 *oldest
             } else {
-                let (smallest, session) = self.sessions.iter().min_by_key(|(id, s)| (s.len(), **id))?;
-                if session.len() >= count || self.sessions.len() < self.capacity {
+                let (smallest, session) = self.sessions.iter().min_by_key(|(id, s)| (s.weight(), **id))?;
+                if session.weight() >= count || self.sessions.len() < self.capacity {
                     return None;
                 }
                 *smallest

@@ -99,6 +99,8 @@ pub struct FetchWait {
     pub session: i32,
     /// Whether unchanged rows are left out.
     pub incremental: bool,
+    /// Whether it waits for partitions that have no rows as well (`standing`).
+    pub has_sleepers: bool,
     /// What rows leave watches below, 0 for none.
     pub watch_below: i32,
     /// Whether a timer runs for the deadline.
@@ -129,6 +131,7 @@ impl FetchWait {
             by: FetchedBy::LeadersClient,
             session: 0,
             incremental: false,
+            has_sleepers: false,
             watch_below: 0,
             timed: false,
             rows: Vec::new(),
@@ -145,6 +148,7 @@ impl FetchWait {
         self.head = head;
         self.session = 0;
         self.incremental = false;
+        self.has_sleepers = false;
         self.watch_below = 0;
         self.timed = false;
         self.rows.clear();
@@ -274,7 +278,7 @@ impl FetchWait {
             return true;
         }
         let mut bytes = 0;
-        let mut asked = false;
+        let mut asked = self.has_sleepers;
         for row in &self.rows {
             let Some(answer) = &row.answer else { continue };
             if row.key.is_none() && !row.is_of_another_id() {

@@ -1,0 +1,95 @@
+//! What makes a follower's fetch cost what has changed, however many partitions its session has.
+//!
+//! A partition of which there was nothing to give falls asleep when the fetch is answered: its watch stays with its owner, in the name
+//! of the session, and the next fetches have no row for it. When that watch fires or the follower names the partition it wakes, and a
+//! fetch that is parked gets its row then. Twice a second all are asked, which is how their owners know that the follower is there.
+//!
+//! A follower can add nothing to a fetch that is parked. So when this broker begins to lead something, followers are answered at once,
+//! and for a while soon again: the first `acks=all` does not wait for `replica.fetch.wait.max.ms`.
+//!
+//! Invariant: a partition sleeps only on the core that holds its session, and only with a watch or word that this has fired on its way.
+
+use std::collections::BTreeSet;
+
+use metadata::delta::Delta;
+use protocol::{BrokerId, ErrorCode, Mono};
+
+use super::wait::{FetchRow, FetchWait};
+use super::{ask_again, key_in, place_of, proceed};
+use crate::api::{Cx, Outcome};
+use crate::mesh::RequestRef;
+use crate::node::Node;
+use crate::timer::Due;
+
+/// How often all partitions of a session are asked, unless `replica.lag.time.max.ms` is very short.
+const SWEEP_MS: i64 = 500;
+/// For so long after this broker has begun to lead something, no follower waits longer than that.
+pub const HURRY_MS: i64 = 1_000;
+pub(super) const HURRIED_WAIT_MS: i64 = 25;
+
+/// What a follower's session has beside a consumer's.
+#[derive(Default, Debug)]
+pub struct Standing {
+    /// Places of the members that the next fetch has rows for.
+    pub awake: BTreeSet<u64>,
+    /// The fetch that is not answered yet.
+    pub parked: Option<RequestRef>,
+    /// When all are asked next.
+    pub sweep_at: Mono,
+}
+
+impl Standing {
+    /// A fetch begins. The places that it has rows for; `None` for all.
+    pub fn begin(&mut self, now: Mono, node: &Node, request: RequestRef) -> Option<BTreeSet<u64>> {
+        let awake = std::mem::take(&mut self.awake);
+        // One that was never answered has not said which of its rows stay awake.
+        if self.parked.replace(request).is_none() && now < self.sweep_at {
+            return Some(awake);
+        }
+        self.sweep_at = now.after_ms(SWEEP_MS.min(node.identity.config.fixed.replica_lag_time_max_ms / 4));
+        None
+    }
+}
+
+/// Whether there is nothing more to be said of a row until its watch fires.
+pub(super) fn is_quiet(row: &FetchRow) -> bool {
+    row.watching && row.answer.as_ref().is_some_and(|it| it.error == ErrorCode::None && it.plan.is_none())
+}
+
+/// A member of the session of a parked fetch has woken.
+pub fn add_row(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, place: u64) -> Outcome {
+    let Some(member) = cx.fetch_sessions.get(fetch.session).and_then(|session| session.take_awake(place))
+    else {
+        return proceed(cx, fetch);
+    };
+    let entry = cx.node.topic(member.topic.id).or_else(|| cx.node.topic_named(&member.topic.name));
+    let Some(key) = key_in(entry, member.partition) else {
+        // It is deleted, which the next sweep says.
+        return proceed(cx, fetch);
+    };
+    let topic = fetch.topic(&member.topic.name, member.topic.id, place_of(entry));
+    let row = fetch.rows.len() as u32;
+    fetch.row(topic, member.partition, member.wanted, Some(key), place);
+    fetch.missing += 1;
+    ask_again(cx, fetch, row)
+}
+
+/// A parked fetch waits no longer.
+pub fn hurry(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
+    if std::mem::take(&mut fetch.timed) {
+        cx.node.timers.remove(fetch.deadline, &Due::Request(cx.request));
+    }
+    fetch.deadline = cx.now.mono;
+    proceed(cx, fetch)
+}
+
+/// Whether followers have more to fetch from a broker than before.
+#[must_use]
+pub fn leads_more(delta: &Delta, own: BrokerId) -> bool {
+    delta.topics.iter().flat_map(|topic| &topic.partitions).any(|change| {
+        let led = change.after.as_ref().filter(|after| after.leader == own && after.replicas.len() > 1);
+        led.is_some_and(|after| {
+            change.before.as_ref().is_none_or(|it| it.leader != own || it.replicas != after.replicas)
+        })
+    })
+}
