@@ -126,6 +126,7 @@ mod tests {
             syncs: Histogram::default(),
             fetches_expired: 0,
             produces_expired: 0,
+            replication: Default::default(),
             closed_unanswered: 0,
             failed_dirs: Vec::new(),
             cordoned_dirs: Vec::new(),

@@ -34,10 +34,10 @@ pub static TABLE: &[Metric] = table! {
     meter("kafka.server:type=BrokerTopicMetrics,name=FailedProduceRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_produces)).of_topics();
     meter("kafka.server:type=BrokerTopicMetrics,name=FailedFetchRequestsPerSec", "requests", |v, out| all(v, out, |t| t.failed_fetches)).of_topics();
     meter("kafka.server:type=BrokerTopicMetrics,name=FailedFetchRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_fetches)).of_topics();
-    meter("kafka.server:type=BrokerTopicMetrics,name=ReplicationBytesInPerSec", "bytes", |_, out| one(out, 0_u64));
-    meter("kafka.server:type=BrokerTopicMetrics,name=ReplicationBytesOutPerSec", "bytes", |_, out| one(out, 0_u64));
-    meter("kafka.server:type=BrokerTopicMetrics,name=ReassignmentBytesInPerSec", "bytes", |_, out| one(out, 0_u64));
-    meter("kafka.server:type=BrokerTopicMetrics,name=ReassignmentBytesOutPerSec", "bytes", |_, out| one(out, 0_u64));
+    meter("kafka.server:type=BrokerTopicMetrics,name=ReplicationBytesInPerSec", "bytes", |v, out| one(out, sum(v, |core| core.report.replication.bytes_in)));
+    meter("kafka.server:type=BrokerTopicMetrics,name=ReplicationBytesOutPerSec", "bytes", |v, out| one(out, sum(v, |core| core.report.replication.bytes_out)));
+    meter("kafka.server:type=BrokerTopicMetrics,name=ReassignmentBytesInPerSec", "bytes", |v, out| one(out, sum(v, |core| core.report.replication.reassignment_bytes_in)));
+    meter("kafka.server:type=BrokerTopicMetrics,name=ReassignmentBytesOutPerSec", "bytes", |v, out| one(out, sum(v, |core| core.report.replication.reassignment_bytes_out)));
     meter("kafka.server:type=BrokerTopicMetrics,name=ProduceMessageConversionsPerSec", "requests", |_, out| one(out, 0_u64));
     meter("kafka.server:type=BrokerTopicMetrics,name=FetchMessageConversionsPerSec", "requests", |_, out| one(out, 0_u64));
     // Requests. Times are those between two turns of a core: what is answered in the turn in which it came took 0.
@@ -57,7 +57,7 @@ pub static TABLE: &[Metric] = table! {
     gauge("kafka.server:type=DelayedOperationPurgatory,name=NumDelayedOperations,delayedOperation=*", delayed);
     meter("kafka.server:type=DelayedFetchMetrics,name=ExpiresPerSec,fetcherType=*", "requests", |v, out| {
         out(&["consumer"], sum(v, |core| core.report.fetches_expired).into());
-        out(&["follower"], Value::Int(0));
+        out(&["follower"], sum(v, |core| core.report.replication.fetches_expired).into());
     });
     meter("kafka.server:type=DelayedProduceMetrics,name=ExpiresPerSec", "requests", |v, out| one(out, sum(v, |core| core.report.produces_expired)));
     // Fetch sessions (KIP-227) and clients that tell of themselves (KIP-714).
@@ -89,11 +89,19 @@ pub static TABLE: &[Metric] = table! {
     gauge("kafka.server:type=ReplicaManager,name=UnderMinIsrPartitionCount", |v, out| one(out, count(v, is_under_min_isr))).of_partitions();
     gauge("kafka.server:type=ReplicaManager,name=AtMinIsrPartitionCount", |v, out| one(out, count(v, is_at_min_isr))).of_partitions();
     gauge("kafka.server:type=ReplicaManager,name=OfflineReplicaCount", |v, out| one(out, count(v, |p| p.is_offline))).of_partitions();
-    gauge("kafka.server:type=ReplicaManager,name=ReassigningPartitions", |_, out| one(out, 0_u64));
+    gauge("kafka.server:type=ReplicaManager,name=ReassigningPartitions", |v, out| one(out, count(v, |p| p.is_led && p.is_reassigned))).of_partitions();
+    gauge("kafka.server:type=ReplicaFetcherManager,name=MaxLag,clientId=*", |v, out| {
+        out(&["Replica"], Value::Int(v.partitions.iter().filter_map(|p| Some(p.lag?.1)).max().unwrap_or(0)));
+    }).of_partitions();
+    gauge("kafka.server:type=FetcherLagMetrics,name=ConsumerLag,clientId=*,topic=*,partition=*", |v, out| {
+        for (p, (leader, lag)) in v.partitions.iter().filter_map(|p| Some((p, p.lag?))) {
+            out(&[&format!("ReplicaFetcherThread-0-{leader}"), &p.topic, &p.partition.to_string()], Value::Int(lag));
+        }
+    }).of_partitions();
     gauge("kafka.server:type=ReplicaManager,name=ProducerIdCount", |v, out| one(out, v.partitions.iter().map(|p| p.producers).sum::<u64>())).of_partitions();
-    meter("kafka.server:type=ReplicaManager,name=IsrExpandsPerSec", "expands", |_, out| one(out, 0_u64));
-    meter("kafka.server:type=ReplicaManager,name=IsrShrinksPerSec", "shrinks", |_, out| one(out, 0_u64));
-    meter("kafka.server:type=ReplicaManager,name=FailedIsrUpdatesPerSec", "failedUpdates", |_, out| one(out, 0_u64));
+    meter("kafka.server:type=ReplicaManager,name=IsrExpandsPerSec", "expands", |v, out| one(out, sum(v, |core| core.report.replication.isr_expands)));
+    meter("kafka.server:type=ReplicaManager,name=IsrShrinksPerSec", "shrinks", |v, out| one(out, sum(v, |core| core.report.replication.isr_shrinks)));
+    meter("kafka.server:type=ReplicaManager,name=FailedIsrUpdatesPerSec", "failedUpdates", |v, out| one(out, sum(v, |core| core.report.replication.failed_isr_updates)));
     gauge("kafka.cluster:type=Partition,name=ReplicasCount,topic=*,partition=*", |v, out| partitions(v, out, |p| Value::Int(p.replicas.into()))).of_partitions();
     gauge("kafka.cluster:type=Partition,name=InSyncReplicasCount,topic=*,partition=*", |v, out| partitions(v, out, |p| Value::Int(p.isr.into()))).of_partitions();
     gauge("kafka.cluster:type=Partition,name=UnderReplicated,topic=*,partition=*", |v, out| partitions(v, out, |p| is_under_replicated(p).into())).of_partitions();

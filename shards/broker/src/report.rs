@@ -14,7 +14,7 @@ use crate::api::telemetry::series::Series;
 use crate::coordinators::Coordinators;
 use crate::event::{ConnId, CoreId};
 use crate::mesh::PartitionKey;
-use crate::metrics::{ApiCounts, Histogram, Metrics, TopicCounts};
+use crate::metrics::{ApiCounts, Histogram, Metrics, ReplicationCounts, TopicCounts};
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
 
@@ -67,6 +67,8 @@ pub struct CoreReport {
     pub fetches_expired: u64,
     /// See [`Metrics`].
     pub produces_expired: u64,
+    /// Of leaders and followers.
+    pub replication: ReplicationCounts,
     /// See [`Metrics`].
     pub closed_unanswered: u64,
     /// The log dirs that are out of service, by their places in `log.dirs`.
@@ -191,6 +193,10 @@ pub struct PartitionReport {
     pub isr: i32,
     /// How many have to be, as far as there are so many.
     pub min_isr: i32,
+    /// Whether replicas are being added or removed.
+    pub is_reassigned: bool,
+    /// Of a follower: its leader, and how far its log ends before that one's high watermark.
+    pub lag: Option<(i32, i64)>,
     /// Producers that are remembered.
     pub producers: u64,
     /// Producers that were forgotten for want of room.
@@ -223,6 +229,7 @@ impl CoreReport {
             syncs: syncs.clone(),
             fetches_expired: *fetches_expired,
             produces_expired: *produces_expired,
+            replication: node.metrics.replication,
             closed_unanswered: *closed_unanswered,
             failed_dirs: dirs.clone().filter(|dir| node.dirs.is_failed(*dir)).collect(),
             cordoned_dirs: dirs.filter(|dir| node.is_cordoned(*dir)).collect(),

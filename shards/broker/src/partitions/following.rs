@@ -219,7 +219,8 @@ impl Partitions {
         partition.log.enter_age(self.page_cache.age());
         self.page_cache.pass(size);
         node.metrics.replication.bytes_in += size;
-        if partition.adding.contains(&node.identity.id) {
+        let image = || node.image.partition(key.topic, key.partition);
+        if partition.is_reassigned && image().is_some_and(|image| image.adding.contains(&node.identity.id)) {
             node.metrics.replication.reassignment_bytes_in += size;
         }
         if partition.is_throttled {

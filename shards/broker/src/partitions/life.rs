@@ -110,6 +110,21 @@ impl Partitions {
         if !Arc::ptr_eq(&layers, &node.layers) {
             self.throttles.configure(now.mono, node);
         }
+        // Configs first: a smaller ISR is measured against the `min.insync.replicas` that comes with it.
+        for entry in changed {
+            for partition in 0..entry.partitions {
+                let key = PartitionKey { topic: entry.id, partition: PartitionIndex(partition) };
+                if let Some(partition) = self.get(key) {
+                    partition.config = Arc::clone(&entry.config);
+                    partition.log.set_config(super::log_config(&entry.config, node));
+                    if partition.replica_count > 1 && is_wanted(node, key) {
+                        // `min.insync.replicas` may be another, or who is throttled.
+                        self.lead(now, node, key, effects);
+                    }
+                }
+                self.note_unsynced(key);
+            }
+        }
         for topic in &published.delta.topics {
             for change in &topic.partitions {
                 let key = PartitionKey { topic: topic.topic.id, partition: change.key };
@@ -125,20 +140,6 @@ impl Partitions {
                     (false, true) => self.leave(node, key, effects),
                     (false, false) => {}
                 }
-            }
-        }
-        for entry in changed {
-            for partition in 0..entry.partitions {
-                let key = PartitionKey { topic: entry.id, partition: PartitionIndex(partition) };
-                if let Some(partition) = self.get(key) {
-                    partition.config = Arc::clone(&entry.config);
-                    partition.log.set_config(super::log_config(&entry.config, node));
-                    if partition.replica_count > 1 {
-                        // `min.insync.replicas` may be another, or who is throttled.
-                        self.lead(now, node, key, effects);
-                    }
-                }
-                self.note_unsynced(key);
             }
         }
         if !published.delta.brokers.is_empty() {
@@ -201,7 +202,7 @@ impl Partitions {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         let Some(image) = node.image.partition(key.topic, key.partition).cloned() else { return };
         partition.replica_count = image.replicas.len() as i32;
-        partition.adding.clone_from(&image.adding);
+        partition.is_reassigned = !image.adding.is_empty() || !image.removing.is_empty();
         let role = if node.dirs.is_failed(partition.dir) {
             Role::Offline
         } else if image.leader == self.identity.id {

@@ -102,8 +102,8 @@ pub struct Partition {
     pub role: Role,
     /// Which replicas are in sync, and how far followers have come.
     pub isr: Isr,
-    /// Replicas that a reassignment adds.
-    pub adding: Vec<BrokerId>,
+    /// Whether replicas are being added or removed.
+    pub is_reassigned: bool,
     /// Whether its topic names this replica as throttled, in the role that it has.
     pub is_throttled: bool,
     pub(super) following: Following,
@@ -167,7 +167,7 @@ impl Partition {
             config,
             role: Role::Follower(BrokerId::NONE, LeaderEpoch::NONE),
             isr: Isr::default(),
-            adding: Vec::new(),
+            is_reassigned: false,
             is_throttled: false,
             following: Following::default(),
             deletions: Vec::new(),

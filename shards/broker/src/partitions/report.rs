@@ -53,6 +53,10 @@ fn of(partition: &Partition) -> PartitionReport {
         is_offline: partition.role == Role::Offline,
         replicas,
         isr: partition.isr.members.len() as i32,
+        is_reassigned: partition.is_reassigned,
+        lag: partition.followed().map(|(leader, _)| {
+            (leader.0, partition.following.leader_hw.0.saturating_sub(log.end().0).max(0))
+        }),
         min_isr: partition.config.min_insync_replicas.min(replicas),
         producers: log.producers().count() as u64,
         producers_dropped: log.producers().dropped_count(),
