@@ -127,6 +127,7 @@ mod tests {
             fetches_expired: 0,
             produces_expired: 0,
             replication: Default::default(),
+            follower_fetches: Default::default(),
             closed_unanswered: 0,
             failed_dirs: Vec::new(),
             cordoned_dirs: Vec::new(),

@@ -352,7 +352,12 @@ fn apis(view: &View, mut see: impl FnMut(&str, &ApiCounts)) {
     for (name, api) in &view.apis {
         see(name, api);
         if *name == "Fetch" {
-            see("FetchConsumer", api);
+            let mut followers = ApiCounts::default();
+            view.cores.iter().for_each(|core| followers.add(&core.report.follower_fetches));
+            see("FetchConsumer", &api.without(&followers));
+            if followers.sizes.count() > 0 {
+                see("FetchFollower", &followers);
+            }
         }
     }
 }

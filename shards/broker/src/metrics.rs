@@ -50,6 +50,8 @@ pub struct Metrics {
     pub closed_unanswered: u64,
     /// Of leaders and followers.
     pub replication: ReplicationCounts,
+    /// Those of all fetches that were a follower's.
+    pub follower_fetches: Box<ApiCounts>,
 }
 
 /// What is counted of replication.
@@ -144,19 +146,14 @@ impl Metrics {
     #[inline]
     pub fn request(&mut self, head: RequestHead, size: usize, waits: bool) {
         self.last = Some(head.key);
-        let api = self.api(head.key);
-        if let Some(count) = api.requests.get_mut(head.version as usize) {
-            *count += 1;
-        }
-        api.sizes.record(size as u64);
-        api.waits += u64::from(waits);
+        self.api(head.key).request(head, size, waits);
     }
 
     /// A request that has waited is answered.
     #[inline]
     pub fn answered(&mut self, key: ApiKey, since: Mono, now: Mono) {
         self.last = Some(key);
-        self.api(key).times.record(now.0.saturating_sub(since.0) >> TIME_SHIFT);
+        self.api(key).answered(since, now);
     }
 
     /// Whoever has asked last is to wait for what it has used.
@@ -172,7 +169,7 @@ impl Metrics {
     pub fn whole(&self, key: ApiKey, api: &ApiCounts) -> ApiCounts {
         let mut whole = api.clone();
         let requests: u64 = api.requests.iter().sum();
-        let waiting = api.waits - api.times.count();
+        let waiting = api.waits.saturating_sub(api.times.count());
         whole.times.record_zeros(requests - api.waits);
         if key == ApiKey::Produce {
             whole.successes += self.produce_rows;
@@ -219,6 +216,34 @@ impl Default for ApiCounts {
 }
 
 impl ApiCounts {
+    /// See [`Metrics::request`].
+    #[inline]
+    pub fn request(&mut self, head: RequestHead, size: usize, waits: bool) {
+        if let Some(count) = self.requests.get_mut(head.version as usize) {
+            *count += 1;
+        }
+        self.sizes.record(size as u64);
+        self.waits += u64::from(waits);
+    }
+
+    /// See [`Metrics::answered`].
+    #[inline]
+    pub fn answered(&mut self, since: Mono, now: Mono) {
+        self.times.record(now.0.saturating_sub(since.0) >> TIME_SHIFT);
+    }
+
+    /// Requests, sizes and times without some that are among them.
+    #[must_use]
+    pub fn without(&self, some: &Self) -> Self {
+        let requests = std::array::from_fn(|version| self.requests[version] - some.requests[version]);
+        Self {
+            requests,
+            sizes: self.sizes.since(&some.sizes),
+            times: self.times.since(&some.times),
+            ..self.clone()
+        }
+    }
+
     /// Adds others to them.
     pub fn add(&mut self, other: &Self) {
         self.requests.iter_mut().zip(other.requests).for_each(|(count, other)| *count += other);

@@ -70,6 +70,8 @@ pub struct CoreReport {
     /// Of leaders and followers.
     pub replication: ReplicationCounts,
     /// See [`Metrics`].
+    pub follower_fetches: ApiCounts,
+    /// See [`Metrics`].
     pub closed_unanswered: u64,
     /// The log dirs that are out of service, by their places in `log.dirs`.
     pub failed_dirs: Vec<u16>,
@@ -230,6 +232,7 @@ impl CoreReport {
             fetches_expired: *fetches_expired,
             produces_expired: *produces_expired,
             replication: node.metrics.replication,
+            follower_fetches: node.metrics.whole(ApiKey::Fetch, &node.metrics.follower_fetches),
             closed_unanswered: *closed_unanswered,
             failed_dirs: dirs.clone().filter(|dir| node.dirs.is_failed(*dir)).collect(),
             cordoned_dirs: dirs.filter(|dir| node.is_cordoned(*dir)).collect(),

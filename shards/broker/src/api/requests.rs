@@ -247,13 +247,14 @@ impl Requests {
         let wait = wait.remove();
         let Some(client) = self.connections.client_mut(request.conn) else { return };
         let (head, since) = (wait.head(), wait.since());
-        let is_of_follower = is_due && matches!(&wait, Wait::Fetch(fetch) if fetch.is_of_follower());
+
         let mut cx = self.shared.cx(turn, client, request, head);
         let outcome = wait.go_on(&mut cx, wake);
         if outcome != Outcome::Waiting {
             turn.node.metrics.answered(head.key, since, turn.now.mono);
-            if is_of_follower {
-                turn.node.metrics.replication.fetches_expired += 1;
+            if client.replicates(head.key) {
+                turn.node.metrics.follower_fetches.answered(since, turn.now.mono);
+                turn.node.metrics.replication.fetches_expired += u64::from(is_due);
             } else {
                 turn.node.metrics.fetches_expired += u64::from(is_due && head.key == ApiKey::Fetch);
             }
@@ -292,7 +293,10 @@ impl Requests {
                     if head.key == ApiKey::Produce {
                         client.charge(turn.node, Kind::Produce, now, size as f64);
                     }
-                    if turn.node.quotas.are_set(Kind::Request) && !head.key.info().cluster_action {
+                    if turn.node.quotas.are_set(Kind::Request)
+                        && !head.key.info().cluster_action
+                        && !client.replicates(head.key)
+                    {
                         client.charge(turn.node, Kind::Request, now, 0.0);
                         self.timed.push(conn);
                     }
@@ -301,6 +305,9 @@ impl Requests {
                     let outcome = super::start(&mut cx, frame);
                     validating = cx.validating;
                     turn.node.metrics.request(head, size, outcome == Outcome::Waiting);
+                    if client.replicates(head.key) {
+                        turn.node.metrics.follower_fetches.request(head, size, outcome == Outcome::Waiting);
+                    }
                     outcome
                 }
                 Err(outcome) => outcome,

@@ -40,6 +40,8 @@ pub struct Client {
     pub transaction: Option<Arc<Transactional>>,
     /// How long it is to wait for what it has used.
     pub throttled_ms: i32,
+    /// Its last Fetch was that of a replica, and it may act as one: no quota holds for such.
+    pub is_follower: bool,
 }
 
 impl Client {
@@ -54,7 +56,14 @@ impl Client {
             software: (String::new(), String::new()),
             transaction: None,
             throttled_ms: 0,
+            is_follower: false,
         }
+    }
+
+    /// Whether a request of this API is a follower's fetch.
+    #[must_use]
+    pub fn replicates(&self, key: protocol::ApiKey) -> bool {
+        self.is_follower && key == protocol::ApiKey::Fetch
     }
 
     /// Takes the name over that the header of a request gives.

@@ -89,6 +89,8 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
     let mut fetch = cx.waiting.fetch(cx.head);
     fetch.since = cx.now.mono;
     fetch.by = fetched_by(cx, request);
+    cx.client.is_follower =
+        fetch.is_of_follower() && cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);
     fetch.committed = request.isolation_level == 1 && !fetch.is_of_follower();
     fetch.max_bytes = i64::from(request.max_bytes.min(cx.node.identity.config.fixed.fetch_max_bytes));
     if cx.node.quotas.are_set(Kind::Fetch) && !fetch.is_of_follower() {
@@ -251,7 +253,7 @@ fn collect(
 ) {
     let (client, node) = (&*cx.client, &*cx.node);
     // A replica needs the right to act as the cluster, a consumer that to read each topic.
-    let acts = is_replica && client.allows_cluster(node, AclOperation::ClusterAction);
+    let acts = client.is_follower;
     let reads = |name: &str| match is_replica {
         true => acts,
         false => client.allows(node, AclOperation::Read, ResourceType::Topic, name),
