@@ -30,7 +30,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("shards", &["protocol", "storage", "raft", "metadata", "broker"]),
     ("tools", &["protocol", "protocol-codegen", "client", "storage", "metadata"]),
     ("corelog", &["protocol", "client", "storage", "raft", "metadata", "shards", "tools"]),
-    ("sim", &["protocol", "storage", "raft", "metadata", "broker"]),
+    ("sim", &["protocol", "storage", "raft", "metadata", "broker", "history"]),
     ("history", &[]),
     ("it", &["protocol", "client", "bodies", "history"]),
     ("compat", &["protocol", "client", "it", "history"]),

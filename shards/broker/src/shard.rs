@@ -80,6 +80,12 @@ impl Shard {
         self.requests.check(self.node.core, &self.partitions);
     }
 
+    /// For the simulator, which holds the replicas of several nodes against one another.
+    #[must_use]
+    pub fn partitions(&self) -> &Partitions {
+        &self.partitions
+    }
+
     /// The requests, and all that they reach beside themselves.
     fn requests<'a>(&'a mut self, now: Now, effects: &'a mut Effects) -> (&'a mut Requests, Turn<'a>) {
         let Self { node, partitions, producer_ids, .. } = self;

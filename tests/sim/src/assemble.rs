@@ -43,6 +43,8 @@ pub struct Shape {
     pub trusts_order: bool,
     /// Whether the voters are in the metadata log (`kraft.version` 1).
     pub dynamic: bool,
+    /// Those that such a quorum begins with, where that is not this node alone.
+    pub voters: Option<Vec<Voter>>,
     /// Lines of `server.properties`.
     pub props: Vec<(&'static str, String)>,
     /// The machine's memory. The less there is, the more is read from disks, and in smaller pieces.
@@ -61,6 +63,7 @@ impl Default for Shape {
             own_metadata_dir: false,
             trusts_order: false,
             dynamic: false,
+            voters: None,
             props: Vec::new(),
             memory_bytes: 64 << 20,
             metadata_segment_bytes: None,
@@ -162,8 +165,11 @@ impl Shape {
                 continue;
             }
             disk.create_dir(&path)?;
-            let id = Uuid::random(rng);
-            if path == self.metadata_dir() {
+            let node = self.config().node;
+            let mut id = Uuid::random(rng);
+            if path == self.metadata_dir() && node.is_controller {
+                let voter = self.voters.iter().flatten().find(|voter| voter.key.id.0 == node.id);
+                id = voter.map_or(id, |voter| voter.key.directory);
                 let folder = path.join("__cluster_metadata-0");
                 disk.create_dir(&folder)?;
                 let name = raft::snapshot::file_name(SnapshotId::BOOTSTRAP);
@@ -172,7 +178,7 @@ impl Shape {
             let meta = MetaProperties {
                 version: 1,
                 cluster_id: Some(CLUSTER.to_owned()),
-                node_id: Some(1),
+                node_id: Some(node.id),
                 directory_id: Some(id),
             };
             dir::write_meta_properties(disk, &path, &meta, now.wall)?;
@@ -188,7 +194,7 @@ impl Shape {
             kraft_version_min: 0,
             kraft_version_max: 1,
         };
-        let voters = self.dynamic.then(|| VoterSet::new(vec![voter]));
+        let voters = self.dynamic.then(|| VoterSet::new(self.voters.clone().unwrap_or(vec![voter])));
         let mut writer =
             raft::snapshot::Writer::new(SnapshotId::BOOTSTRAP, now.wall, kraft_version, voters, 8 << 20, now);
         let version = MetadataVersion::LATEST;

@@ -214,6 +214,12 @@ impl<T> Link<T> {
         self.gone(conn).unwrap_or_default()
     }
 
+    /// Whether an answer is `ms` later than its request has asked to wait.
+    #[must_use]
+    pub fn is_late(&self, now: u64, ms: u64) -> bool {
+        self.asked.front().is_some_and(|asked| asked.until - ANSWER_WITHIN + ms * MS <= now)
+    }
+
     /// Panics if an answer is overdue.
     pub fn check_time(&self, cx: &Cx<'_>) {
         if let Some(asked) = self.asked.front() {

@@ -12,6 +12,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, IoSlice};
+use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -230,7 +231,26 @@ impl SimDisk {
         out
     }
 
-    /// The same as a crash of the machine leaves it at least.
+    /// Looks into a file without being noticed: of those in `dir` whose names end as `name` does, the last one up to `name`. So
+    /// the segment that holds an offset is found. With `is_durable`, only what a loss of power leaves is seen.
+    pub fn peek<T>(
+        &self,
+        dir: &Path,
+        name: &str,
+        is_durable: bool,
+        look: impl FnOnce(&[u8]) -> T,
+    ) -> Option<T> {
+        let state = self.state();
+        let Inode::Dir(dir) = &*state.inodes[state.find(dir).ok()?] else { return None };
+        let names = if is_durable { &dir.durable } else { &dir.names };
+        let ending = &name[name.find('.').unwrap_or(0)..];
+        let mut up_to = names.range::<str, _>((Bound::Unbounded, Bound::Included(name)));
+        let (_, inode) = up_to.rfind(|(other, _)| other.ends_with(ending))?;
+        let Inode::File(file) = &*state.inodes[*inode] else { return None };
+        Some(look(if is_durable { &file.durable } else { &file.bytes }))
+    }
+
+    /// What the logs' directories hold, as a crash of the machine leaves it at least.
     #[must_use]
     pub fn durable_files(&self) -> Files {
         let state = self.state();

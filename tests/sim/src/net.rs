@@ -16,6 +16,9 @@ use crate::disk::SimDisk;
 use crate::inode::resize;
 use crate::queue::{MS, Queue, Thing};
 
+/// Connections that a core has accepted have slots below this; those that it has dialed have others.
+pub const SLOTS_COUNT: u64 = 64;
+
 /// Something queued for a client.
 pub enum Piece {
     /// Bytes.
@@ -73,7 +76,7 @@ impl Net {
     /// Opens a connection to a core of the running node.
     pub fn open(&mut self, queue: &mut Queue, client: usize, run: u32, core: u16, listener: u16) -> usize {
         let number = self.conns.len();
-        let id = ConnId(((number as u64) << 32) | self.dice.below(64));
+        let id = ConnId(((number as u64) << 32) | self.dice.below(SLOTS_COUNT));
         let up_at = self.later(queue.now());
         self.conns.push(Conn {
             client,
@@ -93,7 +96,7 @@ impl Net {
         self.by_id.insert((run, core, id), number);
         let address = std::net::SocketAddr::from(([127, 0, 0, 9], 1024 + (number % 60_000) as u16));
         let event = Event::Opened { conn: id, listener: ListenerId(listener), address };
-        queue.push_of(run, up_at, Thing::Deliver(core, event));
+        queue.push_of(run, up_at, Thing::Opened(number, event));
         number
     }
 
@@ -169,6 +172,14 @@ impl Net {
         }
         conn.out.clear();
         Some((conn.core, Event::Closed { conn: conn.id }))
+    }
+
+    /// The client's last byte has reached the node, which may still answer.
+    #[must_use]
+    pub fn finished(&self, number: usize) -> Option<(u16, Event)> {
+        let conn = &self.conns[number];
+        let is_read = conn.server_open && !conn.closing && !conn.paused;
+        is_read.then_some((conn.core, Event::Finished { conn: conn.id }))
     }
 
     /// The core stops or goes on reading; what waited comes out.

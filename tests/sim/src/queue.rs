@@ -27,6 +27,8 @@ pub enum Thing {
     JobStep(u16, Lane),
     /// A file operation is carried out.
     File(u16, FileOp),
+    /// A connection reaches the node, with the event for its core.
+    Opened(usize, Event),
     /// A frame reaches the node.
     Frame(usize, BytesMut),
     /// The node learns that the client has closed.
@@ -53,7 +55,8 @@ struct Item {
     at: u64,
     sequence: u64,
     run: u32,
-    thing: Thing,
+    /// Apart from the heap, which moves its items about.
+    thing: Box<Thing>,
 }
 
 impl PartialEq for Item {
@@ -106,7 +109,7 @@ impl Queue {
     pub fn push_of(&mut self, run: u32, at: u64, thing: Thing) {
         self.sequence += 1;
         let at = at.max(self.now);
-        self.heap.push(Reverse(Item { at, sequence: self.sequence, run, thing }));
+        self.heap.push(Reverse(Item { at, sequence: self.sequence, run, thing: Box::new(thing) }));
     }
 
     /// What is next; things of other runs than `run` are dropped.
@@ -116,11 +119,16 @@ impl Queue {
 
     /// The same, if it happens by `limit`.
     pub fn pop_until(&mut self, run: u32, limit: u64) -> Option<Thing> {
+        self.pop_of(|of| of == run, limit).map(|(_, thing)| thing)
+    }
+
+    /// What is next by `limit`, and of which run, where several nodes run.
+    pub fn pop_of(&mut self, is_running: impl Fn(u32) -> bool, limit: u64) -> Option<(u32, Thing)> {
         while self.heap.peek().is_some_and(|Reverse(item)| item.at <= limit) {
             let Reverse(item) = self.heap.pop()?;
-            if item.run == 0 || item.run == run {
+            if item.run == 0 || is_running(item.run) {
                 self.now = item.at;
-                return Some(item.thing);
+                return Some((item.run, *item.thing));
             }
         }
         None

@@ -2,6 +2,7 @@
 //!
 //! For lives called `SIM`, the environment says which: `SIM_SEED=7` that one, `SIM_SEEDS=5000` so many, `SIM_FROM=300` from there on.
 
+use std::any::Any;
 use std::fmt::Debug;
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -21,6 +22,13 @@ pub struct Outcome<R> {
 
 fn number(name: &str, what: &str) -> Option<u64> {
     std::env::var(format!("{name}_{what}")).ok()?.parse().ok()
+}
+
+/// What a life has panicked with.
+#[must_use]
+pub fn message_of(panic: &(dyn Any + Send)) -> &str {
+    let text = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
+    text.unwrap_or_default().trim_start_matches("assertion `left == right` failed: ")
 }
 
 /// Lives through the seeds that the environment says, or through the first `count`.
@@ -51,8 +59,9 @@ pub fn live_through<R: Send>(name: &str, seeds: Range<u64>, life: impl Fn(u64) -
                     let mut outcome = outcome.lock().expect("nobody panics with it");
                     match report {
                         Ok(report) => outcome.reports.push(report),
-                        Err(_) => {
-                            eprintln!("run it again: {name}_SEED={seed} SIM_LOG=1 cargo test -p sim");
+                        Err(panic) => {
+                            let said = format!("seed {seed} fails: {}", message_of(&*panic));
+                            eprintln!("{said}\nrun it again: {name}_SEED={seed} SIM_LOG=1 cargo test -p sim");
                             outcome.failed.push(seed);
                         }
                     }

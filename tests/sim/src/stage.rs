@@ -42,20 +42,8 @@ impl Stage {
 
     /// Something happens to the node or to one of its connections.
     pub fn happens(&mut self, thing: Thing) {
-        let Some(node) = &mut self.node else { return };
-        let (queue, net) = (&mut self.queue, &mut self.net);
-        let event = match thing {
-            Thing::Turn(core) => return node.turn(queue, net, core),
-            Thing::JobStep(core, lane) => return node.job_step(queue, core, lane),
-            Thing::File(core, op) => return node.file(queue, core, op),
-            Thing::Deliver(core, event) => Some((core, event)),
-            Thing::Frame(conn, frame) => net.arrived(conn, frame),
-            Thing::Hangup(conn) => net.hung_up(conn),
-            Thing::Flush(conn) => net.flush(queue, conn, &self.disk),
-            _ => None,
-        };
-        if let Some((core, event)) = event {
-            node.deliver(queue, core, event);
+        if let Some(node) = &mut self.node {
+            node.happens(&mut self.queue, &mut self.net, thing);
         }
     }
 

@@ -28,7 +28,8 @@ impl Partitions {
         self.admission.check();
     }
 
-    fn open(&self) -> impl Iterator<Item = &Partition> {
+    /// Those whose logs are open.
+    pub fn open(&self) -> impl Iterator<Item = &Partition> {
         self.entries.values().filter_map(|entry| match &entry.life {
             Life::Open(partition) | Life::Closing(partition) => Some(&**partition),
             _ => None,

@@ -1,11 +1,20 @@
 //! How this node stands in the quorum, for whoever looks at it.
 
-use raft::RoleName;
+use std::sync::Arc;
+
+use metadata::image::Image;
+use raft::{Raft, RoleName};
 
 use super::Quorum;
 use crate::report::{CoreReport, QuorumReport};
 
 impl Quorum {
+    /// For the simulator, which holds the nodes against one another: the consensus once it runs, and what was published last.
+    #[must_use]
+    pub fn state(&self) -> Option<(&Raft, &Arc<Image>)> {
+        self.running.as_ref().map(|running| (&running.raft, &self.node.image))
+    }
+
     pub(super) fn report(&self) -> Box<CoreReport> {
         let mut report = CoreReport::of(&self.node);
         report.quorum = self.running.as_ref().map(|running| {

@@ -36,6 +36,10 @@ struct Commit {
 pub struct Book {
     /// The ids of [`TOPICS`].
     pub ids: [Uuid; TOPICS.len()],
+    /// How much longer than [`LATE_MS`] a network may hold a request back.
+    pub held_ms_max: u64,
+    /// Who is asked may no longer be the coordinator without knowing it, and then tells offsets that are old.
+    pub may_be_stale: bool,
     /// Who was given a partition in an epoch.
     owners: BTreeMap<(Part, i32), usize>,
     /// Of each partition all that may hold or have held: who has asked earlier may read his answer later than others theirs.
@@ -77,7 +81,8 @@ impl Book {
         let commit = commits.iter_mut().find(|commit| commit.offset == offset);
         let commit = commit.expect("only what is over is forgotten");
         commit.outcome = outcome;
-        commit.ended_at = if outcome == Outcome::Unknown { now + LATE_MS * MS } else { now };
+        commit.ended_at =
+            if outcome == Outcome::Unknown { now + (LATE_MS + self.held_ms_max) * MS } else { now };
         self.commits += u64::from(outcome == Outcome::Granted);
         commits.retain(|commit| commit.outcome != Outcome::Refused);
     }
@@ -87,6 +92,7 @@ impl Book {
         let commits = self.committed.entry(part).or_default();
         let is_granted = |commit: &&Commit| commit.outcome == Outcome::Granted && commit.ended_at < asked_at;
         let newest = commits.iter().filter(is_granted).max_by_key(|commit| commit.sent_at);
+        let newest = newest.filter(|_| !self.may_be_stale);
         // What is older than the newest that is known to hold cannot come back.
         let may_hold = |commit: &&Commit| {
             commit.sent_at <= answered_at && newest.is_none_or(|newest| commit.ended_at >= newest.sent_at)

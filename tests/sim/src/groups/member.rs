@@ -71,6 +71,8 @@ pub struct Member {
     pub number: usize,
     /// It does nothing before.
     pub paused_until: u64,
+    /// It was told to look for its coordinator again.
+    pub is_misled: bool,
     link: Link<(u64, What)>,
     /// What it speaks of the classic protocol, and how often it prefers that to KIP-848.
     classic: Speech,
@@ -117,6 +119,7 @@ impl Member {
         Self {
             number,
             paused_until: 0,
+            is_misled: false,
             link: Link::default(),
             classic,
             classic_in_ten,
@@ -254,7 +257,13 @@ impl Member {
         self.phase = Phase::Joining;
     }
 
-    fn forget(&mut self, cx: &mut Cx<'_>, book: &mut Book) {
+    /// Whether it has no connection, or one on which an answer is so late.
+    pub fn is_cut_off(&self, now: u64, ms: u64) -> bool {
+        self.link.conn().is_none() || self.link.is_late(now, ms)
+    }
+
+    /// It gives its connection up, and what it has asked there.
+    pub fn forget(&mut self, cx: &mut Cx<'_>, book: &mut Book) {
         let lost = self.link.hang_up(cx);
         let now = cx.queue.now();
         self.are_lost(book, lost, now);
@@ -597,6 +606,7 @@ impl Member {
         match error {
             ErrorCode::None | ErrorCode::MemberIdRequired => return,
             _ if is_passing(error) => {
+                self.is_misled = true;
                 self.is_full = true;
                 return;
             }

@@ -8,9 +8,9 @@
 //! - what is committed stays until something newer is;
 //! - a group is at rest, with every partition owned, as soon as its timeouts and [`REST_MS`] are over.
 
-mod book;
+pub mod book;
 mod leader;
-mod member;
+pub mod member;
 
 use protocol::client::find_coordinator::FindCoordinatorRequest;
 use protocol::{ErrorCode, Rng, Uuid};
@@ -24,15 +24,15 @@ use book::Book;
 use member::{Member, Speech};
 
 /// How long a member may be silent, and how long it may take to join again or to give up partitions.
-const SESSION_MS: u64 = 6_000;
+pub const SESSION_MS: u64 = 6_000;
 const REBALANCE_MS: u64 = 5_000;
 /// What a group may take beyond both.
 const REST_MS: u64 = 5_000;
-const HEARTBEAT_MS: u64 = 1_000;
+pub const HEARTBEAT_MS: u64 = 1_000;
 /// The group that all are about.
-const GROUP: &str = "g";
+pub const GROUP: &str = "g";
 /// Topics, with their partitions.
-const TOPICS: [(&str, i32); 2] = [("t", 3), ("u", 2)];
+pub const TOPICS: [(&str, i32); 2] = [("t", 3), ("u", 2)];
 
 /// How a life went.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -78,6 +78,18 @@ pub fn run(seed: u64) -> Report {
     let Life { operator, book, rests, .. } = life;
     let Operator { stage, compactions, .. } = operator;
     Report { starts: stage.run, assignments: book.assignments, commits: book.commits, rests, compactions }
+}
+
+/// Whoever is in the group knows what is his, and together they have all that any of them wants, once.
+#[must_use]
+pub fn is_at_rest(members: &[Member]) -> bool {
+    let members = || members.iter().filter(|member| member.is_wanted());
+    let is_shared_out = |(topic, (_, count)): (usize, &(&str, i32))| {
+        let is_wanted = members().any(|member| member.wants(topic));
+        let owners = |partition| members().filter(|member| member.owns((topic, partition))).count();
+        (0..*count).all(|partition| owners(partition) == usize::from(is_wanted))
+    };
+    members().all(Member::is_at_rest) && TOPICS.iter().enumerate().all(is_shared_out)
 }
 
 impl crate::operator::Life for Life {
@@ -195,32 +207,11 @@ impl Life {
         // what it is given nevertheless (seeds 417, 8485).
         self.pass(SESSION_MS + 3 * REBALANCE_MS + REST_MS);
         for _ in 0..20 {
-            self.check_rest();
+            assert!(is_at_rest(&self.members), "not at rest: {:#?}", self.members);
             self.pass(100);
         }
         self.rests += 1;
         self.check_commits();
-    }
-
-    /// Whoever is in the group knows what is his, and together they have all that any of them wants.
-    fn check_rest(&self) {
-        let members = || self.members.iter().filter(|member| member.is_wanted());
-        for member in members() {
-            assert!(member.is_at_rest(), "not at rest: {:#?}", self.members);
-        }
-        for (topic, (_, count)) in TOPICS.iter().enumerate() {
-            let is_wanted = members().any(|member| member.wants(topic));
-            for partition in 0..*count {
-                let owners = members().filter(|member| member.owns((topic, partition))).count();
-                assert_eq!(
-                    owners,
-                    usize::from(is_wanted),
-                    "owners of {:?}: {:#?}",
-                    (topic, partition),
-                    self.members
-                );
-            }
-        }
     }
 
     /// Somebody who is no member looks what is committed.

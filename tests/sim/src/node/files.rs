@@ -146,7 +146,7 @@ impl RunningNode {
 
     /// Carries out a file operation that was put off.
     pub fn file(&mut self, queue: &mut Queue, core: u16, op: FileOp) {
-        self.disk.set_now(queue.clocks().wall);
+        self.disk.set_now(self.clock.shows(queue).wall);
         let soon = queue.now() + self.dice.below(MS / 2);
         let (at, event) = match op {
             FileOp::Write(append, back) => {
@@ -220,7 +220,7 @@ impl RunningNode {
 
     /// One of a core's job threads goes on.
     pub fn job_step(&mut self, queue: &mut Queue, core: u16, lane: Lane) {
-        self.disk.set_now(queue.clocks().wall);
+        self.disk.set_now(self.clock.shows(queue).wall);
         let entry = &mut self.cores[usize::from(core)].files.lanes[lane as usize];
         entry.is_due = false;
         let done = match entry.running.take() {

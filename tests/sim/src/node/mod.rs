@@ -9,7 +9,7 @@ pub mod files;
 
 use std::sync::Arc;
 
-use broker::effect::{Effect, Job, LogLine};
+use broker::effect::{Effect, Job, Level, LogLine};
 use broker::event::{ConnId, Event, Token};
 use broker::machine::Machine;
 use broker::mesh::{Answer, Ask, Asker, Mesh, PartitionKey, Who};
@@ -18,10 +18,11 @@ use broker::report::{Question, Report};
 use broker::{CoreId, Effects, Identity, Quorum, Shard, turn};
 use protocol::{Map, Mono, Now, PartitionIndex, Rng, Uuid};
 
+use crate::clock::Clock;
 use crate::dice::Dice;
 use crate::disk::SimDisk;
 use crate::guest::Guests;
-use crate::net::{Net, Piece};
+use crate::net::{Net, Piece, SLOTS_COUNT};
 use crate::node::files::{Append, FileOp, Files, Hold};
 use crate::queue::{MS, Queue, Thing};
 use crate::trace::Trace;
@@ -70,8 +71,14 @@ pub struct RunningNode {
     lanes: Map<(u16, u16), u64>,
     /// Questions about partitions that are on their way to another core, or their answers back.
     questions: Vec<Asker>,
+    /// Empty between turns; kept for its memory.
+    effects: Effects,
     disk: SimDisk,
     dice: Dice,
+    /// What its clocks show.
+    pub clock: Clock,
+    /// What its cores want of connections to other nodes, for a cluster to take; `None` of a node that is alone.
+    pub outgoing: Option<Vec<(u16, Effect)>>,
     /// It has said that it is ready.
     pub ready: bool,
     /// Every log that the first metadata named is open.
@@ -106,6 +113,8 @@ pub struct RunningNode {
 pub struct Seen {
     /// The lines of the log, `message name=value ...`; kept for scripts only.
     pub lines: Vec<String>,
+    /// The messages of those that a human has to look at.
+    pub errors: Vec<&'static str>,
     /// How much was read from a file, each time.
     pub reads: Vec<u32>,
     /// Space asked for ahead of a log: from where, and how much.
@@ -181,8 +190,11 @@ impl RunningNode {
             cores,
             lanes: Map::default(),
             questions: Vec::new(),
+            effects: Effects::default(),
             disk,
             dice,
+            clock: Clock::default(),
+            outgoing: None,
             ready: false,
             logs_open: false,
             fatal: None,
@@ -231,6 +243,24 @@ impl RunningNode {
             Seat::Shard(shard) => shard.look(question),
             Seat::Quorum(quorum) => quorum.look(question),
             Seat::Guests(_) | Seat::Test => None,
+        }
+    }
+
+    /// The machine of a core that is a shard.
+    #[must_use]
+    pub fn shard(&self, core: u16) -> Option<&Shard> {
+        match &self.cores[usize::from(core)].seat {
+            Seat::Shard(shard) => Some(shard),
+            _ => None,
+        }
+    }
+
+    /// The machine of the quorum's core.
+    #[must_use]
+    pub fn quorum(&self) -> Option<&Quorum> {
+        match &self.cores[usize::from(self.shards)].seat {
+            Seat::Quorum(quorum) => Some(quorum),
+            _ => None,
         }
     }
 
@@ -298,6 +328,24 @@ impl RunningNode {
         std::mem::take(&mut self.cores[usize::from(core)].events)
     }
 
+    /// Something happens to the node or to one of its connections.
+    pub fn happens(&mut self, queue: &mut Queue, net: &mut Net, thing: Thing) {
+        let event = match thing {
+            Thing::Turn(core) => return self.turn(queue, net, core),
+            Thing::JobStep(core, lane) => return self.job_step(queue, core, lane),
+            Thing::File(core, op) => return self.file(queue, core, op),
+            Thing::Deliver(core, event) => Some((core, event)),
+            Thing::Opened(conn, event) => Some((net.get(conn).core, event)),
+            Thing::Frame(conn, frame) => net.arrived(conn, frame),
+            Thing::Hangup(conn) => net.hung_up(conn),
+            Thing::Flush(conn) => net.flush(queue, conn, &self.disk),
+            _ => None,
+        };
+        if let Some((core, event)) = event {
+            self.deliver(queue, core, event);
+        }
+    }
+
     /// A core's turn.
     pub fn turn(&mut self, queue: &mut Queue, net: &mut Net, number: u16) {
         let place = usize::from(number);
@@ -314,11 +362,11 @@ impl RunningNode {
             return;
         }
         self.turns += 1;
-        let now = queue.clocks();
+        let now = self.clock.shows(queue);
         self.disk.set_now(now.wall);
         self.trace.add(u64::from(number) << 48 | now.mono.0);
         let mut events = std::mem::take(&mut self.cores[place].events);
-        let mut effects = Effects::default();
+        let mut effects = std::mem::take(&mut self.effects);
         for _ in 0..PASSES_MAX {
             if events.is_empty() && self.cores[place].deadline() > now.mono {
                 break;
@@ -330,6 +378,7 @@ impl RunningNode {
                 return;
             }
         }
+        self.effects = effects;
         if let Seat::Shard(shard) = &self.cores[place].seat {
             shard.check();
         }
@@ -337,9 +386,9 @@ impl RunningNode {
         if !events.is_empty() {
             events.append(&mut self.cores[place].events);
             self.cores[place].events = events;
-            self.wake(queue, number, now.mono.0 + 1);
+            self.wake(queue, number, queue.now() + 1);
         } else if deadline != Mono::NEVER {
-            self.wake(queue, number, deadline.0.max(now.mono.0 + STEP));
+            self.wake(queue, number, self.clock.when(deadline).max(queue.now() + STEP));
         }
     }
 
@@ -352,11 +401,16 @@ impl RunningNode {
         events: &mut Vec<Event>,
     ) {
         let mut appends = Vec::new();
-        for effect in std::mem::take(&mut effects.list) {
+        for effect in effects.list.drain(..) {
             if self.disk.is_stopped() {
                 break;
             }
-            self.perform_one(queue, net, core, effect, &effects.bytes, events, &mut appends);
+            match &mut self.outgoing {
+                Some(outgoing) if is_outgoing(&effect) => {
+                    outgoing.push((core, owned(effect, &effects.bytes)))
+                }
+                _ => self.perform_one(queue, net, core, effect, &effects.bytes, events, &mut appends),
+            }
         }
         self.write_out(queue, core, &mut appends, events);
         effects.clear();
@@ -441,8 +495,10 @@ impl RunningNode {
         self.trace.add_bytes(line.message.as_bytes());
         if self.verbose {
             let at = queue.now() as f64 / MS as f64;
-            eprintln!("{at:.3} core {core} {:?} {} {:?}", line.level, line.message, line.fields);
+            let id = self.identity.id;
+            eprintln!("{at:.3} node {id} core {core} {:?} {} {:?}", line.level, line.message, line.fields);
         }
+        self.seen.errors.extend((line.level == Level::Error).then_some(line.message));
         self.logs_open |= line.message == "logs are open";
         self.compactions += u64::from(line.message == "a log is compacted");
         if matches!(line.message, "the log was repaired" | "the log was recovered") {
@@ -457,6 +513,9 @@ impl RunningNode {
     /// A question to another core is answered once, and before it is asked again.
     fn note_question(&mut self, message: &Mesh) {
         let (asker, is_asked) = match message {
+            // The core that keeps the checkpoint answers, so either of the two may stay on one core.
+            Mesh::Ask { ask: Ask::DeleteRecords { .. }, .. }
+            | Mesh::Answer { answer: Answer::Deleted { .. }, .. } => return,
             Mesh::Ask { asker, ask, .. } if !matches!(ask, Ask::Follow) => (asker, true),
             Mesh::Coordinate { asker, .. } | Mesh::Sizes { asker, .. } => (asker, true),
             Mesh::Answer { asker, answer } if !matches!(answer, Answer::Changed(_)) => (asker, false),
@@ -482,4 +541,21 @@ impl RunningNode {
         *last = (*last).max(at);
         queue.push_of(self.run, *last, Thing::Deliver(to.0, event));
     }
+}
+
+/// Whether an effect makes a connection to another node, or is for one that was made.
+fn is_outgoing(effect: &Effect) -> bool {
+    match effect {
+        Effect::Dial { .. } => true,
+        Effect::Send { conn, .. } | Effect::SendBytes { conn, .. } | Effect::Close { conn } => {
+            u64::from(conn.0 as u32) >= SLOTS_COUNT
+        }
+        _ => false,
+    }
+}
+
+/// The same effect, without a need for the bytes of its pass.
+fn owned(effect: Effect, bytes: &[u8]) -> Effect {
+    let Effect::Send { conn, from, len } = effect else { return effect };
+    Effect::SendBytes { conn, bytes: bytes[from as usize..(from + len) as usize].to_vec().into() }
 }

@@ -6,10 +6,10 @@ use protocol::client::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestGroup
 use sim::assemble::Shape;
 use sim::client::Door;
 use sim::disk::Crash;
+use sim::notes::{Notes, Protocol};
 use sim::operator::{Heard, Life as _, Operator};
 
-use crate::notes::Notes;
-use crate::producer::{Producer, Protocol};
+use crate::producer::Producer;
 use crate::reader::Reader;
 use crate::{PARTITIONS, TOPIC};
 

@@ -1,7 +1,6 @@
 //! Lives of transactions on the simulated node: what producers and readers did and saw is held against `history::check`.
 
 mod life;
-mod notes;
 mod producer;
 mod reader;
 

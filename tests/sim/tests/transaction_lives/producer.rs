@@ -23,64 +23,17 @@ use protocol::client::txn_offset_commit::{
 use protocol::compress::Codec;
 use protocol::{ErrorCode, ProducerEpoch, ProducerId, Reader};
 use sim::client::{Cx, Door, Link};
+use sim::notes::{Notes, Protocol, Verdict, code, judge};
 use sim::operator::Heard;
 use sim::payload::pack;
 use sim::queue::{MS, Thing};
 
-use crate::notes::Notes;
 use crate::{PARTITIONS, TOPIC};
 
 /// Requests of one producer that are under way at once.
 const WINDOW_COUNT: usize = 3;
 /// Who has no id yet.
 const NOBODY: (ProducerId, ProducerEpoch) = (ProducerId::NONE, ProducerEpoch::NONE);
-
-/// What producers know of transactions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Protocol {
-    /// Partitions are added before they are written to, and an epoch lasts for many transactions. What comes late can harm the next one: who does
-    /// not hear an answer takes his id anew.
-    First,
-    /// KIP-890: writing adds the partition, and each end brings a new epoch.
-    Second,
-}
-
-/// What an answer asks for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
-    Good,
-    /// To ask again a little later.
-    Again,
-    /// Another one has ended the transaction, or it cannot go on.
-    Over,
-}
-
-/// Panics where no producer should ever be told that.
-pub fn judge(code: ErrorCode) -> Verdict {
-    match code {
-        ErrorCode::None => Verdict::Good,
-        ErrorCode::ConcurrentTransactions
-        | ErrorCode::CoordinatorLoadInProgress
-        | ErrorCode::CoordinatorNotAvailable
-        | ErrorCode::KafkaStorageError
-        | ErrorCode::NotCoordinator
-        | ErrorCode::NotEnoughReplicas
-        | ErrorCode::NotLeaderOrFollower
-        | ErrorCode::RequestTimedOut
-        | ErrorCode::UnknownTopicOrPartition => Verdict::Again,
-        ErrorCode::InvalidProducerEpoch
-        | ErrorCode::InvalidProducerIdMapping
-        | ErrorCode::InvalidTxnState
-        | ErrorCode::OutOfOrderSequenceNumber
-        | ErrorCode::ProducerFenced
-        | ErrorCode::TransactionAbortable => Verdict::Over,
-        _ => panic!("{code:?} is no answer for a producer"),
-    }
-}
-
-fn code(code: i16) -> ErrorCode {
-    ErrorCode::try_from(code).expect("a known error")
-}
 
 /// A batch that is not acknowledged.
 #[derive(Debug)]

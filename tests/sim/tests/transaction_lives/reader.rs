@@ -5,11 +5,10 @@ use history::Event;
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData};
 use protocol::{ErrorCode, Offset, ProducerId, Reader as Bytes};
 use sim::client::{Cx, Door, Link};
+use sim::notes::{Notes, Verdict, judge, number_of};
 use sim::operator::Heard;
 use sim::queue::{MS, Thing};
 
-use crate::notes::{Notes, number_of};
-use crate::producer::{Verdict, judge};
 use crate::{PARTITIONS, TOPIC};
 
 /// The highest version that names topics.

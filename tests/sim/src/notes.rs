@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use history::{Event, Value};
-use sim::payload::value_of;
+use protocol::ErrorCode;
+
+use crate::payload::value_of;
 
 /// See the module's comment.
 #[derive(Default)]
@@ -53,6 +55,54 @@ impl Notes {
         let offsets = self.offsets.get(&producer)?;
         offsets.iter().rev().find(|transaction| holding.contains(*transaction)).map(|last| i64::from(*last))
     }
+}
+
+/// What producers know of transactions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Protocol {
+    /// Partitions are added before they are written to, and an epoch lasts for many transactions. What comes late can harm the next one: who does
+    /// not hear an answer takes his id anew.
+    First,
+    /// KIP-890: writing adds the partition, and each end brings a new epoch.
+    Second,
+}
+
+/// What an answer asks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    Good,
+    /// To ask again a little later.
+    Again,
+    /// Another one has ended the transaction, or it cannot go on.
+    Over,
+}
+
+/// Panics where no producer should ever be told that.
+pub fn judge(code: ErrorCode) -> Verdict {
+    match code {
+        ErrorCode::None => Verdict::Good,
+        ErrorCode::ConcurrentTransactions
+        | ErrorCode::CoordinatorLoadInProgress
+        | ErrorCode::CoordinatorNotAvailable
+        | ErrorCode::KafkaStorageError
+        | ErrorCode::NotCoordinator
+        | ErrorCode::NotEnoughReplicas
+        | ErrorCode::NotLeaderOrFollower
+        | ErrorCode::RequestTimedOut
+        | ErrorCode::UnknownTopicOrPartition => Verdict::Again,
+        ErrorCode::InvalidProducerEpoch
+        | ErrorCode::InvalidProducerIdMapping
+        | ErrorCode::InvalidTxnState
+        | ErrorCode::OutOfOrderSequenceNumber
+        | ErrorCode::ProducerFenced
+        | ErrorCode::TransactionAbortable => Verdict::Over,
+        _ => panic!("{code:?} is no answer for a producer"),
+    }
+}
+
+/// The error of a number on the wire.
+pub fn code(code: i16) -> ErrorCode {
+    ErrorCode::try_from(code).expect("a known error")
 }
 
 /// The number that a record was given.
