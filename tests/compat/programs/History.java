@@ -19,9 +19,9 @@ import org.apache.kafka.common.serialization.StringSerializer;
 public class History {
     static final String TOPIC = "history";
     static final int WRITERS = 16, READERS = 2;
-    static int transactions;
+    static int transactions, pauseMs;
     static volatile boolean isOver;
-    static final AtomicInteger restarted = new AtomicInteger();
+    static final AtomicInteger begun = new AtomicInteger(), restarted = new AtomicInteger();
 
     /** An event: told before what is asked is sent, or after the answer has come. */
     static synchronized void tell(String event) { System.out.println(event); }
@@ -44,7 +44,9 @@ public class History {
 
         @Override public void run() {
             open();
-            for (int nth = 0; nth < transactions; nth++) {
+            for (int nth = 0; nth < transactions && !Rig.isToldToEnd; nth++) {
+                Rig.pause(pauseMs);
+                begun.incrementAndGet();
                 try {
                     transact(number << 20 | nth);
                 } catch (KafkaException e) { // it could not even abort: its successor puts an end to what is open
@@ -129,14 +131,17 @@ public class History {
 
     public static void main(String[] a) throws Exception {
         Rig.bootstrap = a[0];
-        transactions = Integer.parseInt(a[1]) / WRITERS;
+        boolean isEndless = a[1].equals(Rig.ENDLESS);
+        transactions = isEndless ? 1 << 20 : Integer.parseInt(a[1]) / WRITERS;
+        pauseMs = isEndless ? 200 : 0;
         Rig.ready(TOPIC);
         var readers = IntStream.range(0, READERS).mapToObj(History::reader).collect(Collectors.toList());
-        var writers = IntStream.range(0, WRITERS).mapToObj(Writer::new).collect(Collectors.toList());
+        var writers = IntStream.range(0, isEndless ? 4 : WRITERS).mapToObj(Writer::new).collect(Collectors.toList());
+        if (isEndless) Rig.awaitEnd();
         for (Thread writer : writers) writer.join();
         isOver = true;
         for (Thread reader : readers) reader.join();
         drain();
-        Rig.pass(WRITERS * transactions + " transactions, " + restarted + " restarts");
+        Rig.pass(begun + " transactions, " + restarted + " restarts");
     }
 }

@@ -148,11 +148,19 @@ public class Pipeline {
     }
 
     public static void main(String[] a) throws Exception {
-        Rig.bootstrap = a[0]; protocol = a[1]; count = Integer.parseInt(a[2]);
+        boolean isEndless = a[2].equals(Rig.ENDLESS);
+        Rig.bootstrap = a[0]; protocol = a[1]; count = isEndless ? Integer.MAX_VALUE : Integer.parseInt(a[2]);
         Rig.ready(RAW, AGGREGATED, PILLS);
-        Thread feeder = Rig.feed(count, Double.parseDouble(a[3]), i -> new ProducerRecord<>(RAW, "key" + i % 1000, input(i)));
+        Thread feeder = Rig.feed(count, isEndless ? count / 20.0 : Double.parseDouble(a[3]), i -> new ProducerRecord<>(RAW, "key" + i % 1000, input(i)));
         List<Processor> processors = new ArrayList<>(List.of(new Processor("processor-0"), new Processor("processor-1")));
-        checkOutputs(() -> processors.add(new Processor("processor-0"))); // fences the first of that name
+        if (isEndless) {
+            Rig.awaitEnd();
+            feeder.join();
+            count = Rig.fed;
+            checkOutputs(() -> { });
+        } else {
+            checkOutputs(() -> processors.add(new Processor("processor-0"))); // fences the first of that name
+        }
         feeder.join();
         isOver = true;
         for (Processor p : processors) p.join();
@@ -160,7 +168,7 @@ public class Pipeline {
         checkOffsets();
         long fenced = processors.stream().filter(p -> p.isFenced).count();
         String counts = count + " inputs, " + committed + " commits, " + aborted + " aborts, " + restarted + " restarts";
-        if (fenced == 1) Rig.pass(counts);
+        if (fenced == (isEndless ? 0 : 1)) Rig.pass(counts);
         else Rig.fail(fenced + " processors were fenced; " + counts);
     }
 }

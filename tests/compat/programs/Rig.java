@@ -7,6 +7,7 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Optional;
 import java.util.Properties;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
@@ -27,7 +28,16 @@ final class Rig {
     static final int PARTITIONS = 6;
     static final long PATIENCE_MS = 120_000;
     static final List<Path> FOLDERS = new CopyOnWriteArrayList<>();
+    /** In place of a count: the program goes on, slowly, until its standard input ends. */
+    static final String ENDLESS = "endless";
     static String bootstrap;
+    static volatile boolean isToldToEnd;
+    static volatile int fed;
+
+    static void awaitEnd() throws IOException {
+        System.in.readAllBytes();
+        isToldToEnd = true;
+    }
 
     static Properties client() {
         Properties p = new Properties();
@@ -46,7 +56,7 @@ final class Rig {
 
     static void make(String... topics) throws Exception {
         try (Admin admin = Admin.create(client())) {
-            admin.createTopics(Arrays.stream(topics).map(t -> new NewTopic(t, PARTITIONS, (short) 1)).collect(Collectors.toList())).all().get();
+            admin.createTopics(Arrays.stream(topics).map(t -> new NewTopic(t, Optional.of(PARTITIONS), Optional.empty())).collect(Collectors.toList())).all().get();
         }
     }
 
@@ -55,7 +65,7 @@ final class Rig {
         Thread feeder = new Thread(() -> {
             long began = System.nanoTime();
             try (KafkaProducer<String, String> producer = new KafkaProducer<>(client(), new StringSerializer(), new StringSerializer())) {
-                for (int i = 0; i < count; i++) {
+                for (int i = 0; i < count && !isToldToEnd; fed = ++i) {
                     long ahead = (long) (seconds * 1e9 * i / count) - (System.nanoTime() - began);
                     if (ahead > 5_000_000) pause(ahead / 1_000_000);
                     producer.send(input.apply(i), (meta, e) -> { if (e != null) fail("an input was not taken: " + e); });
@@ -72,10 +82,19 @@ final class Rig {
         p.put("enable.auto.commit", "false");
         KafkaConsumer<String, String> consumer = new KafkaConsumer<>(p, new StringDeserializer(), new StringDeserializer());
         List<TopicPartition> partitions = Arrays.stream(topics)
-            .flatMap(t -> IntStream.range(0, consumer.partitionsFor(t).size()).mapToObj(n -> new TopicPartition(t, n))).collect(Collectors.toList());
+            .flatMap(t -> IntStream.range(0, partitionsOf(consumer, t)).mapToObj(n -> new TopicPartition(t, n))).collect(Collectors.toList());
         consumer.assign(partitions);
         consumer.seekToBeginning(partitions);
         return consumer;
+    }
+
+    /** Not every broker knows of a new topic at once. */
+    static int partitionsOf(KafkaConsumer<String, String> consumer, String topic) {
+        for (long patience = System.currentTimeMillis() + PATIENCE_MS; ; pause(50)) {
+            int count = consumer.partitionsFor(topic).size();
+            if (count > 0) return count;
+            if (System.currentTimeMillis() > patience) fail("there is no topic " + topic);
+        }
     }
 
     /** Reads what is committed until that many records were there; then for a second more, in which nothing may come. */

@@ -5,14 +5,17 @@ import random, sys, threading, time
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-TOPIC, PARTITIONS, WRITERS, READERS, PATIENCE = "history", 6, 16, 2, 120
+TOPIC, PARTITIONS, WRITERS, READERS, PATIENCE = "history-librdkafka", 6, 16, 2, 120
 COMMON = {"bootstrap.servers": sys.argv[1], "broker.address.family": "v4", "log_level": 0, "reconnect.backoff.max.ms": 500}
-restarted, is_over = [], threading.Event()
+IS_ENDLESS = sys.argv[2] == "endless"
+begun, restarted, is_told_to_end, is_over = [], [], threading.Event(), threading.Event()
+telling = threading.Lock()
 
 
 def tell(event):
     """Before what is asked is sent, or after the answer has come."""
-    sys.stdout.write(event + "\n")
+    with telling:
+        print(event, flush=True)
 
 
 def persist(ask):
@@ -32,12 +35,15 @@ class Writer(threading.Thread):
         self.start()
 
     def open(self):
-        self.producer = Producer({**COMMON, "transactional.id": f"writer-{self.number}", "linger.ms": 0})
+        self.producer = Producer({**COMMON, "transactional.id": f"librdkafka-{self.number}", "linger.ms": 0})
         persist(self.producer.init_transactions)
 
     def run(self):
         self.open()
         for nth in range(TRANSACTIONS):
+            if IS_ENDLESS and is_told_to_end.wait(0.2):
+                break
+            begun.append(nth)
             try:
                 self.transact(self.number << 20 | nth)
             except KafkaException as e:  # it could not even abort, as where the coordinator has never heard of the transaction
@@ -110,18 +116,21 @@ def drain():
     c.close()
 
 
-TRANSACTIONS = int(sys.argv[2]) // WRITERS
+TRANSACTIONS = 1 << 20 if IS_ENDLESS else int(sys.argv[2]) // WRITERS
 admin = AdminClient(COMMON)
-admin.create_topics([NewTopic(TOPIC, PARTITIONS, 1)])[TOPIC].result()
+admin.create_topics([NewTopic(TOPIC, PARTITIONS, -1)])[TOPIC].result()
 tell("ready")
-sys.stdout.flush()
 readers = [threading.Thread(target=read, args=(number,)) for number in range(READERS)]
 for reader in readers:
     reader.start()
-for writer in [Writer(number) for number in range(WRITERS)]:
+writers = [Writer(number) for number in range(4 if IS_ENDLESS else WRITERS)]
+if IS_ENDLESS:
+    sys.stdin.read()
+    is_told_to_end.set()
+for writer in writers:
     writer.join()
 is_over.set()
 for reader in readers:
     reader.join()
 drain()
-tell(f"{WRITERS * TRANSACTIONS} transactions, {len(restarted)} restarts")
+tell(f"{len(begun)} transactions, {len(restarted)} restarts")

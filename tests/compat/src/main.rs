@@ -12,6 +12,7 @@
 //!   compat tools    Kafka's console tools, line by line what they print against Apache Kafka 4.4.0
 //!   compat transactions histories of transactions while the node is killed; `transactions kafka` tries it on Apache Kafka
 //!   compat programs programs that people run on Kafka, some while the node is killed; `programs kafka` tries them there
+//!   compat cluster  three brokers under real clients while nodes are killed; with `--full` mixed with Apache Kafka's, and taken over from them
 //!   compat node     start, stop, kill of one node by its folder, for scripts
 //!
 //! `--full` takes every cell. Needs what `peer/README.md` lists; the binary is `CORELOG_BIN`, or the one beside this program.
@@ -20,6 +21,7 @@ mod answers;
 mod books;
 mod cases;
 mod clients;
+mod cluster;
 mod detached;
 mod exchange;
 mod host;
@@ -61,10 +63,11 @@ fn main() -> ExitCode {
         ["tools", only @ ..] => tools::run(only, is_full),
         ["transactions", only @ ..] => transactions::run(only, is_full),
         ["programs", only @ ..] => programs::run(only, is_full),
+        ["cluster", only @ ..] => cluster::run(only, is_full),
         ["node", what, folder] => return detached::command(what, folder.as_ref()),
         _ => {
             eprintln!(
-                "compat cases|answers|clients|smoke|suites|exchange|books|rounds|tools|transactions|programs|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
+                "compat cases|answers|clients|smoke|suites|exchange|books|rounds|tools|transactions|programs|cluster|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
             );
             return ExitCode::from(2);
         }

@@ -8,9 +8,12 @@ use crate::host::{Broker, Host, Kills};
 use crate::report::Report;
 use it::process::Process;
 use std::fmt::Write;
-use std::io::{BufRead, BufReader, Read};
+use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 /// How long a program may take in all.
@@ -165,35 +168,69 @@ pub fn play(
     host: &mut Host,
     mut kills: Option<Kills>,
 ) -> Result<Played, String> {
-    let mut command = Command::new(here().join("programs/run"));
-    command.arg(name).args(words).stdin(Stdio::null()).stdout(Stdio::piped());
-    let mut child = Process::start(&mut command);
-    let mut said = BufReader::new(child.stdout.take().expect("it was asked for"));
-    let mut line = String::new();
-    said.read_line(&mut line).map_err(|e| e.to_string())?;
-    if line.trim() != "ready" {
-        return Err(format!("it begins with {line:?}"));
+    let playing = Playing::start(name, words)?;
+    let played = playing.finish(|| kills.as_mut().map_or(Ok(()), |kills| kills.maybe_kill(host)))?;
+    Ok(Played { kills: kills.map_or(0, |kills| kills.count), ..played })
+}
+
+/// A program of `programs/` that has made its topics.
+pub struct Playing {
+    child: Process,
+    /// Reads while it runs: a program that says much would wait for that.
+    rest: JoinHandle<std::io::Result<String>>,
+    commits: Arc<AtomicU64>,
+}
+
+impl Playing {
+    pub fn start(name: &str, words: &[String]) -> Result<Playing, String> {
+        let mut command = Command::new(here().join("programs/run"));
+        command.arg(name).args(words).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut child = Process::start(&mut command);
+        let mut lines = BufReader::new(child.stdout.take().expect("it was asked for")).lines();
+        match lines.next() {
+            Some(Ok(line)) if line.trim() == "ready" => {}
+            line => return Err(format!("it begins with {line:?}")),
+        }
+        let commits = Arc::new(AtomicU64::new(0));
+        let counted = Arc::clone(&commits);
+        let rest = std::thread::spawn(move || {
+            lines.try_fold(String::new(), |rest, line| {
+                let line = line?;
+                let is_commit = line.starts_with("ended ") && line.ends_with(" commit");
+                counted.fetch_add(u64::from(is_commit), Ordering::Relaxed);
+                Ok(rest + &line + "\n")
+            })
+        });
+        Ok(Playing { child, rest, commits })
     }
-    // Read while it runs: a program that says much would wait for that.
-    let rest = std::thread::spawn(move || {
-        let mut rest = String::new();
-        said.read_to_string(&mut rest).map(|_| rest)
-    });
-    let end = Instant::now() + PATIENCE;
-    let status = loop {
-        if let Some(status) = child.try_wait().map_err(|e| e.to_string())? {
-            break status;
-        }
-        if Instant::now() > end {
-            return Err(format!("no end after {PATIENCE:?}"));
-        }
-        std::thread::sleep(Duration::from_millis(20));
-        if let Some(kills) = &mut kills {
-            kills.maybe_kill(host)?;
-        }
-    };
-    let said = rest.join().expect("it only reads").map_err(|e| e.to_string())?;
-    Ok(Played { is_well: status.success(), said, kills: kills.map_or(0, |kills| kills.count) })
+
+    /// How many transactions it has committed by now, if it tells a history.
+    pub fn commits(&self) -> u64 {
+        self.commits.load(Ordering::Relaxed)
+    }
+
+    /// One that is endless comes to its end.
+    pub fn tell_to_end(&mut self) {
+        self.child.stdin = None;
+    }
+
+    /// Waits for its end.
+    pub fn finish(mut self, mut meanwhile: impl FnMut() -> Result<(), String>) -> Result<Played, String> {
+        self.tell_to_end();
+        let end = Instant::now() + PATIENCE;
+        let status = loop {
+            if let Some(status) = self.child.try_wait().map_err(|e| e.to_string())? {
+                break status;
+            }
+            if Instant::now() > end {
+                return Err(format!("no end after {PATIENCE:?}"));
+            }
+            std::thread::sleep(Duration::from_millis(20));
+            meanwhile()?;
+        };
+        let said = self.rest.join().expect("it only reads").map_err(|e| e.to_string())?;
+        Ok(Played { is_well: status.success(), said, kills: 0 })
+    }
 }
 
 fn notes() -> PathBuf {

@@ -1,7 +1,7 @@
 //! Histories that programs tell of their client libraries, a line for each event; `programs/README.md` says how.
 
 use crate::host::{Broker, Host, Kills};
-use crate::programs::play;
+use crate::programs::{Played, play};
 use crate::proxy::Proxy;
 use history::{Decision, Event};
 use it::node::free_ports;
@@ -23,6 +23,11 @@ pub fn history(
     let proxy = Proxy::start(port, host.address(), may_be_late).map_err(|e| e.to_string())?;
     let words = [format!("127.0.0.1:{port}"), transactions.to_string()];
     let played = play(program, &words, &mut host, Some(Kills::new(broker, LIFE)))?;
+    Ok(format!("{}, {} troubled ends, {} kills", judge(&played)?, proxy.troubles(), played.kills))
+}
+
+/// Whether what a program has told can have been right.
+pub fn judge(played: &Played) -> Result<String, String> {
     let (mut events, mut remark) = (Vec::new(), String::new());
     for line in played.said.lines() {
         match event(line) {
@@ -38,8 +43,7 @@ pub fn history(
         let first: Vec<String> = found.iter().take(10).map(ToString::to_string).collect();
         return Err(format!("{} violations, the first are\n{}", found.len(), first.join("\n")));
     }
-    let (troubles, kills) = (proxy.troubles(), played.kills);
-    Ok(format!("{remark}, {} events, {troubles} troubled ends, {kills} kills", events.len()))
+    Ok(format!("{remark}, {} events", events.len()))
 }
 
 /// What a line tells; nothing where it is none of these.

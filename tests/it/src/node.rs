@@ -19,6 +19,9 @@ pub struct Node {
     ports: [u16; 3],
 }
 
+/// Of every node that is formatted here.
+pub const CLUSTER_ID: &str = "MkU3OEVBNTcwNTJENDM2Qk";
+
 /// Below the ports that the system gives to outgoing connections: one of those would be taken by any client while a node is
 /// down between a kill and its next start.
 const PORTS: Range<u32> = 20_000..32_000;
@@ -106,7 +109,7 @@ impl Node {
         let file = folder.file("server.properties", &text);
         let node = Node { folder, file, child: None, ports };
         let done = Command::new(binary())
-            .args(["storage", "format", "--ignore-formatted", "-t", "MkU3OEVBNTcwNTJENDM2Qk", "-c"])
+            .args(["storage", "format", "--ignore-formatted", "-t", CLUSTER_ID, "-c"])
             .arg(&node.file)
             .args(voters)
             .output()
@@ -138,14 +141,20 @@ impl Node {
 
     /// The same, with a say in how it is started.
     pub fn start_with(&mut self, prepare: impl FnOnce(&mut Command)) {
+        let mut command = Command::new(binary());
+        command.arg("start").arg(&self.file);
+        self.start_program(command, prepare);
+    }
+
+    /// Starts any program as this node, such as Apache Kafka.
+    pub fn start_program(&mut self, mut command: Command, prepare: impl FnOnce(&mut Command)) {
         assert!(self.child.is_none(), "already started");
         let log = std::fs::File::options()
             .create(true)
             .append(true)
             .open(self.log_file())
             .expect("a writable folder");
-        let mut command = Command::new(binary());
-        command.arg("start").arg(&self.file).stdin(Stdio::null());
+        command.stdin(Stdio::null());
         command.stdout(log.try_clone().expect("a descriptor")).stderr(log);
         prepare(&mut command);
         self.child = Some(Process::start(&mut command));

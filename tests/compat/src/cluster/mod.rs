@@ -1,0 +1,142 @@
+//! Clusters of the tested binary and of Apache Kafka under real clients, while nodes are killed, stopped and replaced by the other kind.
+//!
+//! A scenario is a list of steps. Through all of them kafka-clients and librdkafka tell histories of transactions, and a group consumes, transforms
+//! and produces what an idempotent producer feeds it. In the end nothing may be lost, twice or out of order, and all replicas have the same bytes.
+
+mod stage;
+
+use crate::report::Report;
+use it::cluster::{BOTH, BROKER, CONTROLLER, Voters};
+use protocol::Rng;
+use stage::Program::{self, Corelog, Kafka};
+use stage::{End, Stage};
+
+const KAFKA: Program = Kafka("4.4.0");
+
+struct Scenario {
+    name: &'static str,
+    title: &'static str,
+    nodes: &'static [(&'static str, Program)],
+    voters: Voters,
+    steps: fn(&mut Stage, is_full: bool),
+}
+
+/// The first is that of the default run.
+const SCENARIOS: [Scenario; 7] = [
+    Scenario {
+        name: "kills",
+        title: "three nodes: one, the controller, or all of them killed",
+        nodes: &[(BOTH, Corelog); 3],
+        voters: Voters::Static,
+        steps: kills,
+    },
+    Scenario {
+        name: "broker",
+        title: "a Corelog broker beside two of Kafka's, under Kafka's controller",
+        nodes: &[(BOTH, KAFKA), (BROKER, KAFKA), (BROKER, Corelog)],
+        voters: Voters::Static,
+        steps: |stage, _| {
+            for (id, end) in [(3, End::Stop), (2, End::Stop), (3, End::Kill), (2, End::Kill)] {
+                stage.restart(id, end);
+            }
+        },
+    },
+    Scenario {
+        name: "controllers",
+        title: "three Corelog controllers serve Kafka's brokers",
+        nodes: &[
+            (CONTROLLER, Corelog),
+            (CONTROLLER, Corelog),
+            (CONTROLLER, Corelog),
+            (BROKER, KAFKA),
+            (BROKER, KAFKA),
+            (BROKER, KAFKA),
+        ],
+        voters: Voters::Static,
+        steps: |stage, _| {
+            for (broker, end) in [(4, End::Stop), (5, End::Kill)] {
+                stage.restart(stage.controller(), end);
+                stage.restart(broker, end);
+            }
+        },
+    },
+    Scenario {
+        name: "voter",
+        title: "a Corelog controller votes beside two of Kafka's, and leads them",
+        nodes: &[
+            (CONTROLLER, KAFKA),
+            (CONTROLLER, KAFKA),
+            (BOTH, Corelog),
+            (BROKER, Corelog),
+            (BROKER, Corelog),
+        ],
+        voters: Voters::Dynamic,
+        steps: |stage, _| {
+            let leads = (0..30).any(|_| {
+                stage.restart(stage.controller(), End::Kill);
+                stage.controller() == 3
+            });
+            assert!(leads, "it was never elected");
+            stage.restart(4, End::Stop);
+            stage.restart(3, End::Stop);
+        },
+    },
+    Scenario {
+        name: "takeover",
+        title: "three live nodes of Kafka 4.4 are taken over one by one, and given back",
+        nodes: &[(BOTH, KAFKA); 3],
+        voters: Voters::Static,
+        steps: takeover,
+    },
+    Scenario {
+        name: "takeover-4.0",
+        title: "the same with Kafka 4.0",
+        nodes: &[(BOTH, Kafka("4.0.0")); 3],
+        voters: Voters::Static,
+        steps: takeover,
+    },
+    Scenario {
+        name: "takeover-3.9",
+        title: "the same with Kafka 3.9",
+        nodes: &[(BOTH, Kafka("3.9.1")); 3],
+        voters: Voters::Static,
+        steps: takeover,
+    },
+];
+
+/// Runs those that are named; without names the first, or with `is_full` all. Returns how many failed.
+pub fn run(only: &[&str], is_full: bool) -> u32 {
+    let mut report = Report::new("cluster");
+    let known = if only.is_empty() && !is_full { &SCENARIOS[..1] } else { &SCENARIOS };
+    for scenario in known.iter().filter(|scenario| only.is_empty() || only.contains(&scenario.name)) {
+        // Who waits for a cluster in vain panics, and shows the logs.
+        let play = || {
+            let mut stage = Stage::up(scenario.name, scenario.nodes, scenario.voters)?;
+            (scenario.steps)(&mut stage, is_full);
+            stage.finish()
+        };
+        report.check(scenario.title, || std::panic::catch_unwind(play).unwrap_or(Err("see above".into())));
+    }
+    report.close()
+}
+
+/// Every node leads some partitions and follows others. `CLUSTER_KILLS` says how many processes die.
+fn kills(stage: &mut Stage, is_full: bool) {
+    let wanted = std::env::var("CLUSTER_KILLS").ok().map(|count| count.parse().expect("a number"));
+    let wanted = wanted.unwrap_or(if is_full { 1000 } else { 10 });
+    let mut rng = Rng::new(u64::from(wanted));
+    for round in 0.. {
+        match round % 4 {
+            _ if stage.kills_count >= wanted => break,
+            1 => stage.restart(stage.controller(), End::Kill),
+            3 => stage.kill_all(),
+            _ => stage.restart(1 + rng.below(3) as i32, End::Kill),
+        }
+    }
+}
+
+fn takeover(stage: &mut Stage, _: bool) {
+    for program in [Corelog, stage.program(1)] {
+        (1..=3).for_each(|id| stage.replace(id, End::Stop, program));
+    }
+}

@@ -1,0 +1,212 @@
+//! A cluster whose nodes are of either kind, and the clients that work on it.
+//!
+//! Invariant: between two steps all nodes run, all replicas are in sync and led by the preferred one, and clients have committed since.
+
+use crate::programs::Playing;
+use crate::{here, told};
+use it::cluster::{BROKER, CONTROLLER, Cluster, Voters, connect, eventually};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+const SETTINGS: [(&str, &str); 12] = [
+    ("default.replication.factor", "3"),
+    ("min.insync.replicas", "2"),
+    ("offsets.topic.replication.factor", "3"),
+    ("offsets.topic.num.partitions", "3"),
+    ("transaction.state.log.replication.factor", "3"),
+    ("transaction.state.log.num.partitions", "3"),
+    ("transaction.state.log.min.isr", "2"),
+    ("broker.session.timeout.ms", "6000"),
+    ("broker.heartbeat.interval.ms", "500"),
+    ("log.cleaner.dedupe.buffer.size", "16777216"),
+    // Replicas are compared, and each compacts when it likes.
+    ("log.cleaner.min.compaction.lag.ms", "86400000"),
+    ("auto.create.topics.enable", "false"),
+];
+
+/// What runs as a node.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Program {
+    Corelog,
+    /// In this version.
+    Kafka(&'static str),
+}
+
+#[derive(Clone, Copy)]
+pub enum End {
+    Stop,
+    Kill,
+}
+
+pub struct Stage {
+    /// Those that tell histories, then the pipeline.
+    clients: Vec<Playing>,
+    cluster: Cluster,
+    nodes: Vec<(&'static str, Program)>,
+    pub kills_count: u32,
+}
+
+impl Stage {
+    pub fn up(word: &str, nodes: &[(&'static str, Program)], voters: Voters) -> Result<Self, String> {
+        let roles: Vec<&str> = nodes.iter().map(|(roles, _)| *roles).collect();
+        let cluster = Cluster::format(word, &roles, voters, &SETTINGS);
+        let mut stage = Self { clients: Vec::new(), cluster, nodes: nodes.to_vec(), kills_count: 0 };
+        stage.cluster.ids().for_each(|id| stage.prepare(id, voters));
+        stage.cluster.ids().for_each(|id| stage.start(id));
+        stage.settle();
+        let brokers: Vec<String> = stage.cluster.brokers().iter().map(ToString::to_string).collect();
+        for (name, more) in [("history", None), ("history-librdkafka", None), ("pipeline", Some("classic"))] {
+            let words = more.into_iter().chain(["endless"]).map(str::to_owned);
+            let words: Vec<String> = [brokers.join(",")].into_iter().chain(words).collect();
+            stage.clients.push(Playing::start(name, &words)?);
+        }
+        // The groups' topic needs three brokers to be made.
+        stage.cluster.wait_for("__consumer_offsets", "it is there", |_| true);
+        stage.settle();
+        Ok(stage)
+    }
+
+    /// The active one.
+    pub fn controller(&self) -> i32 {
+        self.cluster.quorum().leader
+    }
+
+    pub fn program(&self, id: i32) -> Program {
+        self.nodes[id as usize - 1].1
+    }
+
+    pub fn restart(&mut self, id: i32, end: End) {
+        self.replace(id, end, self.program(id));
+    }
+
+    /// A node ends, clients go on without it, and a program is started on its directory.
+    pub fn replace(&mut self, id: i32, end: End, program: Program) {
+        self.end(id, end);
+        self.await_commits();
+        self.nodes[id as usize - 1].1 = program;
+        self.start(id);
+        self.settle();
+    }
+
+    pub fn kill_all(&mut self) {
+        self.cluster.ids().for_each(|id| self.end(id, End::Kill));
+        self.cluster.ids().for_each(|id| self.start(id));
+        self.settle();
+    }
+
+    /// Hears the clients, and compares the replicas.
+    pub fn finish(mut self) -> Result<String, String> {
+        self.clients.iter_mut().for_each(Playing::tell_to_end);
+        let mut remarks = vec![format!("{} kills", self.kills_count)];
+        for client in std::mem::take(&mut self.clients) {
+            remarks.push(told::judge(&client.finish(|| Ok(()))?)?);
+        }
+        let logs = eventually("all replicas have the same bytes", || {
+            let mut all = self.with_role(BROKER).map(|id| logs(&self.cluster[id].data()));
+            let first = all.next()?;
+            all.all(|other| other == first).then_some(first)
+        });
+        let size: usize = logs.values().map(Vec::len).sum();
+        assert!(size > 0, "there are logs to be compared");
+        Ok(format!("{}; {} logs of {size} bytes equal on all brokers", remarks.join("; "), logs.len()))
+    }
+
+    fn with_role(&self, role: &str) -> impl Iterator<Item = i32> {
+        (1..).zip(&self.nodes).filter(move |(_, (roles, _))| roles.contains(role)).map(|(id, _)| id)
+    }
+
+    /// Controllers join a dynamic quorum by themselves. Kafka's nodes begin on what their own tool has formatted.
+    fn prepare(&self, id: i32, voters: Voters) {
+        let node = &self.cluster[id];
+        if voters == Voters::Dynamic && self.with_role(CONTROLLER).any(|controller| controller == id) {
+            let text = std::fs::read_to_string(node.properties()).expect("it was written");
+            node.folder().file("server.properties", &(text + "controller.quorum.auto.join.enable=true\n"));
+        }
+        if let (Program::Kafka(version), Voters::Static) = (self.program(id), voters) {
+            std::fs::remove_dir_all(node.data()).expect("it was formatted");
+            let mut format = kafka_tool(version);
+            format.args(["storage", "format", "-t", it::node::CLUSTER_ID, "-c"]).arg(node.properties());
+            let done = format.output().expect("the script runs");
+            assert!(done.status.success(), "{done:?}");
+        }
+    }
+
+    fn start(&mut self, id: i32) {
+        let Program::Kafka(version) = self.program(id) else { return self.cluster[id].start() };
+        let mut command = kafka_tool(version);
+        command.args(["run-class", "kafka.Kafka"]).arg(self.cluster[id].properties()).env("LEVEL", "INFO");
+        self.cluster[id].start_program(command, |_| {});
+    }
+
+    fn end(&mut self, id: i32, end: End) {
+        match end {
+            End::Stop => {
+                let status = self.cluster[id].stop();
+                assert!(status.success() || self.program(id) != Program::Corelog, "node {id}: {status}");
+            }
+            End::Kill => {
+                self.cluster[id].kill();
+                self.kills_count += 1;
+            }
+        }
+    }
+
+    fn settle(&self) {
+        for id in self.with_role(CONTROLLER) {
+            eventually("every controller answers, and is a voter", || {
+                connect(self.cluster[id].controller()).filter(|_| self.cluster.quorum().voters.contains(&id))
+            });
+        }
+        let brokers = self.cluster.brokers();
+        for address in &brokers {
+            eventually("every broker shows all in sync under the preferred leaders", || {
+                let mut connection = connect(*address)?;
+                let metadata = connection.metadata(None).ok()?;
+                let rows = || metadata.topics.iter().flat_map(|topic| &topic.partitions);
+                let is_whole =
+                    metadata.brokers.len() == brokers.len() && rows().all(|row| row.isr_nodes.len() == 3);
+                if is_whole && rows().any(|row| row.leader_id != row.replica_nodes[0]) {
+                    // The next look shows what has come of it.
+                    let _ = self
+                        .cluster
+                        .tool("leader-election", "--election-type preferred --all-topic-partitions");
+                    return None;
+                }
+                is_whole.then_some(())
+            });
+        }
+        self.await_commits();
+    }
+
+    /// More than can have been under way.
+    fn await_commits(&self) {
+        let wanted: Vec<u64> = self.clients.iter().take(2).map(|client| client.commits() + 5).collect();
+        for (client, wanted) in self.clients.iter().zip(wanted) {
+            eventually("clients commit", || (client.commits() >= wanted).then_some(()));
+        }
+    }
+}
+
+fn kafka_tool(version: &str) -> Command {
+    let mut command = Command::new(here().join("peer/kafka"));
+    command.arg("tool").env("KAFKA_VERSION", version).env("TOOL_HEAP", "384m");
+    command
+}
+
+/// The batches of each partition in a log dir. Where a segment ends is every replica's own affair.
+fn logs(data: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let list = |folder: &Path| {
+        let mut paths: Vec<PathBuf> =
+            folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()).collect();
+        paths.sort();
+        paths.into_iter()
+    };
+    let partitions = list(data).filter(|path| path.is_dir() && !path.ends_with("__cluster_metadata-0"));
+    let log = |partition: PathBuf| {
+        let segments = list(&partition).filter(|path| path.extension().is_some_and(|suffix| suffix == "log"));
+        let segments: Vec<Vec<u8>> = segments.map(|path| std::fs::read(path).unwrap_or_default()).collect();
+        (partition.file_name().expect("it is an entry").into(), segments.concat())
+    };
+    partitions.map(log).collect()
+}
