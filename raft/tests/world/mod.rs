@@ -299,6 +299,7 @@ impl World {
                 RaftEvent::Request { token: RequestToken(token), request }
             }
             Arrival::Response { call, response } => RaftEvent::Response { call, response },
+            Arrival::Failed { call } if call.0 % 2 == 0 => RaftEvent::Unreachable { call },
             Arrival::Failed { call } => RaftEvent::CallFailed { call },
             Arrival::Synced { token, covers } => {
                 let disk = &mut self.nodes[node].disk;

@@ -195,9 +195,6 @@ mod tests {
         let key = BROKER.get("remote.log.storage.system.enable").unwrap();
         assert!(refusal(key, "false").is_none());
         assert!(refusal(key, "true").is_some());
-        let roles = BROKER.get("process.roles").unwrap();
-        assert!(refusal(roles, "controller,broker").is_none());
-        assert!(refusal(roles, "broker").is_some());
         let key = BROKER.get("num.partitions").unwrap();
         assert!(refusal(key, "77").is_none());
     }

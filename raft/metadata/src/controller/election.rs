@@ -421,8 +421,12 @@ mod tests {
             target.isr = ids(isr);
             target.build()
         };
-        let partly = build(&[3, 1]).unwrap();
-        assert_eq!((partly.isr, partly.replicas, partly.leader), (Some(ids(&[3, 1])), None, None));
+        let partly = build(&[3, 2]).unwrap();
+        assert_eq!((partly.isr, partly.replicas, partly.leader), (Some(ids(&[3, 2])), None, None));
+        // One that stays and is down holds nothing up, unless there are to be fewer replicas.
+        assert_eq!(build(&[3, 1]).unwrap().replicas, Some(ids(&[1, 2])));
+        let shrinking = Partition { adding: Vec::new(), isr: ids(&[3, 1]), ..before.clone() };
+        assert_eq!(Target::of(Uuid::ZERO, PartitionIndex(0), &shrinking, rules, &acceptable).build(), None);
         let done = build(&[3, 1, 2]).unwrap();
         assert_eq!(done.replicas, Some(ids(&[1, 2])));
         assert_eq!(done.isr, Some(ids(&[1, 2])));
