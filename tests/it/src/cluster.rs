@@ -2,6 +2,7 @@
 
 use crate::binary;
 use crate::node::{Node, free_ports};
+use crate::proxy::Proxy;
 use client::Connection;
 use protocol::client::describe_quorum::{DescribeQuorumRequest, RequestPartitionData, RequestTopicData};
 use std::net::SocketAddr;
@@ -46,12 +47,24 @@ pub struct Partition {
 impl Cluster {
     /// Formats a node for each of the roles. `settings` are those of all.
     pub fn format(word: &str, roles: &[&'static str], voters: Voters, settings: &[(&str, &str)]) -> Self {
+        Self::format_behind(None, word, roles, voters, settings)
+    }
+
+    /// The same, with nodes that reach one another through a proxy. The test itself reaches them directly.
+    pub fn format_behind(
+        proxy: Option<&Proxy>,
+        word: &str,
+        roles: &[&'static str],
+        voters: Voters,
+        settings: &[(&str, &str)],
+    ) -> Self {
         let all: Vec<(i32, &str, [u16; 3])> =
             (1..).zip(roles).map(|(id, role)| (id, *role, free_ports())).collect();
+        let front = |id: i32, port: u16| proxy.map_or(port, |proxy| proxy.front(id, port));
         let controllers =
             all.iter().filter(|(_, role, _)| *role != BROKER).map(|(id, _, ports)| match voters {
-                Voters::Static => format!("{id}@127.0.0.1:{}", ports[2]),
-                Voters::Dynamic => format!("127.0.0.1:{}", ports[2]),
+                Voters::Static => format!("{id}@127.0.0.1:{}", front(*id, ports[2])),
+                Voters::Dynamic => format!("127.0.0.1:{}", front(*id, ports[2])),
             });
         let controllers = controllers.collect::<Vec<_>>().join(",");
         let node = |(id, role, ports): (i32, &'static str, [u16; 3])| {
@@ -62,17 +75,20 @@ impl Cluster {
                     Some(if id == 1 { "--standalone" } else { "--no-initial-controllers" }),
                 ),
             };
-            let listeners = role.split(',').map(|role| match role {
-                BROKER => format!("PLAINTEXT://127.0.0.1:{}", ports[0]),
-                _ => format!("CONTROLLER://127.0.0.1:{}", ports[2]),
+            let [listeners, advertised] = [ports, ports.map(|port| front(id, port))].map(|ports| {
+                let listeners = role.split(',').map(|role| match role {
+                    BROKER => format!("PLAINTEXT://127.0.0.1:{}", ports[0]),
+                    _ => format!("CONTROLLER://127.0.0.1:{}", ports[2]),
+                });
+                listeners.collect::<Vec<_>>().join(",")
             });
-            let (id, listeners) = (id.to_string(), listeners.collect::<Vec<_>>().join(","));
+            let id = id.to_string();
             let own = [
                 ("node.id", id.as_str()),
                 ("process.roles", role),
                 (key, &controllers),
                 ("listeners", &listeners),
-                ("advertised.listeners", &listeners),
+                ("advertised.listeners", &advertised),
                 ("controller.quorum.election.timeout.ms", "400"),
             ];
             (role, Node::format_on(word, ports, &[&own, settings].concat(), option))

@@ -16,6 +16,7 @@ pub mod lease;
 pub mod node;
 pub mod probe;
 pub mod process;
+pub mod proxy;
 pub mod scrape;
 pub mod script;
 pub mod seccomp;

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 const KILLS_MAX: u64 = 50;
 
 fn under_load(word: &str, settings: &[(&str, &str)]) -> (Cluster, Load) {
-    let own = [("min.insync.replicas", "2"), ("corelog.shards", "2")];
+    let own = [("min.insync.replicas", "2")];
     let cluster = Cluster::up(word, &[BOTH; 3], &[&own, settings].concat());
     let load = Load::start(&cluster, 3);
     (cluster, load)

@@ -5,6 +5,7 @@ use it::book::Book;
 use it::cluster::{Cluster, connect, eventually, partitions};
 use protocol::ErrorCode;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
@@ -55,13 +56,21 @@ impl Load {
             let all = cluster.wait_for("t", "all are in sync", |partition| partition.isr.len() == 3);
             let partition = &all[book.partition as usize];
             book.check(cluster[partition.leader].address(), true);
-            let file = format!("t-{}/00000000000000000000.log", book.partition);
-            let log = |id: i32| std::fs::read(cluster[id].data().join(&file)).expect("it has a replica");
+            let log = |id: i32| segments(&cluster[id].data().join(format!("t-{}", book.partition)));
             eventually("all replicas are the same", || {
                 partition.replicas.iter().all(|id| log(*id) == log(partition.leader)).then_some(())
             });
         }
     }
+}
+
+/// One behind the other: replicas roll at different places.
+fn segments(dir: &Path) -> Vec<u8> {
+    let mut files: Vec<_> =
+        dir.read_dir().expect("it has a replica").flatten().map(|entry| entry.path()).collect();
+    files.retain(|file| file.extension().is_some_and(|suffix| suffix == "log"));
+    files.sort();
+    files.iter().map(|file| std::fs::read(file).expect("it is there")).collect::<Vec<_>>().concat()
 }
 
 fn produce(mut book: Book, nodes: &[SocketAddr], rounds: &Arc<AtomicU64>) -> Book {
@@ -70,7 +79,7 @@ fn produce(mut book: Book, nodes: &[SocketAddr], rounds: &Arc<AtomicU64>) -> Boo
         eventually("a round is acknowledged", || {
             let mut connection = kept.take().or_else(|| {
                 let known = partitions(nodes[asked % nodes.len()], "t");
-                asked += usize::from(known.is_none());
+                asked += 1;
                 connect(nodes[usize::try_from(known?[book.partition as usize].leader - 1).ok()?])
             })?;
             if let Err(error) = book.write_round(&mut connection) {

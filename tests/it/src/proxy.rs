@@ -1,0 +1,92 @@
+//! A network between the nodes of a cluster that can be slow, stand still or break, from each node to each other one.
+//!
+//! Nodes advertise its ports in place of their own. Who connects is read from the client id of the first request.
+
+use std::collections::BTreeMap;
+use std::io::{self, Read, Write};
+use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
+use std::sync::{Arc, Mutex, Weak};
+use std::thread::{sleep, spawn};
+use std::time::Duration;
+
+/// What happens to bytes on their way.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Fault {
+    Delay(Duration),
+    /// They arrive when it is over.
+    Stall,
+    /// Their connection is closed.
+    Break,
+}
+
+/// By sender and receiver.
+type Faults = Mutex<BTreeMap<(i32, i32), Fault>>;
+
+/// Its threads end when it is dropped.
+#[derive(Default, Debug)]
+pub struct Proxy(Arc<Faults>);
+
+const POLL: Duration = Duration::from_millis(10);
+
+impl Proxy {
+    /// A port that leads to this port of a node.
+    pub fn front(&self, node: i32, port: u16) -> u16 {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
+        listener.set_nonblocking(true).expect("a socket option");
+        let (front, faults) = (listener.local_addr().expect("it is bound").port(), Arc::downgrade(&self.0));
+        spawn(move || {
+            while faults.strong_count() > 0 {
+                let faults = faults.clone();
+                match listener.accept() {
+                    Ok((near, _)) => drop(spawn(move || serve(&near, node, port, &faults))),
+                    Err(_) => sleep(POLL),
+                }
+            }
+        });
+        front
+    }
+
+    /// For what one node sends to another, requests and answers alike.
+    pub fn set(&self, from: i32, to: i32, fault: Fault) {
+        self.0.lock().expect("nobody panics with it").insert((from, to), fault);
+    }
+
+    pub fn heal(&self) {
+        self.0.lock().expect("nobody panics with it").clear();
+    }
+}
+
+fn serve(near: &TcpStream, node: i32, port: u16, faults: &Weak<Faults>) -> io::Result<()> {
+    let mut head = [0; 64];
+    near.peek(&mut head)?;
+    let client_id = head.get(14..14 + usize::from(head[13])).map(String::from_utf8_lossy).unwrap_or_default();
+    let caller = client_id.strip_prefix("node-").and_then(|id| id.parse().ok()).unwrap_or(-1);
+    let far = &TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
+    std::thread::scope(|scope| {
+        for (from, to, way) in [(near, far, (caller, node)), (far, near, (node, caller))] {
+            scope.spawn(move || {
+                let _ = carry(from, to, || faults.upgrade()?.lock().ok()?.get(&way).copied());
+                let _ = to.shutdown(Shutdown::Both);
+            });
+        }
+    });
+    Ok(())
+}
+
+fn carry(mut from: &TcpStream, mut to: &TcpStream, fault: impl Fn() -> Option<Fault>) -> io::Result<()> {
+    to.set_nodelay(true)?;
+    let mut bytes = vec![0; 1 << 20];
+    loop {
+        let read = from.read(&mut bytes);
+        while fault() == Some(Fault::Stall) {
+            sleep(POLL);
+        }
+        if let Some(Fault::Delay(time)) = fault() {
+            sleep(time);
+        }
+        match read? {
+            len if len > 0 && fault() != Some(Fault::Break) => to.write_all(&bytes[..len])?,
+            _ => return Ok(()),
+        }
+    }
+}

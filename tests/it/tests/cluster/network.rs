@@ -1,0 +1,83 @@
+//! The network between nodes fails under load, while the node that is cut off goes on believing that it leads.
+
+use crate::SHORT_SESSIONS;
+use crate::load::Load;
+use it::cluster::{BOTH, Cluster, Voters, eventually, partitions};
+use it::proxy::{Fault, Proxy};
+use std::process::Command;
+use std::time::Duration;
+
+const SETTINGS: [(&str, &str); 5] = [
+    SHORT_SESSIONS[0],
+    SHORT_SESSIONS[1],
+    ("min.insync.replicas", "2"),
+    ("controller.quorum.fetch.timeout.ms", "1200"),
+    ("controller.quorum.request.timeout.ms", "1200"),
+];
+
+#[test]
+fn a_controller_that_is_cut_off_one_way_or_both_is_left_behind_and_comes_back() {
+    let proxy = Proxy::default();
+    let mut cluster = Cluster::format_behind(Some(&proxy), "proxy", &[BOTH; 3], Voters::Static, &SETTINGS);
+    cluster.start(1..=3);
+    let load = Load::start(&cluster, 3);
+    let slow = Fault::Delay(Duration::from_millis(30));
+    let faults = [
+        (slow, Fault::Stall),
+        (Fault::Stall, slow),
+        (Fault::Stall, Fault::Stall),
+        (Fault::Break, Fault::Break),
+    ];
+    for (outward, inward) in faults.into_iter().take(if crate::is_full() { faults.len() } else { 1 }) {
+        let cut = cluster.quorum().leader;
+        for other in cluster.ids() {
+            proxy.set(cut, other, outward);
+            proxy.set(other, cut, inward);
+        }
+        eventually("the others go on alone", || {
+            let known = partitions(cluster[cut % 3 + 1].address(), "t")?;
+            known.iter().all(|partition| !partition.isr.contains(&cut)).then_some(())
+        });
+        load.wait_for_progress();
+        proxy.heal();
+        cluster.wait_for("t", "all are in sync", |partition| partition.isr.len() == 3);
+    }
+    load.check(&cluster);
+}
+
+/// Runs itself again in a network of its own, where the kernel's rules are its to change.
+#[test]
+fn a_controller_whose_packets_are_dropped_is_replaced() {
+    const NETWORK: &str = "ip link set lo up && ip rule add pref 100 lookup local && ip rule del pref 0 \
+                           && ip rule add pref 20 dport 1 blackhole && exec \"$@\"";
+    let succeeds = |command: &mut Command| command.status().is_ok_and(|status| status.success());
+    if std::env::var_os("CLUSTER_OWN_NETWORK").is_none() {
+        let apart = || {
+            let mut command = Command::new("unshare");
+            command.args(["-Urn", "sh", "-c", NETWORK, "sh"]).env("CLUSTER_OWN_NETWORK", "1");
+            command
+        };
+        if !crate::is_full() || !succeeds(apart().arg("true")) {
+            return eprintln!(
+                "skipped: it needs CLUSTER_FULL=1, `ip`, and the right to make a network namespace"
+            );
+        }
+        let (program, test) = (std::env::current_exe().expect("it runs"), std::thread::current());
+        return assert!(succeeds(
+            apart().arg(program).args(["--exact", test.name().expect("it has the test's")])
+        ));
+    }
+    let cluster = Cluster::up("dropped", &[BOTH; 3], &SETTINGS);
+    let load = Load::start(&cluster, 3);
+    let rule = |words: String| assert!(succeeds(Command::new("ip").arg("rule").args(words.split(' '))));
+    for side in ["dport", "sport"] {
+        let cut = cluster.quorum().leader;
+        let dropped = format!("pref 10 {side} {} blackhole", cluster[cut].controller().port());
+        rule(format!("add {dropped}"));
+        assert_ne!(cluster.quorum().leader, cut);
+        cluster.create(side, 1, 2);
+        load.wait_for_progress();
+        rule(format!("del {dropped}"));
+    }
+    load.check(&cluster);
+}
