@@ -26,6 +26,7 @@ use crate::event_loop::Notify;
 use crate::inbox::{Command, Inbox};
 use crate::limits;
 use crate::listeners::Listeners;
+use crate::names::{self, Names};
 use crate::quotas::{Gate, ListenerLimits, Quotas, Verdict};
 use crate::rates::AddressRates;
 use crate::setup::{Configured, ListenerSetup};
@@ -142,7 +143,8 @@ impl Acceptor {
         let mut ready = Vec::new();
         let mut paused_until = Mono(0);
         let mut said_at: Option<Mono> = None;
-        let mut anyone_full = false;
+        let (mut anyone_full, mut is_ready) = (false, false);
+        let mut names = Names::new(names::look_up, Arc::clone(&self.controls.bell));
         self.listeners_changed();
         while !self.controls.is_stopped.load(Ordering::Acquire) {
             self.releases.take(anyone_full, &mut ended);
@@ -150,22 +152,26 @@ impl Acceptor {
                 self.quotas_of(listener).released(listener, address);
             }
             // Asked before the limits: those that were there first hold for the first client.
-            let is_ready = self.controls.is_ready.load(Ordering::Acquire);
+            let is_node_ready = self.controls.is_ready.load(Ordering::Acquire);
             let configured = self.controls.configured.lock().unwrap_or_else(PoisonError::into_inner).take();
-            if let Some(Configured { mut limits, listeners }) = configured {
+            if let Some(configured) = configured {
+                names.put(configured);
+            }
+            while let Some(Configured { mut limits, listeners }) = names.take(|name| self.listeners.has(name))
+            {
                 if let Some(listeners) = listeners {
                     self.follow(&listeners);
                     limits.listeners = self.in_order(&listeners, &limits.listeners);
                 }
-                // Names are asked for here, where only accepting waits for the answer.
-                self.rates.set_limits(&limits.addresses, limits::resolve);
-                self.controller_quotas.set_limits(limits.clone(), limits::resolve);
-                self.quotas.set_limits(limits, limits::resolve);
+                self.rates.set_limits(&limits.addresses, limits::resolved);
+                self.controller_quotas.set_limits(limits.clone(), limits::resolved);
+                self.quotas.set_limits(limits, limits::resolved);
                 self.make_room();
             }
             if self.controls.is_stopping.load(Ordering::Acquire) {
                 self.listeners.close_for_clients();
             }
+            is_ready |= is_node_ready && !names.is_busy();
             let now = clock::mono();
             let (open, next, is_full) = self.gates(now, paused_until, is_ready);
             let next = next.min(self.rates.close_due(now));

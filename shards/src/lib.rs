@@ -24,6 +24,7 @@ mod launch;
 mod limits;
 mod listeners;
 mod memory;
+mod names;
 mod node;
 mod observer;
 mod perform;

@@ -2,13 +2,14 @@
 //!
 //! Knows keys and names of hosts; counts nothing.
 
-use std::net::{IpAddr, ToSocketAddrs};
+use std::net::IpAddr;
 
 use broker::effect::AddressRate;
 use broker::node::quotas::Window;
 use metadata::config::broker_config::BrokerConfig;
 use metadata::config::dynamic::Layers;
 
+use crate::names;
 use crate::quotas::{ConnectionLimits, ListenerLimits};
 use crate::rates::AddressLimits;
 
@@ -39,10 +40,14 @@ pub fn of(layers: &Layers, rates: Vec<AddressRate>) -> ConnectionLimits {
     }
 }
 
-/// The address of a host with a limit of its own. A name may be asked for over the network, so no core comes here.
+/// The address of a host with a limit of its own. A name may be asked for over the network, so only a start comes here.
 pub fn resolve(host: &str) -> Option<IpAddr> {
-    let address = (host, 0u16).to_socket_addrs().ok()?.next()?;
-    Some(address.ip().to_canonical())
+    Some(names::look_up(host).ok()?.ip().to_canonical())
+}
+
+/// The same where names have been looked up before.
+pub fn resolved(host: &str) -> Option<IpAddr> {
+    Some(names::literal(host).ok()?.ip().to_canonical())
 }
 
 fn unsigned(value: i32) -> u32 {

@@ -5,13 +5,13 @@
 //!
 //! Decides nothing about connections.
 
-use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::fd::OwnedFd;
 
 use broker::event::ListenerId;
 use metadata::config::relations::NodeConfig;
 
+use crate::names::{self, Find};
 use crate::setup::{ListenerSetup, Setup, StartError};
 use crate::sys;
 
@@ -49,7 +49,7 @@ impl Listeners {
         let mut this = Self { all: Vec::new(), sockets };
         let mut addresses = Vec::new();
         for listener in &setup.listeners {
-            let socket = sockets.open(listener)?;
+            let socket = sockets.open(listener, names::look_up)?;
             addresses.push(sys::net::local_address(&socket).map_err(StartError::System)?);
             this.all.push(Listening::new(listener, socket));
         }
@@ -100,14 +100,14 @@ impl Listeners {
         self.iter().any(|(_, listener)| listener.name == name)
     }
 
-    /// Opens one that is not open. Its number, where that did not have this name before. `is_idle` says whether nobody is connected
+    /// Opens one that is not open, and whose host has been looked up. Its number, where that did not have this name before. `is_idle` says whether nobody is connected
     /// by a number.
     pub fn open_new(
         &mut self,
         wanted: &ListenerSetup,
         is_idle: impl Fn(ListenerId) -> bool,
     ) -> Result<Option<ListenerId>, StartError> {
-        let listening = Listening::new(wanted, self.sockets.open(wanted)?);
+        let listening = Listening::new(wanted, self.sockets.open(wanted, names::literal)?);
         let ids = (0..self.all.len()).map(|place| ListenerId(place as u16));
         let mut closed = ids.filter(|id| self.get(*id).socket.is_none());
         if let Some(same) = closed.clone().find(|id| self.get(*id).name == wanted.name) {
@@ -149,7 +149,7 @@ pub fn of(node: &NodeConfig) -> Vec<ListenerSetup> {
 }
 
 impl Sockets {
-    fn open(self, listener: &ListenerSetup) -> Result<OwnedFd, StartError> {
+    fn open(self, listener: &ListenerSetup, find: Find) -> Result<OwnedFd, StartError> {
         let bind = |address: SocketAddr| sys::net::listen(address, self.backlog, self.receive_buffer);
         let failed = |address, error| StartError::Bind { listener: listener.name.clone(), address, error };
         if listener.host.is_empty() {
@@ -165,18 +165,13 @@ impl Sockets {
                 result => result.map_err(|error| failed(both, error)),
             };
         }
-        let host = listener.host.trim_start_matches('[').trim_end_matches(']');
-        let resolved: io::Result<Vec<SocketAddr>> =
-            (host, listener.port).to_socket_addrs().map(Iterator::collect);
         let unresolved = |error| StartError::Resolve {
             listener: listener.name.clone(),
             host: listener.host.clone(),
             error,
         };
-        let all = resolved.map_err(unresolved)?;
-        // As Java does where both are there.
-        let first = all.iter().find(|address| address.is_ipv4()).or(all.first());
-        let Some(&address) = first else { return Err(unresolved(io::ErrorKind::NotFound.into())) };
+        let mut address = find(&listener.host).map_err(unresolved)?;
+        address.set_port(listener.port);
         bind(address).map_err(|error| failed(address, error))
     }
 }

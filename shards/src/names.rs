@@ -1,0 +1,143 @@
+//! Names of hosts in the broker's config. A name server may take a minute to answer, so the acceptor asks none: a config with
+//! names goes through a thread of its own, and comes back with addresses in their places.
+//!
+//! Invariants:
+//! - the config before holds meanwhile, and configs come out in their order; of those that wait only the newest is kept;
+//! - there is one such thread at most, and nobody waits for its end.
+
+use std::io;
+use std::net::{SocketAddr, ToSocketAddrs};
+use std::sync::Arc;
+use std::sync::mpsc::{self, Receiver, TryRecvError};
+
+use crate::backend::Bell;
+use crate::setup::Configured;
+
+/// Finds the address of a host, with the port 0.
+pub type Find = fn(&str) -> io::Result<SocketAddr>;
+
+/// Asks the name server, where it is a name.
+pub fn look_up(host: &str) -> io::Result<SocketAddr> {
+    // Version 4 where both are there, as Java does.
+    let first = (bare(host), 0).to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6);
+    first.ok_or_else(|| io::ErrorKind::NotFound.into())
+}
+
+/// Asks nobody: a name is not found.
+pub fn literal(host: &str) -> io::Result<SocketAddr> {
+    let parsed = format!("{host}:0").parse().or_else(|_| format!("[{host}]:0").parse());
+    parsed.map_err(|_| io::ErrorKind::NotFound.into())
+}
+
+fn bare(host: &str) -> &str {
+    host.trim_start_matches('[').trim_end_matches(']')
+}
+
+/// See the module's comment.
+pub struct Names {
+    find: Find,
+    /// Raised when a config has come back.
+    bell: Arc<Bell>,
+    under_way: Option<Receiver<Configured>>,
+    waiting: Option<Configured>,
+}
+
+impl Names {
+    pub fn new(find: Find, bell: Arc<Bell>) -> Self {
+        Self { find, bell, under_way: None, waiting: None }
+    }
+
+    /// There is a newer config.
+    pub fn put(&mut self, configured: Configured) {
+        self.waiting = Some(configured);
+    }
+
+    /// Whether a config has not come out yet.
+    pub fn is_busy(&self) -> bool {
+        self.under_way.is_some() || self.waiting.is_some()
+    }
+
+    /// The next config that is ready. A name that is left in it has no address, or is of a listener that `is_open` already.
+    pub fn take(&mut self, is_open: impl Fn(&str) -> bool) -> Option<Configured> {
+        if let Some(receiver) = self.under_way.take() {
+            match receiver.try_recv() {
+                Ok(configured) => return Some(configured),
+                Err(TryRecvError::Empty) => {
+                    self.under_way = Some(receiver);
+                    return None;
+                }
+                Err(TryRecvError::Disconnected) => {}
+            }
+        }
+        let mut configured = self.waiting.take()?;
+        let open: Vec<bool> =
+            configured.listeners.iter().flatten().map(|wanted| is_open(&wanted.name)).collect();
+        if names(&mut configured, &open).next().is_none() {
+            return Some(configured);
+        }
+        let (sender, receiver) = mpsc::channel();
+        let (find, bell, mut found) = (self.find, Arc::clone(&self.bell), configured.clone());
+        let thread = std::thread::Builder::new().name("names".into()).spawn(move || {
+            for host in names(&mut found, &open) {
+                if let Ok(address) = find(host) {
+                    address.to_string().trim_end_matches(":0").clone_into(host);
+                }
+            }
+            // The acceptor may have stopped.
+            let _ = sender.send(found);
+            bell.raise();
+        });
+        self.under_way = thread.is_ok().then_some(receiver);
+        // Without a thread it is as without a name server.
+        thread.is_err().then_some(configured)
+    }
+}
+
+/// The hosts that are to be looked up.
+fn names<'a>(configured: &'a mut Configured, open: &[bool]) -> impl Iterator<Item = &'a mut String> {
+    let Configured { limits, listeners } = configured;
+    let new = listeners.iter_mut().flatten().zip(open).filter(|(_, is_open)| !**is_open);
+    let counted = limits.connections_per_ip_overrides.iter_mut().map(|(host, _)| host);
+    let rated = limits.addresses.per_second.iter_mut().filter_map(|(host, _)| host.as_mut());
+    let hosts = new.map(|(listener, _)| &mut listener.host).chain(counted).chain(rated);
+    hosts.filter(|host| !host.is_empty() && literal(host).is_err())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Mutex;
+
+    use super::*;
+    use crate::quotas::ConnectionLimits;
+
+    #[test]
+    fn nobody_waits_for_a_slow_name_server_and_configs_keep_their_order() {
+        static SERVER: Mutex<()> = Mutex::new(());
+        let find: Find = |host| {
+            drop(SERVER.lock());
+            literal(if host == "known" { "::1" } else { host })
+        };
+        let config = |hosts: &str| {
+            let connections_per_ip_overrides = hosts.split(' ').map(|host| (host.to_owned(), 1)).collect();
+            let limits = ConnectionLimits { connections_per_ip_overrides, ..ConnectionLimits::default() };
+            Configured { limits, listeners: None }
+        };
+        let take = |names: &mut Names| {
+            let hosts = names.take(|_| true)?.limits.connections_per_ip_overrides;
+            Some(hosts.into_iter().map(|(host, _)| host).collect::<Vec<_>>().join(" "))
+        };
+        let mut names = Names::new(find, Arc::new(Bell::new().unwrap()));
+        let silence = SERVER.lock();
+        for (hosts, is_at_once) in
+            [("10.0.0.1 [::1]", true), ("known unknown", false), ("10.0.0.2", false), ("10.0.0.3", false)]
+        {
+            names.put(config(hosts));
+            assert_eq!(take(&mut names).as_deref(), is_at_once.then_some(hosts));
+        }
+        drop(silence);
+        crate::sys::wait::poll_readable(&[names.bell.event()], &mut Vec::new(), 60_000).unwrap();
+        assert_eq!(take(&mut names).as_deref(), Some("[::1] unknown"));
+        assert_eq!(take(&mut names).as_deref(), Some("10.0.0.3"));
+        assert!(!names.is_busy());
+    }
+}
