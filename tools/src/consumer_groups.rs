@@ -11,7 +11,7 @@ use crate::admin::offsets::{LATEST, PartitionName};
 use crate::cluster::Cluster;
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::options::{Opt, Options};
-use crate::{Grammar, Streams, Tool, Uncaught, hashed};
+use crate::{Grammar, Streams, Tool, Uncaught, hashed, progress};
 use regex::bytes::RegexBuilder;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -250,7 +250,7 @@ fn list(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> 
 fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
     let ids: BTreeSet<String> = chosen(options, cluster)?.into_iter().collect();
     let mut groups = Vec::new();
-    for id in &ids {
+    for id in progress::over("groups described", &ids) {
         groups.push(cluster.describe_group(id).map_err(Exception::executed)?);
     }
     let is_verbose = options.has("verbose");
@@ -266,7 +266,7 @@ fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>)
         }
     } else {
         let mut tables = Vec::new();
-        for group in &groups {
+        for group in progress::over("groups' offsets read", &groups) {
             tables.push(offsets(cluster, group)?);
         }
         for (group, rows) in groups.iter().zip(&tables) {
@@ -311,7 +311,7 @@ fn offsets(cluster: &mut Cluster, group: &Described) -> Result<Vec<print::Row>, 
 
 fn delete(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
     let (mut deleted, mut failed) = (Vec::new(), Vec::new());
-    for id in chosen(options, cluster)? {
+    for id in progress::over("groups deleted", chosen(options, cluster)?) {
         match cluster.delete_group(&id) {
             Ok(()) => deleted.push(id),
             Err(exception) => failed.push((id, exception)),

@@ -41,12 +41,15 @@ mod line;
 mod numbers;
 mod perf;
 mod producer;
+mod progress;
 mod records;
 mod replica_verification;
 mod signals;
 mod sockets;
 #[cfg(test)]
 mod stub;
+#[cfg(test)]
+mod tests;
 mod verifiable;
 
 use failure::{Exception, Outcome, Refusal};

@@ -49,6 +49,9 @@ pub static TOOL: Tool = Tool {
     run,
 };
 
+/// How often the members of a group are looked at again when one has left before it could be removed.
+const RETRIES_COUNT: u32 = 3;
+
 const SCENARIOS: [&str; 7] =
     ["to-offset", "to-datetime", "by-duration", "to-earliest", "to-latest", "from-file", "shift-by"];
 
@@ -84,7 +87,7 @@ fn reset(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let servers = options.value("bootstrap-server").unwrap_or("localhost:9092");
     let mut cluster = Cluster::new(servers, false, config)?;
     let group = options.value("application-id").unwrap_or_default();
-    empty(&mut cluster, group, options.has("force"), streams)?;
+    empty(&mut cluster, group, options.has("force"), RETRIES_COUNT, streams)?;
     let mut topics: Vec<String> = cluster
         .topics(None)
         .map_err(Exception::executed)?
@@ -110,6 +113,7 @@ fn empty(
     cluster: &mut Cluster,
     group: &str,
     is_forced: bool,
+    retries: u32,
     streams: &mut Streams<'_>,
 ) -> Result<(), Refusal> {
     let described = match cluster.describe_group(group) {
@@ -130,7 +134,13 @@ fn empty(
         return Err(Exception::new("java.lang.IllegalStateException", why).into());
     }
     writeln!(streams.out, "Force deleting all active members in the group: {group}")?;
-    Ok(cluster.remove_members(group, &described.members).map_err(Exception::executed)?)
+    match cluster.remove_members(group, &described.members) {
+        Err(exception) if exception.is("UnknownMemberId") && retries > 0 => {
+            empty(cluster, group, is_forced, retries - 1, streams)
+        }
+        Err(exception) if exception.is("GroupIdNotFound") => Ok(()),
+        removed => Ok(removed.map_err(Exception::executed)?),
+    }
 }
 
 /// A member as Kafka's client writes one.

@@ -136,6 +136,8 @@ impl Cluster {
                     ApiKey::InitProducerId,
                     ApiKey::AddPartitionsToTxn,
                     ApiKey::EndTxn,
+                    ApiKey::DescribeGroups,
+                    ApiKey::LeaveGroup,
                 ];
                 let api_keys = served.iter().map(|key| ApiVersion {
                     api_key: key.code(),

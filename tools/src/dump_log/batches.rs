@@ -4,6 +4,7 @@ use crate::dump_log::FINDINGS_MAX;
 use crate::dump_log::decoder::Decoder;
 use crate::dump_log::segment::{BatchRecords, FileBatch, Segment, old_records};
 use crate::failure::{Exception, Refusal};
+use crate::progress::Progress;
 use crate::records::ControlRecords;
 use protocol::Offset;
 use protocol::compress::{Codec, Scratch};
@@ -51,10 +52,11 @@ pub fn dump(path: &Path, wanted: &Wanted, gaps: &mut Gaps, out: &mut dyn Write) 
     let mut batches = segment.batches(0, wanted.size_max.unwrap_or(u64::MAX))?;
     let mut printer =
         Printer { wanted, control: ControlRecords::new(), scratch: Scratch::new(), last: -1, gaps, out };
-    let mut position = 0;
+    let (mut position, mut progress) = (0, Progress::beside_output("bytes", segment.size));
     while let Some(batch) = batches.next_batch()? {
         printer.batch(&batch)?;
         position = batch.position + batch.size;
+        progress.reach(position);
     }
     if segment.size > position && wanted.size_max.is_none() {
         let left = segment.size - position;

@@ -5,6 +5,7 @@ use crate::consumer::{CLOSE_TIMEOUT, Consumer, Event, Wanted};
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::numbers::fixed;
 use crate::options::{Opt, Options};
+use crate::progress::Progress;
 use crate::{Grammar, Streams, Tool, Uncaught, calendar, given, pattern, signals};
 use metadata::config::Props;
 use protocol::Rng;
@@ -219,10 +220,13 @@ impl Test {
     fn read(&mut self, consumer: &mut Consumer, streams: &mut Streams<'_>) -> Result<(), Refusal> {
         const SLICE: Duration = Duration::from_millis(100);
         let mut silent_since = Instant::now();
+        let begin = if self.is_detailed { Progress::beside_output } else { Progress::new };
+        let mut progress = begin("records", self.wanted);
         while self.now.records < self.wanted
             && silent_since.elapsed() <= self.timeout
             && !signals::is_stopped()
         {
+            progress.reach(self.now.records);
             let fetched = consumer.poll(Instant::now() + SLICE)?;
             self.now.at = calendar::now();
             while let Some(event) = consumer.event() {
@@ -244,6 +248,7 @@ impl Test {
                 (self.before, self.join_ms_of_interval) = (self.now, 0);
             }
         }
+        drop(progress);
         if self.now.records < self.wanted {
             writeln!(
                 streams.out,

@@ -5,6 +5,7 @@ use crate::admin::offsets::PartitionName;
 use crate::cluster::Cluster;
 use crate::failure::Refusal;
 use crate::options::Options;
+use crate::progress;
 use crate::{Streams, calendar, table};
 use protocol::client::describe_producers::ProducerState;
 use protocol::client::list_transactions::ListTransactionsRequest;
@@ -36,7 +37,7 @@ pub(super) fn find(
         _ => all(cluster, topic, broker)?,
     };
     let mut open: Vec<(PartitionName, ProducerState)> = Vec::new();
-    for batch in partitions.chunks(BATCH_MAX) {
+    for batch in progress::over("requests for producers", partitions.chunks(BATCH_MAX)) {
         let on = broker.map_or_else(|| "Optional.empty".to_owned(), |id| format!("Optional[{id}]"));
         let what = format!("Failed to describe producers for {} partitions on broker {on}", batch.len());
         for (name, states) in producers(cluster, batch, broker).map_err(failure(what))? {
