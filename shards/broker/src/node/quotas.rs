@@ -6,7 +6,9 @@
 //! Where static quotas are configured, all clients share them, and those that are set for users and client ids hold for nobody.
 //!
 //! Every core counts what is used on all of them, and decides alone and at once. It tells the others what its clients have used
-//! whenever that has come to one part in [`TOLD_PART`] of what the window allows, shared out over the cores.
+//! whenever that has come to one part in [`TOLD_PART`] of what the window allows, shared out over the cores; and at once when a sample
+//! begins or a client has to wait. So samples begin and end together on all cores. Otherwise one core lets a new burst in while
+//! another still counts the last one, and has its clients wait for both.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -187,21 +189,30 @@ impl Quotas {
     /// A client uses so much. How many milliseconds it has to wait before it goes on.
     pub fn charge(&mut self, image: &Image, kind: Kind, client: (&str, &str), now: Mono, amount: f64) -> i32 {
         let Some(Limit { payer, per_second }) = self.limit(image, kind, client) else { return 0 };
+        self.maybe_forget(now);
+        let allowed = per_second * self.window.seconds();
+        let usage = self.usages.entry((kind, payer.clone())).or_default();
+        let sample = usage.rate.sample_begin_ms();
+        usage.rate.add(self.window, now, amount);
+        usage.untold += amount;
+        let wait_ms = usage.rate.excess_ms(self.window, now, per_second);
+        // What is given back was told when its client had to wait.
+        let is_urgent = wait_ms > 0 || amount < 0.0 || sample != usage.rate.sample_begin_ms();
+        if self.shards > 1 && (is_urgent || usage.untold >= allowed / TOLD_PART / f64::from(self.shards)) {
+            self.told.push(Used { kind, payer, amount: std::mem::take(&mut usage.untold) });
+        }
+        let longest = if kind == Kind::Request { self.window.sample_ms } else { i32::MAX as u64 };
+        wait_ms.min(longest) as i32
+    }
+
+    /// Forgets usages that are over, where there are many.
+    fn maybe_forget(&mut self, now: Mono) {
         if self.usages.len() >= self.usages_count_max.max(KNOWN_COUNT_MAX) {
             let window = self.window;
             self.usages.retain(|_, usage| usage.rate.is_used(window, now));
             // Where all are in use, the next look comes when there are twice as many, not with each request.
             self.usages_count_max = 2 * self.usages.len();
         }
-        let allowed = per_second * self.window.seconds();
-        let usage = self.usages.entry((kind, payer.clone())).or_default();
-        usage.rate.add(self.window, now, amount);
-        usage.untold += amount;
-        if self.shards > 1 && usage.untold.abs() >= allowed / TOLD_PART / f64::from(self.shards) {
-            self.told.push(Used { kind, payer, amount: std::mem::take(&mut usage.untold) });
-        }
-        let longest = if kind == Kind::Request { self.window.sample_ms } else { i32::MAX as u64 };
-        usage.rate.excess_ms(self.window, now, per_second).min(longest) as i32
     }
 
     /// More than this at once is more than the client's quota allows whatever it does.
@@ -213,6 +224,7 @@ impl Quotas {
 
     /// Clients of another core have used something.
     pub fn heard(&mut self, now: Mono, used: Vec<Used>) {
+        self.maybe_forget(now);
         for Used { kind, payer, amount } in used {
             self.usages.entry((kind, payer)).or_default().rate.add(self.window, now, amount);
         }
@@ -307,6 +319,10 @@ impl Rate {
         let sample = &mut self.samples[self.current];
         sample.amount += amount;
         sample.last_ms = now_ms;
+    }
+
+    fn sample_begin_ms(&self) -> Option<u64> {
+        self.samples.get(self.current).map(|sample| sample.begin_ms)
     }
 
     /// How long nothing may be used until the rate is no more than that.
@@ -416,6 +432,30 @@ mod tests {
         assert_eq!(quotas.charge(&image, Kind::Produce, ("u", "c"), at(20_000), 100.0), 90_000);
         quotas.measured(1, room(101));
         assert_eq!(quotas.charge(&image, Kind::Produce, ("u", "c"), at(20_000), 0.0), 0);
+    }
+
+    /// Four connections that always have something to send, for two minutes.
+    #[test]
+    fn a_client_waits_no_longer_on_four_cores_than_on_one() {
+        let image = image(&[(&[("client-id", None)], 1e6)]);
+        let [on_one, on_four] = [1, 4].map(|count| {
+            let mut cores: Vec<_> = (0..count).map(|_| Quotas::new(count, Window::default(), None)).collect();
+            cores.iter_mut().for_each(|quotas| quotas.changed(&image));
+            let (mut next, mut longest) = (BTreeSet::from([(0, 0), (1, 1), (2, 2), (3, 3)]), 0);
+            let mut rng = protocol::Rng::new(1);
+            while let Some((ms, conn)) = next.pop_first().filter(|(ms, _)| *ms < 120_000) {
+                let core = conn % cores.len();
+                let wait_ms = cores[core].charge(&image, Kind::Produce, ("u", "c"), at(ms), 16_100.0) as u64;
+                let told = cores[core].take_told();
+                (0..cores.len())
+                    .filter(|other| *other != core)
+                    .for_each(|other| cores[other].heard(at(ms), told.clone()));
+                next.insert((ms + wait_ms + 1 + rng.below(3), conn));
+                longest = longest.max(wait_ms);
+            }
+            longest
+        });
+        assert!(on_four <= on_one * 11 / 10, "{on_four} ms, on one core {on_one}");
     }
 
     #[test]
