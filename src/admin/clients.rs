@@ -12,6 +12,7 @@ use crate::admin::names;
 use crate::admin::prometheus::{Families, label, line};
 use crate::admin::table::TABLE;
 use shards::report::ClientReport;
+use std::cmp::Reverse;
 use std::collections::HashSet;
 use std::hash::{BuildHasher, RandomState};
 
@@ -29,12 +30,18 @@ pub fn write(clients: &[ClientReport], families: &mut Families) {
     // By their hashes, since there may be a hundred thousand.
     let (hasher, mut seen) = (RandomState::new(), HashSet::new());
     let mut room = TEXT_SIZE_MAX;
+    // The node may not know yet that a client has lost a connection: what it has told last counts.
+    let mut clients: Vec<&ClientReport> = clients.iter().collect();
+    clients.sort_by_key(|client| Reverse(client.told_at));
     for client in clients {
         let mut who = String::new();
         // Its port would make another series of it whenever it connects.
         let traits = client.traits.iter().filter(|(name, _)| *name != "client_source_port");
         for (name, value) in traits.filter(|(_, value)| !value.is_empty()) {
             label(&mut who, name, &value[..value.floor_char_boundary(TRAIT_SIZE_MAX)]);
+        }
+        if !seen.insert(hasher.hash_one(&who)) {
+            continue;
         }
         for row in client.series.rows() {
             let mut name = spelled(row.name());

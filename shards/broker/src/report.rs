@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use metadata::image::Image;
-use protocol::{ApiKey, BrokerId, LeaderEpoch, Offset, Timestamp};
+use protocol::{ApiKey, BrokerId, LeaderEpoch, Mono, Offset, Timestamp};
 
 use crate::api::requests::Requests;
 use crate::api::telemetry::Traits;
@@ -131,6 +131,8 @@ pub struct ClientReport {
     pub traits: Arc<Traits>,
     /// What it measures.
     pub series: Arc<Series>,
+    /// When it has told that.
+    pub told_at: Mono,
 }
 
 /// How the node stands in the quorum.

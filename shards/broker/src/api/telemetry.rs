@@ -6,7 +6,7 @@
 //!
 //! Invariants:
 //! - what is known of a client is gone with its connection;
-//! - what clients have told takes no more memory than [`Instances`] has room for; what finds none is counted.
+//! - what clients have told takes no more memory than [`Instances`] has room for; who takes most gives way, and what finds none is counted.
 
 pub mod series;
 
@@ -56,6 +56,8 @@ pub struct Instances {
     /// Bytes that their series take, and may take.
     held: usize,
     room: usize,
+    /// Those who have series, by the bytes of these.
+    by_size: BTreeSet<(usize, ConnId)>,
     /// Series that are not shown: for want of room, and since they are too many of one client or nothing that can be shown.
     pub without_room: u64,
     /// See above.
@@ -69,8 +71,9 @@ pub struct Instance {
     id: Uuid,
     traits: Arc<Traits>,
     subscription: Arc<Subscription>,
-    /// What it has told last.
+    /// What it has told last, and when.
     series: Option<Arc<Series>>,
+    series_at: Mono,
     /// The offset of the metadata log at which subscriptions had last changed.
     version: Offset,
     asked_at: Option<Mono>,
@@ -133,6 +136,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             traits: Arc::new(traits),
             subscription: Arc::new(subscription),
             series: None,
+            series_at: Mono(0),
             version,
             asked_at: None,
             told_at: None,
@@ -195,7 +199,7 @@ fn told(cx: &mut Cx<'_>, code: ErrorCode) -> Outcome {
 /// What a client tells is read.
 pub fn was_told(cx: &mut Cx<'_>, series: Result<Series, ErrorCode>) -> Outcome {
     let code = series.as_ref().err().copied().unwrap_or(ErrorCode::None);
-    cx.telemetry.keep(cx.request.conn, series.ok());
+    cx.telemetry.keep(cx.now.mono, cx.request.conn, series.ok());
     told(cx, code)
 }
 
@@ -230,6 +234,7 @@ impl Instances {
         Self {
             of: BTreeMap::new(),
             held: 0,
+            by_size: BTreeSet::new(),
             room: room as usize,
             without_room: 0,
             left_out: 0,
@@ -248,31 +253,45 @@ impl Instances {
         if let Some(old) = self.of.get_mut(&conn)
             && (old.id, old.subscription.id) == (instance.id, instance.subscription.id)
         {
-            instance.series = old.series.take();
+            (instance.series, instance.series_at) = (old.series.take(), old.series_at);
         } else {
-            self.keep(conn, None);
+            self.release(conn);
         }
         self.of.insert(conn, instance);
     }
 
     /// A client is gone.
     pub fn leave(&mut self, conn: ConnId) {
-        self.keep(conn, None);
+        self.release(conn);
         self.of.remove(&conn);
     }
 
     /// A client has told this, in place of what it has told before.
-    fn keep(&mut self, conn: ConnId, series: Option<Series>) {
-        let Some(instance) = self.of.get_mut(&conn) else { return };
-        self.held -= instance.series.take().map_or(0, |old| old.size());
+    fn keep(&mut self, now: Mono, conn: ConnId, series: Option<Series>) {
+        self.release(conn);
         let Some(series) = series else { return };
         self.left_out += series.left_out;
-        if self.held + series.size() > self.room {
-            self.without_room += series.rows().len() as u64;
-            return;
+        let size = series.size();
+        if self.held + size > self.room {
+            let Some(&(_, largest)) = self.by_size.last().filter(|(most, _)| *most > size) else {
+                self.without_room += series.rows().len() as u64;
+                return;
+            };
+            self.without_room += self.release(largest);
         }
-        self.held += series.size();
-        instance.series = Some(Arc::new(series));
+        let Some(instance) = self.of.get_mut(&conn) else { return };
+        (instance.series, instance.series_at) = (Some(Arc::new(series)), now);
+        self.held += size;
+        self.by_size.insert((size, conn));
+    }
+
+    /// Forgets what a client has told; how many series these were.
+    fn release(&mut self, conn: ConnId) -> u64 {
+        let Some(old) = self.of.get_mut(&conn).and_then(|instance| instance.series.take()) else { return 0 };
+        let size = old.size();
+        self.held -= size;
+        self.by_size.remove(&(size, conn));
+        old.rows().len() as u64
     }
 
     /// What some of them have told, behind that connection.
@@ -282,7 +301,7 @@ impl Instances {
         let next = rest.clone().nth(SLICE_COUNT - 1).map(|(conn, _)| *conn);
         let told = rest.filter_map(|(_, instance)| {
             let series = Arc::clone(instance.series.as_ref()?);
-            Some(ClientReport { traits: Arc::clone(&instance.traits), series })
+            Some(ClientReport { traits: Arc::clone(&instance.traits), series, told_at: instance.series_at })
         });
         Report::Clients { rows: told.collect(), next }
     }

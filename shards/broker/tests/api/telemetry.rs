@@ -193,4 +193,14 @@ fn a_hostile_client_takes_no_more_room_than_there_is() {
         assert_eq!(!shown(&rig).is_empty(), is_shown);
     }
     assert_eq!(dropped(&rig), (0, 30));
+    // Who has taken all the room gives way to one who wants less, and does not get it back.
+    let other = rig.connect(0, PLAIN);
+    let other_id = ask(&mut rig, other, uuid(1)).subscription_id;
+    for (conn, id, told, expected) in
+        [(conn, id, 19, 19), (other, other_id, 5, 5), (conn, id, 19, 5), (conn, id, 9, 14)]
+    {
+        assert_eq!(push(&mut rig, conn, id, Codec::None, &many(&names[..told])), 0);
+        assert_eq!(shown(&rig).len(), expected);
+    }
+    assert_eq!(dropped(&rig), (0, 30 + 2 * 19));
 }
