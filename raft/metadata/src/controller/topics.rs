@@ -508,8 +508,8 @@ impl<K: Ord + Copy> Counted<K> {
 /// A code where Kafka adds the code's own sentence.
 pub(super) fn coded(code: ErrorCode) -> Refusal {
     let text = match code {
-        ErrorCode::UnknownTopicId => "No topic has this id.",
-        ErrorCode::UnknownTopicOrPartition => "No such topic or partition is here.",
+        ErrorCode::UnknownTopicId => "This server does not host this topic ID.",
+        ErrorCode::UnknownTopicOrPartition => "This server does not host this topic-partition.",
         ErrorCode::ElectionNotNeeded => "The partition needs no election.",
         ErrorCode::PreferredLeaderNotAvailable => "The preferred leader cannot lead now.",
         ErrorCode::EligibleLeadersNotAvailable => "No replica can lead now.",

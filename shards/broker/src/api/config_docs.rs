@@ -14,6 +14,8 @@ use metadata::records::ResourceKind;
 pub fn of(kind: ResourceKind, name: &str) -> Option<String> {
     let key = match kind {
         ResourceKind::TOPIC => keys::TOPIC.get(name),
+        // Kafka has none for these.
+        ResourceKind::BROKER if keys::DYNAMIC_ONLY.get(name).is_some() => None,
         ResourceKind::BROKER => keys::broker_key(name),
         ResourceKind::GROUP => keys::GROUP.get(name),
         ResourceKind::CLIENT_METRICS => keys::CLIENT_METRICS.get(name),

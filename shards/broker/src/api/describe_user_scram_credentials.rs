@@ -69,11 +69,14 @@ fn describe<'a>(image: &Image, user: &'a str, is_repeated: bool) -> DescribeUser
     let refuse = |code: ErrorCode, message: &'static str| DescribeUserScramCredentialsResult {
         user: Cow::Borrowed(user),
         error_code: code.code(),
-        error_message: Some(message.into()),
+        error_message: Some(format!("{message}: {user}").into()),
         ..Default::default()
     };
     if is_repeated {
-        return refuse(ErrorCode::DuplicateResource, "The request names the user twice.");
+        return refuse(
+            ErrorCode::DuplicateResource,
+            "Cannot describe SCRAM credentials for the same user twice in a single request",
+        );
     }
     let infos = MECHANISMS.iter().filter_map(|mechanism| {
         let key = ScramKey { mechanism: *mechanism, user: user.to_owned() };
@@ -82,7 +85,10 @@ fn describe<'a>(image: &Image, user: &'a str, is_repeated: bool) -> DescribeUser
     });
     let credential_infos: Vec<_> = infos.collect();
     if credential_infos.is_empty() {
-        return refuse(ErrorCode::ResourceNotFound, "No credential is set for the user.");
+        return refuse(
+            ErrorCode::ResourceNotFound,
+            "Attempt to describe a user credential that does not exist",
+        );
     }
     DescribeUserScramCredentialsResult { user: Cow::Borrowed(user), credential_infos, ..Default::default() }
 }

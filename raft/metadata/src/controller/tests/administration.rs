@@ -553,7 +553,7 @@ fn access_control_entries_are_made_once_and_deleted_by_filter() {
         }
     }
     s.expect(&expect![[r#"
-        answer 3 54 No Authorizer is configured on the broker
+        answer 3 54 No Authorizer is configured.
         propose @9
           Acl { id: AAAAAAAAAAAAAAAAAAAAAA, acl: Acl { resource_type: 2, resource_name: "t", pattern_type: 3, principal: "User:a", host: "*", operation: 3, permission: 3 } }
           Acl { id: AAAAAAAAAAAAAAAAAAAAAA, acl: Acl { resource_type: 2, resource_name: "u", pattern_type: 3, principal: "User:a", host: "*", operation: 4, permission: 3 } }

@@ -398,7 +398,7 @@ fn topics_are_deleted_by_name_and_by_id() {
         propose @17
           RemoveTopic
           RemoveTopic
-        answer 4 None 42 Neither topic name nor id were specified.; None 100 No topic has this id.; Some("a") 42 You may not specify both topic name and topic id.; Some("a") ok; Some("b") ok; Some("c") 42 The provided topic name maps to an ID that was already supplied.; Some("dup") 42 Duplicate topic name.; Some("nope") 3 No such topic or partition is here.; Some("secret") 29 Not authorized for this topic.
+        answer 4 None 42 Neither topic name nor id were specified.; None 100 This server does not host this topic ID.; Some("a") 42 You may not specify both topic name and topic id.; Some("a") ok; Some("b") ok; Some("c") 42 The provided topic name maps to an ID that was already supplied.; Some("dup") 42 Duplicate topic name.; Some("nope") 3 This server does not host this topic-partition.; Some("secret") 29 Not authorized for this topic.
     "#]]);
     s.controller.settings.delete_topic_enable = false;
     let request =
