@@ -244,6 +244,10 @@ impl Machine for Shard {
                     let (requests, mut turn) = self.requests(now, effects);
                     requests.unmuted(&mut turn, conn);
                 }
+                Due::Listings => {
+                    let (coordinators, mut turn) = self.coordinators(now, effects);
+                    coordinators.list_on(&mut turn);
+                }
                 Due::Coordinator(key) => {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
                     coordinators.due(&mut turn, key);

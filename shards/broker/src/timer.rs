@@ -41,6 +41,8 @@ pub enum Due {
     Open(PartitionKey),
     /// See to a partition's coordinator.
     Coordinator(PartitionKey),
+    /// Go on with lists of groups and transactions.
+    Listings,
     /// Look at a client's request that waits.
     Request(RequestRef),
     /// A client has waited for what it had used.

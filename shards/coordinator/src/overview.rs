@@ -129,6 +129,12 @@ impl Groups {
         out.push(Output::Answer(asker, Response::Delete(result)));
     }
 
+    /// How many groups a list goes over.
+    #[must_use]
+    pub fn held_count(&self) -> usize {
+        self.held.len()
+    }
+
     /// ListGroups.
     pub(crate) fn list(&self, asker: Asker, filter: &GroupFilter, out: &mut Vec<Output>) {
         let served = self.held.iter().filter(|(name, _)| !self.unserved.contains(*name));

@@ -57,6 +57,15 @@ impl AnyCoordinator {
         }
     }
 
+    /// How many groups or transactional ids it has.
+    #[must_use]
+    pub fn held_count(&self) -> usize {
+        match self {
+            Self::Groups(groups) => groups.held_count(),
+            Self::Transactions(transactions) => transactions.held_count(),
+        }
+    }
+
     /// While it is loaded.
     pub fn replay(&mut self, entry: Entry) {
         match (self, entry) {

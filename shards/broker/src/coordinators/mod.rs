@@ -13,6 +13,7 @@ mod admitted;
 pub mod any;
 mod in_doubt;
 mod journal;
+mod listing;
 pub mod load;
 mod owed;
 pub mod refusal;
@@ -44,6 +45,7 @@ use crate::turn::Turn;
 use any::AnyCoordinator;
 use in_doubt::InDoubt;
 use journal::{Journal, Limits};
+use listing::Listings;
 use load::{Load, PIECE_BYTES_MAX, Read};
 use remote::{Errand, Remote};
 use served::Served;
@@ -144,6 +146,7 @@ pub struct Coordinators {
     in_doubt: InDoubt,
     /// What is asked of other brokers.
     pub remote: Remote,
+    listings: Listings,
     view: View,
     compression: Compression,
     rng: Rng,
@@ -184,6 +187,7 @@ impl Coordinators {
             admission: Admission::new(Patience::of(&node.identity)),
             in_doubt: InDoubt::default(),
             remote: Remote::default(),
+            listings: Listings::default(),
             view: View::new(node),
             compression: journal::compression(node.identity.config.fixed.offsets_topic_compression_codec),
             rng,
@@ -300,6 +304,7 @@ impl Coordinators {
                 return Self::refuse(turn, asker, &question, ErrorCode::CoordinatorLoadInProgress);
             }
             Request::Mark(marker) => self.ended(turn, key, marker),
+            Request::List(_) | Request::ListTransactions(..) => return self.list(turn, asker, key, question),
             Request::CommitInTransaction(_)
                 if self.is_serving(key) && self.must_be_let_in(turn, key, &question) =>
             {

@@ -237,6 +237,7 @@ impl Partitions {
                 seen.last_ms = now.mono.since(self.cleaner.began).as_millis() as u64;
                 let fields = vec![
                     ("partition", DirName::current(&partition.topic, key.partition)),
+                    partition.epoch_field(),
                     ("end", end.0.to_string()),
                     ("before", totals.before.to_string()),
                     ("after", totals.after.to_string()),
@@ -263,6 +264,7 @@ impl Partitions {
                         Some(partition.log.dirt(now.wall, &rules(&partition.config)).0);
                     let fields = vec![
                         ("partition", DirName::current(&partition.topic, key.partition)),
+                        partition.epoch_field(),
                         ("segment", file.base.0.to_string()),
                         ("position", position.to_string()),
                     ];

@@ -249,7 +249,12 @@ impl Partition {
         effects.log(
             Level::Info,
             what,
-            vec![("partition", name), ("was", list(&self.isr.members)), ("isr", list(members))],
+            vec![
+                ("partition", name),
+                ("was", list(&self.isr.members)),
+                ("isr", list(members)),
+                self.epoch_field(),
+            ],
         );
     }
 }

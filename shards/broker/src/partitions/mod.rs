@@ -648,10 +648,23 @@ fn absent(ask: &Ask, error: ErrorCode) -> Answer {
     }
 }
 
+impl Partition {
+    /// Its leader epoch, for a log line; -1 until it is open and has a role.
+    #[must_use]
+    pub fn epoch_field(&self) -> (&'static str, String) {
+        let epoch = match self.role {
+            partition::Role::Leader(epoch) | partition::Role::Follower(_, epoch) => epoch.0,
+            partition::Role::Offline => -1,
+        };
+        ("epoch", epoch.to_string())
+    }
+}
+
 /// The fields of a log line about a hole.
 pub fn damaged(partition: &Partition, hole: &Hole) -> Vec<(&'static str, String)> {
     vec![
         ("partition", DirName::current(&partition.topic, partition.key.partition)),
+        partition.epoch_field(),
         ("from", hole.from.0.to_string()),
         ("end", hole.end.0.to_string()),
         ("segment", hole.segment.0.to_string()),

@@ -661,8 +661,11 @@ impl Partitions {
         partition.fire(&mut self.fired);
         let mut entries = Entries::of(from);
         entries.remove(&partition.topic, key.partition);
-        let fields =
-            vec![("partition", DirName::current(&partition.topic, key.partition)), self.dir_field(to)];
+        let fields = vec![
+            ("partition", DirName::current(&partition.topic, key.partition)),
+            partition.epoch_field(),
+            self.dir_field(to),
+        ];
         effects.log(Level::Info, "a partition lies in another log dir", fields);
         node.send(self.identity.dir_owner(from), Mesh::Checkpoint(Box::new(entries)));
         if let Some(one) = self.moves.under_way.get_mut(&key) {

@@ -63,6 +63,7 @@ impl Partitions {
             ("to", cut.to.0.to_string()),
             ("hw", partition.hw().0.to_string()),
             ("end", partition.log.end().0.to_string()),
+            partition.epoch_field(),
         ];
         effects.log(level, what, fields);
         partition.following.cut = Some(Box::new(cut));

@@ -173,7 +173,7 @@ impl Partitions {
                 self.step(node, key, effects);
             }
             // Not of a partition.
-            Due::Request(_) | Due::Unmute(_) | Due::Coordinator(_) => {}
+            Due::Request(_) | Due::Unmute(_) | Due::Coordinator(_) | Due::Listings => {}
         }
     }
 
@@ -313,8 +313,8 @@ impl Partitions {
         if ahead.is_some() && partition.dated_ahead != ahead {
             let what = "a record dated in the future holds up rolling and retention by time";
             let fields = vec![
-                ("topic", partition.topic.to_string()),
-                ("partition", key.partition.0.to_string()),
+                ("partition", DirName::current(&partition.topic, key.partition)),
+                partition.epoch_field(),
                 ("timestamp", ahead.map_or(0, |(_, timestamp)| timestamp.0).to_string()),
             ];
             effects.log(Level::Warn, what, fields);

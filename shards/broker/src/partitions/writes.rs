@@ -85,7 +85,9 @@ impl Partitions {
                 let what =
                     "more producers than corelog.producers.max: those silent the longest are forgotten";
                 let name = DirName::current(&partition.topic, key.partition);
-                effects.log(Level::Warn, what, vec![("partition", name), ("forgotten", dropped.to_string())]);
+                let fields =
+                    vec![("partition", name), partition.epoch_field(), ("forgotten", dropped.to_string())];
+                effects.log(Level::Warn, what, fields);
             }
             if let Some(plan) = partition.sync_due(now) {
                 self.sync(node, key, plan, effects);

@@ -82,7 +82,10 @@ fn damage_that_is_met_too_late_to_be_said_ends_the_connection_and_is_said_from_t
         let sent = send(&mut rig);
         assert_eq!(records(&mut rig, sent), None);
         assert!(rig.is_closed(sent), "byte {bad}");
-        assert_eq!(rig.lines("records are damaged and cannot be read partition=t-0 from=10 end=11"), 1);
+        assert_eq!(
+            rig.lines("records are damaged and cannot be read partition=t-0 epoch=5 from=10 end=11"),
+            1
+        );
         let sent = send(&mut rig);
         let found = records(&mut rig, sent).expect("as far as it is sound");
         assert_eq!(Batches::new(&found).map_while(Result::ok).count(), 10, "byte {bad}");

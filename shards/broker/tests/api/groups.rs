@@ -467,3 +467,19 @@ fn a_group_without_a_name_is_refused_as_such_before_there_is_a_coordinator() {
         assert_eq!(answer.error_code, ErrorCode::InvalidGroupId.code(), "version {version}");
     }
 }
+
+#[test]
+fn many_groups_are_listed_over_several_turns() {
+    let mut rig = Rig::shards(&[]);
+    rig.topic("__consumer_offsets", OFFSETS, 4);
+    rig.topic("t", TOPIC, 1);
+    for number in 0..1_500 {
+        let sent = commit(&mut rig, &format!("g{number}"), &[1]);
+        assert_eq!(codes(&mut rig, sent), "0:0");
+    }
+    let lists = [(); 2].map(|()| rig.send(5, &ListGroupsRequest::default()));
+    assert!(rig.answer(lists[0]).is_none());
+    assert_eq!(committed(&mut rig, &["g7"]), "g7=1,-1", "others are served meanwhile");
+    rig.pass(10);
+    assert_eq!(lists.map(|sent| rig.answer(sent).map(|answer| answer.groups.len())), [Some(1_500); 2]);
+}

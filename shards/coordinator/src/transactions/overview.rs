@@ -53,6 +53,12 @@ impl Transactions {
         }
     }
 
+    /// How many ids a list goes over.
+    #[must_use]
+    pub fn held_count(&self) -> usize {
+        self.held.len()
+    }
+
     /// ListTransactions, of all ids here.
     pub(super) fn list(
         &self,

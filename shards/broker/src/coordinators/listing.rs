@@ -1,0 +1,59 @@
+//! ListGroups and ListTransactions ask all coordinators of a core at once, and each goes over all that it holds. Where that is much,
+//! they take turns: one partition's coordinator is the least that is asked, and the next one waits for the next millisecond.
+//!
+//! Invariant: while a question waits, the timer runs.
+
+use std::collections::VecDeque;
+
+use protocol::{ErrorCode, Mono};
+
+use super::{Coordinators, Question, State};
+use crate::mesh::{Asker, PartitionKey};
+use crate::timer::Due;
+use crate::turn::Turn;
+
+/// When so many groups or transactional ids have been looked at, others have their turn.
+const SLICE_COUNT: usize = 1_000;
+/// Whoever comes behind so many questions is told to come again.
+const WAITING_COUNT_MAX: usize = 10_000;
+
+/// See the module's comment.
+#[derive(Default)]
+pub struct Listings {
+    waiting: VecDeque<(Asker, PartitionKey, Question)>,
+    looked_at: usize,
+    /// When `looked_at` begins anew.
+    next_slice: Mono,
+}
+
+impl Coordinators {
+    /// Somebody asks for all that a coordinator holds.
+    pub(super) fn list(&mut self, turn: &mut Turn<'_>, asker: Asker, key: PartitionKey, question: Question) {
+        let waiting = &mut self.listings.waiting;
+        if waiting.len() >= WAITING_COUNT_MAX {
+            return Self::refuse(turn, asker, &question, ErrorCode::CoordinatorLoadInProgress);
+        }
+        waiting.push_back((asker, key, question));
+        if waiting.len() == 1 {
+            self.list_on(turn);
+        }
+    }
+
+    /// Asks as many as may be asked now.
+    pub fn list_on(&mut self, turn: &mut Turn<'_>) {
+        if self.listings.next_slice <= turn.now.mono {
+            (self.listings.looked_at, self.listings.next_slice) = (0, turn.now.mono.after_ms(1));
+        }
+        while self.listings.looked_at < SLICE_COUNT
+            && let Some((asker, key, question)) = self.listings.waiting.pop_front()
+        {
+            if let Some(State::Serving(served)) = self.hosts.get(&key).map(|host| &host.state) {
+                self.listings.looked_at += served.coordinator().held_count();
+            }
+            self.ask_here(turn, asker, key, question);
+        }
+        if !self.listings.waiting.is_empty() {
+            turn.node.timers.insert(self.listings.next_slice, Due::Listings);
+        }
+    }
+}
