@@ -112,6 +112,8 @@ pub struct Conn {
     pub listener: Option<ListenerId>,
     /// Who is at the other end.
     pub address: SocketAddr,
+    /// A larger frame ends it.
+    frame_size_max: usize,
     /// Something was, or may be, there to read.
     pub readable: bool,
     /// The other side has finished: read until that is seen.
@@ -164,6 +166,7 @@ impl Conn {
         socket: OwnedFd,
         listener: Option<ListenerId>,
         address: SocketAddr,
+        frame_size_max: usize,
         now: Mono,
     ) -> Self {
         Self {
@@ -171,6 +174,7 @@ impl Conn {
             socket,
             listener,
             address,
+            frame_size_max,
             readable: false,
             hung_up: false,
             writable: true,
@@ -234,7 +238,6 @@ impl Conn {
         &mut self,
         backend: &mut B,
         buffers: &mut Buffers,
-        frame_size_max: usize,
         frames_max: usize,
         events: &mut Vec<Event>,
     ) -> Received {
@@ -245,7 +248,7 @@ impl Conn {
                 outcome => self.readable = outcome == Received::More,
             }
         }
-        let split = self.split(frame_size_max, frames_max, events);
+        let split = self.split(self.frame_size_max, frames_max, events);
         if self.buffer.as_ref().is_some_and(|buffer| buffer.bytes.is_empty())
             && let Some(buffer) = self.buffer.take()
         {

@@ -34,15 +34,15 @@ impl Dialer {
     }
 
     /// Begins an attempt.
-    pub fn dial(&self, token: Token, address: Arc<Address>, timeout: Duration) {
+    pub fn dial(&self, token: Token, address: Arc<Address>, timeout: Duration, frame_size_max: usize) {
         let has_room = Arc::strong_count(&self.attempts) <= ATTEMPTS_COUNT_MAX;
         let (inbox, attempt) = (Arc::clone(&self.inbox), Arc::clone(&self.attempts));
         let work = move || {
-            inbox.put(Command::Dialed { token, result: connect(&address, timeout) });
+            inbox.put(Command::Dialed { token, frame_size_max, result: connect(&address, timeout) });
             drop(attempt);
         };
         if !has_room || std::thread::Builder::new().name("dialer".to_owned()).spawn(work).is_err() {
-            self.inbox.put(Command::Dialed { token, result: Err(DialError::Unreachable) });
+            self.inbox.put(Command::Dialed { token, frame_size_max, result: Err(DialError::Unreachable) });
         }
     }
 }

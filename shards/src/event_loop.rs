@@ -209,9 +209,16 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 Command::Open { socket, listener, address } => {
                     self.sockets.open(socket, listener, address, self.now.mono, backend, events);
                 }
-                Command::Dialed { token, result } => {
+                Command::Dialed { token, frame_size_max, result } => {
                     let result = result.and_then(|(socket, address)| {
-                        let conn = self.sockets.insert(socket, None, address, self.now.mono, backend);
+                        let conn = self.sockets.insert(
+                            socket,
+                            None,
+                            address,
+                            frame_size_max,
+                            self.now.mono,
+                            backend,
+                        );
                         conn.ok_or(DialError::Unreachable)
                     });
                     events.push(Event::Dialed { token, result });

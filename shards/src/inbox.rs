@@ -19,7 +19,7 @@ pub enum Command {
     /// Serve this connection.
     Open { socket: OwnedFd, listener: ListenerId, address: SocketAddr },
     /// A connection to another node is made, or is not.
-    Dialed { token: Token, result: Result<(OwnedFd, SocketAddr), DialError> },
+    Dialed { token: Token, frame_size_max: usize, result: Result<(OwnedFd, SocketAddr), DialError> },
     /// The number of a listener belongs to that name from now on.
     Listens { listener: ListenerId, name: String },
     /// It listens there no more: close what came in by it.

@@ -31,8 +31,13 @@ impl<M: Machine, B: Backend> Loop<M, B> {
     fn perform_one(&mut self, effect: Effect) {
         let now = self.now.mono;
         match effect {
-            Effect::Dial { token, address, timeout_ms } => {
-                self.dialer.dial(token, address, Duration::from_millis(timeout_ms.unsigned_abs()));
+            Effect::Dial { token, address, timeout_ms, frame_size_max } => {
+                self.dialer.dial(
+                    token,
+                    address,
+                    Duration::from_millis(timeout_ms.unsigned_abs()),
+                    frame_size_max,
+                );
             }
             Effect::Send { conn, from, len } => {
                 let from = from as usize;

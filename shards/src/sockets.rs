@@ -124,8 +124,6 @@ pub struct Sockets {
     pub closed_short_file: u64,
 }
 
-/// How much larger than a request the answer of another node may be: a fetch brings many batches.
-const ANSWER_EXCESS_SIZE_MAX: usize = 128 << 20;
 /// Connections read from in one turn.
 const READS_PER_TURN_MAX: usize = 64;
 /// Connections of a closed listener that end in one turn.
@@ -194,7 +192,9 @@ impl Sockets {
         backend: &mut B,
         events: &mut Vec<Event>,
     ) {
-        let Some(conn) = self.insert(socket, Some(listener), address, now, backend) else {
+        let Some(conn) =
+            self.insert(socket, Some(listener), address, self.limits.request_size_max, now, backend)
+        else {
             // Nobody has heard of it yet, so it goes without an event.
             return self.release(listener, address.ip());
         };
@@ -212,10 +212,11 @@ impl Sockets {
         socket: OwnedFd,
         listener: Option<ListenerId>,
         address: SocketAddr,
+        frame_size_max: usize,
         now: Mono,
         backend: &mut B,
     ) -> Option<ConnId> {
-        let id = self.table.insert(|id| Conn::new(id, socket, listener, address, now));
+        let id = self.table.insert(|id| Conn::new(id, socket, listener, address, frame_size_max, now));
         let conn = self.table.get(id).expect("inserted in the line above");
         if backend.watch(WatchKey(id.0), conn.socket.as_fd()).is_err() {
             self.table.remove(id);
@@ -289,7 +290,6 @@ impl Sockets {
         self.feed_starved(over);
         // The more there are, the less each hands over before the next has its turn.
         let frames_max = (FRAMES_PER_ROUND / self.to_read.len().max(1)).max(1);
-        let request_size_max = self.limits.request_size_max;
         let (mut reads, mut moved) = (0, 0);
         for _ in 0..self.to_read.len() {
             if reads == READS_PER_TURN_MAX {
@@ -322,8 +322,7 @@ impl Sockets {
                 }
             }
             let frames_before = events.len();
-            let size_max = request_size_max + if is_dialed { ANSWER_EXCESS_SIZE_MAX } else { 0 };
-            let outcome = conn.receive(backend, &mut self.buffers, size_max, frames_max, events);
+            let outcome = conn.receive(backend, &mut self.buffers, frames_max, events);
             conn.active_at = now;
             moved += conn.moved;
             if let Some(listener) = conn.listener {

@@ -34,8 +34,8 @@ pub enum Lane {
 
 /// Something to be done.
 pub enum Effect {
-    /// Connect to another node; ends in `Dialed`.
-    Dial { token: Token, address: Arc<Address>, timeout_ms: i64 },
+    /// Connect to another node; ends in `Dialed`. The time to look its name up does not count. A larger frame from it closes the connection.
+    Dial { token: Token, address: Arc<Address>, timeout_ms: i64, frame_size_max: usize },
     /// Queue `effects.bytes[from .. from + len]` for the connection.
     Send { conn: ConnId, from: u32, len: u32 },
     /// Queue a range of a file for the connection, straight from the page cache. A range that comes up short closes the

@@ -39,13 +39,15 @@ impl Call {
     }
 }
 
-/// How long a link waits.
-pub struct Timeouts {
+/// How long a link waits, and for how much.
+pub struct Limits {
     /// For a request's turn, and as long again for its answer.
     pub request_ms: i64,
-    /// For a connection and the peer's versions; doubled with every failure in a row (KIP-601).
+    /// For a connection; doubled with every failure in a row (KIP-601).
     pub setup_ms: i64,
     pub setup_ms_max: i64,
+    /// Answers are read whatever clients hold of the node's memory.
+    pub frame_size_max: usize,
 }
 
 enum State {
@@ -54,7 +56,6 @@ enum State {
     },
     Dialing {
         token: Token,
-        deadline: Mono,
     },
     /// ApiVersions is in flight.
     Greeting {
@@ -78,7 +79,7 @@ pub struct Link {
     address: Arc<Address>,
     api: ApiKey,
     client_id: String,
-    timeouts: Timeouts,
+    limits: Limits,
     state: State,
     versions: Versions,
     queue: VecDeque<Call>,
@@ -88,12 +89,12 @@ pub struct Link {
 }
 
 impl Link {
-    pub fn new(node: BrokerId, address: Arc<Address>, api: ApiKey, timeouts: Timeouts) -> Self {
+    pub fn new(node: BrokerId, address: Arc<Address>, api: ApiKey, limits: Limits) -> Self {
         Self {
             address,
             api,
             client_id: format!("node-{node}"),
-            timeouts,
+            limits,
             state: State::Down { retry_at: Mono(0) },
             versions: Versions::default(),
             queue: VecDeque::new(),
@@ -128,7 +129,7 @@ impl Link {
 
     /// Does what can be done now. Says when it is to be called again at the latest.
     pub fn advance(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) -> Mono {
-        let request_ms = self.timeouts.request_ms;
+        let request_ms = self.limits.request_ms;
         let expiry = |call: &Call| call.asked_at.after_ms(request_ms);
         while let Some(call) = self.queue.pop_front_if(|call| expiry(call) <= now) {
             call.answer(Err(PeerError::Unreachable), effects);
@@ -137,14 +138,16 @@ impl Link {
             match self.state {
                 State::Down { retry_at } if self.queue.is_empty() => break retry_at.after_ms(UNUSED_MS),
                 State::Down { retry_at } if now < retry_at => break retry_at,
-                State::Down { .. } => self.dial(now, node, effects),
+                State::Down { .. } => self.dial(node, effects),
                 State::Idle { conn } => match self.queue.pop_front() {
                     Some(call) => self.send(now, conn, call, effects),
+                    // It was a look at a node that somebody wants to make a voter.
+                    None if self.api == ApiKey::ApiVersions => self.disconnect(now, effects),
                     None => break Mono::NEVER,
                 },
-                State::Dialing { deadline, .. }
-                | State::Greeting { deadline, .. }
-                | State::InFlight { deadline, .. } => {
+                // The edge keeps the time. A slow name server may take longer, and what it finds serves the next request.
+                State::Dialing { .. } => break Mono::NEVER,
+                State::Greeting { deadline, .. } | State::InFlight { deadline, .. } => {
                     if now < deadline {
                         break deadline;
                     }
@@ -156,7 +159,7 @@ impl Link {
     }
 
     pub fn on_dialed(&mut self, now: Mono, result: Result<ConnId, DialError>, effects: &mut Effects) {
-        let State::Dialing { deadline, .. } = self.state else { return };
+        let deadline = now.after_ms(self.limits.setup_ms_max.max(1));
         match result {
             Ok(conn) => {
                 let from = effects.bytes.len();
@@ -200,12 +203,17 @@ impl Link {
         self.disconnect(Mono::NEVER, effects);
     }
 
-    fn dial(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
-        let doubled = self.timeouts.setup_ms.saturating_mul(1 << self.failures_count.min(16));
-        let timeout_ms = doubled.min(self.timeouts.setup_ms_max).max(1);
+    fn dial(&mut self, node: &mut Node, effects: &mut Effects) {
+        let doubled = self.limits.setup_ms.saturating_mul(1 << self.failures_count.min(16));
+        let timeout_ms = doubled.min(self.limits.setup_ms_max).max(1);
         let token = node.token(Issuer::Links);
-        effects.push(Effect::Dial { token, address: Arc::clone(&self.address), timeout_ms });
-        self.state = State::Dialing { token, deadline: now.after_ms(timeout_ms) };
+        effects.push(Effect::Dial {
+            token,
+            address: Arc::clone(&self.address),
+            timeout_ms,
+            frame_size_max: self.limits.frame_size_max,
+        });
+        self.state = State::Dialing { token };
     }
 
     fn send(&mut self, now: Mono, conn: ConnId, call: Call, effects: &mut Effects) {
@@ -214,7 +222,7 @@ impl Link {
         match wire::put_request(out, &self.versions, self.correlation_id, &self.client_id, &call.request) {
             Some(sent) => {
                 effects.send_since(conn, from);
-                let deadline = now.after_ms(self.timeouts.request_ms);
+                let deadline = now.after_ms(self.limits.request_ms);
                 self.state = State::InFlight { conn, sent, deadline, call };
             }
             None => {

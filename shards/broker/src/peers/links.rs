@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use protocol::{ApiKey, BrokerId, Map, Mono, Offset};
 
-use super::link::{Call, Link, Timeouts};
+use super::link::{Call, Limits, Link};
 use super::{Address, Peer, PeerError, PeerRequest};
 use crate::effect::{Effect, Effects};
 use crate::event::{ConnId, CoreId, Event, Issuer, Token};
@@ -22,6 +22,11 @@ use crate::node::Node;
 
 /// Links of a core at most. Whoever reaches the controller's listener can name addresses.
 const LINKS_COUNT_MAX: usize = 4096;
+
+/// The answer to a vote, and the like.
+const SMALL_SIZE_MAX: usize = 16 << 10;
+/// How much larger than a request any other answer may be: a fetch brings many batches.
+const EXCESS_SIZE_MAX: usize = 128 << 20;
 
 /// Who is at the other end of a link.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -189,7 +194,7 @@ impl Links {
             return call.answer(Err(PeerError::Unreachable), effects);
         };
         let link = self.links.entry(route).or_insert_with_key(|route| {
-            Link::new(node.identity.id, Arc::clone(&route.address), api, timeouts(node, route.remote, api))
+            Link::new(node.identity.id, Arc::clone(&route.address), api, limits(node, route.remote, api))
         });
         link.push(call, effects);
         self.deadline = self.deadline.min(link.advance(now, node, effects));
@@ -221,7 +226,7 @@ fn broker(node: &Node, id: BrokerId) -> Option<(Remote, Arc<Address>)> {
     Some((Remote::Broker(id, broker.epoch), Arc::new(address)))
 }
 
-fn timeouts(node: &Node, remote: Remote, api: ApiKey) -> Timeouts {
+fn limits(node: &Node, remote: Remote, api: ApiKey) -> Limits {
     let fixed = &node.identity.config.fixed;
     let request_ms = match (remote, api) {
         (Remote::Voter, _) => node.identity.raft.request_timeout_ms,
@@ -230,7 +235,12 @@ fn timeouts(node: &Node, remote: Remote, api: ApiKey) -> Timeouts {
         (_, ApiKey::BrokerHeartbeat) => i64::from(fixed.broker_session_timeout_ms) / 2,
         _ => i64::from(fixed.request_timeout_ms),
     };
-    Timeouts {
+    let frame_size_max = match (remote, api) {
+        (Remote::Voter, api) if !matches!(api, ApiKey::Fetch | ApiKey::FetchSnapshot) => SMALL_SIZE_MAX,
+        _ => fixed.socket_request_max_bytes.max(0) as usize + EXCESS_SIZE_MAX,
+    };
+    Limits {
+        frame_size_max,
         request_ms,
         setup_ms: fixed.socket_connection_setup_timeout_ms,
         setup_ms_max: fixed.socket_connection_setup_timeout_max_ms.min(request_ms),

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use protocol::client::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
 use protocol::client::default_principal_data::DefaultPrincipalData;
 use protocol::client::envelope::{EnvelopeRequest, EnvelopeResponse};
+use protocol::client::update_features::UpdateFeaturesResponse;
 use protocol::header::{put_request_header, read_response_header};
 use protocol::{ApiKey, ErrorCode, Message, Reader, Request, client};
 
@@ -146,6 +147,14 @@ fn convert(key: ApiKey, side: Side, body: Bytes, from: i16, to: i16) -> Option<B
     if from == to {
         return Some(body);
     }
+    if let (ApiKey::UpdateFeatures, Side::Response) = (key, side) {
+        // Version 2 has one error for all features.
+        let mut response = UpdateFeaturesResponse::decode(&mut Reader::new(&body), from).ok()?;
+        if let Some(row) = std::mem::take(&mut response.results).into_iter().find(|row| row.error_code != 0) {
+            (response.error_code, response.error_message) = (row.error_code, row.error_message);
+        }
+        return encode(&response, to);
+    }
     macro_rules! by_api {
         ($($module:ident::$request:ident from $oldest:literal,)*) => {
             $(if key == client::$module::$request::KEY && from.min(to) >= $oldest {
@@ -165,6 +174,7 @@ fn convert(key: ApiKey, side: Side, body: Bytes, from: i16, to: i16) -> Option<B
         fetch::FetchRequest from 15,
         fetch_snapshot::FetchSnapshotRequest from 0,
         list_offsets::ListOffsetsRequest from 4,
+        update_features::UpdateFeaturesRequest from 1,
         vote::VoteRequest from 0,
         write_txn_markers::WriteTxnMarkersRequest from 1,
     }
@@ -183,4 +193,56 @@ fn encode<'a>(message: &impl Message<'a>, version: i16) -> Option<Bytes> {
     let mut body = Vec::new();
     message.encode(&mut body, version).ok()?;
     Some(body.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::client::update_features::{UpdatableFeatureResult, UpdateFeaturesRequest};
+    use protocol::client::vote::{RequestPartitionData, RequestTopicData, VoteRequest};
+    use protocol::header::put_response_header;
+
+    use super::*;
+
+    /// Puts a request to a peer that serves it up to that version.
+    fn send<'a, Q: Request<'a>>(request: &Q, max_version: i16) -> Option<(Sent, PeerRequest)> {
+        let (key, version) = (Q::KEY.code(), Q::MAX_VERSION);
+        let request = PeerRequest { key, version, body: encode(request, version).unwrap(), client: None };
+        let versions = Versions(vec![ApiVersion { api_key: key, min_version: 0, max_version }]);
+        Some((put_request(&mut Vec::new(), &versions, 7, "me", &request)?, request))
+    }
+
+    fn frame<'a>(sent: Sent, response: &impl Message<'a>) -> Bytes {
+        let mut frame = Vec::new();
+        put_response_header(&mut frame, sent.key, sent.version, sent.correlation_id);
+        response.encode(&mut frame, sent.version).unwrap();
+        frame.into()
+    }
+
+    #[test]
+    fn a_pre_vote_never_reaches_an_older_peer_as_a_vote() {
+        let version = |pre_vote, max_version| {
+            let partitions = vec![RequestPartitionData { pre_vote, ..Default::default() }];
+            let topics = vec![RequestTopicData { partitions, ..Default::default() }];
+            send(&VoteRequest { topics, ..Default::default() }, max_version).map(|(sent, _)| sent.version)
+        };
+        assert_eq!([version(true, 9), version(false, 1), version(true, 1)], [Some(2), Some(1), None]);
+    }
+
+    #[test]
+    fn what_an_older_controller_says_of_one_feature_is_said_of_all() {
+        let (sent, request) = send(&UpdateFeaturesRequest::default(), 1).unwrap();
+        let results = vec![UpdatableFeatureResult { error_code: 95, ..Default::default() }];
+        let frame = frame(sent, &UpdateFeaturesResponse { results, ..Default::default() });
+        let body = read_response(sent, &request, &frame).unwrap().unwrap();
+        assert_eq!(UpdateFeaturesResponse::decode(&mut Reader::new(&body), 2).unwrap().error_code, 95);
+    }
+
+    #[test]
+    fn a_frame_that_is_cut_or_of_another_request_is_no_answer() {
+        let (sent, request) = send(&UpdateFeaturesRequest::default(), 1).unwrap();
+        let frame = frame(sent, &UpdateFeaturesResponse::default());
+        assert!(read_response(sent, &request, &frame).is_some());
+        assert!(read_response(Sent { correlation_id: 8, ..sent }, &request, &frame).is_none());
+        assert!((0..frame.len()).all(|len| read_response(sent, &request, &frame.slice(..len)).is_none()));
+    }
 }

@@ -114,7 +114,12 @@ impl Probes {
             let token = node.token(Issuer::Quorum);
             probe.dial = Some(token);
             probe.next = probe.pauses_ms.split_off_first().map_or(Mono::NEVER, |ms| now.after_ms(*ms));
-            effects.push(Effect::Dial { token, address: Arc::clone(&probe.address), timeout_ms: 1_000 });
+            effects.push(Effect::Dial {
+                token,
+                address: Arc::clone(&probe.address),
+                timeout_ms: 1_000,
+                frame_size_max: 0,
+            });
         }
     }
 }
