@@ -22,6 +22,9 @@ pub const PARKED_FETCHES_MAX: usize = 4096;
 pub const OBSERVERS_MAX: usize = 4096;
 /// A follower that should change its entry in the voter set asks the leader this often.
 pub const UPDATE_VOTER_PERIOD_MS: i64 = 3000;
+/// How far one request may raise the epoch, so that nobody can use all epochs up with it. A voter that is further behind learns
+/// the epoch from the answers to its own requests.
+pub const EPOCH_STEP_MAX: i32 = 1000;
 /// Followers that know their leader to be gone stand for election this far apart, so that they do not split the votes.
 pub const SUCCESSION_STEP_MS: i64 = 75;
 
@@ -119,6 +122,16 @@ impl RaftConfig {
         };
         self.static_voters = VoterSet::new(voters.iter().map(voter).collect());
         self
+    }
+
+    /// Whether `controller.quorum.bootstrap.servers` names anybody but this node.
+    #[must_use]
+    pub fn names_others(&self) -> bool {
+        let is_own = |(host, port): &(String, u16)| {
+            let is_here = matches!(host.as_str(), "localhost" | "127.0.0.1");
+            self.endpoints.list().iter().any(|own| own.port == *port && (is_here || own.host == *host))
+        };
+        !self.bootstrap_servers.iter().all(is_own)
     }
 
     /// This replica.

@@ -8,7 +8,7 @@
 
 use protocol::{BrokerId, LeaderEpoch, Mono, Now};
 
-use crate::config::UPDATE_VOTER_PERIOD_MS;
+use crate::config::{EPOCH_STEP_MAX, UPDATE_VOTER_PERIOD_MS};
 use crate::event::{Fault, RaftEffect, RaftEffects};
 use crate::message::{BeginQuorumEpoch, Code, EndQuorumEpoch, Request, Response, Standing, Vote, code};
 use crate::quorum_state::Election;
@@ -162,13 +162,15 @@ impl Raft {
             Some(code::INVALID_REQUEST)
         } else if epoch > self.election.epoch && !self.may_begin_epochs(sender) {
             Some(code::INCONSISTENT_VOTER_SET)
+        } else if epoch.0 - self.election.epoch.0 > EPOCH_STEP_MAX {
+            Some(code::INVALID_REQUEST)
         } else {
             None
         }
     }
 
     /// Whether that node can have begun an epoch this one knows nothing of. None but this node can while it votes alone:
-    /// every change of the voters needs it. Static voters are known for good; others may have changed meanwhile.
+    /// every change of the voters needs it. Static voters are those of the settings; others may have changed meanwhile.
     fn may_begin_epochs(&self, sender: BrokerId) -> bool {
         let voters = self.voters();
         let is_fixed = self.kraft_version() == 0 && !voters.list().is_empty();
@@ -191,7 +193,7 @@ impl Raft {
     pub(crate) fn common(&mut self, now: Now, at: &Standing, fx: &mut RaftEffects) -> Option<bool> {
         let leader = (at.leader.0 >= 0).then_some(at.leader);
         if at.epoch < self.election.epoch || at.error == code::UNKNOWN_LEADER_EPOCH {
-            return Some(true);
+            return Some(false);
         }
         if at.epoch > self.election.epoch
             || at.error == code::FENCED_LEADER_EPOCH
@@ -199,7 +201,8 @@ impl Raft {
         {
             return Some(self.maybe_transition(now, leader, at.epoch, at.endpoints.clone(), fx));
         }
-        if leader.is_some() && self.election.leader.is_none() {
+        // After a start the leader may be known, but not where it listens.
+        if leader.is_some() && self.leader_endpoints.is_empty() {
             // The answer may be used at once, so that an observer finds the leader and reads from it in one go.
             if !self.maybe_transition(now, leader, at.epoch, at.endpoints.clone(), fx) {
                 return Some(false);
@@ -208,7 +211,7 @@ impl Raft {
         }
         match at.error {
             code::BROKER_NOT_AVAILABLE => Some(false),
-            code::INVALID_VOTER_KEY => Some(true),
+            code::INVALID_VOTER_KEY => Some(false),
             code::INVALID_REQUEST => {
                 fx.push(RaftEffect::Fault(Fault::UnexpectedError { code: at.error }));
                 Some(false)

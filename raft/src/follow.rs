@@ -180,7 +180,7 @@ impl Raft {
             return good && fetched.at.error == code::NONE;
         }
         if !matches!(self.role, Role::Follower(_)) {
-            return true;
+            return false;
         }
         if fetched.at.error != code::NONE {
             fx.push(RaftEffect::Fault(Fault::UnexpectedError { code: fetched.at.error }));
@@ -300,7 +300,7 @@ impl Raft {
         fx: &mut RaftEffects,
     ) -> bool {
         if let Some(good) = self.common(now, &piece.at, fx) {
-            return good;
+            return good && piece.at.error == code::NONE;
         }
         let Role::Follower(follower) = &mut self.role else { return true };
         let Some(mut download) = follower.download.take() else { return true };

@@ -81,6 +81,14 @@ pub fn read(text: &[u8]) -> Result<Election, QuorumStateError> {
     })
 }
 
+/// The static voters that the file names; none with `kraft.version` 1.
+#[must_use]
+pub fn static_voters(text: &[u8]) -> Vec<BrokerId> {
+    let value: Value = serde_json::from_slice(text).unwrap_or_default();
+    let id = |voter: &Value| i32::try_from(voter["voterId"].as_i64()?).ok().map(BrokerId);
+    value["currentVoters"].as_array().into_iter().flatten().filter_map(id).collect()
+}
+
 /// The file's content for `election`, in the form that `kraft_version` asks for.
 #[must_use]
 pub fn write(election: &Election, kraft_version: i16, voters: &VoterSet) -> String {

@@ -106,7 +106,7 @@ impl Raft {
             fx.push(RaftEffect::Fault(Fault::LastEpoch));
             stored = Election::NONE;
         }
-        let peers = Peers::new(config.request_timeout_ms, config.retry_backoff_ms);
+        let peers = Peers::new(config.request_timeout_ms, config.retry_backoff_ms.max(1));
         let mut raft = Self {
             committed: log.latest_snapshot().map_or(Offset::ZERO, |id| id.end),
             config,

@@ -16,7 +16,7 @@ use crate::event::{Peer, RaftEffect, RaftEffects, RequestToken};
 use crate::message::{AddVoter, Code, RemoveVoter, Request, Response, UpdateVoter, VoterChange, code};
 use crate::peers::Readiness;
 use crate::raft::{ProposeError, Proposed, Raft};
-use crate::role::{Change, Role, Stage};
+use crate::role::{Change, Replica, Role, Stage};
 use crate::types::{Voter, VoterSet};
 
 /// A replica counts as caught up, so that it may vote, if it was once and has fetched within this time.
@@ -163,6 +163,19 @@ impl Raft {
             }
             Ok(Some(_)) => {}
         }
+        let recent = now.wall.0.saturating_sub(CAUGHT_UP_WITHIN_MS);
+        let is_caught_up = |replica: &Replica| {
+            replica.key == voter.key && replica.last_caught_up.0 > 0 && replica.last_fetch.0 > recent
+        };
+        if !self.leader().is_some_and(|leader| leader.observers.iter().any(is_caught_up)) {
+            return refused(code::REQUEST_TIMED_OUT, "The new voter is lagging behind");
+        }
+        // That voter would answer in its place, and nobody would reach the new one for a vote.
+        let listener = &self.config.listener;
+        if self.voters().list().iter().any(|old| old.endpoints.get(listener) == voter.endpoints.get(listener))
+        {
+            return refused(code::INVALID_REQUEST, "Another voter has the endpoint of the new one");
+        }
         match self.peers.readiness(now.mono, peer.id) {
             Readiness::Ready | Readiness::TimedOut => {}
             _ => return refused(code::REQUEST_TIMED_OUT, "The new voter can not be asked now"),
@@ -176,7 +189,7 @@ impl Raft {
         None
     }
 
-    /// The new voter has said what it runs: if that is enough and it is caught up, it is made a voter.
+    /// The new voter has said what it runs: if that is enough, it is made a voter.
     pub(crate) fn on_api_versions(
         &mut self,
         now: Now,
@@ -202,14 +215,6 @@ impl Raft {
             end_change(change, code::INVALID_REQUEST, message, fx);
             return true;
         };
-        let recent = now.wall.0.saturating_sub(CAUGHT_UP_WITHIN_MS);
-        let caught_up = leader.observers.iter().any(|replica| {
-            replica.key == voter.key && replica.last_caught_up.0 > 0 && replica.last_fetch.0 > recent
-        });
-        if !caught_up {
-            end_change(change, code::REQUEST_TIMED_OUT, Some("The new voter is lagging behind"), fx);
-            return true;
-        }
         let voter = Voter { kraft_version_min: min, kraft_version_max: max, ..voter.clone() };
         let ack_now = !ack_when_committed;
         let Some(set) = set.added(voter) else {

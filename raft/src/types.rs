@@ -63,8 +63,17 @@ pub struct Endpoint {
 }
 
 /// The listeners of one controller; cheap to clone.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Eq, Debug, Default)]
 pub struct Endpoints(Option<Arc<[Endpoint]>>);
+
+/// In any order: Kafka writes them in that of a hash map.
+impl PartialEq for Endpoints {
+    fn eq(&self, other: &Self) -> bool {
+        let (ours, theirs) = (self.list(), other.list());
+        let covers = |all: &[Endpoint], some: &[Endpoint]| some.iter().all(|one| all.contains(one));
+        ours.len() == theirs.len() && covers(ours, theirs) && covers(theirs, ours)
+    }
+}
 
 impl Endpoints {
     /// No listener known.

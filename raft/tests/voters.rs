@@ -16,6 +16,8 @@ fn a_voter_change_is_one_record_and_counts_from_the_log_on() {
          remove voter=1
          add voter=2
          fetch from=2 epoch=1 at=1:4
+         add voter=2 at=1 port=1111
+         add voter=2
          add voter=2
          versions from=2 min=0 max=1
          propose 1
@@ -44,11 +46,15 @@ fn a_voter_change_is_one_record_and_counts_from_the_log_on() {
             > remove voter=1
               reply 3 error 127 The replica is not a voter, or the last one
             > add voter=2
-              send 2 ApiVersions
+              reply 4 error 7 The new voter is lagging behind
             > fetch from=2 epoch=1 at=1:4
               reply 5 epoch 1 leader 1 hw 4
+            > add voter=2 at=1 port=1111
+              reply 6 error 42 Another voter has the endpoint of the new one
             > add voter=2
-              reply 6 error 7 Another change of the voters is in progress
+              send 2 ApiVersions
+            > add voter=2
+              reply 8 error 7 Another change of the voters is in progress
             > versions from=2 min=0 max=1
               append at 4: epoch 1 to 5, Voters [1, 2]
               sync
@@ -59,12 +65,12 @@ fn a_voter_change_is_one_record_and_counts_from_the_log_on() {
               sync
             > fetch from=2 epoch=1 at=1:6
               committed to 5
-              reply 4 error 0 -
-              reply 7 epoch 1 leader 1 hw 5
+              reply 7 error 0 -
+              reply 9 epoch 1 leader 1 hw 5
             > remove voter=2
               append at 6: epoch 1 to 7, Voters [1]
             > fetch from=2 epoch=1 at=1:6
-              reply 9 epoch 1 leader 1 hw 5 records 6..7
+              reply 11 epoch 1 leader 1 hw 5 records 6..7
             > sync
               committed to 6
               sync
@@ -230,5 +236,60 @@ fn a_single_voter_leaves_even_the_last_epoch() {
           leader of epoch 2147483647: none
           sync
     "#]],
+    );
+}
+
+#[test]
+fn no_request_uses_the_epochs_up_and_an_answer_teaches_any() {
+    check(
+        "start voters=3 me=1 epoch=4 leader=2
+         vote from=3 epoch=2147483647 last=4:9
+         begin from=3 epoch=5000
+         fetched from=2 epoch=5000 leader=3 error=74",
+        &expect![[r#"
+            > start voters=3 me=1 epoch=4 leader=2
+              write quorum-state: epoch 4 leader 2 voted none
+              send 2 fetch epoch 4 at 0:0 hw -1
+              leader of epoch 4: 2
+            > vote from=3 epoch=2147483647 last=4:9
+              reply 1 rejected error 42 epoch 4 leader 2
+            > begin from=3 epoch=5000
+              reply 2 error 42 epoch 4 leader 2
+            > fetched from=2 epoch=5000 leader=3 error=74
+              write quorum-state: epoch 5000 leader 3 voted none
+              send 3 fetch epoch 5000 at 0:0 hw -1
+              leader of epoch 5000: 3
+        "#]],
+    );
+}
+
+#[test]
+fn voters_whose_leader_does_not_listen_stand_one_after_the_other() {
+    check(
+        "start voters=3 me=3 epoch=4 leader=1
+         fetched from=1 epoch=4 hw=0
+         vote from=2 epoch=4 last=4:9 pre
+         unreachable from=1
+         vote from=2 epoch=4 last=4:9 pre
+         tick 149
+         tick 1",
+        &expect![[r#"
+            > start voters=3 me=3 epoch=4 leader=1
+              write quorum-state: epoch 4 leader 1 voted none
+              send 1 fetch epoch 4 at 0:0 hw -1
+              leader of epoch 4: 1
+            > fetched from=1 epoch=4 hw=0
+              send 1 fetch epoch 4 at 0:0 hw 0
+            > vote from=2 epoch=4 last=4:9 pre
+              reply 1 rejected epoch 4 leader 1
+            > unreachable from=1
+              send 2 fetch epoch 4 at 0:0 hw 0
+            > vote from=2 epoch=4 last=4:9 pre
+              reply 2 granted epoch 4 leader 1
+            > tick 149
+            > tick 1
+              send 1 pre-vote epoch 4 last 0:0
+              send 2 pre-vote epoch 4 last 0:0
+        "#]],
     );
 }

@@ -71,10 +71,13 @@ pub fn run(file: &str, is_forced: bool) -> Result<String, String> {
     replace(&folder, &aside, id, &encode(image, id, voter, now)?)
         .map_err(|error| format!("{}: {error}", folder.display()))?;
     Ok(format!(
-        "{text}Node {} is the only voter now; its old files are in {}.\nStart it, then the brokers. Remove {} on the other \
-         controllers, start them, and add each with: corelog metadata-quorum add-controller\n",
+        "{text}Node {} is the only voter now; its old files are in {}.\n\
+         1. On EVERY node, take controller.quorum.voters out and set controller.quorum.bootstrap.servers={host}:{}\n\
+         2. On the other controllers, remove {}.\n\
+         3. Start all nodes, and add each other controller with: corelog metadata-quorum add-controller\n",
         node.id,
         aside.display(),
+        own.port,
         bootstrap::FOLDER,
     ))
 }

@@ -164,6 +164,8 @@ impl Fill for Limits<'_> {
 
     fn text(&mut self, at: At<'_>) -> Vec<u8> {
         match self.text_at(at) {
+            // A node may dial it: it is this machine, or too long for any name.
+            text if at.field().name == "Host" && !matches!(text, Text::Letters) => b"127.0.0.1".to_vec(),
             Text::Known => self.word(at.field()),
             Text::Numbered => {
                 self.number += 1;

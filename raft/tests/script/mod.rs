@@ -163,6 +163,9 @@ impl Bench {
                 let asked = |(peer, _): &(BrokerId, CallToken)| from == "any" || peer.to_string() == from;
                 let index = self.calls.iter().rposition(asked).expect("it was asked");
                 let (peer, call) = self.calls.remove(index);
+                if command == "unreachable" {
+                    return RaftEvent::Unreachable { call };
+                }
                 RaftEvent::Response { call, response: response(command, words, peer) }
             }
         }
@@ -277,7 +280,11 @@ fn request(command: &str, words: &Words<'_>) -> Option<Request> {
             cluster_id,
             timeout_ms: 1000,
             voter,
-            endpoints: listeners(words.int("listeners", 1), 9093, voter.id.0),
+            endpoints: listeners(
+                words.int("listeners", 1),
+                words.int("port", 9093) as u16,
+                words.int("at", voter.id.0),
+            ),
             ack_when_committed: true,
         }),
         "remove" => Request::RemoveVoter(RemoveVoter { cluster_id, voter }),

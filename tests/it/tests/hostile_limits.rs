@@ -19,6 +19,7 @@ use it::hostile::{BACKLOG, make_topic};
 use it::node::Node;
 use it::wire::{self, Outcome, frame, outcome};
 use protocol::api::{ApiInfo, request_header_version};
+use protocol::client::broker_heartbeat::BrokerHeartbeatRequest;
 use protocol::client::broker_registration::{BrokerRegistrationRequest, Feature, Listener};
 use protocol::client::find_coordinator::FindCoordinatorRequest;
 use protocol::records::BatchBuilder;
@@ -296,10 +297,11 @@ impl Siege<'_> {
     /// Makes what an earlier request may have taken away, since most can be asked of what is there only: the topic and its
     /// id, and a broker with its epoch.
     fn restore(&mut self) -> There {
+        let epoch = self.register_stranger();
         make_topic(self.node.address());
         let answer = self.neighbour.connection.metadata(Some(&["t"])).expect("an answer");
         let topic = answer.topics[0].topic_id;
-        There { topic, epoch: self.register_stranger() }
+        There { topic, epoch }
     }
 
     /// Registers a broker whose requests then get further than a check of its epoch.
@@ -328,8 +330,16 @@ impl Siege<'_> {
         };
         let mut connection =
             Connection::connect(self.node.controller(), "stranger", PATIENCE).expect("it listens");
-        let answer = connection.call_highest(&request).expect("an answer");
-        answer.broker_epoch
+        let broker_epoch = connection.call_highest(&request).expect("an answer").broker_epoch;
+        // An earlier request may have unfenced it, and it is to be given no partition.
+        let fence = BrokerHeartbeatRequest {
+            broker_id: STRANGER,
+            broker_epoch,
+            want_fence: true,
+            ..Default::default()
+        };
+        connection.call_highest(&fence).expect("an answer");
+        broker_epoch
     }
 
     /// A whole frame with correlation id 0, whose strings and arrays have that shape.

@@ -341,6 +341,14 @@ impl Controller {
                     return;
                 };
                 if active.is_backed_up(&self.settings) && !caller.is_own {
+                    if let Request::BrokerHeartbeat(beat) = request
+                        && active
+                            .broker(BrokerId(beat.broker_id))
+                            .is_some_and(|b| b.epoch.0 == beat.broker_epoch)
+                        && let Some(session) = active.sessions.get_mut(&BrokerId(beat.broker_id))
+                    {
+                        session.extend(now.mono);
+                    }
                     let why = "The metadata log takes no changes at the moment.";
                     let response = request.refuse(&Refusal::new(ErrorCode::RequestTimedOut, why));
                     effects.push(Effect::Answer { token, response });

@@ -132,7 +132,8 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
     for held in &origin.dirs {
         all.push((&held.path, held, dir::open_log_dir(disk, &held.path).map_err(unreadable(&held.path))?));
     }
-    let found_partitions = check(disk, node, &metadata_path, &all)?;
+    let is_alone = is_only_voter(disk, &metadata_path, &raft_config(&origin, Uuid::ZERO));
+    let found_partitions = check(disk, node, &metadata_path, &all, is_alone)?;
     let is_log_dir = |path: &Path| node.is_broker && node.log_dirs.iter().any(|name| path == Path::new(name));
     let metadata_dir = origin.dirs.iter().find(|dir| dir.path == metadata_path);
     let mut dirs = Vec::new();
@@ -214,6 +215,7 @@ fn check(
     node: &NodeConfig,
     metadata_path: &Path,
     all: &[Listed<'_>],
+    is_alone: bool,
 ) -> Result<FoundPartitions, Refusal> {
     let state_of = |path: &Path| MetadataLog::of(disk, path).map_err(unreadable(path));
     let is_elsewhere = |(path, _, found): &&Listed<'_>| {
@@ -228,14 +230,7 @@ fn check(
     let is_log_dir = |(path, ..): &&Listed<'_>| node.log_dirs.iter().any(|name| *path == Path::new(name));
     let dirs: Vec<&Listed<'_>> = all.iter().filter(is_log_dir).collect();
     let partitions = partitions(&dirs)?;
-    // Other voters would have the metadata log still.
-    let is_own_port = |port: u16| node.advertised_controller.iter().any(|own| own.port == port);
-    let has_others = match &node.bootstrap_servers[..] {
-        _ if !node.voters.is_empty() => node.voters.iter().any(|voter| voter.id != node.id),
-        [(_, port)] => !is_own_port(*port),
-        _ => true,
-    };
-    if !has_others
+    if is_alone
         && let Some(first) = dirs.iter().flat_map(|(.., found)| placed(found)).next()
         && state_of(metadata_path)? != MetadataLog::Used
     {
@@ -246,6 +241,16 @@ fn check(
         });
     }
     Ok(partitions)
+}
+
+/// Whether a metadata log that is new would stay so: there is no other node to fetch the old one from.
+fn is_only_voter(disk: &dyn Disk, metadata_path: &Path, config: &RaftConfig) -> bool {
+    let path = metadata_path.join(METADATA_DIR).join(snapshot::file_name(SnapshotId::BOOTSTRAP));
+    let formatted = disk.read_all(&path, 1 << 20).ok().and_then(|bytes| snapshot::read(&bytes).ok()?.voters);
+    match formatted.as_ref().unwrap_or(&config.static_voters).list() {
+        [] => !config.names_others(),
+        voters => voters.iter().all(|voter| voter.key.id == config.node_id),
+    }
 }
 
 /// Current replicas, without the metadata log.

@@ -10,6 +10,7 @@
 use std::io;
 use std::path::Path;
 
+use metadata::controller;
 use metadata::image::Image;
 use protocol::{Now, Offset};
 use raft::snapshot::{self, SnapshotFile};
@@ -72,6 +73,7 @@ impl Quorum {
         effects: &mut Effects,
     ) {
         let Some(running) = &mut self.running else { return };
+        let is_vote = matches!(effect, RaftEffect::WriteQuorumState { .. });
         match result {
             Ok(Performed::Written) => {}
             Ok(Performed::Truncated(loaded)) => {
@@ -107,13 +109,16 @@ impl Quorum {
             Err(IoFailure::Full) if self.stopping && running.is_rewriting => {
                 return self.job_done(now, Finished::Closed, effects);
             }
+            // A broker has promised nothing in it.
+            Err(IoFailure::Full) if is_vote && !self.identity.raft.controller => {}
             Err(IoFailure::Full) => {
+                // A leader writes none of these. Raft's word that it is over waits behind this.
+                running.control(now, controller::Event::Resigned, &mut self.controller_effects);
                 running.out.push_front(effect);
                 running.unblock_at = Some(now.mono.after_ms(RETRY_MS));
                 return self.log_full(effects);
             }
             Err(failure) => {
-                let is_vote = matches!(effect, RaftEffect::WriteQuorumState { .. });
                 let what = if is_vote { store::QUORUM_STATE } else { "the metadata log" };
                 return effects.push(Effect::Fatal(format!("{what} cannot be written: {failure:?}").into()));
             }

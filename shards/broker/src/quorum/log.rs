@@ -17,6 +17,7 @@ use protocol::records::BatchView;
 use protocol::{Mono, Now, Offset};
 use raft::{RaftEvent, SyncToken};
 use storage::batch::BatchInfo;
+use storage::jobs::dir::write_clean_shutdown;
 use storage::jobs::perform;
 use storage::work::{DeleteSegments, SyncPlan, Work};
 use storage::{FileRef, Placement};
@@ -289,7 +290,12 @@ impl Quorum {
         // What found no space was never answered for.
         let back = (!writes.waiting.is_empty()).then(|| running.log.take_back());
         let finish = running.log.close();
+        let (identity, were_opened) = (Arc::clone(&self.identity), running.is_current);
         job(effects, move |disk| {
+            // Without an image no shard has touched a log. A broker that has lost its marks would be eligible to lead no more.
+            for dir in identity.dirs.iter().filter(|dir| dir.clean && !were_opened) {
+                let _ = write_clean_shutdown(disk, &dir.path, identity.previous_epoch.0);
+            }
             // What could not be done is done by the recovery at the next start.
             let _ = back
                 .map_or(Ok(()), |back| perform::take_back(disk, &back))

@@ -220,7 +220,7 @@ pub struct Quorum {
     find_at: Mono,
     stopping: bool,
     closing: bool,
-    /// It was said that the disk has no room to start on.
+    /// The disk has no room for what all else waits behind. Raft hears of no request and no time meanwhile, or its effects would pile up.
     is_full: bool,
     stranger_lines: StrangerLines,
     calls: Map<Token, calls::Call>,
@@ -549,7 +549,7 @@ impl Machine for Quorum {
             return;
         }
         let Some(running) = self.running.as_mut().filter(|_| !self.closing) else { return };
-        if running.raft.deadline() <= now.mono {
+        if running.raft.deadline() <= now.mono && !self.is_full {
             running.raft.handle(now, RaftEvent::Tick, &mut self.raft_effects);
         }
         if running.controller.next_timer() <= now.mono {
@@ -600,7 +600,8 @@ impl Quorum {
                 let state = state.into_iter().flatten().fold(self.probes.deadline(), Mono::min);
                 let late_sync = running.late_sync.as_ref().map_or(Mono::NEVER, |(at, ..)| *at);
                 let removal = running.removals.iter().map(|(at, _)| *at).min().unwrap_or(Mono::NEVER);
-                let machines = running.raft.deadline().min(running.controller.next_timer());
+                let raft = if self.is_full { Mono::NEVER } else { running.raft.deadline() };
+                let machines = raft.min(running.controller.next_timer());
                 let house = running.retention_at.min(removal);
                 machines
                     .min(house)

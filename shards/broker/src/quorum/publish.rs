@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use metadata::cluster::Broker;
 use metadata::controller;
 use metadata::delta::Delta;
 use metadata::image::Image;
@@ -15,6 +16,7 @@ use super::{Quorum, recovery};
 use crate::effect::{Effect, Effects};
 use crate::event::CoreId;
 use crate::mesh::{Mesh, Published};
+use crate::node::Identity;
 use crate::node::edge::configure_edge;
 
 impl Quorum {
@@ -63,6 +65,16 @@ impl Quorum {
             }
             return;
         }
+        let own = published.delta.brokers.iter().find(|change| change.key == identity.id);
+        if running.is_current
+            && own.is_some_and(|change| {
+                is_replaced(identity, change.before.as_deref(), change.after.as_deref())
+            })
+        {
+            let why =
+                "another broker with this node.id and other log directories has taken the place of this one";
+            return effects.push(Effect::Fatal(why.into()));
+        }
         if !running.is_current {
             let is_alone = running.raft.voters().is_only(identity.raft.key())
                 && image.brokers.values().all(|broker| broker.id == identity.id);
@@ -80,4 +92,13 @@ impl Quorum {
             effects.push(Effect::Mesh { to, message: Mesh::Published(Arc::clone(&published)) });
         }
     }
+}
+
+/// Whether another process has just registered under this broker's id. What the image says of that id is not about these logs then.
+fn is_replaced(identity: &Identity, before: Option<&Broker>, after: Option<&Broker>) -> bool {
+    after.is_some_and(|after| {
+        after.incarnation != identity.incarnation
+            && before.is_none_or(|before| before.incarnation != after.incarnation)
+            && !identity.dirs.iter().any(|dir| after.log_dirs.contains(&dir.id))
+    })
 }

@@ -11,9 +11,9 @@ use metadata::image::{Image, Provenance};
 use metadata::records::Record;
 use metadata::replay::Replay;
 use protocol::records::{BatchView, Batches};
-use protocol::{Now, Offset, Rng, Timestamp};
+use protocol::{BrokerId, Now, Offset, Rng, Timestamp};
 use raft::snapshot::{Contents, Policy, SnapshotFile};
-use raft::{Raft, RaftConfig, Recovery, ReplicaKey, SnapshotId, VoterSet};
+use raft::{Raft, Recovery, ReplicaKey, SnapshotId, VoterSet};
 use storage::{Disk, Log};
 
 use super::log::{self, Reserve};
@@ -169,8 +169,15 @@ impl Quorum {
         let raft_rng = Rng::new(self.rng.next_u64());
         let me = config.key();
         let raft = Raft::start(config, raft_rng, recovery, now, &mut self.raft_effects);
-        if !names_others(&self.identity.raft) {
+        if !self.identity.raft.names_others() {
             check_voters(raft.voters(), me, found.log_from > Offset::ZERO || !found.log.is_empty())?;
+        }
+        if self.identity.raft.controller
+            && raft.kraft_version() == 0
+            && raft.log_position().end > Offset::ZERO
+        {
+            let before = raft::quorum_state::static_voters(found.quorum_state.as_deref().unwrap_or_default());
+            check_new_voters(&before, raft.voters())?;
         }
         if let Some(error) = unread_state {
             // The only voter may go on without its vote, since nobody else has one; and a broker has none.
@@ -222,15 +229,6 @@ impl Quorum {
     }
 }
 
-/// Whether `controller.quorum.bootstrap.servers` names anybody but this node.
-fn names_others(config: &RaftConfig) -> bool {
-    let is_own = |(host, port): &(String, u16)| {
-        let is_here = matches!(host.as_str(), "localhost" | "127.0.0.1");
-        config.endpoints.list().iter().any(|own| own.port == *port && (is_here || own.host == *host))
-    };
-    !config.bootstrap_servers.iter().all(is_own)
-}
-
 /// A node that cannot lead and knows nobody to ask would wait for ever.
 fn check_voters(voters: &VoterSet, me: ReplicaKey, is_used: bool) -> Result<(), String> {
     match voters.list() {
@@ -250,6 +248,21 @@ fn check_voters(voters: &VoterSet, me: ReplicaKey, is_used: bool) -> Result<(), 
         )),
         _ => Ok(()),
     }
+}
+
+/// New static voters that are a majority by themselves would elect a leader with an empty log, which this node would follow.
+fn check_new_voters(before: &[BrokerId], voters: &VoterSet) -> Result<(), String> {
+    let new_count = voters.list().iter().filter(|voter| !before.contains(&voter.key.id)).count();
+    if before.is_empty() || 2 * new_count <= voters.list().len() {
+        return Ok(());
+    }
+    let ids: Vec<String> = before.iter().map(ToString::to_string).collect();
+    Err(format!(
+        "controller.quorum.voters had the ids {}, and most of those it has now are new: they could outvote this node and erase \
+         all metadata. Set it back. To add controllers, raise kraft.version to 1 (corelog features upgrade), format them anew with \
+         --no-initial-controllers, and use corelog metadata-quorum add-controller",
+        ids.join(", ")
+    ))
 }
 
 /// The cluster as a snapshot has it.
@@ -301,7 +314,7 @@ pub(super) fn apply(replay: &mut Replay, bytes: &[u8], last_timestamp: &mut Time
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::{BrokerId, Uuid};
+    use protocol::Uuid;
 
     #[test]
     fn a_quorum_whose_voters_were_taken_out_of_the_settings_is_not_to_be_formatted() {

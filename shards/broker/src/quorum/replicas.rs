@@ -52,7 +52,7 @@ impl Quorum {
         body: &[u8],
         effects: &mut Effects,
     ) -> Result<(), Origin> {
-        let Some(running) = &mut self.running else { return Err(origin) };
+        let Some(running) = self.running.as_mut().filter(|_| !self.is_full) else { return Err(origin) };
         let decoded = decode_request(key, version, body);
         let may = |client: &Client| client.allows_cluster(&self.node, needed(key));
         if let Some(Ok(_)) = decoded

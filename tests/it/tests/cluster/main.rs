@@ -14,3 +14,9 @@ const SHORT_SESSIONS: [(&str, &str); 2] =
 fn is_full() -> bool {
     std::env::var_os("CLUSTER_FULL").is_some()
 }
+
+/// Adds lines to a node's properties, where the last assignment of a key counts.
+fn set(node: &it::node::Node, lines: &[&str]) {
+    let text = std::fs::read_to_string(node.properties()).expect("it is there");
+    std::fs::write(node.properties(), text + &lines.join("\n") + "\n").expect("it is ours");
+}

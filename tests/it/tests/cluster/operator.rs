@@ -120,8 +120,9 @@ fn a_lost_quorum_goes_on_with_a_survivor_that_knows_less_than_its_broker() {
     assert_eq!(read(), before);
     corelog(&format!("{recover} --force")).expect("it is done");
     std::fs::remove_dir_all(cluster[2].data().join("__cluster_metadata-0")).expect("it is there");
-    cluster.start([1, 4]);
-    cluster.start([2]);
+    let survivor = format!("controller.quorum.bootstrap.servers={}", cluster[1].controller());
+    cluster.ids().for_each(|id| crate::set(&cluster[id], &["controller.quorum.voters=", &survivor]));
+    cluster.start([1, 2, 4]);
     add_controller(&cluster, 2);
     write();
     book.check(address, true);

@@ -1,6 +1,6 @@
 //! Controllers elect, follow, catch up, come and go; brokers follow whoever leads.
 
-use crate::SHORT_SESSIONS;
+use crate::{SHORT_SESSIONS, set};
 use it::cluster::{BOTH, BROKER, CONTROLLER, Cluster, Voters, connect, eventually, partitions};
 use it::lacks;
 
@@ -109,9 +109,8 @@ fn controllers_are_added_by_hand_and_by_themselves_and_the_first_one_is_removed(
     // With another disk it takes its own place.
     let old = directory(&cluster, 3);
     cluster[3].kill();
-    let (meta, new) = (cluster[3].data().join("meta.properties"), "BBBBBBBBBBBBBBBBBBBBBA");
-    let text = std::fs::read_to_string(&meta).expect("it is there");
-    std::fs::write(&meta, text.replace(&old, new)).expect("it is ours");
+    let new = "BBBBBBBBBBBBBBBBBBBBBA";
+    replace_in_meta(&cluster, 3, &old, new);
     std::fs::remove_dir_all(cluster[3].data().join("__cluster_metadata-0")).expect("it is there");
     cluster[3].start_with(joins);
     eventually("the new disk votes", || {
@@ -130,6 +129,55 @@ fn a_static_quorum_becomes_a_dynamic_one() {
     eventually("the level is raised", || cluster.tool("features", "upgrade --feature kraft.version=1").ok());
     remove_controller(&cluster, 3);
     cluster.create("t", 1, 3);
+}
+
+#[test]
+fn a_lone_node_refuses_static_voters_that_could_outvote_it() {
+    let mut cluster = Cluster::up("outvoted", &[BOTH], &[]);
+    assert!(cluster[1].stop().success());
+    set(&cluster[1], &["controller.quorum.voters=1@127.0.0.1:1,2@127.0.0.1:2,3@127.0.0.1:3"]);
+    cluster[1].start();
+    assert_eq!(cluster[1].wait().code(), Some(1));
+    assert!(cluster[1].log().contains("they could outvote this node"));
+}
+
+#[test]
+fn a_broker_that_knows_no_voters_finds_its_leader_again_and_stays_clean_where_it_finds_none() {
+    let mut cluster = Cluster::format("again", &[CONTROLLER, BROKER], Voters::Static, &[]);
+    let servers = format!("controller.quorum.bootstrap.servers={}", cluster[1].controller());
+    set(&cluster[2], &["controller.quorum.voters=", &servers]);
+    cluster.start([1]);
+    for _ in 0..2 {
+        cluster.start([2]);
+        assert!(cluster[2].stop().success());
+    }
+    cluster[1].kill();
+    let mark = cluster[2].data().join(".kafka_cleanshutdown");
+    let (before, lines) = (std::fs::read(&mark).expect("it is there"), cluster[2].times_logged("for=Fetch"));
+    cluster[2].start();
+    cluster[2].wait_until("it finds nobody", |node| node.times_logged("for=Fetch") > lines);
+    assert!(cluster[2].stop().success());
+    assert_eq!(std::fs::read(&mark).ok(), Some(before));
+}
+
+#[test]
+fn a_broker_that_was_replaced_while_it_was_frozen_ends() {
+    let mut cluster =
+        Cluster::format("replaced", &[CONTROLLER, BROKER, BROKER], Voters::Static, &SHORT_SESSIONS);
+    set(&cluster[3], &["node.id=2"]);
+    replace_in_meta(&cluster, 3, "node.id=3", "node.id=2");
+    cluster.start([1, 2]);
+    cluster[2].signal("STOP");
+    cluster.start([3]);
+    cluster[2].signal("CONT");
+    assert_eq!(cluster[2].wait().code(), Some(1));
+    assert!(cluster[2].log().contains("has taken the place of this one"));
+}
+
+fn replace_in_meta(cluster: &Cluster, id: i32, old: &str, new: &str) {
+    let meta = cluster[id].data().join("meta.properties");
+    let text = std::fs::read_to_string(&meta).expect("it is there");
+    std::fs::write(&meta, text.replace(old, new)).expect("it is ours");
 }
 
 fn directory(cluster: &Cluster, id: i32) -> String {

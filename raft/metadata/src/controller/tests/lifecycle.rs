@@ -477,3 +477,39 @@ fn what_waits_to_be_committed_has_a_bound() {
     s.committed();
     assert_eq!(create(&mut s, "again".to_owned(), false), 0);
 }
+
+impl Script {
+    fn broker(&self, id: i32) -> &crate::cluster::Broker {
+        self.controller.state().and_then(|state| state.brokers.get(&BrokerId(id))).expect("it is registered")
+    }
+}
+
+#[test]
+fn a_heartbeat_that_is_refused_for_that_bound_keeps_its_session() {
+    let mut s = Script::with_brokers(2);
+    s.controller.settings.uncommitted_size_max = 0;
+    s.is_own = false;
+    s.wait(5_000).beat(2, |_| {}).wait(5_000);
+    assert_eq!((s.broker(1).fenced, s.broker(2).fenced), (true, false));
+}
+
+#[test]
+fn only_the_run_that_is_gone_is_fenced_and_the_next_one_registers_at_once() {
+    let mut s = Script::with_brokers(2);
+    let (id, epoch) = (BrokerId(2), s.broker(2).epoch);
+    s.event(Event::BrokerGone { id, epoch: epoch.plus(-1) });
+    assert!(!s.broker(2).fenced);
+    s.event(Event::BrokerGone { id, epoch });
+    assert!(s.broker(2).fenced);
+    assert!(s.register(2, 77, -1).broker(2).epoch > epoch);
+}
+
+#[test]
+fn the_former_controllers_broker_has_what_is_left_of_its_session_and_at_least_half() {
+    let mut s = Script::with_brokers(2);
+    s.wait(8_000).beat(1, |_| {}).beat(2, |_| {}).committed();
+    s.event(Event::LastHeard { id: BrokerId(2), at: protocol::Mono(0) });
+    assert!(!s.wait(4_000).broker(2).fenced);
+    s.wait(1_000);
+    assert_eq!((s.broker(1).fenced, s.broker(2).fenced), (false, true));
+}
