@@ -151,31 +151,36 @@ pub enum Tail {
 
 /// Kafka's dump of every log, index and snapshot, those of the metadata among them.
 pub fn dump(node: &Node, tail: Tail) -> Result<String, String> {
-    let mut files = Vec::new();
-    let mut newest = Vec::new();
-    for folder in std::fs::read_dir(node.data()).map_err(|e| e.to_string())?.flatten().map(|e| e.path()) {
-        let is_partition = folder.is_dir() && !folder.ends_with("__cluster_metadata-0");
-        if is_partition {
-            let entries = std::fs::read_dir(folder).map_err(|e| e.to_string())?.flatten().map(|e| e.path());
-            let asked: Vec<PathBuf> = entries.filter(|p| is_asked(p)).collect();
-            let logs = asked.iter().filter_map(|p| p.file_name()?.to_str()).filter(|n| n.ends_with(".log"));
-            newest.extend(logs.max().map(str::to_owned));
-            files.extend(asked);
-        }
-    }
-    let folder = node.data().join("__cluster_metadata-0");
-    let entries = std::fs::read_dir(folder).map_err(|e| e.to_string())?.flatten().map(|e| e.path());
+    dump_dirs(&[node.data()], tail, &[])
+}
+
+/// The same of several log dirs. In the topics that are `compacted` offsets may be missing.
+pub fn dump_dirs(dirs: &[PathBuf], tail: Tail, compacted: &[&str]) -> Result<String, String> {
+    let entries = |dir: &PathBuf| std::fs::read_dir(dir).expect("a directory").flatten().map(|e| e.path());
     let of_metadata =
-        |p: &PathBuf| p.extension().is_some_and(|e| e == "log" || e == "checkpoint") && is_filled(p);
-    let mut metadata: Vec<PathBuf> = entries.filter(of_metadata).collect();
-    metadata.sort();
-    let logs = metadata.iter().filter_map(|p| p.file_name()?.to_str()).filter(|n| n.ends_with(".log"));
-    newest.extend(logs.max().map(str::to_owned));
-    let dump = |more: &[&str], files: &[PathBuf]| {
+        |p: &Path| p.extension().is_some_and(|e| e == "log" || e == "checkpoint") && is_filled(p);
+    let (mut files, mut metadata, mut newest) = (Vec::new(), Vec::new(), Vec::new());
+    for folder in dirs.iter().flat_map(entries).filter(|folder| folder.is_dir()) {
+        let is_metadata = folder.ends_with("__cluster_metadata-0");
+        let mut asked: Vec<PathBuf> =
+            entries(&folder).filter(|p| if is_metadata { of_metadata(p) } else { is_asked(p) }).collect();
+        asked.sort();
+        let logs = asked.iter().filter_map(|p| p.file_name()?.to_str()).filter(|n| n.ends_with(".log"));
+        newest.extend(logs.max().map(str::to_owned));
+        if is_metadata { &mut metadata } else { &mut files }.extend(asked);
+    }
+    let dump = |more: &[&str], files: &[PathBuf]| -> Result<String, String> {
         let list: Vec<String> = files.iter().map(|p| p.display().to_string()).collect();
-        let mut command = Command::new(here().join("peer/kafka"));
-        command.args(["tool", "dump-log", "--deep-iteration"]).args(more).args(["--files", &list.join(",")]);
-        said(command.output().map_err(|e| e.to_string())?)
+        // An argument has at most 128 KiB.
+        let texts = list.chunks(1000).map(|list| {
+            let mut command = Command::new(here().join("peer/kafka"));
+            command
+                .args(["tool", "dump-log", "--deep-iteration"])
+                .args(more)
+                .args(["--files", &list.join(",")]);
+            said(command.output().map_err(|e| e.to_string())?)
+        });
+        texts.collect()
     };
     let text =
         dump(&[], &files).and_then(|text| Ok(text + &dump(&["--cluster-metadata-decoder"], &metadata)?));
@@ -184,7 +189,8 @@ pub fn dump(node: &Node, tail: Tail) -> Result<String, String> {
     let lines: Vec<&str> = text.lines().collect();
     let is_own = |at: usize| {
         lines[at].contains("Non-consecutive")
-            && lines.get(at + 1).is_some_and(|next| next.trim_start().starts_with("-1 is followed by"))
+            && (lines.get(at + 1).is_some_and(|next| next.trim_start().starts_with("-1 is followed by"))
+                || compacted.iter().any(|topic| lines[at].contains(topic)))
     };
     // `Found 67199 invalid bytes at the end of 00000000000000054607.log`, and no more of it than the name.
     let is_torn = |line: &str| {
@@ -201,14 +207,15 @@ pub fn dump(node: &Node, tail: Tail) -> Result<String, String> {
 
 fn is_asked(path: &Path) -> bool {
     let name = path.file_name().and_then(|n| n.to_str()).unwrap_or_default();
-    is_filled(path) && [".log", ".index", ".timeindex", ".snapshot"].iter().any(|e| name.ends_with(e))
+    is_filled(path)
+        && [".log", ".index", ".timeindex", ".txnindex", ".snapshot"].iter().any(|e| name.ends_with(e))
 }
 
 fn is_filled(path: &Path) -> bool {
     path.metadata().is_ok_and(|m| m.len() > 0)
 }
 
-fn last_lines(text: &str) -> String {
+pub fn last_lines(text: &str) -> String {
     let lines: Vec<&str> = text.lines().collect();
     lines[lines.len().saturating_sub(12)..].join("\n")
 }

@@ -7,7 +7,7 @@
 //!   compat suites   public test suites of clients, the tests of `suites/`
 //!   compat exchange one directory in the hands of Kafka and of the binary in turn
 //!   compat books    the same with books of every record, on either side killed in the middle of writing; part of `exchange`
-//!   compat rounds   the same under a workload by seed, with groups and transactions; part of `exchange --full`
+//!   compat rounds   the same under a workload by seed, stopped or killed, with Kafka 4.4, 4.0, 3.9 and 3.6; part of `exchange --full`
 //!   compat kafka-tests Kafka's own integration tests; writes docs/compatibility.md
 //!   compat tools    Kafka's console tools, line by line what they print against Apache Kafka 4.4.0
 //!   compat transactions histories of transactions while the node is killed; `transactions kafka` tries it on Apache Kafka
@@ -55,10 +55,10 @@ fn main() -> ExitCode {
         ["clients", only @ ..] => clients::run(only, is_full),
         ["smoke", only @ ..] => smoke::run(only, is_full),
         ["suites", only @ ..] => suites::run(only),
-        ["exchange"] if is_full => exchange::run() + books::run() + rounds::run(is_full),
+        ["exchange"] if is_full => exchange::run() + books::run() + rounds::run(&[], is_full),
         ["exchange"] => exchange::run() + books::run(),
         ["books"] => books::run(),
-        ["rounds"] => rounds::run(is_full),
+        ["rounds", only @ ..] => rounds::run(only, is_full),
         ["kafka-tests", only @ ..] => kafka_tests::run(only),
         ["tools", only @ ..] => tools::run(only, is_full),
         ["transactions", only @ ..] => transactions::run(only, is_full),

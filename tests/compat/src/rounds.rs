@@ -1,42 +1,78 @@
 //! One directory in the hands of Kafka and of the tested binary in turn, under a workload that follows from a seed: what the one shows of
 //! topics, configs, records, producers, transactions and groups when it is stopped, the other shows when it has started.
 //!
-//! Both are asked the same questions, those by which directories of Kafka's are compared with what its tools said (`tests/sim`).
+//! Both are asked the same questions, those by which directories of Kafka's are compared with what its tools said (`tests/sim`). Behind
+//! the questions clients go on (`traffic.rs`), and the stop or the kill comes in the middle of that. A turn is Kafka, then Corelog, then
+//! Kafka again.
 
+mod hands;
 #[allow(dead_code)]
 #[path = "../../sim/tests/directories/seen.rs"]
 mod seen;
 #[allow(dead_code)]
 #[path = "../../sim/tests/directories/tables.rs"]
 mod tables;
+mod traffic;
 mod workload;
 
-use crate::exchange::{Tail, dump, kafka};
+use crate::exchange::{Tail, dump_dirs};
 use crate::report::Report;
 use client::Connection;
+use hands::{Hand, Side};
 use it::node::Node;
-use it::{lacks, probe};
+use protocol::client::describe_groups::DescribeGroupsRequest;
+use protocol::client::describe_transactions::DescribeTransactionsRequest;
 use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use protocol::client::list_transactions::ListTransactionsRequest;
 use protocol::client::metadata::MetadataRequest;
 use protocol::header::{put_request_header, read_response_header};
 use protocol::{Message, Reader, Request, Rng};
 use seen::Peer;
-use std::path::Path;
-use std::time::Duration;
+use std::path::PathBuf;
+use std::thread::sleep;
+use std::time::{Duration, Instant, SystemTime};
 use tables::Tables;
+use traffic::Traffic;
 use workload::Workload;
 
-/// Members stay in their groups, and a broker that is gone is soon taken for it.
-const SETTINGS: [(&str, &str); 9] = [
-    ("broker.session.timeout.ms", "1500"),
+/// Members stay in their groups, a broker that is gone is soon taken for it, and within a life of seconds logs are compacted, segments
+/// deleted and snapshots of the metadata taken.
+const SETTINGS: [(&str, &str); 15] = [
+    ("broker.session.timeout.ms", "6000"),
     ("broker.heartbeat.interval.ms", "500"),
-    ("group.initial.rebalance.delay.ms", "0"),
     ("group.consumer.session.timeout.ms", "1800000"),
     ("group.consumer.max.session.timeout.ms", "1800000"),
-    ("offsets.topic.num.partitions", "4"),
-    ("transaction.state.log.num.partitions", "4"),
-    ("transaction.state.log.replication.factor", "1"),
-    ("transaction.state.log.min.isr", "1"),
+    ("offsets.topic.num.partitions", "2"),
+    ("transaction.state.log.num.partitions", "2"),
+    ("log.cleaner.backoff.ms", "100"),
+    ("log.cleaner.dedupe.buffer.size", "2097152"),
+    ("log.retention.check.interval.ms", "200"),
+    ("log.flush.offset.checkpoint.interval.ms", "1000"),
+    ("log.initial.task.delay.ms", "100"),
+    ("log.segment.delete.delay.ms", "500"),
+    ("metadata.log.max.record.bytes.between.snapshots", "8192"),
+    ("num.network.threads", "1"),
+    ("num.io.threads", "2"),
+];
+
+/// How each broker ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum End {
+    Stop,
+    /// Mostly under traffic; now and then while it stops, and once more while it starts.
+    Kill,
+}
+
+/// The long form: its name on the command line, Kafka's version, the end, directories, and turns of each.
+const PLANS: [(&str, &str, End, u64, u32); 8] = [
+    ("stop", "4.4.0", End::Stop, 2, 10),
+    ("kill", "4.4.0", End::Kill, 10, 10),
+    ("4.0", "4.0.0", End::Stop, 1, 2),
+    ("4.0", "4.0.0", End::Kill, 1, 3),
+    ("3.9", "3.9.1", End::Stop, 1, 2),
+    ("3.9", "3.9.1", End::Kill, 1, 3),
+    ("3.6", "3.6.2", End::Stop, 1, 2),
+    ("3.6", "3.6.2", End::Kill, 1, 3),
 ];
 
 /// A broker of either kind.
@@ -44,12 +80,55 @@ pub struct Broker(Connection);
 
 impl Broker {
     fn at(node: &Node) -> Broker {
-        Broker(Connection::connect(node.address(), "rounds", Duration::from_secs(30)).expect("it serves"))
+        Broker(Connection::connect(node.address(), "rounds", Duration::from_secs(60)).expect("it serves"))
+    }
+
+    fn partitions(&mut self) -> Vec<(String, i32)> {
+        let answer = self.question(12, &MetadataRequest { topics: None, ..MetadataRequest::default() });
+        let mut all = Vec::new();
+        for topic in &answer.topics {
+            let name = topic.name.as_deref().expect("all are named");
+            all.extend(topic.partitions.iter().map(|partition| (name.to_owned(), partition.partition_index)));
+        }
+        all
+    }
+
+    fn offset(&mut self, topic: &str, partition_index: i32, timestamp: i64) -> Option<i64> {
+        let asked = ListOffsetsPartition { partition_index, current_leader_epoch: -1, timestamp };
+        let topics = vec![ListOffsetsTopic { name: topic.into(), partitions: vec![asked] }];
+        let answer = self.question(8, &ListOffsetsRequest { replica_id: -1, topics, ..Default::default() });
+        let row = &answer.topics[0].partitions[0];
+        (row.error_code == 0).then_some(row.offset)
+    }
+
+    /// Waits until all partitions lead and all coordinators are loaded.
+    fn wait_until_loaded(&mut self) {
+        for (topic, index) in self.partitions() {
+            eventually(&format!("{topic}-{index} leads"), || self.offset(&topic, index, -1).is_some());
+        }
+        // One name for each partition of a coordinator's topic.
+        let names = || vec!["a".into(), "b".into()];
+        eventually("coordinators are loaded", || {
+            let groups =
+                self.question(5, &DescribeGroupsRequest { groups: names(), ..Default::default() }).groups;
+            let ids = self.question(0, &DescribeTransactionsRequest { transactional_ids: names() });
+            let codes = ids.transaction_states.iter().map(|id| id.error_code);
+            codes.chain(groups.iter().map(|group| group.error_code)).all(|code| !matches!(code, 14..=16))
+        });
+    }
+
+    /// Kafka answers EndTxn before they are written.
+    fn wait_for_markers(&mut self) {
+        eventually("all markers are written", || {
+            let all = self.question(0, &ListTransactionsRequest::default());
+            all.transaction_states.iter().all(|id| !id.transaction_state.starts_with("Prepare"))
+        });
     }
 }
 
 impl Peer for Broker {
     fn question<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Q::Response<'static> {
+        let version = self.0.version(Q::KEY, version).expect("an older Kafka knows it too");
         let mut frame = Vec::new();
         put_request_header(&mut frame, Q::KEY, version, 1, Some("rounds")).expect("a small header");
         request.encode(&mut frame, version).expect("it can be encoded");
@@ -62,124 +141,193 @@ impl Peer for Broker {
     }
 }
 
-/// Turns of so many seeds: to Kafka and back. Returns how many checks failed.
-pub fn run(is_full: bool) -> u32 {
+fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
+    let began = Instant::now();
+    while !holds() {
+        assert!(began.elapsed() < Duration::from_secs(60), "never saw that {what}");
+        sleep(Duration::from_millis(30));
+    }
+}
+
+/// Runs the plans that are named, or all; without `--full` one turn of each. Returns how many checks failed.
+pub fn run(only: &[&str], is_full: bool) -> u32 {
     let mut report = Report::new("rounds");
-    let seeds = if is_full { 5 } else { 1 };
-    let turns = if is_full { 4 } else { 1 };
-    let first = std::env::var("ROUNDS_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(1);
-    for seed in first..first + seeds {
-        report.check(&format!("seed {seed}: {turns} turns"), || turn(seed, turns));
+    let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a number"));
+    let mut seeds = number("ROUNDS_SEED").unwrap_or(1)..;
+    let mut lives = Vec::new();
+    for (name, version, end, count, turns) in PLANS {
+        if only.is_empty() || only.contains(&name) {
+            let (count, turns) = if is_full { (count, turns) } else { (1, 1) };
+            let count = number("ROUNDS_SEEDS").unwrap_or(count) as usize;
+            lives.extend(seeds.by_ref().take(count).map(|seed| (version, end, seed, turns)));
+        }
+    }
+    // Much of a turn is waiting.
+    for lives in lives.chunks(number("ROUNDS_AT_ONCE").unwrap_or(2) as usize) {
+        let spawn = |&(version, end, seed, turns)| {
+            let title = format!("Kafka {version}, {end:?}, seed {seed}: {turns} turns");
+            let thread = std::thread::Builder::new().name(title.clone());
+            (title, thread.spawn(move || Directory::new(version, end, seed).turns(turns)).expect("a thread"))
+        };
+        for (title, thread) in lives.iter().map(spawn).collect::<Vec<_>>() {
+            report.check(&title, || thread.join().unwrap_or_else(|_| Err("see above".to_owned())));
+        }
     }
     report.close()
 }
 
-fn turn(seed: u64, turns: u32) -> Result<String, String> {
-    let mut node = Node::up("rounds", &SETTINGS);
-    let mut workload = Workload::new(Rng::new(seed));
-    workload.make_topics(node.address());
-    let mut rows = 0;
-    for turn in 0..turns {
-        let before = work(&node, &mut workload);
-        if !node.stop().success() {
-            return Err(format!("turn {turn}: no clean stop\n{}", node.log()));
-        }
-        dump(&node, Tail::Whole)?;
-        foreign_names(&node.data())?;
-        kafka(&["start"], &node)?;
-        rows += compare(&node, &before).map_err(|why| format!("turn {turn}, - here, + in Kafka:\n{why}"))?;
-        let before = work(&node, &mut workload);
-        kafka(&["stop"], &node)?;
-        node.start();
-        node.wait_until_it_serves();
-        rows += compare(&node, &before).map_err(|why| format!("turn {turn}, - in Kafka, + here:\n{why}"))?;
-    }
-    node.stop();
-    let log = node.log();
-    match ["the log was repaired", "the log was recovered"].into_iter().find(|text| !lacks(&log, text)) {
-        None => Ok(format!("{rows} rows compared")),
-        Some(text) => Err(text.to_owned()),
-    }
+/// A directory, and what is known of it.
+struct Directory {
+    node: Node,
+    version: &'static str,
+    end: End,
+    rng: Rng,
+    workload: Workload,
+    /// From the first start on.
+    traffic: Option<Traffic>,
+    /// What the last broker was asked, and what it said.
+    before: (Tables, Tables),
+    /// How long the last start of Kafka and of Corelog took.
+    starts: [Duration; 2],
+    /// Of what Corelog wrote.
+    copies: Vec<PathBuf>,
+    rows: usize,
+    recoveries: [usize; 2],
 }
 
-/// Whether there is a file that Kafka would not have written.
-fn foreign_names(dir: &Path) -> Result<(), String> {
-    const ENDINGS: [&str; 10] = [
-        ".log",
-        ".index",
-        ".timeindex",
-        ".txnindex",
-        ".snapshot",
-        ".deleted",
-        "checkpoint",
-        "quorum-state",
-        ".kafka_cleanshutdown",
-        "a.properties",
-    ];
-    for entry in std::fs::read_dir(dir).map_err(|error| error.to_string())?.flatten() {
-        let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
-        if path.is_dir() {
-            foreign_names(&path)?;
-        } else if name != "partition.metadata" && !ENDINGS.iter().any(|ending| name.ends_with(ending)) {
-            return Err(format!("{} is no file of Kafka's", path.display()));
+impl Directory {
+    fn new(version: &'static str, end: End, seed: u64) -> Directory {
+        let mut rng = Rng::new(seed);
+        Directory {
+            node: hands::format(version, &SETTINGS, version >= "3.9" && seed.is_multiple_of(2)),
+            version,
+            end,
+            workload: Workload::new(Rng::new(rng.next_u64()), version >= "4"),
+            rng,
+            traffic: None,
+            before: Default::default(),
+            starts: [Duration::from_millis(50); 2],
+            copies: Vec::new(),
+            rows: 0,
+            recoveries: [0; 2],
         }
     }
-    Ok(())
+
+    fn turns(mut self, turns: u32) -> Result<String, String> {
+        let began = Instant::now();
+        for (number, side) in
+            (0..=2 * turns).zip([Side::Kafka(self.version), Side::Corelog].into_iter().cycle())
+        {
+            self.hand_to(side, number).map_err(|why| format!("start {number}, of {side:?}: {why}"))?;
+        }
+        let tail = if self.end == End::Stop { Tail::Whole } else { Tail::MayBeTorn };
+        let dumped = dump_dirs(&self.copies, tail, &[traffic::COMPACTED])?;
+        let Traffic { steps, compacted, .. } = self.traffic.expect("it has run");
+        let (rows, [there, here], seconds) = (self.rows, self.recoveries, began.elapsed().as_secs());
+        if turns > 1 && (compacted == 0 || self.end == End::Kill && there.min(here) == 0) {
+            return Err("no compaction or no recovery was seen, so nothing is shown of it".to_owned());
+        }
+        Ok(format!(
+            "{rows} rows equal, {steps} steps kept, {compacted} records compacted away, lines of recovery {there} in Kafka and \
+             {here} here, dump of {dumped}, {seconds} s"
+        ))
+    }
+
+    /// One life of a broker.
+    fn hand_to(&mut self, side: Side, number: u32) -> Result<(), String> {
+        let (which, since) = (usize::from(side == Side::Corelog), SystemTime::now());
+        if self.end == End::Kill && number > 0 && self.rng.one_in(if side == Side::Corelog { 2 } else { 8 }) {
+            let _killed = Hand::start(side, &self.node, &format!("{number}-killed.log"));
+            sleep(self.starts[which] * self.rng.below(100) as u32 / 100);
+        }
+        let mut hand = Hand::start(side, &self.node, &format!("{number}.log"));
+        self.starts[which] = hand.wait_until_it_serves(&self.node);
+        let broker = &mut Broker::at(&self.node);
+        let traffic = self.traffic.get_or_insert_with(|| {
+            Workload::make_topics(broker);
+            Traffic::new(Rng::new(self.rng.next_u64()), broker, self.version >= "4")
+        });
+        broker.wait_until_loaded();
+        if number > 0 {
+            self.rows += compare(&self.before.1, &seen::tables(broker, &self.before.0))?;
+            traffic.check(broker);
+        }
+
+        // Kafka writes log starts down once a minute, and at a stop.
+        let keeps_log_starts = side == Side::Corelog || self.end == End::Stop;
+        self.workload.run(broker, keeps_log_starts);
+        broker.wait_for_markers();
+        let everything = everything(broker);
+        self.before = (everything.clone(), seen::tables(broker, &everything));
+        end_under_traffic(&mut hand, self.end, traffic, broker, &mut self.rng);
+        if keeps_log_starts {
+            traffic.log_start_is_durable();
+        }
+
+        let (data, recoveries) = (self.node.data(), hand.recoveries());
+        self.recoveries[which] += recoveries.len();
+        if self.end == End::Stop && !(recoveries.is_empty() && data.join(".kafka_cleanshutdown").exists()) {
+            return Err(format!("its start or its stop was not clean: {recoveries:#?}"));
+        }
+        if side == Side::Corelog {
+            let copy = self.node.folder().join(&number.to_string());
+            hands::copy_written(&data, since, &copy);
+            self.copies.push(copy);
+        }
+        let foreign = hands::foreign_names(&data);
+        if foreign.is_empty() { Ok(()) } else { Err(format!("no names of Kafka's: {foreign:?}")) }
+    }
 }
 
-fn work(node: &Node, workload: &mut Workload) -> (Tables, Tables) {
-    let mut broker = Broker::at(node);
-    workload.run(&mut broker);
-    let everything = everything(&mut broker);
-    let tables = seen::tables(&mut broker, &everything);
-    (everything, tables)
+fn end_under_traffic(hand: &mut Hand, end: End, traffic: &mut Traffic, broker: &mut Broker, rng: &mut Rng) {
+    for _ in 0..20 + rng.below(100) {
+        traffic.step_patiently(broker);
+        // Segments are rolled, compacted and deleted by the clock.
+        sleep(Duration::from_millis(4));
+    }
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            const CONCURRENT_TRANSACTIONS: i16 = 51;
+            while traffic.step(broker).err().is_none_or(|error| error.code() == Some(CONCURRENT_TRANSACTIONS))
+            {
+            }
+        });
+        sleep(Duration::from_micros(rng.below(50_000)));
+        if end == End::Stop || rng.one_in(5) {
+            hand.terminate();
+            let micros_max = 2_000 << rng.below(10);
+            sleep(Duration::from_micros(rng.below(micros_max)));
+        }
+        if end == End::Kill {
+            hand.kill();
+        }
+        hand.wait();
+    });
 }
 
-/// What to look at: every partition, as far as it reaches now.
+/// What to look at: every partition that the traffic leaves alone, and those of coordinators as far as they reach now.
 fn everything(broker: &mut Broker) -> Tables {
     let mut all = Tables::default();
-    let answer = broker.question(12, &MetadataRequest { topics: None, ..MetadataRequest::default() });
-    for topic in &answer.topics {
-        let name = topic.name.as_deref().expect("all are named");
-        for partition in &topic.partitions {
-            let index = partition.partition_index;
-            let asked =
-                ListOffsetsPartition { partition_index: index, current_leader_epoch: -1, timestamp: -1 };
-            let topics = vec![ListOffsetsTopic { name: name.to_owned().into(), partitions: vec![asked] }];
-            let request = ListOffsetsRequest { replica_id: -1, topics, ..ListOffsetsRequest::default() };
-            let end = broker.question(8, &request).topics[0].partitions[0].offset;
+    for (name, index) in
+        broker.partitions().into_iter().filter(|(name, _)| !name.starts_with(traffic::PREFIX))
+    {
+        let end = broker.offset(&name, index, -1).expect("it leads");
+        all.add("records", format!("{name}\t{index}\t{end}"));
+        if !name.starts_with("__") {
             all.add("offsets", format!("{name}\t{index}"));
-            all.add("records", format!("{name}\t{index}\t{end}"));
         }
     }
     all.add("dynamic-configs", "BROKER\t1".to_owned());
     all
 }
 
-/// Looks at the same on the node that has taken over. Coordinators write into their own topics when they begin.
-fn compare(node: &Node, before: &(Tables, Tables)) -> Result<usize, String> {
-    let (everything, before) = before;
-    for row in everything.rows("offsets") {
-        let index = row[1].parse().expect("a number");
-        for _ in 0..400 {
-            if probe::end_offset_of(node.address(), row[0], index).is_some() {
-                break;
-            }
-            std::thread::sleep(Duration::from_millis(50));
-        }
-    }
-    let after = seen::tables(&mut Broker::at(node), everything);
-    let is_known = |table: &str, row: &str| table == "offsets" && row.starts_with("__");
-    let (mut differ, mut count) = (Vec::new(), 0);
-    for (table, rows) in before.iter() {
-        let none = Vec::new();
-        let now = after.get(table).unwrap_or(&none);
-        count += rows.len();
-        let gone = rows.iter().filter(|row| !now.contains(row) && !is_known(table, row));
-        let new = now.iter().filter(|row| !rows.contains(row) && !is_known(table, row));
-        differ.extend(
-            gone.map(|row| format!("- {table}: {row}")).chain(new.map(|row| format!("+ {table}: {row}"))),
-        );
-    }
-    if differ.is_empty() { Ok(count) } else { Err(differ.join("\n")) }
+/// How many rows are equal, if all are. The traffic has its own book.
+fn compare(before: &Tables, after: &Tables) -> Result<usize, String> {
+    let [before, after] = [before, after].map(|tables| {
+        let rows = tables.iter().flat_map(|(table, rows)| rows.iter().map(move |row| (table, row)));
+        rows.filter(|(_, row)| !row.starts_with(traffic::PREFIX)).collect::<std::collections::BTreeSet<_>>()
+    });
+    let gone = before.difference(&after).map(|(table, row)| format!("\n- {table}: {row}"));
+    let new = after.difference(&before).map(|(table, row)| format!("\n+ {table}: {row}"));
+    if before == after { Ok(before.len()) } else { Err(gone.chain(new).collect()) }
 }

@@ -1,5 +1,5 @@
 //! What clients do between two stops, by chance: producers of all kinds that go on where they were, transactions that are committed,
-//! aborted and left open, groups of both protocols, deleted records, changed configs.
+//! aborted and left open for the next broker, groups of both protocols, deleted records, changed configs.
 
 use super::Broker;
 use super::seen::Peer;
@@ -22,18 +22,17 @@ use protocol::compress::{Codec, Compression};
 use protocol::records::BatchBuilder;
 use protocol::{Offset, ProducerEpoch, ProducerId, Rng, Timestamp};
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-const CODECS: [Codec; 5] = [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd];
+pub const CODECS: [Codec; 5] = [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd];
 /// Topics with their partitions.
 const TOPICS: [(&str, i32); 3] = [("plain", 3), ("small", 2), ("tx", 2)];
 
 /// A producer, and the sequence that comes next in each partition.
-struct Producer {
-    id: ProducerId,
-    epoch: ProducerEpoch,
-    next: BTreeMap<(&'static str, i32), i32>,
+pub struct Producer {
+    pub id: ProducerId,
+    pub epoch: ProducerEpoch,
+    pub next: BTreeMap<(&'static str, i32), i32>,
 }
 
 /// See the module's comment.
@@ -42,21 +41,30 @@ pub struct Workload {
     producers: Vec<Producer>,
     /// The last batch of a producer that keeps count, with its offset: sent again, it is not written again.
     last: Option<((&'static str, i32), Vec<u8>, i64)>,
+    /// The end of the transaction that was left open.
+    open: Option<EndTxnRequest<'static>>,
+    /// Whether the directory's features allow groups of KIP-848.
+    has_consumer_groups: bool,
     turn: u32,
 }
 
 impl Workload {
-    pub fn new(rng: Rng) -> Workload {
-        Workload { rng, producers: Vec::new(), last: None, turn: 0 }
+    pub fn new(rng: Rng, has_consumer_groups: bool) -> Workload {
+        Workload { rng, producers: Vec::new(), last: None, open: None, has_consumer_groups, turn: 0 }
     }
 
-    pub fn make_topics(&self, address: SocketAddr) {
-        let mut client =
-            client::Connection::connect(address, "rounds", Duration::from_secs(20)).expect("it serves");
+    pub fn make_topics(broker: &mut Broker) {
         for (topic, partitions) in TOPICS {
             let configs: &[(&str, &str)] =
-                if topic == "small" { &[("segment.bytes", "1048576")] } else { &[] };
-            client.create_topic(topic, partitions, 1, configs).expect("a topic can be made");
+                if topic == "small" { &[("segment.index.bytes", "48")] } else { &[] };
+            broker.0.create_topic(topic, partitions, 1, configs).expect("a topic can be made");
+        }
+        // Those of coordinators are made for the first who asks.
+        for key_type in [0, 1] {
+            patiently(|| {
+                let request = FindCoordinatorRequest { key: "x".into(), key_type, ..Default::default() };
+                broker.question(3, &request).error_code
+            });
         }
     }
 
@@ -73,14 +81,16 @@ impl Workload {
     }
 
     /// A turn's work.
-    pub fn run(&mut self, broker: &mut Broker) {
+    pub fn run(&mut self, broker: &mut Broker, deletes_records: bool) {
         self.turn += 1;
-        // Their topics are made for the first who asks.
-        for key_type in [0, 1] {
-            patiently(|| {
-                let request = FindCoordinatorRequest { key: "x".into(), key_type, ..Default::default() };
-                broker.question(3, &request).error_code
-            });
+        // First of all: Kafka's broker shows a config a moment after it was acknowledged.
+        let value = 86_400_000 + self.rng.below(1_000_000) as i64;
+        let key = self.one_of(&["retention.ms", "segment.ms", "max.message.bytes", "flush.ms"]);
+        for request in [configure(2, "plain", key, value), configure(4, "1", "max.connections", value)] {
+            assert_eq!(broker.question(1, &request).responses[0].error_code, 0);
+        }
+        if let Some(end) = self.open.take() {
+            assert_eq!(broker.question(3, &end).error_code, 0, "what the other broker has begun");
         }
         if let Some((place, batch, offset)) = self.last.take() {
             assert_eq!(
@@ -110,18 +120,12 @@ impl Workload {
             self.transaction(broker, transaction);
         }
         self.groups(broker);
-        let (topic, index) = self.place(Some("plain"));
-        let partitions =
-            vec![DeleteRecordsPartition { partition_index: index, offset: 1 + self.rng.below(8) as i64 }];
-        let topics = vec![DeleteRecordsTopic { name: topic.into(), partitions }];
-        broker.question(2, &DeleteRecordsRequest { topics, timeout_ms: 10_000 });
-        let value = (86_400_000 + self.rng.below(1_000_000)).to_string();
-        let key = self.one_of(&["retention.ms", "segment.ms", "max.message.bytes", "flush.ms"]);
-        let configs =
-            vec![AlterableConfig { name: key.into(), config_operation: 0, value: Some(value.into()) }];
-        let resources = vec![AlterConfigsResource { resource_type: 2, resource_name: topic.into(), configs }];
-        let answer = broker.question(1, &IncrementalAlterConfigsRequest { resources, validate_only: false });
-        assert_eq!(answer.responses[0].error_code, 0);
+        if deletes_records {
+            let place = self.place(Some("plain"));
+            let end = broker.offset(place.0, place.1, -1).expect("it leads");
+            let request = delete_records(place, self.rng.below(1 + end as u64 / 2) as i64);
+            assert_eq!(broker.question(2, &request).topics[0].partitions[0].error_code, 0);
+        }
     }
 
     /// A batch, and whether its producer keeps count. `of` says who sends it, and whether in a transaction.
@@ -134,31 +138,26 @@ impl Workload {
             batch = batch.producer(producer.id, producer.epoch, *next).transactional(is_transactional);
             *next += count;
         }
-        for _ in 0..count {
-            let value = vec![b'a' + self.rng.below(26) as u8; self.rng.below(9000) as usize];
+        // No two of one time: Kafka 3.6 would name the last of them as the newest, later ones name the first.
+        for later_ms in 0..i64::from(count) {
+            let size_max = if self.rng.one_in(8) { 9000 } else { 48 };
+            let value = vec![b'a' + self.rng.below(26) as u8; self.rng.below(size_max) as usize];
             let key = self.rng.below(20).to_string();
-            batch.append(now(), Some(key.as_bytes()), Some(&value), []);
+            batch.append(Timestamp(now().0 + later_ms), Some(key.as_bytes()), Some(&value), []);
         }
         (of.is_some(), batch.finish())
     }
 
     /// One that is committed, aborted or, of an id of its own, left open.
     fn transaction(&mut self, broker: &mut Broker, number: u32) {
-        let fate = if number == 3 { 2 } else { self.rng.below(2) };
-        let id = if fate == 2 { format!("open-{}", self.turn) } else { format!("x-{number}") };
+        let stays_open = number == 3;
+        let id = if stays_open { format!("open-{}", self.turn) } else { format!("x-{number}") };
         let begun = producer(broker, Some(&id));
         let (producer_id, producer_epoch) = (begun.id.0, begun.epoch.0);
         self.producers.push(begun);
         let which = self.producers.len() - 1;
         for index in 0..2 {
-            let topics = vec![AddPartitionsToTxnTopic { name: "tx".into(), partitions: vec![index] }];
-            let request = AddPartitionsToTxnRequest {
-                v3_and_below_transactional_id: id.clone().into(),
-                v3_and_below_producer_id: producer_id,
-                v3_and_below_producer_epoch: producer_epoch,
-                v3_and_below_topics: topics,
-                ..AddPartitionsToTxnRequest::default()
-            };
+            let request = add_partition(&id, &self.producers[which], ("tx", index));
             let code = patiently(|| {
                 let answer = broker.question(3, &request);
                 answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
@@ -168,11 +167,11 @@ impl Workload {
             produce(broker, Some(&id), ("tx", index), batch);
         }
         self.producers.pop();
-        if fate < 2 {
-            let transactional_id = id.into();
-            let request =
-                EndTxnRequest { transactional_id, producer_id, producer_epoch, committed: fate == 0 };
-            assert_eq!(broker.question(3, &request).error_code, 0);
+        let (transactional_id, committed) = (id.into(), self.rng.one_in(2));
+        let end = EndTxnRequest { transactional_id, producer_id, producer_epoch, committed };
+        match stays_open {
+            true => self.open = Some(end),
+            false => assert_eq!(broker.question(3, &end).error_code, 0),
         }
     }
 
@@ -210,6 +209,9 @@ impl Workload {
         };
         assert_eq!(broker.question(3, &sync).error_code, 0);
         self.commit(broker, &name, joined.generation_id, &joined.member_id);
+        if !self.has_consumer_groups {
+            return;
+        }
 
         let name = format!("consumer-{turn}");
         let member = protocol::Uuid::random(&mut self.rng).to_string();
@@ -235,23 +237,10 @@ impl Workload {
     }
 
     fn commit(&mut self, broker: &mut Broker, group: &str, generation: i32, member: &str) {
-        let partition = OffsetCommitRequestPartition {
-            partition_index: self.rng.below(3) as i32,
-            committed_offset: self.rng.below(100) as i64,
-            committed_leader_epoch: -1,
-            committed_metadata: Some(format!("turn {}", self.turn).into()),
-        };
-        let topic = OffsetCommitRequestTopic {
-            name: "plain".into(),
-            partitions: vec![partition],
-            ..Default::default()
-        };
         let request = OffsetCommitRequest {
-            group_id: group.to_owned().into(),
             generation_id_or_member_epoch: generation,
-            member_id: member.to_owned().into(),
-            topics: vec![topic],
-            ..OffsetCommitRequest::default()
+            member_id: member.into(),
+            ..commit(group, self.place(Some("plain")), self.rng.below(100) as i64)
         };
         let code = patiently(|| broker.question(9, &request).topics[0].partitions[0].error_code);
         assert_eq!(code, 0, "{group}");
@@ -262,13 +251,65 @@ impl Workload {
 const SUBSCRIPTION: &[u8] = b"\0\0\0\0\0\x01\0\x05plain\xff\xff\xff\xff";
 const ASSIGNMENT: &[u8] = b"\0\0\0\0\0\x01\0\x05plain\0\0\0\x01\0\0\0\0\xff\xff\xff\xff";
 
-fn now() -> Timestamp {
+pub fn add_partition<'a>(
+    id: &'a str,
+    producer: &Producer,
+    place: (&'a str, i32),
+) -> AddPartitionsToTxnRequest<'a> {
+    AddPartitionsToTxnRequest {
+        v3_and_below_transactional_id: id.into(),
+        v3_and_below_producer_id: producer.id.0,
+        v3_and_below_producer_epoch: producer.epoch.0,
+        v3_and_below_topics: vec![AddPartitionsToTxnTopic {
+            name: place.0.into(),
+            partitions: vec![place.1],
+        }],
+        ..AddPartitionsToTxnRequest::default()
+    }
+}
+
+/// Of somebody who is no member.
+pub fn commit<'a>(group: &'a str, place: (&'a str, i32), offset: i64) -> OffsetCommitRequest<'a> {
+    let partitions = vec![OffsetCommitRequestPartition {
+        partition_index: place.1,
+        committed_offset: offset,
+        committed_leader_epoch: -1,
+        committed_metadata: Some(format!("at {offset}").into()),
+    }];
+    let topics = vec![OffsetCommitRequestTopic { name: place.0.into(), partitions, ..Default::default() }];
+    OffsetCommitRequest { group_id: group.into(), topics, ..OffsetCommitRequest::default() }
+}
+
+pub fn delete_records(place: (&str, i32), offset: i64) -> DeleteRecordsRequest<'_> {
+    let partitions = vec![DeleteRecordsPartition { partition_index: place.1, offset }];
+    DeleteRecordsRequest {
+        topics: vec![DeleteRecordsTopic { name: place.0.into(), partitions }],
+        timeout_ms: 30_000,
+    }
+}
+
+pub fn configure<'a>(
+    resource_type: i8,
+    name: &'a str,
+    key: &'a str,
+    value: i64,
+) -> IncrementalAlterConfigsRequest<'a> {
+    let configs = vec![AlterableConfig {
+        name: key.into(),
+        config_operation: 0,
+        value: Some(value.to_string().into()),
+    }];
+    let resources = vec![AlterConfigsResource { resource_type, resource_name: name.into(), configs }];
+    IncrementalAlterConfigsRequest { resources, validate_only: false }
+}
+
+pub fn now() -> Timestamp {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).expect("it is later than 1970");
     Timestamp(since.as_millis() as i64)
 }
 
 /// Asks again while a coordinator is being found or loaded, or the transaction before is still ending.
-fn patiently(mut ask: impl FnMut() -> i16) -> i16 {
+pub fn patiently(mut ask: impl FnMut() -> i16) -> i16 {
     for _ in 0..400 {
         match ask() {
             14 | 15 | 16 | 51 => std::thread::sleep(Duration::from_millis(50)),
@@ -279,7 +320,7 @@ fn patiently(mut ask: impl FnMut() -> i16) -> i16 {
 }
 
 /// Takes an id. What was open under a transactional one is aborted first.
-fn producer(broker: &mut Broker, id: Option<&str>) -> Producer {
+pub fn producer(broker: &mut Broker, id: Option<&str>) -> Producer {
     let mut given = None;
     let code = patiently(|| {
         let request = InitProducerIdRequest {

@@ -1,0 +1,179 @@
+//! Whoever has the directory: Kafka or the tested binary, started with the same file, the latter by a link with the name of Kafka's
+//! script. Also what is asked of the log and of the files that either leaves.
+
+use crate::here;
+use it::node::Node;
+use it::process::Process;
+use it::{lacks, probe};
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant, SystemTime};
+
+const PATIENCE: Duration = Duration::from_secs(180);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Side {
+    /// Of this version.
+    Kafka(&'static str),
+    Corelog,
+}
+
+/// A broker that runs.
+pub struct Hand {
+    side: Side,
+    process: Process,
+    log: PathBuf,
+}
+
+/// Kafka as a tool is started: with the first compiler alone, which is the cheapest for a life of seconds.
+fn kafka_tool(version: &str) -> Command {
+    let mut command = Command::new(here().join("peer/kafka"));
+    command.env("KAFKA_VERSION", version).arg("tool");
+    command.env("JVM_OPTS", "-Xms256m -XX:CompileThresholdScaling=8 -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote");
+    command
+}
+
+/// A node that does not run, whose directory Kafka has formatted.
+pub fn format(version: &str, settings: &[(&str, &str)], is_standalone: bool) -> Node {
+    let format = if is_standalone { Node::format_standalone } else { Node::format };
+    let node = format("rounds", settings);
+    fs::remove_dir_all(node.data()).expect("it is ours");
+    let mut format = kafka_tool(version);
+    format.args(["storage", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c"]).arg(node.properties());
+    format.args(is_standalone.then_some("--standalone"));
+    for command in [&mut format, Command::new(it::binary()).arg("link-tools").arg(node.folder().join("bin"))]
+    {
+        let done = command.output().expect("it runs");
+        assert!(done.status.success(), "{command:?}: {done:?}");
+    }
+    node
+}
+
+impl Hand {
+    pub fn start(side: Side, node: &Node, log_name: &str) -> Hand {
+        let mut command = match side {
+            Side::Kafka(version) => {
+                let mut command = kafka_tool(version);
+                command.env("LEVEL", "INFO").args(["run-class", "kafka.Kafka"]);
+                command
+            }
+            Side::Corelog => Command::new(node.folder().join("bin/kafka-server-start.sh")),
+        };
+        let log = node.folder().join(log_name);
+        let file = File::create(&log).expect("a writable folder");
+        command.arg(node.properties()).stdin(Stdio::null());
+        command.stdout(file.try_clone().expect("a descriptor")).stderr(file);
+        Hand { side, process: Process::start(&mut command), log }
+    }
+
+    /// How long it took.
+    pub fn wait_until_it_serves(&mut self, node: &Node) -> Duration {
+        let began = Instant::now();
+        while !probe::serves(node.address()) {
+            let is_alive = self.process.try_wait().expect("it was started here").is_none();
+            assert!(is_alive && began.elapsed() < PATIENCE, "it does not serve:\n{}", self.log_end());
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        began.elapsed()
+    }
+
+    pub fn terminate(&self) {
+        let done = Command::new("kill").arg(self.process.id().to_string()).status();
+        assert!(done.expect("kill is everywhere").success());
+    }
+
+    pub fn kill(&mut self) {
+        self.process.kill().expect("it was started here");
+    }
+
+    pub fn wait(&mut self) {
+        let began = Instant::now();
+        while self.process.try_wait().expect("it was started here").is_none() {
+            assert!(began.elapsed() < PATIENCE, "it does not end:\n{}", self.log_end());
+            std::thread::sleep(Duration::from_millis(10));
+        }
+    }
+
+    fn log(&self) -> String {
+        String::from_utf8_lossy(&fs::read(&self.log).expect("it was made here")).into_owned()
+    }
+
+    fn log_end(&self) -> String {
+        crate::exchange::last_lines(&self.log())
+    }
+
+    /// The lines of its log about the recovery of a partition. The metadata log is recovered at every start.
+    pub fn recoveries(&self) -> Vec<String> {
+        let log = self.log();
+        let words = match self.side {
+            Side::Kafka(_) => {
+                vec![
+                    "Recovering unflushed segment",
+                    "rebuilding index files",
+                    "no clean shutdown file was found",
+                ]
+            }
+            Side::Corelog => {
+                let words = ["the log was repaired", "the log was recovered"];
+                words.into_iter().filter(|words| !lacks(&log, words)).collect()
+            }
+        };
+        let lines = log.lines().filter(|line| words.iter().any(|words| line.contains(words)));
+        lines.filter(|line| !line.contains("__cluster_metadata")).map(str::to_owned).collect()
+    }
+}
+
+fn entries(dir: &Path) -> impl Iterator<Item = (PathBuf, String)> + use<> {
+    let entries = fs::read_dir(dir).expect("a directory").map(|entry| entry.expect("it can be read"));
+    entries.map(|entry| (entry.path(), entry.file_name().to_string_lossy().into_owned()))
+}
+
+/// Whatever in a log dir has a name that Kafka would not have written.
+pub fn foreign_names(data: &Path) -> Vec<PathBuf> {
+    const OF_DIR: [&str; 8] = [
+        ".lock",
+        ".kafka_cleanshutdown",
+        "meta.properties",
+        "bootstrap.checkpoint",
+        "recovery-point-offset-checkpoint",
+        "log-start-offset-checkpoint",
+        "replication-offset-checkpoint",
+        "cleaner-offset-checkpoint",
+    ];
+    const OF_PARTITION: [&str; 3] = ["partition.metadata", "leader-epoch-checkpoint", "quorum-state"];
+    const KINDS: [&str; 6] = ["log", "index", "timeindex", "txnindex", "snapshot", "checkpoint"];
+    let is_of_partition = |name: &str| {
+        let mut parts = name.splitn(3, '.');
+        let is_offset = |part: &str| part.len() >= 20 && part.chars().all(|c| c.is_ascii_digit() || c == '-');
+        OF_PARTITION.contains(&name.trim_end_matches(".tmp"))
+            || parts.next().is_some_and(is_offset)
+                && parts.next().is_some_and(|kind| KINDS.contains(&kind))
+                && parts.next().is_none_or(|state| ["deleted", "cleaned", "swap", "part"].contains(&state))
+    };
+    let mut foreign = Vec::new();
+    for (path, name) in entries(data) {
+        let ending = name.rsplit('-').next().unwrap_or_default();
+        if path.is_dir() && (ending.parse::<u32>().is_ok() || ["delete", "stray"].contains(&ending)) {
+            foreign.extend(entries(&path).filter(|(_, name)| !is_of_partition(name)).map(|(path, _)| path));
+        } else if !OF_DIR.contains(&name.trim_end_matches(".tmp")) {
+            foreign.push(path);
+        }
+    }
+    foreign
+}
+
+/// Copies the segments and snapshots that were written since some time, so that one run of Kafka's dump reads those of many turns.
+pub fn copy_written(data: &Path, since: SystemTime, to: &Path) {
+    for (dir, name) in entries(data).filter(|(path, name)| path.is_dir() && !name.contains('.')) {
+        let to = to.join(name);
+        fs::create_dir_all(&to).expect("a writable folder");
+        let is_new = |path: &Path| path.metadata().and_then(|of| of.modified()).is_ok_and(|at| at >= since);
+        for (path, name) in entries(&dir) {
+            let is_index = name.ends_with("index");
+            if is_new(&if is_index { path.with_extension("log") } else { path.clone() }) {
+                fs::copy(path, to.join(name)).expect("a writable folder");
+            }
+        }
+    }
+}
