@@ -156,7 +156,9 @@ fn walk_tail(
                 if header.max_timestamp > tip.max_timestamp {
                     return Ok(None);
                 }
-                largest_seen |= header.max_timestamp == tip.max_timestamp && header.last == tip.max_offset;
+                // Kafka 3.6 names the record that has it, later ones the last of its batch.
+                largest_seen |= header.max_timestamp == tip.max_timestamp
+                    && (end..=header.last).contains(&tip.max_offset);
                 end = Offset(header.last.0 + 1);
                 last_at = position;
             }
