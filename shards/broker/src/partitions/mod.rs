@@ -461,7 +461,11 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         self.finds.ended(token, effects);
-        self.searched(now, node, token, result.map(Brought::Record), effects);
+        let brought = match result {
+            Err(IoFailure::NotFound) => Ok(Brought::Gone),
+            result => result.map(Brought::Record),
+        };
+        self.searched(now, node, token, brought, effects);
     }
 
     fn searched(

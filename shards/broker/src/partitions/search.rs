@@ -6,9 +6,9 @@
 
 use bytes::Bytes;
 use protocol::{ErrorCode, LeaderEpoch, Offset, Timestamp};
-use storage::ReadRange;
 use storage::lookup::{Lookup, Outcome, ReadWanted, Spot};
 use storage::work::Survey;
+use storage::{ReadRange, SegmentId};
 
 use crate::mesh::{Answer, Fetched, ReadEnd};
 use crate::partitions::partition::{Partition, Role};
@@ -52,6 +52,8 @@ pub enum Brought {
     Bytes(Bytes),
     /// A record of a batch, if there is such a one.
     Record(Found),
+    /// The file of the batch is there no more.
+    Gone,
 }
 
 /// Where a search has got to.
@@ -88,6 +90,14 @@ impl Stopped {
             },
             Goal::Max(_, end) => Search::max(partition, end, surveys),
         }
+    }
+
+    /// A segment could not be read. That is no fault where retention or compaction has taken it meanwhile.
+    fn unread(self, partition: &mut Partition, segment: SegmentId) -> Step {
+        if partition.log.has_file(segment) || self.surveys >= SURVEYS_MAX {
+            return Step::Done(self.fail(ErrorCode::KafkaStorageError));
+        }
+        Self { surveys: self.surveys + 1, ..self }.again(partition)
     }
 
     /// The answer where it cannot go on.
@@ -239,10 +249,13 @@ impl Search {
                         None => Step::Done(nothing()),
                     },
                     (_, Outcome::Past { .. }) => Step::Done(nothing()),
-                    (_, Outcome::Damaged { .. }) => {
-                        Step::Done(crate::partitions::partition::no_offset(ErrorCode::KafkaStorageError))
+                    (goal, Outcome::Damaged { segment, .. }) => {
+                        Stopped { goal, surveys: self.surveys }.unread(partition, segment)
                     }
                 }
+            }
+            (Reading::Batch(_, range), Brought::Gone) => {
+                Stopped { goal: self.goal, surveys: self.surveys }.unread(partition, range.segment)
             }
             (Reading::Batch(looked_up, range), Brought::Record(found)) => match (*found, self.goal) {
                 (Some((offset, _)), Goal::Time(_, end) | Goal::Max(_, end))

@@ -7,8 +7,9 @@ use protocol::client::offset_for_leader_epoch::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
 
+use metadata::records::Resource;
 use sim::rig::Rig;
-use sim::rig::records::partition;
+use sim::rig::records::{config, partition};
 
 fn of(topics: &[(&'static str, &[(i32, i64)])]) -> ListOffsetsRequest<'static> {
     let topics = topics.iter().map(|(name, partitions)| ListOffsetsTopic {
@@ -176,4 +177,25 @@ fn batches_are_searched_by_jobs_one_at_a_time() {
     }
     let answer = rig.answer(sent).expect("all are searched");
     assert!(answer.topics[0].partitions.iter().all(|row| (row.timestamp, row.offset) == (1000, 0)));
+}
+
+#[test]
+fn a_search_by_time_goes_on_behind_a_segment_that_retention_takes_meanwhile() {
+    let mut rig = Rig::shards(&[
+        ("log.retention.ms", "-1"),
+        ("log.retention.check.interval.ms", "1000"),
+        ("log.initial.task.delay.ms", "0"),
+    ]);
+    rig.topic("t", 1, 1);
+    rig.apply(&[config(Resource::topic("t"), "segment.ms", "10")]);
+    [1000, 2000].into_iter().for_each(|time| rig.produce("t", 0, time));
+    rig.hold().jobs = true;
+    let sent = rig.send(11, &ListOffsetsRequest { timeout_ms: 30_000, ..of(&[("t", &[(0, 5)])]) });
+    rig.apply(&[config(Resource::topic("t"), "retention.bytes", "1")]);
+    rig.pass(2_000);
+    // As where the file was closed for being idle.
+    rig.fail_next(sim::faults::Kind::Read, "t-0", sim::faults::Reason::Missing);
+    rig.run_jobs();
+    let row = rig.answer(sent).expect("it is found").topics.remove(0).partitions.remove(0);
+    assert_eq!((row.error_code, row.timestamp, row.offset), (0, 2000, 1));
 }
