@@ -101,6 +101,7 @@ corelog - a drop-in replacement for the Apache Kafka 4.4 broker
   corelog cluster start [-n 3]                     a cluster on this machine, for trying; for operators also: drain,
                                                    restore, fill, check-downgrade, recover; --help of each
   corelog TOOL ...                                 Kafka's tool of that name; --help of each
+  corelog topics undelete --topic NAME ...         brings back a topic that has just been deleted
   corelog link-tools DIR                           makes links in DIR that are called as Kafka's scripts
   corelog config check FILE [--override KEY=VALUE] what of a server.properties is not followed, and why
   corelog inspect [--takeover] DIR...              what lies in log directories, and whether a node may start on them

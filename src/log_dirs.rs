@@ -4,14 +4,17 @@
 //! this program therefore keep each other out. What lies in a directory beyond `meta.properties` is for others to read.
 //! `.lock` also says in which run of the operating system the metadata log was last whole (`storage::jobs::boot`).
 //!
-//! Invariants: nothing in a directory is read before its lock is held. No second descriptor of `.lock` is ever opened.
+//! Invariants: nothing in a directory is believed before its lock is held. From then on no second descriptor of `.lock` is opened.
 
 use crate::meta_properties::MetaProperties;
-use crate::os;
+use crate::{log, os};
+use metadata::config::relations::NodeConfig;
+use metadata::topics::directory::LOST;
 use protocol::{Rng, Timestamp, Uuid};
+use std::io;
 use std::path::{Path, PathBuf};
 use storage::jobs::boot::{self, BootNote};
-use storage::jobs::dir::HeldDir;
+use storage::jobs::dir::{self, HeldDir};
 use storage::jobs::disk::{self, StdDisk};
 use storage::{FileHandle, FileRef, OpenMode, names};
 
@@ -21,7 +24,7 @@ pub struct LogDirs {
     pub cluster_id: String,
     pub dirs: Vec<HeldDir>,
     /// `.lock` of each, and what it says once the dir is whole. Closing one gives the lock up.
-    locks: Vec<BootNote>,
+    locks: Vec<(PathBuf, BootNote)>,
 }
 
 impl LogDirs {
@@ -29,11 +32,27 @@ impl LogDirs {
     /// before left them, is given one here. `how_to_format` goes to whoever has not done it.
     pub fn open(
         paths: &[PathBuf],
-        node_id: i32,
+        node: &NodeConfig,
         how_to_format: &str,
         rng: &mut Rng,
         now: Timestamp,
     ) -> Result<LogDirs, String> {
+        let (all, mut lost_count) = (paths, 0);
+        // The node needs the dir of the metadata log, and one for partitions.
+        let mut is_lost = |path: &Path, error: &io::Error| {
+            let is_spare = path != Path::new(&node.metadata_log_dir) && lost_count + 1 < node.log_dirs.len();
+            let is_lost = is_spare && dir::is_failure(error);
+            if is_lost {
+                log::error(
+                    "the log dir failed; out of service until restart",
+                    &[("dir", &path.display()), ("error", error)],
+                );
+                lost_count += 1;
+            }
+            is_lost
+        };
+        let mut paths = all.to_vec();
+        paths.retain(|path| !probe(path).is_err_and(|error| is_lost(path, &error)));
         let mut locks = Vec::new();
         for path in paths.iter().filter(|path| path.is_dir()) {
             locks.push((path, take_lock(path)?));
@@ -55,7 +74,7 @@ impl LogDirs {
                     path.display()
                 ));
             };
-            meta.verify(path, &cluster_id, node_id)?;
+            meta.verify(path, &cluster_id, node.id)?;
             let id = meta.directory_id.unwrap_or_else(|| Uuid::random(rng));
             if meta.directory_id.is_none() {
                 meta.directory_id = Some(id);
@@ -72,10 +91,17 @@ impl LogDirs {
             let (_, lock) =
                 locks.swap_remove(at.expect("a directory with meta.properties was there to be locked"));
             let note = BootNote::new(path, lock, &boot);
-            notes.push(note.clone());
-            let restarted =
-                boot::restarted(&StdDisk, note).map_err(|e| format!("{}: {e}", path.display()))?;
-            dirs.push(HeldDir { path: path.clone(), id, restarted });
+            notes.push((path.clone(), note.clone()));
+            match boot::restarted(&StdDisk, note) {
+                Ok(restarted) => dirs.push(HeldDir { path: path.clone(), id, restarted }),
+                Err(error) if is_lost(path, &error) => {}
+                Err(error) => return Err(format!("{}: {error}", path.display())),
+            }
+        }
+        for (place, path) in all.iter().enumerate() {
+            if dirs.get(place).is_none_or(|dir| dir.path != *path) {
+                dirs.insert(place, HeldDir { path: path.clone(), id: LOST, restarted: None });
+            }
         }
         Ok(LogDirs { cluster_id, dirs, locks: notes })
     }
@@ -91,15 +117,15 @@ impl LogDirs {
     /// which has to know in which run of the system that was written. A dir of the metadata log alone bears no mark of a clean
     /// stop; `log_dirs` are the others.
     pub fn release(self, log_dirs: &[String]) {
-        for (dir, note) in self.dirs.iter().zip(&self.locks) {
-            let is_whole = if log_dirs.iter().any(|name| Path::new(name) == dir.path) {
-                dir.path.join(names::CLEAN_SHUTDOWN).exists()
+        for (dir, note) in &self.locks {
+            let is_whole = if log_dirs.iter().any(|name| Path::new(name) == dir) {
+                dir.join(names::CLEAN_SHUTDOWN).exists()
             } else {
                 note.is_owed(&StdDisk).is_ok_and(|is_owed| !is_owed)
             };
             if is_whole {
                 // Removed while still held, so that nobody can have taken the file that goes away.
-                let _ = std::fs::remove_file(dir.path.join(names::LOCK));
+                let _ = std::fs::remove_file(dir.join(names::LOCK));
             }
         }
     }
@@ -114,6 +140,12 @@ fn unformatted(path: &Path) -> String {
         Err(_) => "does not exist",
     };
     format!("{} {state}", path.display())
+}
+
+/// Whether the disk answers. Before any lock is taken, since to close `.lock` gives it up.
+fn probe(dir: &Path) -> io::Result<()> {
+    disk::open(&dir.join(names::LOCK), OpenMode::Create)?;
+    std::fs::read(dir.join(names::META_PROPERTIES)).map(drop)
 }
 
 fn take_lock(dir: &Path) -> Result<FileRef, String> {

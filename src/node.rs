@@ -36,7 +36,7 @@ fn run(settings: &Settings) -> Result<(), String> {
     protocol::map::seed_maps(rng.next_u64());
     let node = &settings.config.node;
     let how = settings.how_to_format();
-    let dirs = LogDirs::open(&settings.all_dirs(), node.id, &how, &mut rng, settings::wall_clock())?;
+    let dirs = LogDirs::open(&settings.all_dirs(), node, &how, &mut rng, settings::wall_clock())?;
     log::info(
         "log directories are locked",
         &[("cluster", &dirs.cluster_id), ("node", &node.id), ("dirs", &dirs.dirs.len())],

@@ -39,7 +39,7 @@ pub fn run(file: &str, is_forced: bool) -> Result<String, String> {
     if LogDirs::is_in_use(dir) {
         return Err(format!("a node runs on {}. Stop all nodes of the cluster first", dir.display()));
     }
-    let lock = || LogDirs::open(&[dir.to_owned()], node.id, "", &mut settings::rng(), now.wall);
+    let lock = || LogDirs::open(&[dir.to_owned()], node, "", &mut settings::rng(), now.wall);
     let locked = is_forced.then(lock).transpose()?;
     let (image, unread) = shards::examine::salvage(&StdDisk, dir)?;
     let at = image.provenance;

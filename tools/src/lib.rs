@@ -30,6 +30,7 @@ pub mod streams_application_reset;
 pub mod table;
 pub mod topics;
 pub mod transactions;
+mod undelete;
 
 mod console_consumer;
 mod console_producer;
@@ -169,6 +170,10 @@ pub fn find(name: &str) -> Option<&'static Tool> {
 
 /// Runs a tool and gives the exit code.
 pub fn run(tool: &'static Tool, args: &[String], streams: &mut Streams<'_>) -> u8 {
+    let (tool, args) = match args {
+        [word, rest @ ..] if tool.name == "topics" && word == "undelete" => (&undelete::TOOL, rest),
+        _ => (tool, args),
+    };
     let done = Options::parse(tool, args).and_then(|options| (tool.run)(&options, streams));
     let flushed = streams.out.flush();
     let code = match done {

@@ -215,17 +215,24 @@ fn create(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -
             .map(|(name, value)| CreatableTopicConfig { name: name.into(), value: Some(value.into()) })
             .collect(),
     };
-    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, validate_only: false };
-    let made = cluster.ask("createTopics", At::Controller, |connection| {
-        let answer = connection.call_highest(&request)?;
-        let topic = answer.topics.first().ok_or(client::Error::Missing("topic"))?;
-        row(topic.error_code, topic.error_message.as_deref())
-    })?;
-    match made {
+    match ask_to_create(cluster, topic)? {
         Err(exception) if exception.is("TopicExists") && options.has("if-not-exists") => Ok(()),
         Err(exception) => Err(exception.into()),
-        Ok(()) => Ok(writeln!(streams.out, "Created topic {name}.")?),
+        Ok(_) => Ok(writeln!(streams.out, "Created topic {name}.")?),
     }
+}
+
+/// How many partitions the topic has got, or why the controller refuses it.
+pub(crate) fn ask_to_create(
+    cluster: &mut Cluster,
+    topic: CreatableTopic<'_>,
+) -> Result<Result<i32, Exception>, Exception> {
+    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, validate_only: false };
+    cluster.ask("createTopics", At::Controller, |connection| {
+        let answer = connection.call_highest(&request)?;
+        let topic = answer.topics.first().ok_or(client::Error::Missing("topic"))?;
+        Ok(row(topic.error_code, topic.error_message.as_deref())?.map(|()| topic.num_partitions))
+    })
 }
 
 /// `name=value` each, checked as far as that is possible without the broker.

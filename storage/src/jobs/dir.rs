@@ -23,7 +23,7 @@ const TEXT_BYTES_MAX: u64 = 256 << 20;
 pub struct HeldDir {
     /// Where it lies.
     pub path: PathBuf,
-    /// Its id in `meta.properties`.
+    /// Its id in `meta.properties`; Kafka's `LOST` where its disk has failed.
     pub id: Uuid,
     /// Owed where the operating system was started anew since the last run that noted it.
     pub restarted: Option<BootNote>,
@@ -53,7 +53,7 @@ pub struct LogDir {
     pub clean_shutdown: Option<i64>,
     /// Recovery points, `None` if the file is unreadable: everything is recovered then.
     pub recovery_points: Option<Vec<PartitionOffset>>,
-    /// Log starts, `None` if unreadable: they fall back to the first segment's base.
+    /// Log starts, `None` if unreadable: see [`log_start`](super::log_start).
     pub log_starts: Option<Vec<PartitionOffset>>,
     /// High watermarks, `None` if unreadable: they start at the log start.
     pub high_watermarks: Option<Vec<PartitionOffset>>,
@@ -131,6 +131,19 @@ pub fn open_log_dir(disk: &dyn Disk, dir: &Path) -> io::Result<LogDir> {
         found.partitions.push(PartitionDir { path, name, topic_id });
     }
     Ok(found)
+}
+
+/// Whether an error at a start says that a log dir cannot be used in this run. The node goes on with the others, as Kafka does.
+#[must_use]
+pub fn is_failure(error: &io::Error) -> bool {
+    // EIO, ENXIO, EACCES, ENODEV, EROFS, ENOTCONN, ESTALE, EUCLEAN.
+    matches!(error.raw_os_error(), Some(5 | 6 | 13 | 19 | 30 | 107 | 116 | 117))
+}
+
+/// How far the log in a partition directory reaches: base and size of its last segment.
+pub fn reach(disk: &dyn Disk, dir: &Path) -> io::Result<Option<(Offset, u64)>> {
+    let files = disk.list(dir)?;
+    Ok(files.iter().filter_map(|file| Some((names::offset_of(&file.name, names::LOG)?, file.len))).max())
 }
 
 /// Replaces `meta.properties`.
@@ -220,6 +233,19 @@ pub fn rename_partition(disk: &dyn Disk, dir: &Path, to: &str) -> io::Result<Pat
     disk.rename(dir, &renamed)?;
     disk.sync_dir(parent)?;
     Ok(renamed)
+}
+
+/// Gives empty index files to segments that have none yet. Kafka loads a `-delete` directory as any other, and recovers those.
+pub fn make_missing_indexes(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+    let files = disk.list(dir)?;
+    for base in files.iter().filter_map(|file| names::offset_of(&file.name, names::LOG)) {
+        for name in [names::INDEX, names::TIMEINDEX].map(|suffix| names::segment_file(base, suffix)) {
+            if files.binary_search_by(|file| file.name.cmp(&name)).is_err() {
+                disk.open(&dir.join(name), OpenMode::Create)?;
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Removes a partition directory that bears its `-delete` name. Nothing is synced: one that is there again after a loss of power

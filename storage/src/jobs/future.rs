@@ -383,7 +383,7 @@ pub fn promote(
         })
     };
     if let Err(error) = take_its_place() {
-        // Without its name nothing of the log could be found again, and what bears the other one is removed at the next start.
+        // Where this fails too, the next start takes it back. Kafka would remove it.
         let undone = disk.rename(removed, old).and_then(|()| disk.sync_dir(old_root));
         undone.map_err(|error| match error.raw_os_error() {
             // Nothing is wrong with the disk.

@@ -9,6 +9,7 @@ pub mod clean;
 pub mod dir;
 pub mod disk;
 pub mod future;
+pub mod log_start;
 pub mod make;
 pub mod open;
 pub mod perform;

@@ -279,3 +279,33 @@ fn damage_in_a_metadata_log_outside_of_the_log_dirs_refuses_the_start_too() {
     assert!(node.log().contains("the metadata log is damaged: offsets "), "{}", node.log());
     assert_eq!(std::fs::read(&log).expect("it is there"), bytes);
 }
+
+#[test]
+fn a_deleted_topic_is_brought_back_by_the_tool() {
+    let mut dirs = Dirs::new();
+    dirs.node.start();
+    dirs.wait_for_leaders();
+    connect(&dirs.node).delete_topic("t").expect("it is there");
+    let undelete = || {
+        let mut tool = Command::new(binary());
+        tool.args([
+            "topics",
+            "undelete",
+            "--topic",
+            "t",
+            "--bootstrap-server",
+            &dirs.node.address().to_string(),
+        ]);
+        let done = tool.output().expect("the binary runs");
+        (done.status.code(), String::from_utf8_lossy(&done.stdout).into_owned())
+    };
+    let rows: Vec<_> =
+        (0..PARTITIONS).map(|index| format!("\tt-{index}\tLogStartOffset: 0\tHighWatermark: 1\n")).collect();
+    assert_eq!(undelete(), (Some(0), format!("Undeleted topic t.\n{}", rows.concat())));
+    assert_eq!(
+        undelete(),
+        (Some(1), "Error while executing topic command : Topic 't' already exists.\n".to_owned())
+    );
+    assert!(dirs.node.stop().success());
+    assert_eq!(dirs.ends(), [1; PARTITIONS as usize]);
+}

@@ -45,6 +45,7 @@ impl Controller {
             uncommitted: VecDeque::new(),
             uncommitted_size: 0,
             buckets: BTreeMap::new(),
+            deleted: super::undelete::Deleted::default(),
             moved_at: now.mono,
             idle_at: timer((settings.idle_interval_ms > 0).then_some(settings.idle_interval_ms)),
             balance_at: timer(settings.imbalance_check_ms),

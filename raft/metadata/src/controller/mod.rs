@@ -36,6 +36,7 @@ mod principals;
 mod reassignment;
 mod security;
 mod topics;
+pub mod undelete;
 
 pub use api::{Caller, Request, Response};
 
@@ -241,6 +242,7 @@ struct Active {
     uncommitted_size: usize,
     /// What clients may still change of topics.
     buckets: Buckets,
+    deleted: undelete::Deleted,
     /// When something was last committed, or began to wait for that.
     moved_at: Mono,
     idle_at: Mono,

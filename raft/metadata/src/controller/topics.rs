@@ -7,7 +7,7 @@
 use super::api::{Caller, Response, Texts, own};
 use super::election::new_partition;
 use super::placement::{self, Usable};
-use super::{Outcome, RECORDS_PER_REQUEST_MAX, REPLICAS_PER_REQUEST_MAX, Refusal, Turn};
+use super::{Outcome, RECORDS_PER_REQUEST_MAX, REPLICAS_PER_REQUEST_MAX, Refusal, Turn, undelete};
 use crate::config::alter;
 use crate::config::policy::Asked;
 use crate::config::topic::created_configs;
@@ -71,7 +71,7 @@ impl Turn<'_> {
         let mut records = Vec::new();
         let mut topics = Vec::with_capacity(request.topics.len());
         for topic in wanted {
-            match self.create_topic(caller, topic, &colliding, &mut records) {
+            match self.create_topic(caller, topic, undelete::asked(request), &colliding, &mut records) {
                 Ok(result) => topics.push(result),
                 Err(refusal) => topics.push(refused_topic(&topic.name, &refusal)),
             }
@@ -122,20 +122,30 @@ impl Turn<'_> {
         &mut self,
         caller: &Caller<'_>,
         topic: &CreatableTopic<'_>,
+        undelete: Option<&str>,
         colliding: &BTreeMap<String, Arc<str>>,
         records: &mut Vec<Record>,
     ) -> Result<CreatableTopicResult<'static>, Refusal> {
         let name = &*topic.name;
         self.check_new_name(name, colliding)?;
-        let asked: Vec<(&str, Option<&str>)> =
-            topic.configs.iter().map(|c| (&*c.name, c.value.as_deref())).collect();
-        let configs = alter::create_topic(&self.active.layers, &asked)?;
+        let (id, configs, partitions) = if let Some(id) = undelete {
+            let (id, configs, partitions) = self.undeleted(name, id)?;
+            (Some(id), configs, partitions)
+        } else {
+            let asked: Vec<(&str, Option<&str>)> =
+                topic.configs.iter().map(|c| (&*c.name, c.value.as_deref())).collect();
+            let configs = alter::create_topic(&self.active.layers, &asked)?;
+            let partitions = if topic.assignments.is_empty() {
+                self.place_topic(topic)?
+            } else {
+                self.assigned_topic(topic)?
+            };
+            self.check_policies(topic, partitions.len())?;
+            (None, configs, partitions)
+        };
         let resource = Resource::topic(name);
-        let partitions =
-            if topic.assignments.is_empty() { self.place_topic(topic)? } else { self.assigned_topic(topic)? };
-        self.check_policies(topic, partitions.len())?;
         self.mutate(caller, 6, partitions.len())?;
-        let id = Uuid::random(self.rng);
+        let id = id.unwrap_or_else(|| Uuid::random(self.rng));
         let mut result =
             CreatableTopicResult { name: own(name), topic_id: id, error_message: None, ..Default::default() };
         if (caller.allows)(AclOperation::DescribeConfigs, ResourceType::Topic, name) {
@@ -462,6 +472,7 @@ impl Turn<'_> {
         for (topic_id, name, count) in doomed {
             let refusal = self.mutate(caller, 5, count).err();
             if refusal.is_none() {
+                self.remember_deleted(topic_id);
                 records.push(Record::RemoveTopic { id: topic_id });
             }
             responses.push(DeletableTopicResult {

@@ -175,7 +175,7 @@ impl Lifecycle {
                 .collect(),
             rack: identity.config.fixed.broker_rack.as_deref().map(Cow::Borrowed),
             is_migrating_zk_broker: false,
-            log_dirs: identity.dirs.iter().map(|dir| dir.id).collect(),
+            log_dirs: identity.dirs.iter().filter(|dir| !dir.is_lost()).map(|dir| dir.id).collect(),
             previous_broker_epoch: identity.previous_epoch.0,
         };
         self.ask(now, node, &request, effects);
@@ -196,7 +196,9 @@ impl Lifecycle {
             // The records say so from the level on that knows of them.
             cordoned_log_dirs: node.image.metadata_version().has_cordoned_log_dirs().then(|| {
                 let dirs = (0..).zip(&self.identity.dirs);
-                dirs.filter(|(dir, _)| node.is_cordoned(*dir)).map(|(_, dir)| dir.id).collect()
+                dirs.filter(|(place, dir)| !dir.is_lost() && node.is_cordoned(*place))
+                    .map(|(_, dir)| dir.id)
+                    .collect()
             }),
         };
         self.ask(now, node, &request, effects);
@@ -400,11 +402,11 @@ impl Lifecycle {
 
     /// A log dir is out of service: the controller is told, and without any left the broker cannot go on.
     pub fn dir_failed(&mut self, now: Now, dir: u16, effects: &mut Effects) {
-        if !self.failed_dirs.insert(dir) {
+        if self.identity.dirs[usize::from(dir)].is_lost() || !self.failed_dirs.insert(dir) {
             return;
         }
         self.next = self.next.min(now.mono);
-        if self.failed_dirs.len() == self.identity.dirs.len() {
+        if self.failed_dirs.len() == self.identity.dirs.iter().filter(|dir| !dir.is_lost()).count() {
             effects.push(Effect::Fatal("every log dir has failed".into()));
         }
     }

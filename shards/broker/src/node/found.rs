@@ -3,9 +3,14 @@
 //! A name alone does not say whose records lie in a directory: a topic deleted and made again while a log dir was left out
 //! comes back with it under the same name. So the topic's id counts, as far as a directory says it.
 
+use std::path::PathBuf;
+
 use protocol::{Map, PartitionIndex, Uuid};
-use storage::jobs::dir::PartitionDir;
+use storage::Disk;
+use storage::jobs::dir::{PartitionDir, reach};
 use storage::names::DirKind;
+
+use crate::mesh::PartitionKey;
 
 /// See the module's comment.
 #[derive(Clone, Debug, Default)]
@@ -15,6 +20,8 @@ pub struct FoundPartitions {
     strays: Map<(Uuid, i32), (u16, String)>,
     /// Copies that were to become the partition's log, likewise.
     futures: Map<(Uuid, i32), (u16, String)>,
+    /// Directories that were to be removed. Moves leave several of one partition: the one that reaches furthest.
+    deleted: Map<PartitionKey, PathBuf>,
 }
 
 /// One directory under a partition's name.
@@ -37,7 +44,7 @@ impl FoundDir {
 impl FoundPartitions {
     /// Takes in a directory. Returns the log dir of another one that may hold the same partition: nobody can tell then which
     /// records are the right ones.
-    pub fn insert(&mut self, dir: u16, found: &PartitionDir) -> Option<u16> {
+    pub fn insert(&mut self, disk: &dyn Disk, dir: u16, found: &PartitionDir) -> Option<u16> {
         let partition = found.name.partition.0;
         match found.name.kind {
             DirKind::Current => {
@@ -57,7 +64,15 @@ impl FoundPartitions {
                 }
                 None
             }
-            DirKind::Delete => None,
+            DirKind::Delete => {
+                let key = PartitionKey { topic: found.topic_id?, partition: found.name.partition };
+                let reaches_further =
+                    |other: &PathBuf| reach(disk, &found.path).ok() > reach(disk, other).ok();
+                if self.deleted.get(&key).is_none_or(reaches_further) {
+                    self.deleted.insert(key, found.path.clone());
+                }
+                None
+            }
         }
     }
 
@@ -74,6 +89,12 @@ impl FoundPartitions {
     pub fn stray_of(&self, name: &str, partition: PartitionIndex, topic: Uuid) -> Option<&(u16, String)> {
         let is_there = self.dir_of(name, partition, topic).is_some_and(|copy| copy.may_be_of(topic));
         self.strays.get(&(topic, partition.0)).filter(|_| !is_there)
+    }
+
+    /// The directory of a partition that an earlier run has left to be removed.
+    #[must_use]
+    pub fn deleted_of(&self, key: PartitionKey) -> Option<&PathBuf> {
+        self.deleted.get(&key)
     }
 
     /// The copy that an earlier run was making of a partition: the log dir and the directory's name.

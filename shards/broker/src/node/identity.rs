@@ -11,10 +11,13 @@ use std::sync::Arc;
 use metadata::config::relations::NodeConfig;
 use metadata::config::static_config::StaticConfig;
 use metadata::controller;
+use metadata::topics::directory::LOST;
 use protocol::{BrokerId, Offset, Rng, Uuid};
 use raft::{Endpoint, Endpoints, RaftConfig, ReplicaKey, SnapshotId, Voter, VoterSet, snapshot};
+use storage::checkpoint::PartitionOffset;
 use storage::file::DirEntry;
 use storage::jobs::dir::{self, HeldDir, PartitionDir};
+use storage::jobs::log_start;
 use storage::names::{self, DirKind, DirName};
 use storage::{Disk, LogConfig};
 
@@ -128,9 +131,13 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
     let mut rng = Rng::new(origin.seed);
     let node = &origin.config.node;
     let metadata_path = PathBuf::from(&node.metadata_log_dir);
+    let mut lost: Vec<&PathBuf> =
+        origin.dirs.iter().filter(|dir| dir.id == LOST).map(|dir| &dir.path).collect();
     let mut all = Vec::new();
     for held in &origin.dirs {
-        all.push((&held.path, held, dir::open_log_dir(disk, &held.path).map_err(unreadable(&held.path))?));
+        let found = (held.id != LOST).then(|| dir::open_log_dir(disk, &held.path)).transpose();
+        let found = found.or_else(|error| lose(node, &mut lost, &held.path, error, say).map(|()| None))?;
+        all.push((&held.path, held, found.unwrap_or_default()));
     }
     let is_alone = is_only_voter(disk, &metadata_path, &raft_config(&origin, Uuid::ZERO));
     let found_partitions = check(disk, node, &metadata_path, &all, is_alone)?;
@@ -138,18 +145,23 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
     let metadata_dir = origin.dirs.iter().find(|dir| dir.path == metadata_path);
     let mut dirs = Vec::new();
     let mut previous_epoch = None;
-    for (path, held, found) in all.into_iter().filter(|(path, ..)| is_log_dir(path)) {
-        mend(disk, path, &found, say).map_err(unreadable(path))?;
+    for (path, held, mut found) in all.into_iter().filter(|(path, ..)| is_log_dir(path)) {
         let epoch = found.clean_shutdown.unwrap_or(-1);
         previous_epoch = Some(previous_epoch.map_or(epoch, |other: i64| other.min(epoch)));
-        if found.clean_shutdown.is_some() {
-            dir::remove_clean_shutdown(disk, path).map_err(unreadable(path))?;
-        }
-        if let Some(note) = held.restarted.as_ref().filter(|_| *path != metadata_path) {
+        let mut take_over = || {
+            mend(disk, path, &mut found, say)?;
+            if found.clean_shutdown.is_some() {
+                dir::remove_clean_shutdown(disk, path)?;
+            }
             // Nothing else asks for it: partitions keep whatever is sound.
-            note.write(disk).map_err(unreadable(path))?;
+            held.restarted.as_ref().filter(|_| *path != metadata_path).map_or(Ok(()), |note| note.write(disk))
+        };
+        if !lost.contains(&path)
+            && let Err(error) = take_over()
+        {
+            lose(node, &mut lost, path, error, say)?;
         }
-        dirs.push(LogDir::new(path.clone(), held.id, &found));
+        dirs.push(LogDir::new(path.clone(), if lost.contains(&path) { LOST } else { held.id }, &found));
     }
     let listeners = node
         .listeners
@@ -195,6 +207,26 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
     })
 }
 
+/// Adds a log dir whose disk has failed to those that the node does without. It needs that of the metadata log, and one for partitions.
+fn lose<'a>(
+    node: &NodeConfig,
+    lost: &mut Vec<&'a PathBuf>,
+    path: &'a PathBuf,
+    error: io::Error,
+    say: &mut dyn FnMut(LogLine),
+) -> Result<(), Refusal> {
+    if !dir::is_failure(&error)
+        || path == Path::new(&node.metadata_log_dir)
+        || lost.len() + 1 >= node.log_dirs.len()
+    {
+        return Err(Refusal::Unreadable(path.clone(), error));
+    }
+    let fields = vec![("dir", path.display().to_string()), ("error", error.to_string())];
+    say(LogLine::new(Level::Error, "the log dir failed; out of service until restart", fields));
+    lost.push(path);
+    Ok(())
+}
+
 /// What the edge has checked.
 fn producers_max(config: &StaticConfig) -> usize {
     let wanted = config.originals().get("corelog.producers.max").and_then(|text| text.trim().parse().ok());
@@ -229,7 +261,7 @@ fn check(
     }
     let is_log_dir = |(path, ..): &&Listed<'_>| node.log_dirs.iter().any(|name| *path == Path::new(name));
     let dirs: Vec<&Listed<'_>> = all.iter().filter(is_log_dir).collect();
-    let partitions = partitions(&dirs)?;
+    let partitions = partitions(disk, &dirs)?;
     if is_alone
         && let Some(first) = dirs.iter().flat_map(|(.., found)| placed(found)).next()
         && state_of(metadata_path)? != MetadataLog::Used
@@ -262,12 +294,12 @@ fn placed(found: &dir::LogDir) -> impl Iterator<Item = &PartitionDir> {
 }
 
 /// All partition directories, unless one partition lies in two log dirs.
-fn partitions(dirs: &[&Listed<'_>]) -> Result<FoundPartitions, Refusal> {
+fn partitions(disk: &dyn Disk, dirs: &[&Listed<'_>]) -> Result<FoundPartitions, Refusal> {
     let mut partitions = FoundPartitions::default();
     let (mut twin, mut count) = (None, 0);
     for (place, (path, _, found)) in dirs.iter().enumerate() {
         for partition in &found.partitions {
-            if let Some(other) = partitions.insert(place as u16, partition) {
+            if let Some(other) = partitions.insert(disk, place as u16, partition) {
                 count += 1;
                 let name = DirName::current(&partition.name.topic, partition.name.partition);
                 twin.get_or_insert((name, [dirs[usize::from(other)].0.clone(), path.to_path_buf()]));
@@ -296,8 +328,13 @@ impl MetadataLog {
 }
 
 /// Says what does not belong into a log dir, and puts an empty file in the place of each checkpoint that cannot be read: it
-/// says as much, and Kafka does not start on the other.
-fn mend(disk: &dyn Disk, path: &Path, found: &dir::LogDir, say: &mut dyn FnMut(LogLine)) -> io::Result<()> {
+/// says as much, and Kafka does not start on the other. Log starts are looked for in the logs: deleted records must not come back.
+fn mend(
+    disk: &dyn Disk,
+    path: &Path,
+    found: &mut dir::LogDir,
+    say: &mut dyn FnMut(LogLine),
+) -> io::Result<()> {
     let mut warn = |message: &'static str, name: &str| {
         let fields = vec![("dir", path.display().to_string()), ("name", name.to_owned())];
         say(LogLine::new(Level::Warn, message, fields));
@@ -305,9 +342,26 @@ fn mend(disk: &dyn Disk, path: &Path, found: &dir::LogDir, say: &mut dyn FnMut(L
     for name in &found.odd {
         warn("a directory that is no partition's is left alone", name);
     }
-    for file in found.unreadable() {
+    for file in found.unreadable().collect::<Vec<_>>() {
         warn("a checkpoint file cannot be read and is begun anew", file.file_name());
-        dir::write_checkpoint(disk, path, file, std::iter::empty())?;
+        let mut rows = Vec::new();
+        if file == dir::Checkpoint::LogStart {
+            for PartitionDir { path, name, .. } in placed(found) {
+                let (topic, partition) = (name.topic.clone(), name.partition);
+                rows.extend(log_start::by_epochs(disk, path)?.map(|offset| PartitionOffset {
+                    topic,
+                    partition,
+                    offset,
+                }));
+            }
+            found.log_starts = Some(rows.clone());
+        }
+        dir::write_checkpoint(
+            disk,
+            path,
+            file,
+            rows.iter().map(|row| (&*row.topic, row.partition, row.offset)),
+        )?;
     }
     Ok(())
 }

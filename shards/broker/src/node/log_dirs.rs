@@ -28,10 +28,12 @@ pub struct LogDirs {
 }
 
 impl LogDirs {
-    /// That many, all online.
+    /// As they were found.
     #[must_use]
-    pub fn new(count: usize) -> Self {
-        Self { dirs: vec![Dir::default(); count].into() }
+    pub fn new(found: &[super::LogDir]) -> Self {
+        let conditions =
+            found.iter().map(|dir| if dir.is_lost() { Condition::Failed } else { Condition::Online });
+        Self { dirs: conditions.map(|condition| Dir { condition, spare_bytes: 0 }).collect() }
     }
 
     /// How it is with one.

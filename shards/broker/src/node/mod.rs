@@ -71,8 +71,8 @@ pub struct LogDir {
     pub id: Uuid,
     /// Whether the last stop was clean.
     pub clean: bool,
-    /// Directories on their way to deletion when the last run ended.
-    pub leftovers: Vec<PathBuf>,
+    /// Directories on their way to deletion when the last run ended, and whose they say they are.
+    pub leftovers: Vec<(Option<PartitionKey>, PathBuf)>,
     recovery_points: Map<(String, i32), Offset>,
     log_starts: Map<(String, i32), Offset>,
     high_watermarks: Map<(String, i32), Offset>,
@@ -96,13 +96,24 @@ impl LogDir {
                 .partitions
                 .iter()
                 .filter(|partition| partition.name.kind == DirKind::Delete)
-                .map(|partition| partition.path.clone())
+                .map(|dir| {
+                    (
+                        dir.topic_id.map(|topic| PartitionKey { topic, partition: dir.name.partition }),
+                        dir.path.clone(),
+                    )
+                })
                 .collect(),
             recovery_points: table(&found.recovery_points),
             log_starts: table(&found.log_starts),
             high_watermarks: table(&found.high_watermarks),
             cleaned: table(&found.cleaner),
         }
+    }
+
+    /// Whether it could not be used at the start. It is out of service, and the controller is not told of it.
+    #[must_use]
+    pub fn is_lost(&self) -> bool {
+        self.id == metadata::topics::directory::LOST
     }
 
     /// From `recovery-point-offset-checkpoint`.
@@ -298,7 +309,7 @@ impl Node {
         let plain_topic = Arc::new(TopicConfig::resolve(&layers, &Props::new()));
         Self {
             core,
-            dirs: LogDirs::new(identity.dirs.len()),
+            dirs: LogDirs::new(&identity.dirs),
             quotas: Quotas::new(
                 identity.shards,
                 Window::new(

@@ -186,7 +186,7 @@ impl Files {
             };
             (offsets != Offsets::default()).then(|| ((Arc::from(topic), partition), offsets))
         });
-        Self { table: Table(offsets.collect()), ..Self::default() }
+        Self { table: Table(offsets.collect()), failed: log_dir.is_lost(), ..Self::default() }
     }
 }
 

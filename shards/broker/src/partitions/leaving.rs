@@ -11,7 +11,6 @@ use storage::names::{DirKind, DirName};
 use super::bundle::Bundle;
 use super::checkpoints::Entries;
 use super::life::{Life, Stage, is_wanted};
-use super::upkeep::Removal;
 use super::{Operation, Partitions};
 use crate::done::Done;
 use crate::effect::{Effects, Level, io_result};
@@ -86,7 +85,12 @@ impl Partitions {
         let rename = move |disk: &dyn storage::Disk, leaving: Vec<Leaving>| {
             let rename = |Leaving { path, to, topic }: Leaving| {
                 // Whatever else bears the name is not this partition's.
-                if dir::is_of(disk, &path, topic)? { disk.rename(&path, &root.join(to)) } else { Ok(()) }
+                if !dir::is_of(disk, &path, topic)? {
+                    return Ok(());
+                }
+                // Only to spare Kafka an error in its log. A full disk must not keep a topic from going.
+                let _ = dir::make_missing_indexes(disk, &path);
+                disk.rename(&path, &root.join(to))
             };
             let renamed: Vec<IoResult<()>> = leaving.into_iter().map(|one| io_result(rename(one))).collect();
             let synced = match io_result(disk.sync_dir(&root)) {
@@ -118,12 +122,10 @@ impl Partitions {
                 }
                 Err(failure) => {
                     let place = self.dir_of(&to).unwrap_or_default();
+                    self.deleted.remove(&key);
                     self.failed(node, place, failure, effects);
                 }
-                Ok(()) => {
-                    let delay = node.layers.settings.read::<i64>("log.segment.delete.delay.ms");
-                    self.remove_later(now, node, delay, Removal::Dir(to));
-                }
+                Ok(()) => self.keep_deleted(now, node, key, to),
             }
             let Some(entry) = self.entries.remove(&key) else { continue };
             if is_wanted(node, key) {

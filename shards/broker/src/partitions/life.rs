@@ -23,6 +23,7 @@ use protocol::{BrokerId, ErrorCode, LeaderEpoch, Now, PartitionIndex};
 use storage::names::DirName;
 
 use super::Partitions;
+use super::deleted::Deleted;
 use super::partition::{Partition, Role};
 use crate::effect::Effects;
 use crate::event::CoreId;
@@ -149,8 +150,9 @@ impl Partitions {
             self.queue.stage = Stage::Starting;
             self.queue.first_count = self.queue.awaited;
             if self.core == CoreId(0) {
-                self.clear_strays(now, node, effects);
+                self.clear_strays(node, effects);
             }
+            self.find_deleted(now, node);
             self.begin_upkeep(now, node, effects);
         }
         self.open_next(now, node, effects);
@@ -261,6 +263,7 @@ impl Partitions {
                     &mut self.fired,
                 );
                 partition.log.give_up();
+                self.deleted.insert(key, Deleted::of(&partition.log));
                 partition.log.dir().to_path_buf()
             }
             Life::Waiting | Life::Offline => {

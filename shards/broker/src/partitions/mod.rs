@@ -15,6 +15,7 @@ mod check;
 pub mod checkpoints;
 pub mod cleaning;
 mod closing;
+mod deleted;
 mod early;
 pub mod following;
 mod idle;
@@ -100,6 +101,8 @@ pub struct Partitions {
     dirty: Vec<PartitionKey>,
     /// Partitions whose directories get other names at the end of the pass.
     leaving: Vec<PartitionKey>,
+    /// Partitions that have left, as long as their directories lie there.
+    deleted: Map<PartitionKey, deleted::Deleted>,
     /// Partitions that keep room ahead of their logs' tails.
     ahead: Vec<PartitionKey>,
     page_cache: PageCache,
@@ -187,6 +190,7 @@ impl Partitions {
             feeds: Map::default(),
             dirty: Vec::new(),
             leaving: Vec::new(),
+            deleted: Map::default(),
             ahead: Vec::new(),
             page_cache: PageCache::new(identity.memory_bytes, identity.shards),
             finds: InTurn::of(Lane::Compute),

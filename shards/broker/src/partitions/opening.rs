@@ -3,14 +3,14 @@
 
 use std::ffi::OsStr;
 use std::io::{self, ErrorKind};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use metadata::topics::directory;
 use protocol::{ErrorCode, Now, Offset, Rng, Uuid};
-use storage::jobs::dir;
 use storage::jobs::make::{self, NewPartition, make_partitions};
 use storage::jobs::open::{self, OpenReport, OpenRules};
+use storage::jobs::{dir, log_start};
 use storage::names::{DirKind, DirName};
 use storage::{Disk, Loaded, Log};
 
@@ -24,8 +24,8 @@ use crate::done::Done;
 use crate::effect::{Effects, Level, io_failure, io_result};
 use crate::event::{CoreId, IoFailure, IoResult, Token};
 use crate::mesh::{Mesh, PartitionKey};
-use crate::node::Node;
 use crate::node::found::FoundDir;
+use crate::node::{LogDir, Node};
 use crate::timer::Due;
 
 /// How long to wait before a log that found its log dir full is opened again.
@@ -92,12 +92,23 @@ impl Partitions {
             };
             entry.life = Life::Opening;
             let (found, is_suspect) = (entry.found, entry.is_suspect);
+            let own = found.filter(|copy| copy.may_be_of(key.topic));
+            if entry.is_awaited && self.may_be_lost(node, key, own) {
+                self.entries.entry(key).and_modify(|entry| entry.life = Life::Offline);
+                self.settle(key);
+                self.refuse_early(key, ErrorCode::KafkaStorageError);
+                continue;
+            }
             let future = self.abandoned_future(node, key, found);
+            let known = self.deleted.get(&key).and_then(|deleted| deleted.known);
+            let deleted = self.deleted_dir(node, key).filter(|_| own.is_none());
+            // What was found at the start is out of date where the log has been open since.
+            let future = future.filter(|_| known.is_none());
+            let stray = self.identity.found.stray_of(&topic.name, key.partition, key.topic);
+            let aside = stray.filter(|_| known.is_none()).cloned().or(deleted);
             // What the checkpoints say under this name is not said of a directory that was set aside.
-            let is_told_of = future.is_some()
-                || self.identity.found.stray_of(&topic.name, key.partition, key.topic).is_none();
-            let own_stray = future
-                .or_else(|| self.identity.found.stray_of(&topic.name, key.partition, key.topic).cloned());
+            let is_told_of = future.is_some() || aside.is_none();
+            let own_stray = future.or(aside);
             let place = match (&own_stray, found) {
                 (Some((dir, _)), _) => *dir,
                 (None, Some(copy)) => copy.dir,
@@ -111,7 +122,7 @@ impl Partitions {
             let mut config = log_config(&topic.config, node);
             config.has_gaps |= log_dir.was_compacted(&topic.name, key.partition);
             let recovery_point = log_dir.recovery_point(&topic.name, key.partition);
-            let rules = OpenRules {
+            let mut rules = OpenRules {
                 config,
                 now: now.wall,
                 clean: is_clean,
@@ -120,6 +131,10 @@ impl Partitions {
                 // Records are acknowledged before they are synced, and one write follows the other.
                 holes_above_recovery_point: true,
             };
+            if let Some(known) = known {
+                (rules.log_start, rules.recovery_point) = (Some(known.log_start), known.recovery_point);
+                rules.config.has_gaps |= known.has_gaps;
+            }
             let path = log_dir.path.join(DirName::current(&topic.name, key.partition));
             let is_own = found.is_some_and(|copy| copy.topic == Some(key.topic));
             let is_sound = is_clean && is_own && !is_suspect;
@@ -167,6 +182,24 @@ impl Partitions {
         partition.directories.get(at).copied()
     }
 
+    /// The same, if this node does not have it.
+    pub(super) fn absent_dir(&self, node: &Node, key: PartitionKey) -> Option<Uuid> {
+        let is_absent = |id: &Uuid| self.identity.dirs.iter().all(|dir| dir.id != *id);
+        self.named_dir(node, key).filter(|id| !directory::is_reserved(*id) && is_absent(id))
+    }
+
+    /// Whether a partition's log may lie in a log dir that could not be used at the start. It must not begin anew then.
+    fn may_be_lost(&self, node: &Node, key: PartitionKey, own: Option<FoundDir>) -> bool {
+        let (dirs, named) = (&self.identity.dirs, self.named_dir(node, key));
+        match own {
+            Some(own) => dirs[usize::from(own.dir)].is_lost(),
+            None => {
+                dirs.iter().any(LogDir::is_lost)
+                    && dirs.iter().all(|dir| dir.is_lost() || Some(dir.id) != named)
+            }
+        }
+    }
+
     /// Has the controller told where a partition lies, if it has it elsewhere.
     pub(super) fn tell_place(&self, node: &mut Node, key: PartitionKey, place: u16) {
         let id = self.identity.dirs[usize::from(place)].id;
@@ -183,9 +216,7 @@ impl Partitions {
         field: (&'static str, String),
         effects: &mut Effects,
     ) {
-        if let Some(named) = self.named_dir(node, key).filter(|id| !directory::is_reserved(*id))
-            && self.identity.dirs.iter().all(|dir| dir.id != named)
-        {
+        if let Some(named) = self.absent_dir(node, key) {
             let what = "the log dir that holds the partition is not among log.dirs; the log begins anew";
             effects.log(Level::Warn, what, vec![field, ("directory.id", named.to_string())]);
         }
@@ -254,6 +285,8 @@ impl Partitions {
                 let log_dir = &self.identity.dirs[usize::from(place)];
                 let mut config = log_config(&topic.config, node);
                 config.has_gaps |= !is_new && log_dir.was_compacted(&topic.name, key.partition);
+                let known = self.deleted.remove(&key).and_then(|deleted| deleted.known);
+                config.has_gaps |= !is_new && known.is_some_and(|known| known.has_gaps);
                 let mut log = Log::new(loaded, config, now, Rng::new(self.rng.next_u64()));
                 if let Some(cleaned) =
                     log_dir.cleaned(&topic.name, key.partition).filter(|_| !is_new && !is_resolved)
@@ -335,12 +368,7 @@ impl Opening {
 
 impl Unknown {
     fn open(self, disk: &dyn Disk, path: PathBuf, rules: &OpenRules) -> io::Result<Opened> {
-        let is_there = match disk.list(&path) {
-            Ok(_) => true,
-            Err(error) if error.kind() == ErrorKind::NotFound => false,
-            // Whatever else is wrong, nothing may be begun where something may be.
-            Err(error) => return Err(error),
-        };
+        let is_there = exists(disk, &path)?;
         let says = if is_there { dir::topic_of(disk, &path)? } else { None };
         let says = says.filter(|id| !is_damaged(*id, self.topic_id));
         if is_there && (says == Some(self.topic_id) || (says.is_none() && self.was_found)) {
@@ -364,10 +392,16 @@ impl Unknown {
         }
         let own = self.own_stray.map(|own| (path.with_file_name(&own), own));
         if let (Some((stray, own)), Some(name)) = (own, path.file_name().and_then(OsStr::to_str))
-            && disk.list(&stray).is_ok()
+            && exists(disk, &stray)?
         {
+            let mut rules = rules.clone();
+            if rules.log_start.is_none()
+                && DirName::parse(&own).is_some_and(|own| own.kind == DirKind::Delete)
+            {
+                rules.log_start = log_start::by_epochs(disk, &stray)?;
+            }
             dir::rename_partition(disk, &stray, name)?;
-            let (loaded, report) = open::open_log(disk, &path, rules)?;
+            let (loaded, report) = open::open_log(disk, &path, &rules)?;
             return Ok(Opened::Log(loaded, Some(report), Some(Resolved::TakenBack(own))));
         }
         let root = path.parent().ok_or(ErrorKind::InvalidInput)?.to_owned();
@@ -378,6 +412,15 @@ impl Unknown {
         }
         let [NewPartition { path, .. }] = new;
         Ok(Opened::Log(Loaded::made(path, None, &rules.config, rules.now), None, set_aside))
+    }
+}
+
+fn exists(disk: &dyn Disk, dir: &Path) -> io::Result<bool> {
+    match disk.list(dir) {
+        Ok(_) => Ok(true),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+        // Whatever else is wrong, nothing may be begun where something may be.
+        Err(error) => Err(error),
     }
 }
 
@@ -406,6 +449,9 @@ fn tell(
         Some(Resolved::TakenBack(name)) => {
             let what = match DirName::parse(&name).map(|name| name.kind) {
                 Some(DirKind::Future) => "a move to another log dir had not ended; the copy is the log now",
+                Some(DirKind::Delete) => {
+                    "the directory was to be removed, and the metadata places it here; taken back"
+                }
                 _ => "the directory had been set aside, and the metadata places it here; taken back",
             };
             effects.log(Level::Warn, what, vec![field.clone(), ("directory", name)]);

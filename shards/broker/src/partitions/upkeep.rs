@@ -34,6 +34,8 @@ const CLEAN_CHECK_MS_MIN: i64 = 100;
 /// Partitions that are gone over at once, and how long the next ones wait.
 const SLICE_COUNT: usize = 128;
 const SLICE_MS: i64 = 1;
+/// How often it is looked whether a deleted directory is still wanted back.
+const REMOVAL_RETRY_MS: i64 = 1_000;
 
 /// Something that is done to partitions every so often.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -55,6 +57,8 @@ pub enum Round {
 /// Something to be removed later.
 pub(super) enum Removal {
     Dir(PathBuf),
+    /// The directory of a partition, unless that wants it back.
+    Deleted(PartitionKey, PathBuf),
     Segments(DeleteSegments),
 }
 
@@ -367,12 +371,17 @@ impl Partitions {
     }
 
     fn remove_due(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
-        for (_, removal) in self.upkeep.removals.extract_if(.., |(at, _)| *at <= now.mono) {
+        let due: Vec<_> = self.upkeep.removals.extract_if(.., |(at, _)| *at <= now.mono).collect();
+        for (_, removal) in due {
+            if matches!(&removal, Removal::Deleted(key, path) if !self.let_go(node, *key, path)) {
+                self.remove_later(now, node, REMOVAL_RETRY_MS, removal);
+                continue;
+            }
             let token = node.token(Issuer::Partition);
             let remove = move |disk: &dyn Disk| {
                 // What stays behind is found and removed at the next start.
                 let _ = match &removal {
-                    Removal::Dir(path) => dir::remove_partition(disk, path),
+                    Removal::Dir(path) | Removal::Deleted(_, path) => dir::remove_partition(disk, path),
                     Removal::Segments(segments) => perform::remove_deleted(disk, segments),
                 };
                 Done::Files(token, Ok(()))
@@ -381,9 +390,8 @@ impl Partitions {
         }
     }
 
-    /// Directories of partitions that the metadata does not place here are set aside under their stray name, and what was
-    /// on its way to deletion when the last run ended goes on its way.
-    pub(super) fn clear_strays(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
+    /// Directories of partitions that the metadata does not place here are set aside under their stray name.
+    pub(super) fn clear_strays(&mut self, node: &mut Node, effects: &mut Effects) {
         let identity = Arc::clone(&self.identity);
         let mut found: Vec<_> = identity.found.iter().collect();
         found.sort_unstable_by_key(|(topic, index, copy)| (*topic, *index, copy.dir));
@@ -422,10 +430,6 @@ impl Partitions {
                 let set_aside = move |disk: &dyn Disk| dir::rename_partition(disk, &path, &stray).map(drop);
                 effects.job(Lane::File, move |disk| Done::SetAside(io_result(set_aside(disk))));
             }
-        }
-        let delay = node.layers.settings.read::<i64>("log.segment.delete.delay.ms");
-        for path in identity.dirs.iter().flat_map(|dir| &dir.leftovers) {
-            self.remove_later(now, node, delay, Removal::Dir(path.clone()));
         }
     }
 

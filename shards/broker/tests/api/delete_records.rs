@@ -98,3 +98,18 @@ fn the_answer_waits_until_the_new_start_is_durable() {
     rig.heal();
     assert_eq!(shown(&rig.ask(2, &request("t", &[(0, 8)]))), [(0, 0, 8)]);
 }
+
+#[test]
+fn a_log_start_outlasts_garbage_in_its_checkpoint() {
+    // The second file is what Kafka writes where it has lost the first: it says nothing of the log start.
+    for (epochs, start) in [(None, 7), (Some(b"0\n1\n6 10\n"), 0)] {
+        let mut rig = ten();
+        assert_eq!(delete(&mut rig, "t", &[(0, 7)]), [(0, 0, 7)]);
+        rig.write("log-start-offset-checkpoint", b"junk");
+        epochs.into_iter().for_each(|text| rig.write("t-0/leader-epoch-checkpoint", text));
+        for _ in 0..2 {
+            rig.restart();
+            assert_eq!(fetched(&mut rig, 7), (0, start));
+        }
+    }
+}

@@ -26,4 +26,5 @@ mod telemetry;
 mod topic_configs;
 mod transactions;
 mod trouble;
+mod undelete;
 mod upkeep;

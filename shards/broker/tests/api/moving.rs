@@ -378,3 +378,21 @@ fn nothing_new_comes_into_a_cordoned_log_dir() {
     rig.pass(1000);
     assert_eq!(places(&mut rig), ["/d1"]);
 }
+
+/// The log has its name for removal, the copy cannot take its place, and that cannot be undone.
+#[test]
+fn a_log_is_taken_back_after_both_disks_of_its_move_have_failed() {
+    let mut rig = Rig::node(Shape { dirs: vec![0, 1], ..Shape::default() });
+    create(&mut rig, "t");
+    let [here, there] = there_and_back(&mut rig);
+    (0..3).for_each(|_| rig.produce_sized("t", 0, 1_000));
+    begin_to_move(&mut rig, there, 1);
+    let removed = format!("{here}/t-0.{:032x}-delete", 1);
+    rig.disk().rename(&Path::new(here).join("t-0"), removed.as_ref()).expect("it is there");
+    rig.hold().jobs = false;
+    for _ in 0..2 {
+        rig.restart();
+        rig.pass(61_000);
+        assert_eq!(offsets_from(&mut rig, 0), [0, 1, 2]);
+    }
+}

@@ -1,0 +1,101 @@
+//! A deleted topic is made again as it was, with its id, its configs and its replicas, while the brokers still have its directories.
+//!
+//! Kafka has no request for it. It is asked for by CreateTopics with the one config [`UNDELETE`], which a controller of Kafka's refuses, and
+//! the records are those of any new topic. What was deleted is known to the controller that did it, and to no later one.
+
+use super::{RECORDS_PER_REQUEST_MAX, Refusal, Turn};
+use crate::image::ConfigMap;
+use crate::topics::{Partition, Topic};
+use protocol::client::create_topics::CreateTopicsRequest;
+use protocol::{ErrorCode, LeaderEpoch, Mono, Uuid};
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+
+/// Its value is the id of the deleted topic, or empty where only one has had that name.
+pub const UNDELETE: &str = "corelog.undelete";
+
+/// Of so many deleted partitions the topics are remembered; the oldest give way.
+const PARTITIONS_COUNT_MAX: usize = 10 * RECORDS_PER_REQUEST_MAX;
+
+/// Topics that were deleted, oldest first, each with its configs and the end of its time.
+#[derive(Default)]
+pub(super) struct Deleted {
+    topics: VecDeque<(Arc<Topic>, ConfigMap, Mono)>,
+    partitions_count: usize,
+}
+
+/// The value of [`UNDELETE`], if that is all a request asks for.
+pub(super) fn asked<'a>(request: &'a CreateTopicsRequest<'_>) -> Option<&'a str> {
+    let [topic] = &request.topics[..] else { return None };
+    let [config] = &topic.configs[..] else { return None };
+    config.value.as_deref().filter(|_| config.name == UNDELETE)
+}
+
+impl Turn<'_> {
+    /// A topic is about to be deleted.
+    pub(super) fn remember_deleted(&mut self, id: Uuid) {
+        let Some(topic) = self.state().topic(id).map(Arc::clone) else { return };
+        let configs = self.state().topic_config(&topic.name).cloned().unwrap_or_default();
+        let delay_ms: i64 = self.active.layers.settings.read("log.segment.delete.delay.ms");
+        let (deleted, now) = (&mut self.active.deleted, self.now.mono);
+        deleted.partitions_count += topic.partitions.len();
+        // The last tenth is for the brokers to hear of it.
+        deleted.topics.push_back((topic, configs, now.after_ms(delay_ms / 10 * 9)));
+        while let Some((oldest, _, until)) = deleted.topics.front()
+            && (*until <= now
+                || deleted.partitions_count > PARTITIONS_COUNT_MAX
+                || deleted.topics.len() > RECORDS_PER_REQUEST_MAX)
+        {
+            deleted.partitions_count -= oldest.partitions.len();
+            deleted.topics.pop_front();
+        }
+    }
+
+    /// Id, configs and partitions of the topic of that name. There may be several: producers that go on have it made anew at once.
+    pub(super) fn undeleted(
+        &self,
+        name: &str,
+        id: &str,
+    ) -> Result<(Uuid, ConfigMap, Vec<Partition>), Refusal> {
+        let is_meant =
+            |topic: &Topic| *topic.name == *name && (id.is_empty() || Uuid::parse(id) == Some(topic.id));
+        let meant = self.active.deleted.topics.iter().filter(|(topic, ..)| is_meant(topic));
+        // One that was deleted twice is as it was the last time.
+        let mut ids = BTreeSet::new();
+        let meant: Vec<_> =
+            meant.rev().filter(|(topic, _, until)| ids.insert(topic.id) && self.now.mono < *until).collect();
+        if meant.len() > 1 {
+            let ids: Vec<String> =
+                meant.iter().rev().take(10).map(|(topic, ..)| topic.id.to_string()).collect();
+            let text =
+                format!("Several topics '{name}' were deleted. Their ids, oldest first: {}", ids.join(" "));
+            return Err(Refusal::new(ErrorCode::InvalidRequest, text));
+        }
+        let Some((topic, configs, _)) = meant.first() else {
+            let text = format!(
+                "Topic '{name}' was not deleted by this controller within log.segment.delete.delay.ms."
+            );
+            return Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, text));
+        };
+        let mut partitions = Vec::new();
+        for (index, was) in topic.partitions.iter() {
+            let mut isr = was.isr.clone();
+            isr.retain(|replica| self.active.is_active(*replica) && self.has_online_replica(was, *replica));
+            let Some(&leader) = was.replicas.iter().find(|replica| isr.contains(replica)) else {
+                let text = format!("No replica that was in sync for {name}-{} is online.", index.0);
+                return Err(Refusal::new(ErrorCode::EligibleLeadersNotAvailable, text));
+            };
+            partitions.push(Partition {
+                isr,
+                leader,
+                // They may have stopped uncleanly since.
+                elr: Vec::new(),
+                last_known_elr: Vec::new(),
+                leader_epoch: LeaderEpoch(was.leader_epoch.0.saturating_add(1)),
+                partition_epoch: was.partition_epoch.saturating_add(1),
+                ..Partition::clone(was)
+            });
+        }
+        Ok((topic.id, configs.clone(), partitions))
+    }
+}

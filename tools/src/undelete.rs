@@ -1,0 +1,67 @@
+//! `corelog topics undelete`: has a deleted topic made again with all its records, and says what each partition holds. No tool of Kafka's.
+
+use crate::admin::offsets::{EARLIEST, LATEST, shown};
+use crate::cluster::Cluster;
+use crate::failure::{Exception, Outcome};
+use crate::options::{Opt, Options};
+use crate::{Grammar, Streams, Tool, Uncaught, topics};
+use metadata::controller::undelete::UNDELETE;
+use protocol::Uuid;
+use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig};
+
+pub static TOOL: Tool = Tool {
+    name: "topics undelete",
+    script: "corelog topics undelete",
+    class: "TopicCommand",
+    description: "Brings back a deleted topic with its id, configs and records, within the brokers' log.segment.delete.delay.ms.",
+    grammar: Grammar::Flat,
+    options: &[
+        Opt::text(&["bootstrap-server"], "server to connect to", "REQUIRED: any broker of the cluster."),
+        Opt::text(&["command-config"], "command config property file", "A file with settings of the client."),
+        Opt::text(&["topic"], "topic", "REQUIRED: the name that the topic had."),
+        Opt::text(&["topic-id"], "topic-id", "Which of several deleted topics of that name."),
+    ],
+    uncaught: Uncaught::MessageAndTrace,
+    runs_without_options: true,
+    run,
+};
+
+fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
+    options.require(&["bootstrap-server", "topic"])?;
+    let name = options.value("topic").unwrap_or_default();
+    let id = options.value("topic-id");
+    if let Some(id) = id.filter(|id| Uuid::parse(id).is_none()) {
+        return Err(Exception::argument(format!("{id} is no topic id")).into());
+    }
+    let mut cluster = Cluster::of(options)?;
+    let topic = CreatableTopic {
+        name: name.into(),
+        num_partitions: -1,
+        replication_factor: -1,
+        assignments: Vec::new(),
+        configs: vec![CreatableTopicConfig {
+            name: UNDELETE.into(),
+            value: Some(id.unwrap_or_default().into()),
+        }],
+    };
+    let count = match topics::ask_to_create(&mut cluster, topic)? {
+        Ok(count) => count,
+        Err(exception) => {
+            writeln!(streams.out, "Error while executing topic command : {}", exception.message())?;
+            return Ok(1);
+        }
+    };
+    writeln!(streams.out, "Undeleted topic {name}.")?;
+    let all = |time| (0..count).map(|index| ((name.to_owned(), index), time)).collect::<Vec<_>>();
+    let (starts, ends) = (cluster.offsets(&all(EARLIEST))?, cluster.offsets(&all(LATEST))?);
+    for ((partition, start), end) in starts.into_iter().zip(ends.into_values()) {
+        writeln!(
+            streams.out,
+            "\t{}\tLogStartOffset: {}\tHighWatermark: {}",
+            shown(&partition),
+            start?,
+            end?
+        )?;
+    }
+    Ok(0)
+}
