@@ -10,6 +10,7 @@ pub mod book;
 pub mod cluster;
 pub mod end_txn;
 pub mod folder;
+pub mod fuse;
 pub mod hostile;
 pub mod http;
 pub mod lease;

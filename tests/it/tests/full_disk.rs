@@ -1,10 +1,14 @@
 //! A disk that is really full: a small file system of its own under the log dir. Produce is refused, everything else goes
-//! on, and service comes back without a restart. Skipped, with the reason printed, where mounting is not allowed.
+//! on, and service comes back without a restart. And one of two disks that really fails, by way of FUSE.
+//! Skipped, with the reason printed, where mounting is not allowed.
 
-use client::{Connection, Error, FetchOptions};
+use client::{Connection, Error, FetchOptions, ProduceOptions};
 use it::folder::Folder;
+use it::fuse::{Failing, Fuse};
 use it::lacks;
-use it::node::Node;
+use it::node::{Node, free_ports};
+use it::scrape::Scrape;
+use protocol::client::describe_log_dirs::DescribeLogDirsRequest;
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp};
 use std::path::{Path, PathBuf};
@@ -68,17 +72,24 @@ fn batch(number: i64, size: usize) -> Vec<u8> {
 /// next one may fit); how many records are in then.
 fn fill(connection: &mut Connection, topic: &str, from: i64, size: usize) -> i64 {
     let (mut number, mut refused) = (from, 0);
+    // It is refused at once: a request that waited for this would outlast the connection's patience.
+    let options = ProduceOptions { timeout_ms: i32::MAX, ..ProduceOptions::default() };
+    let mut slowest = Duration::ZERO;
     while refused < 10 {
-        match connection.produce(topic, 0, &batch(number, size), &Default::default()) {
+        let began = Instant::now();
+        match connection.produce(topic, 0, &batch(number, size), &options) {
             Ok(produced) => {
                 assert_eq!(produced.base_offset, Offset(number));
                 number += 1;
                 refused = 0;
             }
-            Err(error) if error.code() == Some(KAFKA_STORAGE_ERROR) => refused += 1,
+            Err(error) if error.code() == Some(KAFKA_STORAGE_ERROR) => {
+                (refused, slowest) = (refused + 1, slowest.max(began.elapsed()))
+            }
             Err(error) => panic!("{error}"),
         }
     }
+    println!("the slowest refusal took {slowest:?}");
     number
 }
 
@@ -205,4 +216,98 @@ fn a_node_killed_on_a_full_disk_starts_on_it_and_serves_what_it_has() {
     read(&mut connection, "a", end);
     assert_eq!(produce_once_there_is_room(&mut connection, "a", end), end);
     node.kill();
+}
+
+/// A node with `a` in a sound log dir and `b` in one that can fail.
+struct TwoDisks {
+    node: Node,
+    fuse: Fuse,
+    admin: std::net::SocketAddr,
+    /// Where `a` ends.
+    sound: i64,
+    _folder: Folder,
+}
+
+impl TwoDisks {
+    fn new(runtime: &str) -> Option<TwoDisks> {
+        let fuse = Fuse::mount("failing")
+            .inspect_err(|why| println!("skipped: no FUSE can be mounted here ({why})"))
+            .ok()?;
+        let (folder, admin) =
+            (Folder::new("sound"), std::net::SocketAddr::from(([127, 0, 0, 1], free_ports::<1>()[0])));
+        let node = Node::up(
+            "two-disks",
+            &[
+                ("log.dirs", &format!("{},{}", folder.path().display(), fuse.path().display())),
+                ("corelog.admin.listener", &admin.to_string()),
+                ("corelog.runtime", runtime),
+                ("corelog.shards", "1"),
+                ("log.flush.interval.messages", "1"),
+                ("log.retention.ms", "-1"),
+            ],
+        );
+        let mut connection = connect(&node);
+        // Log dirs take their turns in the order of their names.
+        for topic in ["b", "a"] {
+            connection.create_topic(topic, 1, 1, &[]).expect("it is made");
+            (0..10).for_each(|number| {
+                assert_eq!(produce_once_there_is_room(&mut connection, topic, number), number)
+            });
+        }
+        assert!(
+            folder.join("a-0").is_dir() && !folder.join("b-0").exists(),
+            "they are spread: {:?}",
+            partitions(folder.path())
+        );
+        Some(TwoDisks { node, fuse, admin, sound: 10, _folder: folder })
+    }
+
+    /// `a` and a new topic are served, `b` is not, and the operator can see why.
+    fn serves_the_sound_one(&mut self, new: &str) {
+        let mut connection = connect(&self.node);
+        let refusal = connection
+            .produce("b", 0, &batch(10, 100), &Default::default())
+            .expect_err("its disk has failed");
+        assert_eq!(refusal.code(), Some(KAFKA_STORAGE_ERROR));
+        assert_eq!(produce_once_there_is_room(&mut connection, "a", self.sound), self.sound);
+        self.sound += 1;
+        read(&mut connection, "a", self.sound);
+        connection.create_topic(new, 1, 1, &[]).expect("it is made");
+        assert_eq!(produce_once_there_is_room(&mut connection, new, 0), 0);
+        let dirs = connection.call(&DescribeLogDirsRequest { topics: None }, 4).expect("an answer").results;
+        assert_eq!(dirs.iter().map(|dir| dir.error_code).collect::<Vec<_>>(), [KAFKA_STORAGE_ERROR, 0]);
+        self.node.wait_until("the metrics say so", |_| {
+            Scrape::of(self.admin).sum("kafka_log_logmanager_offlinelogdirectorycount", &[]) == 1.0
+        });
+    }
+
+    fn restart(&mut self, failing: Failing) {
+        assert!(self.node.stop().success(), "{}", self.node.log());
+        self.fuse.fail(failing);
+        self.node.start();
+        self.node.wait_until_it_serves();
+    }
+}
+
+#[test]
+fn a_disk_that_fails_leaves_the_other_serving_over_a_restart_too_and_nothing_is_lost() {
+    for runtime in ["ring", "epoll"] {
+        for failing in [Failing::Writes, Failing::Syncs, Failing::Everything] {
+            let Some(mut disks) = TwoDisks::new(runtime) else { return };
+            disks.fuse.fail(failing);
+            disks.serves_the_sound_one("c");
+            disks.restart(failing);
+            disks.serves_the_sound_one("d");
+            disks.restart(Failing::Nothing);
+            let mut connection = connect(&disks.node);
+            for (topic, end) in [("a", disks.sound), ("b", 10), ("c", 1), ("d", 1)] {
+                wait_for_leader(&mut connection, topic);
+                read(&mut connection, topic, end);
+                assert!(produce_once_there_is_room(&mut connection, topic, end) >= end);
+            }
+            assert!(disks.node.stop().success());
+            let log = disks.node.log();
+            assert!(log.matches("out of service until restart").count() >= 2, "{failing:?}: {log}");
+        }
+    }
 }
