@@ -44,11 +44,11 @@ const SETTINGS: [(&str, &str); 15] = [
     ("group.consumer.max.session.timeout.ms", "1800000"),
     ("offsets.topic.num.partitions", "2"),
     ("transaction.state.log.num.partitions", "2"),
-    ("log.cleaner.backoff.ms", "100"),
+    ("log.cleaner.backoff.ms", "200"),
     ("log.cleaner.dedupe.buffer.size", "2097152"),
-    ("log.retention.check.interval.ms", "200"),
+    ("log.retention.check.interval.ms", "400"),
     ("log.flush.offset.checkpoint.interval.ms", "1000"),
-    ("log.initial.task.delay.ms", "100"),
+    ("log.initial.task.delay.ms", "1000"),
     ("log.segment.delete.delay.ms", "500"),
     ("metadata.log.max.record.bytes.between.snapshots", "8192"),
     ("num.network.threads", "1"),
@@ -248,6 +248,15 @@ impl Directory {
             Traffic::new(Rng::new(self.rng.next_u64()), broker, self.version >= "4")
         });
         broker.wait_until_loaded();
+        if side == Side::Corelog && self.rng.one_in(3) {
+            // Kafka has to read a metadata log in which a topic id comes twice.
+            broker.0.delete_topic("small").expect("it is there");
+            broker
+                .0
+                .create_topic("small", -1, -1, &[("corelog.undelete", "")])
+                .expect("it has just been deleted");
+            broker.wait_until_loaded();
+        }
         if number > 0 {
             self.rows += compare(&self.before.1, &seen::tables(broker, &self.before.0))?;
             traffic.check(broker);
@@ -280,10 +289,10 @@ impl Directory {
 }
 
 fn end_under_traffic(hand: &mut Hand, end: End, traffic: &mut Traffic, broker: &mut Broker, rng: &mut Rng) {
-    for _ in 0..20 + rng.below(100) {
+    for _ in 0..20 + rng.below(60) {
         traffic.step_patiently(broker);
-        // Segments are rolled, compacted and deleted by the clock.
-        sleep(Duration::from_millis(4));
+        // Segments are compacted and deleted by the clock.
+        sleep(Duration::from_millis(8));
     }
     std::thread::scope(|scope| {
         scope.spawn(|| {

@@ -73,7 +73,7 @@ impl Hand {
         while !probe::serves(node.address()) {
             let is_alive = self.process.try_wait().expect("it was started here").is_none();
             assert!(is_alive && began.elapsed() < PATIENCE, "it does not serve:\n{}", self.log_end());
-            std::thread::sleep(Duration::from_millis(20));
+            std::thread::sleep(Duration::from_millis(50));
         }
         began.elapsed()
     }

@@ -17,7 +17,7 @@ use protocol::client::txn_offset_commit::{
 };
 use protocol::compress::Compression;
 use protocol::records::BatchBuilder;
-use protocol::{Offset, ProducerEpoch, ProducerId, Rng};
+use protocol::{Offset, ProducerEpoch, ProducerId, Rng, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Also the name of the group and the transactional id.
@@ -59,6 +59,8 @@ struct Open {
 /// See the module's comment.
 pub struct Traffic {
     rng: Rng,
+    /// Records are dated a millisecond later with each step, so that a slow machine rolls no more segments than a fast one.
+    began: Timestamp,
     /// `transaction.version` 2: brokers add partitions themselves, and each transaction has an epoch of its own.
     is_version_2: bool,
     /// The idempotent and the transactional one.
@@ -83,7 +85,7 @@ impl Traffic {
         let retention = RETENTION_BYTES.to_string();
         for topic in TOPICS {
             let mut configs =
-                vec![("segment.ms", "50"), ("index.interval.bytes", "500"), ("file.delete.delay.ms", "100")];
+                vec![("segment.ms", "15"), ("index.interval.bytes", "500"), ("file.delete.delay.ms", "100")];
             match topic {
                 COMPACTED => configs.extend([
                     ("cleanup.policy", "compact"),
@@ -97,6 +99,7 @@ impl Traffic {
         }
         Traffic {
             rng,
+            began: now(),
             is_version_2,
             producers: [None, Some(PREFIX)].map(|id| workload::producer(broker, id)),
             pending: None,
@@ -163,7 +166,7 @@ impl Traffic {
             let mut value = vec![0; rng.below(1500) as usize];
             rng.fill(&mut value);
             let (key, value) = (rng.below(60).to_string().into_bytes(), (!rng.one_in(8)).then_some(value));
-            batch.append(now(), Some(&key[..]), value.as_deref(), []);
+            batch.append(Timestamp(self.began.0 + self.steps), Some(&key[..]), value.as_deref(), []);
             records.push((key, value));
             *next += 1;
         }

@@ -102,7 +102,7 @@ impl Workload {
         if self.producers.len() < 4 {
             self.producers.push(producer(broker, None));
         }
-        for _ in 0..60 {
+        for _ in 0..30 {
             let place = self.place(None);
             let batch = match self.rng.below(2) {
                 0 => self.batch(None, place),
