@@ -121,7 +121,7 @@ impl Files {
         let total: usize = group.iter().map(Append::len).sum();
         let (written, failure) = match self.descriptor(&group[0].file) {
             Ok(fd) => self.write_now(fd, key, group, total, backend),
-            Err(error) => (0, Some(open_failure(&error))),
+            Err(error) => (0, Some(io_failure(&error))),
         };
         let mut end = 0;
         for append in group {
@@ -192,7 +192,7 @@ impl Files {
                 Ok(None) => {
                     events.push(ended(append.token, Err(IoFailure::Broken(libc::EBADF)), append.buffers));
                 }
-                Err(error) => events.push(ended(append.token, Err(open_failure(&error)), append.buffers)),
+                Err(error) => events.push(ended(append.token, Err(io_failure(&error)), append.buffers)),
             }
         }
         // Also when the address of the handle was given to another file meanwhile, its detour ends here in time.
@@ -211,7 +211,7 @@ impl Files {
     ) {
         match self.descriptor(&file) {
             Ok(fd) => backend.start(FileTask { token, file, fd, op: FileOp::Sync }),
-            Err(error) => events.push(Event::Synced { token, result: Err(open_failure(&error)) }),
+            Err(error) => events.push(Event::Synced { token, result: Err(io_failure(&error)) }),
         }
     }
 
@@ -313,14 +313,6 @@ impl Files {
     /// Files whose appends take the detour now.
     pub fn detour_count(&self) -> usize {
         self.detours.len()
-    }
-}
-
-/// Why a file could not be opened. Running out of descriptors or memory passes, and is no fault of the disk.
-pub fn open_failure(error: &io::Error) -> IoFailure {
-    match error.raw_os_error() {
-        Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM) => IoFailure::Full,
-        _ => io_failure(error),
     }
 }
 

@@ -14,7 +14,6 @@ use storage::{Disk, FileRef};
 use crate::backend::{Backend, FileOp, FileTask};
 use crate::buffers::{Budget, Buffers};
 use crate::direct::{Direct, Way};
-use crate::files::open_failure;
 
 /// A read that is wanted.
 pub struct Read {
@@ -83,7 +82,7 @@ impl Reads {
                     self.start_one(read, fd, backend);
                 }
                 Err(error) => {
-                    events.push(Event::Read { token: read.token, result: Err(open_failure(&error)) });
+                    events.push(Event::Read { token: read.token, result: Err(io_failure(&error)) });
                 }
             }
         }

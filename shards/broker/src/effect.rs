@@ -170,16 +170,17 @@ impl Effects {
 
 /// Maps an `io::Error` of a job or of the loop to what is decided by it.
 pub fn io_failure(error: &std::io::Error) -> crate::event::IoFailure {
-    use crate::event::IoFailure;
+    use crate::event::{IoFailure, Lack};
     match error.raw_os_error() {
-        Some(28 | 122) => IoFailure::Full,
+        Some(28 | 122) => IoFailure::Full(Lack::Space),
         // Running out of memory or descriptors passes, and is no fault of the disk.
-        Some(12 | 23 | 24) => IoFailure::Full,
+        Some(12) => IoFailure::Full(Lack::Memory),
+        Some(23 | 24) => IoFailure::Full(Lack::Descriptors),
         Some(2) => IoFailure::NotFound,
         Some(errno) => IoFailure::Broken(errno),
         None if error.kind() == std::io::ErrorKind::NotFound => IoFailure::NotFound,
         None if error.kind() == std::io::ErrorKind::UnexpectedEof => IoFailure::Short,
-        None if error.kind() == std::io::ErrorKind::StorageFull => IoFailure::Full,
+        None if error.kind() == std::io::ErrorKind::StorageFull => IoFailure::Full(Lack::Space),
         None => IoFailure::Broken(0),
     }
 }
@@ -187,9 +188,9 @@ pub fn io_failure(error: &std::io::Error) -> crate::event::IoFailure {
 /// What a sync has come to. One that failed says nothing about what is on the disk, and is never tried again, whatever the reason
 /// was. Where no descriptor was left it has not begun, which is no fault of the disk.
 pub fn sync_result(result: std::io::Result<()>) -> IoResult<()> {
-    use crate::event::IoFailure;
+    use crate::event::{IoFailure, Lack};
     result.map_err(|error| match error.raw_os_error() {
-        Some(23 | 24) => IoFailure::Full,
+        Some(23 | 24) => IoFailure::Full(Lack::Descriptors),
         errno => IoFailure::Broken(errno.unwrap_or_default()),
     })
 }

@@ -97,14 +97,25 @@ impl std::fmt::Debug for Token {
 /// Why a file operation failed, as far as anyone decides by it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum IoFailure {
-    /// ENOSPC or EDQUOT, or no descriptor left: take the write back, go on; service resumes by itself.
-    Full,
+    /// Something is used up: take the write back, go on; service resumes by itself.
+    Full(Lack),
     /// The file is not there (deleted meanwhile).
     NotFound,
     /// Fewer bytes than asked for: the end of the file came first.
     Short,
     /// Anything else (EIO, a failed sync): the log dir is out of service until restart. Carries errno.
     Broken(i32),
+}
+
+/// What is used up. Only the operator is told the difference.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum Lack {
+    /// ENOSPC or EDQUOT.
+    Space,
+    /// EMFILE or ENFILE.
+    Descriptors,
+    /// ENOMEM.
+    Memory,
 }
 
 /// Result of a file operation.

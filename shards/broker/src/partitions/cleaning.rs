@@ -252,7 +252,7 @@ impl Partitions {
                 partition.clean_failures += 1;
                 let (dir, failure) = (partition.dir, io_failure(&error));
                 // Whoever has something to write finds out by himself that there is no room.
-                if failure != IoFailure::Full {
+                if !matches!(failure, IoFailure::Full(_)) {
                     self.failed(node, dir, failure, effects);
                 }
                 self.drop_cleaning(node, key, cleaning, effects);

@@ -95,7 +95,7 @@ impl Partitions {
             let renamed: Vec<IoResult<()>> = leaving.into_iter().map(|one| io_result(rename(one))).collect();
             let synced = match io_result(disk.sync_dir(&root)) {
                 // They bear their new names all the same.
-                Err(IoFailure::Full) => Ok(()),
+                Err(IoFailure::Full(_)) => Ok(()),
                 synced => synced,
             };
             renamed.into_iter().map(|renamed| renamed.and(synced)).collect()
@@ -115,7 +115,7 @@ impl Partitions {
         for (token, result) in left {
             let Some((key, Operation::Rename(to))) = self.end(token) else { continue };
             match result {
-                Err(IoFailure::Full) if self.queue.stage < Stage::Closing => {
+                Err(IoFailure::Full(_)) if self.queue.stage < Stage::Closing => {
                     let what = "the directory of a deleted partition cannot be renamed; tried again";
                     self.try_later(now, node, key, what, effects);
                     continue;

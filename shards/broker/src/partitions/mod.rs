@@ -5,7 +5,7 @@
 //! knows neither connections nor who stands behind an `Asker`.
 //!
 //! `life` says how partitions come and go, `making` how they begin, `opening` how their logs are opened, `early` what waits for that, `closing` how they are
-//! closed, `leaving` how their directories go, `writes` and `reads` what is done to one, `upkeep` what the clock asks of all,
+//! closed, `leaving` how their directories go, `deleted` how they come back, `writes` and `reads` what is done to one, `upkeep` what the clock asks of all,
 //! `idle` what becomes of logs that nobody writes to, `cleaning` how logs are compacted, `moving` how they get to another log dir, `in_turn` what there may be thousands of jobs for, `checkpoints` what the files of a log dir say, `sizes` what logs take there, `report` how all stand,
 //! `transactions` what waits for their coordinator. `leading` and `isr` are about a leader's followers, `following` and `truncation` about a follower's log,
 //! `throttle` about how fast that may catch up.
@@ -57,7 +57,7 @@ use storage::{Disk, LogConfig, SegmentId, TakeBack};
 use crate::admission::{Admission, Patience};
 use crate::done::Done;
 use crate::effect::{Effect, Effects, Lane, Level, io_result};
-use crate::event::{CoreId, IoFailure, IoResult, Issuer, Token};
+use crate::event::{CoreId, IoFailure, IoResult, Issuer, Lack, Token};
 use crate::mesh::{Answer, Ask, Asker, Fetched, Mesh, PartitionKey};
 use crate::node::{Identity, Node};
 use crate::timer::Due;
@@ -541,11 +541,15 @@ impl Partitions {
     /// An operation on files of a log dir failed.
     fn failed(&mut self, node: &mut Node, dir: u16, failure: IoFailure, effects: &mut Effects) {
         match failure {
-            IoFailure::Full if node.dirs.note_room(dir, false) => {
-                let what = "the log dir is full; produce is refused until there is room";
+            IoFailure::Full(lack) if node.dirs.note_room(dir, false) => {
+                let what = match lack {
+                    Lack::Space => "the log dir is full; produce is refused until there is room",
+                    Lack::Descriptors => "no file descriptor is left; what needs one is refused",
+                    Lack::Memory => "the kernel has no memory left; what needs some is refused",
+                };
                 effects.log(Level::Warn, what, vec![self.dir_field(dir)]);
             }
-            IoFailure::Full | IoFailure::NotFound | IoFailure::Short => {}
+            IoFailure::Full(_) | IoFailure::NotFound | IoFailure::Short => {}
             IoFailure::Broken(errno) if !node.dirs.is_failed(dir) => {
                 let fields = vec![self.dir_field(dir), ("errno", errno.to_string())];
                 effects.log(Level::Error, "the log dir failed; out of service until restart", fields);

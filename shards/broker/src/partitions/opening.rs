@@ -324,10 +324,14 @@ impl Partitions {
                 self.work(node, key, effects);
                 self.resume_move(node, key, effects);
             }
-            Err(IoFailure::Full) => {
+            Err(IoFailure::Full(lack)) => {
                 // Said of the first one: on a full disk there may be thousands.
                 if node.dirs.note_room(place, false) {
-                    effects.log(Level::Warn, "no room to open logs; tried again", vec![field]);
+                    effects.log(
+                        Level::Warn,
+                        "no room to open logs; tried again",
+                        vec![field, ("lack", format!("{lack:?}"))],
+                    );
                 }
                 entry.life = Life::Waiting;
                 entry.tries_count = entry.tries_count.max(1);
@@ -376,7 +380,7 @@ impl Unknown {
             let adopted = says.is_none().then_some(Resolved::Adopted);
             if adopted.is_some()
                 && let Err(error) = dir::write_partition_metadata(disk, &path, self.topic_id)
-                && io_failure(&error) != IoFailure::Full
+                && !matches!(io_failure(&error), IoFailure::Full(_))
             {
                 return Err(error);
             }

@@ -150,7 +150,7 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) {
-            if result == Err(IoFailure::Full) {
+            if matches!(result, Err(IoFailure::Full(_))) {
                 // It has not begun, and counts as under way until it has ended.
                 self.later(now, node, key, Again::Sync(plan));
                 return self.step(node, key, effects);
@@ -206,7 +206,7 @@ impl Partitions {
                 partition.log.deleted(&segments);
                 self.remove_later(now, node, segments.delay_ms, Removal::Segments(segments));
             }
-            (work, Err(IoFailure::Full)) => self.later(now, node, key, Again::Work(Box::new(work))),
+            (work, Err(IoFailure::Full(_))) => self.later(now, node, key, Again::Work(Box::new(work))),
             _ => {}
         }
         // The recovery point may have moved.

@@ -106,12 +106,12 @@ impl Quorum {
             }
             Ok(Performed::BadSnapshot(why)) => return effects.push(Effect::Fatal(why.into())),
             // The next start finds the log as after a crash.
-            Err(IoFailure::Full) if self.stopping && running.is_rewriting => {
+            Err(IoFailure::Full(_)) if self.stopping && running.is_rewriting => {
                 return self.job_done(now, Finished::Closed, effects);
             }
             // A broker has promised nothing in it.
-            Err(IoFailure::Full) if is_vote && !self.identity.raft.controller => {}
-            Err(IoFailure::Full) => {
+            Err(IoFailure::Full(_)) if is_vote && !self.identity.raft.controller => {}
+            Err(IoFailure::Full(_)) => {
                 // A leader writes none of these. Raft's word that it is over waits behind this.
                 running.control(now, controller::Event::Resigned, &mut self.controller_effects);
                 running.out.push_front(effect);

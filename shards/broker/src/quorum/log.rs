@@ -147,11 +147,11 @@ impl Quorum {
                     effects.log(Level::Info, "the metadata log has space again", Vec::new());
                 }
             }
-            Err(IoFailure::Full) => {
+            Err(IoFailure::Full(lack)) => {
                 writes.retry_at = Some(now.mono.after_ms(RETRY_MS));
                 if !std::mem::replace(&mut writes.is_full, true) {
                     let what = "the disk of the metadata log is full; changes of the metadata wait for space";
-                    effects.log(Level::Error, what, Vec::new());
+                    effects.log(Level::Error, what, vec![("lack", format!("{lack:?}"))]);
                 }
             }
             Err(failure) => {
@@ -211,7 +211,7 @@ impl Quorum {
         match (result, plan) {
             (Ok(()), Some(plan)) => running.log.synced(plan.upto, now),
             (Ok(()), None) => {}
-            (Err(IoFailure::Full), Some(plan)) => {
+            (Err(IoFailure::Full(_)), Some(plan)) => {
                 running.late_sync = Some((now.mono.after_ms(RETRY_MS), token, plan));
                 return;
             }

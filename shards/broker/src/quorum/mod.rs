@@ -472,7 +472,7 @@ impl Quorum {
         match done {
             Finished::Found(Ok(found)) => self.begin(now, found, effects),
             // Opening a log may write what is missing beside it.
-            Finished::Found(Err(IoFailure::Full)) => {
+            Finished::Found(Err(IoFailure::Full(_))) => {
                 self.started = false;
                 self.find_at = now.mono.after_ms(log::RETRY_MS);
                 self.log_full(effects);

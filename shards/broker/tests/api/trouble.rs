@@ -644,3 +644,11 @@ fn a_topic_deleted_while_its_partitions_are_made_leaves_its_name_free() {
     let sent = produce(&mut rig, 1, 0);
     assert_eq!(answer(&mut rig, sent), "0@0");
 }
+
+#[test]
+fn descriptors_that_are_used_up_are_not_called_a_full_log_dir() {
+    let mut rig = with_topic(&[]);
+    rig.fail_next(Kind::Write, "t-0", Reason::NoDescriptor);
+    let _ = produce(&mut rig, 1, 0);
+    assert_eq!(["no file descriptor is left", "the log dir is full"].map(|line| rig.lines(line)), [1, 0]);
+}
