@@ -38,7 +38,7 @@ use workload::Workload;
 /// Members stay in their groups, a broker that is gone is soon taken for it, and within a life of seconds logs are compacted, segments
 /// deleted and snapshots of the metadata taken.
 const SETTINGS: [(&str, &str); 15] = [
-    ("broker.session.timeout.ms", "6000"),
+    ("broker.session.timeout.ms", "3000"),
     ("broker.heartbeat.interval.ms", "500"),
     ("group.consumer.session.timeout.ms", "1800000"),
     ("group.consumer.max.session.timeout.ms", "1800000"),
@@ -65,7 +65,7 @@ enum End {
 
 /// The long form: its name on the command line, Kafka's version, the end, directories, and turns of each.
 const PLANS: [(&str, &str, End, u64, u32); 8] = [
-    ("stop", "4.4.0", End::Stop, 2, 10),
+    ("stop", "4.4.0", End::Stop, 1, 20),
     ("kill", "4.4.0", End::Kill, 10, 10),
     ("4.0", "4.0.0", End::Stop, 1, 2),
     ("4.0", "4.0.0", End::Kill, 1, 3),
