@@ -11,6 +11,7 @@
 pub mod clients;
 pub mod controller;
 pub mod files;
+pub mod peers;
 pub mod records;
 
 use broker::event::Event;

@@ -1,0 +1,230 @@
+//! A follower beside its leader: what it writes and acknowledges, what that costs, and what holds it up.
+
+use broker::report::{Question, Report};
+use metadata::records::Resource;
+use protocol::client::fetch::{FetchRequest, FetchResponse};
+use protocol::client::write_txn_markers::{
+    WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
+};
+use protocol::records::BatchBuilder;
+use protocol::{BrokerId, Offset, ProducerEpoch, ProducerId};
+use sim::assemble::Shape;
+use sim::faults::{Kind, Reason};
+use sim::rig::records::{config, partition_in};
+
+use crate::script::{
+    Pair, batches, code, delete_records, deleted, fetch, isr, log, produce, proposed, row, send, set, write,
+};
+
+/// Whether a record for all replicas is acknowledged within so long.
+fn is_replicated(pair: &mut Pair, index: i32, ms: u64) -> bool {
+    let sent = produce(&mut pair.one, index);
+    pair.pass(ms);
+    code(&mut pair.one, sent) == Some(0)
+}
+
+#[test]
+fn a_follower_has_the_leaders_bytes_and_shows_what_is_committed() {
+    let mut pair = Pair::new(&[("replica.fetch.max.bytes", "200")]);
+    pair.two.apply(&[set("internal.segment.bytes", "100")]);
+    let waiting = pair.two.send(18, &FetchRequest { min_bytes: 1, max_wait_ms: 10_000, ..fetch(0) });
+    write(&mut pair.one, "a b+c+d+e+f g h");
+    assert!(is_replicated(&mut pair, 0, 0) && pair.two.answer(waiting).is_some());
+    assert_eq!(row(&mut pair.two, &fetch(0)).high_watermark, 9, "without waiting for the next fetch");
+    pair.agree_on("0@5 1@5 6@5 7@5 8@5");
+    pair.pass(5_000);
+    assert_eq!(pair.two.text("replication-offset-checkpoint"), "0\n1\nt 0 9\n");
+}
+
+#[test]
+fn nothing_is_acknowledged_before_it_is_written_and_synced_as_the_topic_wants() {
+    for is_sync in [false, true] {
+        let mut pair = Pair::new(&[("log.flush.interval.messages", "1")]);
+        assert!(is_replicated(&mut pair, 0, 0));
+        (pair.two.hold().syncs, pair.two.hold().appends) = (is_sync, !is_sync);
+        assert!(!is_replicated(&mut pair, 0, 1_000));
+        pair.two.release();
+        assert!(is_replicated(&mut pair, 0, 0));
+    }
+}
+
+#[test]
+fn a_round_costs_the_same_however_many_partitions_are_idle() {
+    let cost = |partitions| {
+        let mut pair = Pair::of([Shape { shards: 2, ..Shape::with(&[]) }, Shape::with(&[])], partitions);
+        pair.pass(1_200);
+        // All are asked twice a second, which this may bring about.
+        assert!(is_replicated(&mut pair, 0, 0));
+        pair.named.clear();
+        let before = pair.one.seen().messages_count;
+        assert!((0..10).all(|round| is_replicated(&mut pair, round % 2, 0)));
+        (pair.one.seen().messages_count - before, pair.named)
+    };
+    let few = cost(2);
+    assert_eq!(few.1, [1; 20], "one fetch acknowledges, and the next knows the high watermark");
+    assert_eq!(cost(200), few);
+}
+
+#[test]
+fn a_new_partition_does_not_wait_for_a_parked_fetch_whoever_hears_of_it_first() {
+    for leader_is_first in [false, true] {
+        let mut pair = Pair::new(&[("replica.fetch.wait.max.ms", "10000")]);
+        pair.pass(2_000);
+        for is_leader in [leader_is_first, !leader_is_first] {
+            pair.pass(100);
+            let rig = if is_leader { &mut pair.one } else { &mut pair.two };
+            rig.apply(&[partition_in(0, 1, 1, &[1, 2], &[1, 2], 1)]);
+        }
+        assert!(is_replicated(&mut pair, 1, 50));
+    }
+}
+
+#[test]
+fn it_goes_on_without_a_session_and_after_a_lost_response() {
+    for slots in ["0", "1"] {
+        let mut pair = Pair::new(&[("max.incremental.fetch.session.cache.slots", slots)]);
+        assert!(is_replicated(&mut pair, 0, 0));
+        write(&mut pair.one, "a");
+        pair.disconnect();
+        pair.agree_on("0@5 1@5");
+        pair.tamper = |response| response.session_id = 77;
+        write(&mut pair.one, "a");
+        pair.agree_on("0@5 1@5 2@5");
+    }
+}
+
+#[test]
+fn what_is_unsound_is_not_written_and_holds_up_no_other_partition() {
+    fn flip<const AT: usize, const BITS: u8>(response: &mut FetchResponse<'_>) {
+        let rows = response.responses.iter_mut().flat_map(|topic| &mut topic.partitions);
+        for records in rows.filter(|row| row.partition_index == 0).filter_map(|row| row.records.as_mut()) {
+            records.to_mut().get_mut(AT).into_iter().for_each(|byte| *byte ^= BITS);
+        }
+    }
+    // An offset that goes back, a length, a leader epoch to come, the format, a record.
+    for tamper in [flip::<7, 1>, flip::<9, 1>, flip::<15, 2>, flip::<16, 4>, flip::<65, 1>] {
+        let mut pair = Pair::of([Shape::with(&[]), Shape::with(&[])], 2);
+        assert!(is_replicated(&mut pair, 0, 0));
+        pair.tamper = tamper;
+        assert!(!is_replicated(&mut pair, 0, 500) && is_replicated(&mut pair, 1, 0));
+        assert_eq!(batches(&log(&pair.two)), "0@5");
+        pair.tamper = |_| {};
+        pair.agree_on("0@5 1@5");
+    }
+}
+
+#[test]
+fn a_full_disk_is_waited_out_and_a_broken_one_acknowledges_nothing() {
+    let mut pair = Pair::new(&[]);
+    pair.two.fill();
+    assert!(!is_replicated(&mut pair, 0, 3_000));
+    assert!(pair.named.len() < 20, "{} fetches", pair.named.len());
+    pair.two.heal();
+    pair.agree_on("0@5");
+    pair.two.fail_next(Kind::Write, "t-0", Reason::Broken);
+    pair.named.clear();
+    assert!(!is_replicated(&mut pair, 0, 2_000) && pair.named.is_empty());
+}
+
+#[test]
+fn a_follower_that_comes_to_lead_knows_producers_and_aborted_transactions() {
+    let mut pair = Pair::new(&[("transaction.partition.verification.enable", "false")]);
+    let of = |id| BatchBuilder::new(Offset(0)).producer(ProducerId(id), ProducerEpoch(0), 0);
+    send(&mut pair.one, 0, 1, of(7).transactional(true), &["a"]);
+    let topics = vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes: vec![0] }];
+    let markers = vec![WritableTxnMarker { producer_id: 7, topics, ..Default::default() }];
+    pair.one.send(1, &WriteTxnMarkersRequest { markers });
+    pair.pass(0);
+    // It is elected while it writes.
+    pair.two.hold().appends = true;
+    send(&mut pair.one, 0, 1, of(8), &["b"]);
+    pair.pass(0);
+    pair.elect(2, 6);
+    let again = send(&mut pair.two, 0, -1, of(8), &["b"]);
+    pair.pass(100);
+    pair.two.release();
+    assert_eq!(code(&mut pair.two, again), Some(0));
+    write(&mut pair.two, "c");
+    pair.agree_on("0@5 1@5 2@5 3@6");
+    let aborted = row(&mut pair.two, &FetchRequest { isolation_level: 1, ..fetch(0) }).aborted_transactions;
+    assert_eq!(aborted.expect("a list")[0].producer_id, 7);
+    assert_eq!(pair.one.lines("the log is truncated"), 0);
+}
+
+#[test]
+fn a_follower_deletes_what_its_leader_does() {
+    let mut pair =
+        Pair::new(&[("log.retention.check.interval.ms", "500"), ("log.initial.task.delay.ms", "0")]);
+    pair.apply(&[set("internal.segment.bytes", "100")]);
+    write(&mut pair.one, "a b c");
+    pair.pass(2_000);
+    let sent = delete_records(&mut pair.one, 2);
+    assert_eq!(deleted(&mut pair.one, sent), None);
+    pair.pass(0);
+    assert_eq!(deleted(&mut pair.one, sent), Some((0, 2)));
+    pair.agree_on("2@5");
+}
+
+#[test]
+fn a_follower_compacts_and_one_that_is_added_takes_the_gaps() {
+    let mut pair = Pair::new(&[("log.cleaner.backoff.ms", "500")]);
+    pair.apply(&[set("internal.segment.bytes", "100"), set("cleanup.policy", "compact")]);
+    write(&mut pair.one, "a b a a a c");
+    pair.agree_on("1@5 4@5 5@5");
+    pair.apply(&[partition_in(6, 1, 0, &[1], &[1], 1)]);
+    pair.pass(1_000);
+    assert!(!pair.two.names("").contains(&"t-0".to_owned()));
+    pair.elect(1, 7);
+    pair.agree_on("1@5 4@5 5@5");
+    assert_eq!(proposed(&mut pair.one).expect("it has caught up").1, "1@1 2@2");
+}
+
+#[test]
+fn a_throttle_holds_for_replicas_that_are_named_and_not_in_sync() {
+    for (side, id) in [("leader", 1), ("follower", 2)] {
+        for (named, members, expected) in
+            [(id, &[1][..], 10..=14), (3, &[1], 40..=40), (id, &[1, 2], 40..=40)]
+        {
+            let mut pair = Pair::new(&[("replica.fetch.max.bytes", "70")]);
+            let rate = |rate| {
+                config(Resource::broker(BrokerId(id)), &format!("{side}.replication.throttled.rate"), rate)
+            };
+            let replicas = set(&format!("{side}.replication.throttled.replicas"), &format!("0:{named}"));
+            // Four batches a second.
+            pair.apply(&[rate("280"), replicas, isr(members)]);
+            write(&mut pair.one, &"a ".repeat(40));
+            pair.pass(3_000);
+            let count = log(&pair.two).len() / 70;
+            assert!(expected.contains(&count), "{side} {named} {members:?}: {count}");
+            pair.apply(&[rate("1000000")]);
+            pair.pass(1_500);
+            assert!(log(&pair.one) == log(&pair.two));
+        }
+    }
+}
+
+#[test]
+fn what_is_replicated_is_counted_apart_from_what_clients_do() {
+    let mut pair = Pair::new(&[]);
+    pair.apply(&[isr(&[1])]);
+    write(&mut pair.one, "a b");
+    pair.pass(0);
+    pair.apply(&[isr(&[1, 2])]);
+    row(&mut pair.one, &fetch(1));
+    let counted = [&pair.one, &pair.two].map(|rig| {
+        let Some(Report::Core(core)) = rig.running().look(0, &Question::Core) else { panic!("no report") };
+        let Some(Report::Topics { rows, .. }) = rig.running().look(0, &Question::Topics(1)) else {
+            panic!("no report")
+        };
+        let (of, topic) = (core.replication, rows[0].1);
+        [
+            of.bytes_in,
+            of.bytes_out,
+            of.isr_expands,
+            core.follower_fetches.requests[18],
+            topic.bytes_in,
+            topic.bytes_out,
+        ]
+    });
+    assert_eq!(counted, [[0, 140, 1, 2, 140, 70], [140, 0, 0, 0, 0, 0]]);
+}

@@ -1,0 +1,288 @@
+//! A leader: its high watermark, its ISR, and what it tells clients.
+
+use broker::peers::PeerError;
+use protocol::ErrorCode;
+use protocol::client::alter_partition::{AlterPartitionResponse, ResponsePartitionData, ResponseTopicData};
+use protocol::client::fetch::{FetchRequest, ReplicaState};
+use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use sim::assemble::Shape;
+use sim::rig::Rig;
+use sim::rig::controller::Question;
+use sim::rig::records::{partition_in, uuid};
+
+use crate::script::{
+    batches, broker_of, code, delete_records, deleted, fenced, fetch, isr, produce, proposed, row, set, write,
+};
+
+fn leader() -> Rig {
+    broker_of(1, Shape::with(&[]), &[1, 2, 3], 1)
+}
+
+fn fetch_of(replica_id: i32, offset: i64) -> FetchRequest<'static> {
+    FetchRequest {
+        replica_state: ReplicaState { replica_id, replica_epoch: replica_id.into() },
+        ..fetch(offset)
+    }
+}
+
+/// A follower has come so far. Answers the high watermark.
+fn reach(rig: &mut Rig, follower: i32, offset: i64) -> i64 {
+    row(rig, &fetch_of(follower, offset)).high_watermark
+}
+
+fn answer(rig: &mut Rig, question: Question, error: ErrorCode, isr: &[i32], partition_epoch: i32) {
+    let (error_code, isr) = (error.code(), isr.to_vec());
+    let partitions = vec![ResponsePartitionData {
+        error_code,
+        leader_id: 1,
+        leader_epoch: 5,
+        isr,
+        partition_epoch,
+        ..Default::default()
+    }];
+    let topics = vec![ResponseTopicData { topic_id: uuid(1), partitions }];
+    rig.controller_answers(question, 3, &AlterPartitionResponse { topics, ..Default::default() });
+}
+
+#[track_caller]
+fn proposes(rig: &mut Rig, expected: &str) -> Question {
+    let (question, members) = proposed(rig).expect("a proposal");
+    assert_eq!(members, expected);
+    question
+}
+
+#[test]
+fn a_record_is_acknowledged_and_shown_when_all_in_sync_have_it() {
+    let mut rig = leader();
+    let sent = produce(&mut rig, 0);
+    let read = |rig: &mut Rig, request| batches(&row(rig, &request).records.unwrap_or_default());
+    assert_eq!(read(&mut rig, fetch_of(2, 0)), "0@5");
+    assert_eq!((reach(&mut rig, 2, 1), code(&mut rig, sent), &*read(&mut rig, fetch(0))), (0, None, ""));
+    assert_eq!(
+        (reach(&mut rig, 3, 1), code(&mut rig, sent), &*read(&mut rig, fetch(0))),
+        (1, Some(0), "0@5")
+    );
+}
+
+#[test]
+fn a_fetch_that_is_refused_or_diverges_acknowledges_nothing() {
+    let mut rig = leader();
+    write(&mut rig, "a");
+    reach(&mut rig, 2, 1);
+    for (replica_id, replica_epoch, leader_epoch, last_epoch, offset, error) in [
+        (3, 2, 5, 5, 1, ErrorCode::NotLeaderOrFollower),
+        (3, 3, 4, 5, 1, ErrorCode::FencedLeaderEpoch),
+        (3, 3, 6, 5, 1, ErrorCode::UnknownLeaderEpoch),
+        (3, 3, 5, 4, 1, ErrorCode::None),
+        (3, 3, 5, -1, 2, ErrorCode::OffsetOutOfRange),
+        (4, 4, 5, 5, 1, ErrorCode::UnknownLeaderEpoch),
+        (4, 4, -1, 5, 1, ErrorCode::NotLeaderOrFollower),
+    ] {
+        let mut request =
+            FetchRequest { replica_state: ReplicaState { replica_id, replica_epoch }, ..fetch(offset) };
+        let wanted = &mut request.topics[0].partitions[0];
+        (wanted.current_leader_epoch, wanted.last_fetched_epoch) = (leader_epoch, last_epoch);
+        assert_eq!((row(&mut rig, &request).error_code, reach(&mut rig, 2, 1)), (error.code(), 0));
+    }
+}
+
+#[test]
+fn a_parked_follower_hears_of_records_and_if_it_wants_of_the_high_watermark() {
+    let mut rig = leader();
+    let park = |rig: &mut Rig, offset, hw| {
+        let mut request = FetchRequest { min_bytes: 1, max_wait_ms: 500, ..fetch_of(2, offset) };
+        request.topics[0].partitions[0].high_watermark = hw;
+        let sent = rig.send(18, &request);
+        assert!(rig.answer(sent).is_none());
+        sent
+    };
+    let sent = park(&mut rig, 0, 0);
+    write(&mut rig, "a");
+    assert!(rig.answer(sent).is_some());
+    let both = [park(&mut rig, 1, 0), park(&mut rig, 1, i64::MAX)];
+    reach(&mut rig, 3, 1);
+    assert_eq!(
+        both.map(|sent| rig.answer(sent).map(|it| it.responses[0].partitions[0].high_watermark)),
+        [Some(1), None]
+    );
+}
+
+#[test]
+fn a_follower_that_lags_is_waited_for_until_the_controller_has_taken_it_out() {
+    let mut rig = leader();
+    let sent = produce(&mut rig, 0);
+    reach(&mut rig, 2, 1);
+    rig.pass(29_000);
+    assert!(proposed(&mut rig).is_none());
+    rig.pass(17_000);
+    let question = proposes(&mut rig, "1@1 2@2");
+    assert_eq!(code(&mut rig, sent), None);
+    answer(&mut rig, question, ErrorCode::None, &[1, 2], 6);
+    assert_eq!((code(&mut rig, sent), rig.lines("a follower has fallen out of sync")), (Some(0), 1));
+}
+
+#[test]
+fn a_follower_that_is_always_one_fetch_behind_stays_in_sync() {
+    let mut rig = broker_of(1, Shape::with(&[]), &[1, 2], 1);
+    for offset in 0..10 {
+        write(&mut rig, "a");
+        reach(&mut rig, 2, offset);
+        rig.pass(10_000);
+    }
+    assert!(proposed(&mut rig).is_none());
+}
+
+#[test]
+fn proposals_of_many_partitions_leave_together_and_again_where_nobody_answers() {
+    let mut rig = broker_of(1, Shape::with(&[]), &[1, 2], 3);
+    rig.pass(46_000);
+    let question = proposes(&mut rig, "1@1 | 1@1 | 1@1");
+    rig.controller_fails(question, PeerError::Disconnected);
+    rig.pass(100);
+    let question = proposes(&mut rig, "1@1 | 1@1 | 1@1");
+    answer(&mut rig, question, ErrorCode::None, &[1], 6);
+    rig.pass(100);
+    proposes(&mut rig, "1@1 | 1@1");
+}
+
+#[test]
+fn a_proposed_follower_is_waited_for_until_it_is_known_not_to_be_in_sync() {
+    for (error, is_known, is_again) in [
+        (ErrorCode::IneligibleReplica, true, false),
+        (ErrorCode::OperationNotAttempted, true, false),
+        (ErrorCode::InvalidUpdateVersion, false, false),
+        (ErrorCode::FencedLeaderEpoch, false, false),
+        (ErrorCode::NewLeaderElected, false, false),
+        (ErrorCode::UnknownTopicId, false, false),
+        (ErrorCode::InvalidRequest, false, false),
+        (ErrorCode::NotController, false, true),
+        (ErrorCode::UnknownServerError, false, true),
+    ] {
+        let mut rig = leader();
+        rig.apply(&[isr(&[1])]);
+        reach(&mut rig, 2, 0);
+        let question = proposes(&mut rig, "1@1 2@2");
+        rig.apply(&[fenced(2, true)]);
+        let sent = produce(&mut rig, 0);
+        assert_eq!(code(&mut rig, sent), None);
+        answer(&mut rig, question, error, &[], 0);
+        rig.pass(100);
+        assert_eq!(
+            (code(&mut rig, sent).is_some(), proposed(&mut rig).is_some()),
+            (is_known, is_again),
+            "{error:?}"
+        );
+        rig.apply(&[isr(&[1])]);
+        assert_eq!(row(&mut rig, &fetch(0)).high_watermark, 1);
+    }
+}
+
+#[test]
+fn metadata_that_is_older_than_the_controllers_response_takes_nobody_out() {
+    let mut rig = leader();
+    rig.apply(&[isr(&[1])]);
+    reach(&mut rig, 2, 0);
+    let question = proposes(&mut rig, "1@1 2@2");
+    answer(&mut rig, question, ErrorCode::None, &[1, 2], 7);
+    rig.apply(&[set("retention.ms", "-1")]);
+    let sent = produce(&mut rig, 0);
+    assert_eq!(code(&mut rig, sent), None);
+}
+
+#[test]
+fn a_follower_joins_only_unfenced_and_from_the_start_of_the_epoch() {
+    let mut rig = leader();
+    write(&mut rig, "a b");
+    rig.apply(&[partition_in(6, 1, 0, &[1, 2, 3], &[1, 3], 1)]);
+    assert_eq!(reach(&mut rig, 2, 1), 0);
+    rig.apply(&[fenced(2, true)]);
+    reach(&mut rig, 2, 2);
+    assert!(proposed(&mut rig).is_none());
+    rig.apply(&[fenced(2, false)]);
+    reach(&mut rig, 2, 2);
+    proposes(&mut rig, "1@1 3@-1 2@2");
+}
+
+#[test]
+fn below_the_least_isr_nothing_is_committed() {
+    let mut rig = leader();
+    let before = produce(&mut rig, 0);
+    rig.apply(&[set("min.insync.replicas", "2"), isr(&[1])]);
+    let after = produce(&mut rig, 0);
+    assert_eq!((code(&mut rig, before), code(&mut rig, after)), (Some(20), Some(19)));
+    write(&mut rig, "a");
+    assert_eq!(reach(&mut rig, 2, 2), 0, "to be proposed is not enough");
+    rig.apply(&[set("min.insync.replicas", "1")]);
+    assert_eq!(row(&mut rig, &fetch(0)).high_watermark, 2);
+}
+
+#[test]
+fn a_new_leader_shows_no_offsets_before_its_high_watermark_has_reached_its_epoch() {
+    let mut rig = leader();
+    write(&mut rig, "a");
+    reach(&mut rig, 2, 1);
+    rig.apply(&[partition_in(6, 1, 0, &[1, 2, 3], &[1, 2], 1)]);
+    let listed = |rig: &mut Rig| {
+        [(-1, -1), (-1, 0), (-1, -2), (2, -1)].map(|(replica_id, timestamp)| {
+            let partitions = vec![ListOffsetsPartition { timestamp, ..Default::default() }];
+            let topics = vec![ListOffsetsTopic { name: "t".into(), partitions }];
+            let answer = rig.ask(7, &ListOffsetsRequest { replica_id, topics, ..Default::default() });
+            (answer.topics[0].partitions[0].error_code, answer.topics[0].partitions[0].offset)
+        })
+    };
+    assert_eq!(listed(&mut rig), [(78, -1), (78, -1), (0, 0), (0, 1)]);
+    reach(&mut rig, 2, 1);
+    assert_eq!(listed(&mut rig), [(0, 1), (0, 0), (0, 0), (0, 1)]);
+}
+
+#[test]
+fn who_has_waited_for_a_leader_that_is_no_more_is_told_the_next() {
+    let mut rig = leader();
+    let (sent, deletion) = (produce(&mut rig, 0), delete_records(&mut rig, 0));
+    rig.apply(&[partition_in(6, 1, 0, &[1, 2, 3], &[1, 2, 3], 2)]);
+    let answer = rig.answer(sent).expect("it is answered");
+    let (said, at) = (&answer.responses[0].partition_responses[0], &answer.node_endpoints[0]);
+    assert_eq!((said.error_code, said.current_leader.leader_id, said.current_leader.leader_epoch), (6, 2, 6));
+    assert_eq!(
+        (at.node_id, &*at.host, at.port, at.rack.as_deref()),
+        (2, "plain-2.example", 9092, Some("r2"))
+    );
+    assert_eq!(deleted(&mut rig, deletion), Some((6, -1)));
+    let answer = rig.ask(18, &fetch_of(3, 0));
+    assert_eq!(
+        (answer.responses[0].partitions[0].current_leader.leader_id, answer.node_endpoints[0].node_id),
+        (2, 2)
+    );
+}
+
+#[test]
+fn delete_records_waits_for_replicas_that_are_alive() {
+    let mut rig = leader();
+    rig.apply(&[isr(&[1]), fenced(3, true)]);
+    write(&mut rig, "a b");
+    let sent = delete_records(&mut rig, 1);
+    rig.pass(1_100);
+    assert_eq!(deleted(&mut rig, sent), Some((7, -1)));
+    let sent = delete_records(&mut rig, 2);
+    assert_eq!(deleted(&mut rig, sent), None);
+    rig.apply(&[fenced(2, true)]);
+    assert_eq!(deleted(&mut rig, sent), Some((0, 2)));
+}
+
+#[test]
+fn a_consumer_is_sent_to_a_replica_in_its_rack_that_is_in_sync() {
+    let selector = ("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector");
+    let preferred = |rig: &mut Rig, rack: &'static str| {
+        row(rig, &FetchRequest { rack_id: rack.into(), ..fetch(0) }).preferred_read_replica
+    };
+    let (mut rig, mut plain) = (broker_of(1, Shape::with(&[selector]), &[1, 2], 1), leader());
+    assert_eq!(preferred(&mut rig, "r2"), -1, "it is not known what it has");
+    reach(&mut rig, 2, 0);
+    reach(&mut plain, 2, 0);
+    assert_eq!(
+        [preferred(&mut rig, "r2"), preferred(&mut rig, "r9"), preferred(&mut plain, "r2")],
+        [2, -1, -1]
+    );
+    rig.apply(&[isr(&[1])]);
+    assert_eq!(preferred(&mut rig, "r2"), -1);
+}

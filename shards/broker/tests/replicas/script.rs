@@ -1,0 +1,239 @@
+//! What the scripts have in common. The topic is `t`, and the script is the controller.
+
+use metadata::cluster::BrokerChange;
+use metadata::records::{Record, Resource};
+use metadata::topics::PartitionChange;
+use protocol::client::alter_partition::AlterPartitionRequest;
+use protocol::client::delete_records::{
+    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsResponse, DeleteRecordsTopic,
+};
+use protocol::client::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData};
+use protocol::client::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
+use protocol::records::{BatchBuilder, Batches};
+use protocol::{ApiKey, BrokerId, Offset, PartitionIndex};
+use sim::assemble::Shape;
+use sim::disk::Crash;
+use sim::rig::Rig;
+use sim::rig::clients::{PLAIN, Raw, Sent, decode, encode};
+use sim::rig::controller::Question;
+use sim::rig::peers::Call;
+use sim::rig::records::{broker, config, partition, partition_in, uuid};
+use storage::Disk;
+
+pub type Produced = Sent<ProduceResponse<'static>>;
+
+/// One of brokers 1 to 3, which are all alive. Broker 1 leads so many partitions in epoch 5, with all of `replicas` in sync.
+pub fn broker_of(id: i32, mut shape: Shape, replicas: &[i32], partitions: i32) -> Rig {
+    shape
+        .props
+        .extend([("node.id", id.to_string()), ("controller.quorum.voters", format!("{id}@127.0.0.1:9093"))]);
+    let mut rig = Rig::shards_of(shape);
+    rig.disk().sync_below(&rig.path("__cluster_metadata-0")).expect("a sound disk");
+    rig.join();
+    let mut records =
+        vec![broker(2, false), broker(3, false), Record::Topic { name: "t".into(), id: uuid(1) }];
+    records.extend((0..partitions).map(|index| partition(1, index, replicas, replicas, 1)));
+    rig.apply(&records);
+    rig
+}
+
+/// Another ISR of partition 0 within its leader epoch.
+pub fn isr(members: &[i32]) -> Record {
+    let isr = Some(members.iter().copied().map(BrokerId).collect());
+    Record::PartitionChange(Box::new(PartitionChange {
+        isr,
+        ..PartitionChange::of(uuid(1), PartitionIndex(0))
+    }))
+}
+
+pub fn fenced(id: i32, is_fenced: bool) -> Record {
+    let change =
+        BrokerChange { fenced: Some(is_fenced), ..BrokerChange::of(BrokerId(id), Offset(id.into())) };
+    Record::BrokerChange(Box::new(change))
+}
+
+pub fn set(key: &str, value: &str) -> Record {
+    config(Resource::topic("t"), key, value)
+}
+
+/// Sends a batch of these values, each of which is its own key.
+pub fn send(rig: &mut Rig, index: i32, acks: i16, mut batch: BatchBuilder, values: &[&str]) -> Produced {
+    for value in values {
+        batch.append(rig.now().wall, Some(value.as_bytes()), Some(value.as_bytes()), []);
+    }
+    let partition_data = vec![PartitionProduceData { index, records: Some(batch.finish().into()) }];
+    let topic_data = vec![TopicProduceData { name: "t".into(), partition_data, ..Default::default() }];
+    rig.send(
+        11,
+        &ProduceRequest { acks, timeout_ms: 300_000, topic_data, transactional_id: Some("x".into()) },
+    )
+}
+
+/// One record for all replicas of a partition.
+pub fn produce(rig: &mut Rig, index: i32) -> Produced {
+    send(rig, index, -1, BatchBuilder::new(Offset(0)), &["v"])
+}
+
+/// A batch for each word, to the leader of partition 0 alone. A `+` joins records of one batch.
+pub fn write(rig: &mut Rig, words: &str) {
+    for word in words.split_whitespace() {
+        let sent = send(rig, 0, 1, BatchBuilder::new(Offset(0)), &word.split('+').collect::<Vec<_>>());
+        assert_eq!(code(rig, sent), Some(0));
+    }
+}
+
+pub fn code(rig: &mut Rig, sent: Produced) -> Option<i16> {
+    rig.answer(sent).map(|answer| answer.responses[0].partition_responses[0].error_code)
+}
+
+/// A consumer's, of partition 0.
+pub fn fetch(fetch_offset: i64) -> FetchRequest<'static> {
+    let partitions =
+        vec![FetchPartition { fetch_offset, partition_max_bytes: 1 << 20, ..Default::default() }];
+    FetchRequest {
+        topics: vec![FetchTopic { topic_id: uuid(1), partitions, ..Default::default() }],
+        ..Default::default()
+    }
+}
+
+pub fn row(rig: &mut Rig, request: &FetchRequest<'_>) -> PartitionData<'static> {
+    rig.ask(18, request).responses.remove(0).partitions.remove(0)
+}
+
+pub fn delete_records(rig: &mut Rig, offset: i64) -> Sent<DeleteRecordsResponse<'static>> {
+    let partitions = vec![DeleteRecordsPartition { partition_index: 0, offset }];
+    rig.send(
+        2,
+        &DeleteRecordsRequest {
+            topics: vec![DeleteRecordsTopic { name: "t".into(), partitions }],
+            timeout_ms: 1_000,
+        },
+    )
+}
+
+/// Code and low watermark.
+pub fn deleted(rig: &mut Rig, sent: Sent<DeleteRecordsResponse<'static>>) -> Option<(i16, i64)> {
+    let row = rig.answer(sent)?.topics.remove(0).partitions.remove(0);
+    Some((row.error_code, row.low_watermark))
+}
+
+/// The AlterPartition that has come since the last look: `id@broker epoch` of each member, `|` between partitions.
+pub fn proposed(rig: &mut Rig) -> Option<(Question, String)> {
+    let mut asked = rig.asked();
+    asked.retain(|(_, request)| request.key == ApiKey::AlterPartition.code());
+    assert!(asked.len() <= 1, "one is in flight at a time");
+    let (question, request) = asked.pop()?;
+    let request: AlterPartitionRequest = decode(&request.body, request.version);
+    let rows = request.topics[0].partitions.iter().map(|row| {
+        assert_eq!(row.leader_recovery_state, 0);
+        let members =
+            row.new_isr_with_epochs.iter().map(|it| format!("{}@{}", it.broker_id, it.broker_epoch));
+        members.collect::<Vec<_>>().join(" ")
+    });
+    Some((question, rows.collect::<Vec<_>>().join(" | ")))
+}
+
+/// All segments of partition 0, one behind the other.
+pub fn log(rig: &Rig) -> Vec<u8> {
+    let names = rig.names("t-0").into_iter().filter(|name| name.ends_with(".log"));
+    names.flat_map(|name| rig.read(&format!("t-0/{name}")).expect("it is there")).collect()
+}
+
+/// `offset@leader epoch` of each batch.
+pub fn batches(bytes: &[u8]) -> String {
+    let all = Batches::new(bytes).map_while(Result::ok);
+    all.map(|batch| format!("{}@{}", batch.base_offset(), batch.leader_epoch())).collect::<Vec<_>>().join(" ")
+}
+
+/// Brokers 1 and 2. Nothing passes between them but in [`Pair::pass`].
+pub struct Pair {
+    pub one: Rig,
+    pub two: Rig,
+    /// What befalls the responses to fetches.
+    pub tamper: fn(&mut FetchResponse<'static>),
+    /// How many partitions each fetch has named.
+    pub named: Vec<usize>,
+    /// By who has asked.
+    in_flight: [Vec<(Call, Sent<Raw>)>; 2],
+}
+
+impl Pair {
+    pub fn new(settings: &[(&'static str, &str)]) -> Self {
+        Self::of([Shape::with(settings), Shape::with(settings)], 1)
+    }
+
+    pub fn of([one, two]: [Shape; 2], partitions: i32) -> Self {
+        let (one, two) = (broker_of(1, one, &[1, 2], partitions), broker_of(2, two, &[1, 2], partitions));
+        Self { one, two, tamper: |_| {}, named: Vec::new(), in_flight: Default::default() }
+    }
+
+    pub fn apply(&mut self, records: &[Record]) {
+        self.one.apply(records);
+        self.two.apply(records);
+    }
+
+    /// A broker leads partition 0, and is alone in sync. What was on its way is lost.
+    pub fn elect(&mut self, leader: i32, epoch: i32) {
+        self.disconnect();
+        self.apply(&[partition_in(epoch, 1, 0, &[1, 2], &[leader], leader)]);
+    }
+
+    pub fn disconnect(&mut self) {
+        for (rig, calls) in [&mut self.one, &mut self.two].into_iter().zip(&mut self.in_flight) {
+            calls.drain(..).for_each(|(call, _)| rig.reply(&call, None));
+        }
+    }
+
+    pub fn restart_two(&mut self, crash: Crash) {
+        self.disconnect();
+        self.two.restart_after(crash);
+        self.two.join();
+    }
+
+    /// Lets time pass, in which requests and responses take none.
+    pub fn pass(&mut self, ms: u64) {
+        for step in 0..=ms / 10 {
+            if step > 0 {
+                self.one.pass(10);
+                self.two.pass(10);
+            }
+            assert!((0..1_000).any(|_| !(self.carry(0) | self.carry(1))), "they never come to rest");
+        }
+    }
+
+    /// Both logs are the same after a while, and have these batches.
+    #[track_caller]
+    pub fn agree_on(&mut self, expected: &str) {
+        self.pass(2_000);
+        assert_eq!([batches(&log(&self.one)), batches(&log(&self.two))], [expected; 2]);
+        assert!(log(&self.one) == log(&self.two));
+    }
+
+    fn carry(&mut self, side: usize) -> bool {
+        let (from, to) =
+            if side == 0 { (&mut self.one, &mut self.two) } else { (&mut self.two, &mut self.one) };
+        let calls = &mut self.in_flight[side];
+        while let Some(call) = from.call() {
+            if call.key == ApiKey::Fetch {
+                let request: FetchRequest<'_> = decode(&call.body, call.version);
+                self.named.push(request.topics.iter().map(|topic| topic.partitions.len()).sum());
+            }
+            let conn = to.connect(0, PLAIN);
+            let sent = to.send_body(conn, call.key, call.version, &call.body);
+            calls.push((call, sent));
+        }
+        let before = calls.len();
+        calls.retain(|(call, sent)| {
+            let Some(mut body) = to.body(*sent) else { return true };
+            if call.key == ApiKey::Fetch {
+                let mut response = decode(&body, call.version);
+                (self.tamper)(&mut response);
+                body = encode(call.version, &response);
+            }
+            to.hang_up(*sent);
+            from.reply(call, Some(&body));
+            false
+        });
+        calls.len() < before
+    }
+}

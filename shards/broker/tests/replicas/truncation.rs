@@ -1,0 +1,199 @@
+//! Logs that have parted ways, or are damaged, and how they come to be the same again.
+
+use metadata::records::Record;
+use protocol::client::alter_replica_log_dirs::{
+    AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
+};
+use sim::assemble::Shape;
+use sim::disk::Crash;
+use sim::faults::Kind;
+use sim::rig::Rig;
+use sim::rig::records::{feature, partition_in, uuid};
+
+use crate::script::{Pair, batches, delete_records, fetch, isr, log, proposed, row, set, write};
+
+const FIRST: &str = "t-0/00000000000000000000.log";
+
+/// Broker 2 has written two records that nobody has, and broker 1 leads again with another.
+fn diverge(mut pair: Pair) -> Pair {
+    write(&mut pair.one, "a");
+    pair.pass(0);
+    pair.elect(2, 6);
+    write(&mut pair.two, "x y");
+    pair.elect(1, 7);
+    write(&mut pair.one, "b");
+    pair
+}
+
+/// Every way in which two brokers can lead in turn four times and write nothing or something unseen by the other (KIP-101, KIP-279).
+#[test]
+fn the_follower_comes_to_the_leaders_log_whatever_both_have_written() {
+    for case in 0..81 {
+        let mut pair = Pair::new(&[]);
+        write(&mut pair.one, if case % 2 == 0 { "a" } else { "" });
+        pair.pass(0);
+        for turn in 0..4 {
+            pair.elect(2 - turn % 2, 6 + turn);
+            let rig = if turn % 2 == 0 { &mut pair.two } else { &mut pair.one };
+            write(rig, ["", "b", "c+d e"][case / 3_usize.pow(turn as u32) % 3]);
+        }
+        write(&mut pair.one, "z");
+        pair.pass(200);
+        assert!(log(&pair.one) == log(&pair.two), "case {case}: {}", batches(&log(&pair.two)));
+        let epochs = |rig: &Rig| rig.text("t-0/leader-epoch-checkpoint");
+        assert_eq!(epochs(&pair.one), epochs(&pair.two), "case {case}");
+    }
+}
+
+/// Somebody may still hold a range of it.
+#[test]
+fn a_file_that_was_cut_gets_no_other_records() {
+    let mut pair = diverge(Pair::new(&[]));
+    pair.agree_on("0@5 1@7");
+    assert_eq!(batches(&pair.two.read(FIRST).expect("it is there")), "0@5");
+}
+
+#[test]
+fn an_epoch_without_records_is_forgotten_even_if_its_file_still_has_it() {
+    let mut pair = Pair::new(&[]);
+    write(&mut pair.one, "a");
+    pair.pass(0);
+    write(&mut pair.one, "b");
+    pair.elect(2, 6);
+    pair.elect(1, 7);
+    pair.agree_on("0@5 1@5");
+    let name = "t-0/leader-epoch-checkpoint";
+    assert_eq!(pair.two.text(name), "0\n1\n5 0\n");
+    pair.two.write(name, b"0\n2\n5 0\n6 1\n");
+    pair.restart_two(Crash::Process);
+    assert_eq!(pair.two.text(name), "0\n1\n5 0\n");
+}
+
+#[test]
+fn whatever_happens_during_a_truncation_it_comes_to_an_end() {
+    let happenings: [fn(&mut Pair); 5] = [
+        |pair| {
+            pair.two.hold().jobs = false;
+            pair.restart_two(Crash::Machine);
+            pair.agree_on("0@5 1@7");
+        },
+        |pair| {
+            pair.two.refuse(Kind::NewFile, "t-0");
+            pair.two.run_jobs();
+            pair.pass(500);
+            pair.two.heal();
+            pair.agree_on("0@5 1@7");
+        },
+        |pair| {
+            pair.elect(2, 8);
+            pair.two.run_jobs();
+            write(&mut pair.two, "c");
+            pair.agree_on("0@5 1@8");
+        },
+        |pair| {
+            pair.apply(&[Record::RemoveTopic { id: uuid(1) }]);
+            pair.two.run_jobs();
+            assert!(!pair.two.names("").contains(&"t-0".to_owned()));
+        },
+        |pair| {
+            pair.two.close();
+            pair.two.run_jobs();
+            assert!(pair.two.read(".kafka_cleanshutdown").is_some());
+            pair.restart_two(Crash::Machine);
+            pair.agree_on("0@5 1@7");
+        },
+    ];
+    for (happen, jobs_done) in happenings.into_iter().flat_map(|happen| [(happen, 0), (happen, 1)]) {
+        let mut pair = diverge(Pair::new(&[]));
+        pair.two.hold().jobs = true;
+        pair.pass(100);
+        (0..jobs_done).for_each(|_| pair.two.run_job(0));
+        assert_eq!(row(&mut pair.two, &fetch(0)).error_code, 6, "it serves nobody meanwhile");
+        happen(&mut pair);
+    }
+}
+
+#[test]
+fn a_log_is_truncated_while_it_moves_to_another_log_dir() {
+    let mut pair = diverge(Pair::of([Shape::with(&[]), Shape { dirs: vec![0, 1], ..Shape::with(&[]) }], 1));
+    // At this level no controller has to take note.
+    pair.two.apply(&[feature("metadata.version", 14)]);
+    let topics = vec![AlterReplicaLogDirTopic { name: "t".into(), partitions: vec![0] }];
+    let path = pair.two.shape.log_dirs()[1].display().to_string().into();
+    pair.two.hold().jobs = true;
+    pair.two.send(2, &AlterReplicaLogDirsRequest { dirs: vec![AlterReplicaLogDir { path, topics }] });
+    pair.pass(100);
+    pair.two.run_jobs();
+    pair.two.shape.dirs.reverse();
+    pair.agree_on("0@5 1@7");
+}
+
+#[test]
+fn a_follower_behind_the_leaders_log_start_begins_anew_there_even_within_a_batch() {
+    for (start, expected) in [(2, "2@6 5@6"), (3, "2@6 5@6"), (6, "")] {
+        let mut pair = Pair::new(&[]);
+        write(&mut pair.one, "a");
+        pair.pass(0);
+        pair.elect(1, 6);
+        write(&mut pair.one, "b c+d+e f");
+        delete_records(&mut pair.one, start);
+        for _ in 0..2 {
+            pair.pass(500);
+            let said = row(&mut pair.two, &fetch(start));
+            assert_eq!(
+                (&*batches(&log(&pair.two)), said.log_start_offset, said.high_watermark),
+                (expected, start, 6)
+            );
+            pair.restart_two(Crash::Machine);
+        }
+    }
+}
+
+#[test]
+fn a_follower_whose_log_starts_beyond_an_unclean_leaders_end_goes_back() {
+    let mut pair = Pair::new(&[]);
+    pair.elect(2, 6);
+    write(&mut pair.two, "x y z");
+    delete_records(&mut pair.two, 3);
+    pair.elect(1, 7);
+    pair.pass(500);
+    write(&mut pair.one, "a");
+    pair.agree_on("0@7");
+}
+
+/// The second of three batches is damaged on broker 2.
+fn damaged() -> Pair {
+    let mut pair = Pair::new(&[]);
+    write(&mut pair.one, "a b c");
+    pair.pass(0);
+    let mut bytes = log(&pair.two);
+    bytes[135] ^= 1;
+    pair.two.write(FIRST, &bytes);
+    pair
+}
+
+#[test]
+fn a_replica_with_a_hole_leaves_the_isr_and_then_fetches_again() {
+    let mut pair = damaged();
+    let before = log(&pair.two);
+    pair.apply(&[set("min.insync.replicas", "2")]);
+    pair.restart_two(Crash::Process);
+    pair.pass(1_000);
+    assert!(proposed(&mut pair.one).is_none(), "it is needed");
+    pair.apply(&[set("min.insync.replicas", "1")]);
+    pair.pass(1_000);
+    assert_eq!(proposed(&mut pair.one).expect("it says what it lacks").1, "1@1");
+    assert!(log(&pair.two) == before, "it may still be elected");
+    pair.apply(&[isr(&[1])]);
+    pair.agree_on("0@5 1@5 2@5");
+}
+
+#[test]
+fn a_hole_of_the_leader_keeps_no_follower_from_catching_up() {
+    let mut pair = damaged();
+    pair.apply(&[partition_in(6, 1, 0, &[2], &[2], 2)]);
+    pair.restart_two(Crash::Process);
+    pair.elect(2, 7);
+    pair.pass(1_000);
+    assert_eq!(batches(&log(&pair.one)), "0@5 2@5");
+}

@@ -1,0 +1,72 @@
+//! The script speaks for other brokers: it takes what the node asks of them, and answers.
+
+use broker::effect::Effect;
+use broker::event::{ConnId, CoreId, Event};
+use broker::mesh::Mesh;
+use protocol::header::{RequestHeader, put_response_header};
+use protocol::{ApiKey, Offset, Reader};
+
+use crate::net::SLOTS_COUNT;
+use crate::rig::Rig;
+
+/// A request of the node to another broker.
+pub struct Call {
+    /// Its API.
+    pub key: ApiKey,
+    /// That of the body.
+    pub version: i16,
+    /// Without the header.
+    pub body: Vec<u8>,
+    core: u16,
+    conn: ConnId,
+    correlation_id: i32,
+}
+
+impl Rig {
+    /// This run is registered as [`broker`](crate::rig::records::broker) has it, and whoever it dials is there.
+    pub fn join(&mut self) {
+        self.running_mut().outgoing = Some(Vec::new());
+        let epoch = Offset(self.running().identity.id.0.into());
+        for core in 0..self.running().shards() {
+            self.tell(core, Event::Mesh { from: CoreId(0), message: Mesh::BrokerEpoch(epoch) });
+        }
+    }
+
+    /// The next request that the node has sent to another broker.
+    pub fn call(&mut self) -> Option<Call> {
+        loop {
+            let outgoing = self.running_mut().outgoing.as_mut().filter(|outgoing| !outgoing.is_empty())?;
+            match outgoing.remove(0) {
+                (core, Effect::Dial { token, .. }) => {
+                    let conn = ConnId(self.running().turns << 32 | SLOTS_COUNT);
+                    self.tell(core, Event::Dialed { token, result: Ok(conn) });
+                }
+                (core, Effect::Close { conn }) => self.tell(core, Event::Closed { conn }),
+                (core, Effect::SendBytes { conn, bytes }) => {
+                    let mut reader = Reader::new(&bytes[4..]);
+                    let RequestHeader { key, version, correlation_id, .. } =
+                        RequestHeader::decode(&mut reader).expect("a request");
+                    let body = bytes[bytes.len() - reader.remaining()..].to_vec();
+                    return Some(Call {
+                        key: key.try_into().expect("an API"),
+                        version,
+                        body,
+                        core,
+                        conn,
+                        correlation_id,
+                    });
+                }
+                _ => unreachable!("nothing else leaves a node"),
+            }
+        }
+    }
+
+    /// The other broker answers with this body, or hangs up.
+    pub fn reply(&mut self, call: &Call, body: Option<&[u8]>) {
+        let Some(body) = body else { return self.tell(call.core, Event::Finished { conn: call.conn }) };
+        let mut frame = Vec::new();
+        put_response_header(&mut frame, call.key, call.version, call.correlation_id);
+        frame.extend_from_slice(body);
+        self.tell(call.core, Event::Frame { conn: call.conn, frame: frame[..].into() });
+    }
+}
