@@ -487,9 +487,14 @@ impl Producers {
 
     fn complete(&mut self, first: Offset, last: Offset) -> Option<OngoingTxn> {
         let txn = self.remove_ongoing(first)?;
+        self.hold_back(first, last);
+        Some(txn)
+    }
+
+    /// A transaction is not stable before the high watermark has passed its marker at `last`.
+    pub(crate) fn hold_back(&mut self, first: Offset, last: Offset) {
         let at = self.unreplicated.partition_point(|done| done.first < first);
         self.unreplicated.insert(at, CompletedTxn { first, last });
-        Some(txn)
     }
 
     /// The last stable offset once a transaction of `id` that ends at `last` is over.

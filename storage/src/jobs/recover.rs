@@ -68,6 +68,8 @@ pub(super) fn segment(
         let good = match walk.next_whole()? {
             Step::End => break,
             Step::Bad => false,
+            // A follower has given it up, and gone on in the next segment (`Log::maybe_rewind`).
+            Step::Batch { header, .. } if next_base == Some(end) && header.base >= end => break,
             Step::Batch { header, bytes, .. } => {
                 let fits = header.crc_fits(bytes) && header.last < limit && first_offset(&header) >= end;
                 if fits {

@@ -122,8 +122,8 @@ impl Log {
         let size = size as u32;
         let last = Offset(base.0 + i64::from(info.last_offset_delta));
         let rolled = self.must_roll(now, size, last, info.max_timestamp) && {
-            // Where no gaps are expected, one between two segments would pass for a lost segment.
-            let is_seamless = !self.config.has_gaps && last.0 - self.planned_end.0 <= i64::from(i32::MAX);
+            // A gap between two segments would pass for a lost segment where the topic is compacted no more.
+            let is_seamless = last.0 - self.planned_end.0 <= i64::from(i32::MAX);
             self.roll_to(now, if is_seamless { self.planned_end } else { base })
         };
         self.epochs.assign(epoch, base);
@@ -156,14 +156,17 @@ impl Log {
                 self.finish_rolled(segment);
             }
             let written = self.segment_mut(segment).expect("a segment with planned batches is kept");
-            written.written = tip;
+            let before = std::mem::replace(&mut written.written, tip);
+            if let Some(ends) = &mut self.ends {
+                ends.push_back((self.end, before));
+            }
             self.end = Offset(last.0 + 1);
         }
         let active = self.active().base;
         if self.planned.is_empty() && self.written_segment != active {
             self.finish_rolled(active);
         }
-        self.producers.confirm(self.end);
+        self.confirm();
         self.assert_order();
     }
 

@@ -83,7 +83,7 @@ impl Log {
         self.copies = copies;
         self.cleaned = cleaned.map(|cleaned| cleaned.min(self.end));
         self.segments.iter_mut().for_each(|segment| segment.copy = copies);
-        self.on_high_watermark(hw);
+        self.restore_high_watermark(hw);
     }
 
     /// Replaces the whole log by an empty one that begins at `start`, as a follower does whose leader has nothing before it.
@@ -100,6 +100,7 @@ impl Log {
         self.segments.push_back(Segment::new(&self.dir, start, now.wall, jitter_ms, 0));
         self.written_segment = start;
         self.recent.clear();
+        self.ends = None;
         self.spots.clear();
         self.holes.clear();
         self.cleaned = None;

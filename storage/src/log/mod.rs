@@ -8,7 +8,7 @@
 //! - Batches lie in the order they were planned in, without gaps; the next one begins where the last one planned ends.
 //! - Of the segments, all but the last planned one are never appended to again; every segment but those with planned
 //!   batches has `tip == written`.
-//! - Nothing is taken back once `written` has named it.
+//! - Nothing is taken back once `written` has named it, but by a follower (`rewind`).
 
 mod append;
 pub mod clean;
@@ -16,6 +16,7 @@ mod keep;
 pub mod moving;
 mod owed;
 mod read;
+mod rewind;
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
@@ -163,6 +164,8 @@ pub struct Log {
     rng: Rng,
     segments: VecDeque<Segment>,
     planned: VecDeque<Planned>,
+    /// None where the log has no other replica.
+    ends: Option<rewind::Ends>,
     recent: VecDeque<Recent>,
     spots: VecDeque<Spot>,
     producers: Producers,
@@ -212,6 +215,7 @@ impl Log {
             rng,
             segments: VecDeque::with_capacity(loaded.segments.len()),
             planned: VecDeque::new(),
+            ends: None,
             recent: VecDeque::new(),
             spots: VecDeque::new(),
             producers,
@@ -319,6 +323,16 @@ impl Log {
         self.high_watermark = hw;
         self.producers.on_high_watermark(hw);
         self.assert_order();
+    }
+
+    /// The high watermark of a log that was just opened. No snapshot says which aborted transactions end above it, and the cleaner
+    /// would take them for committed.
+    pub fn restore_high_watermark(&mut self, hw: Offset) {
+        self.on_high_watermark(hw.max(self.log_start).min(self.end));
+        for segment in &self.segments {
+            let stable = segment.aborted.partition_point(|txn| txn.last < self.high_watermark);
+            segment.aborted[stable..].iter().for_each(|txn| self.producers.hold_back(txn.first, txn.last));
+        }
     }
 
     /// What stands in this module's head about ends, checked wherever one of them moves.

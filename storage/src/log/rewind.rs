@@ -1,0 +1,64 @@
+//! Giving up the last few batches without reading anything, as a follower in sync does that was a little ahead of its new leader.
+//! Produces wait for it meanwhile, and `jobs::truncate` would read its whole segment.
+//!
+//! For batches above the high watermark it is remembered how segment and producers stood before them. The log goes on in a new segment at
+//! once; the old one is cut when it is finished, or after a crash by the recovery, which finds batches there that reach into the next.
+//!
+//! Invariant: nothing is given up here of which a checkpoint, a snapshot or a `.txnindex` speaks.
+
+use std::collections::VecDeque;
+
+use protocol::{Now, Offset};
+
+use super::Log;
+use crate::segment::Tip;
+
+/// So many batches can be given up, at some 300 bytes each.
+const BATCHES_MAX: usize = 1024;
+
+/// Where a log has ended in its active segment, and the tip then; oldest first.
+pub(super) type Ends = VecDeque<(Offset, Tip)>;
+
+impl Log {
+    /// The log has other replicas: what is written from now on can be given up until it is committed.
+    pub fn allow_rewinds(&mut self) {
+        self.ends.get_or_insert_default();
+    }
+
+    /// Gives up everything from `to` on, if that can be done so. No work on the log may be under way; there is some afterwards.
+    pub fn maybe_rewind(&mut self, to: Offset, now: Now) -> bool {
+        let Some(&(_, tip)) = self.ends.iter().flatten().find(|(end, _)| *end == to) else { return false };
+        let segment = self.active();
+        let is_possible = self.planned.is_empty()
+            && !self.is_held
+            && tip.size > 0
+            && to > segment.base.max(self.recovery_point())
+            && to >= self.high_watermark
+            && self.holes.is_empty()
+            && self.epochs.latest().is_none_or(|latest| latest.start <= to)
+            && segment.aborted[..segment.aborted_persisted].last().is_none_or(|txn| txn.last < to);
+        if !is_possible {
+            return false;
+        }
+        (self.end, self.synced_end) = (to, self.synced_end.min(to));
+        self.copies += 1;
+        let copy = self.copies;
+        let segment = self.active_mut();
+        (segment.written, segment.copy, segment.complete) = (tip, copy, None);
+        self.take_back();
+        self.epochs.truncate_from_end(to);
+        self.ends = Some(Ends::new());
+        self.roll(now)
+    }
+
+    /// Forgets how to undo what is written, unless it may still be given up.
+    pub(super) fn confirm(&mut self) {
+        let mut upto = self.end;
+        if let Some(ends) = &mut self.ends {
+            let committed = ends.partition_point(|(end, _)| *end < self.high_watermark);
+            ends.drain(..committed.max(ends.len().saturating_sub(BATCHES_MAX)));
+            upto = ends.front().map_or(upto, |(end, _)| *end);
+        }
+        self.producers.confirm(upto);
+    }
+}
