@@ -104,7 +104,7 @@ pub enum Mesh {
     /// What the checkpoint files of a log dir should say of a core's partitions, for the dir's owner.
     Checkpoint(Box<Entries>),
     /// The checkpoint files say what they were to say of a partition, or cannot be written; the token is its core's.
-    Checkpointed(Token),
+    Checkpointed { token: Token, is_durable: bool },
     /// The broker epoch of this run, for every shard.
     BrokerEpoch(Offset),
     /// The controlled shutdown has reached the point where partitions are to be closed.
@@ -314,14 +314,26 @@ pub struct Fetched {
     pub plan: Option<ReadRange>,
     /// The client's log has diverged: (epoch, end offset) up to which both agree.
     pub diverging: Option<Box<(LeaderEpoch, Offset)>>,
-    /// Whether a watch was left.
-    pub watching: bool,
+    /// What it means for a fetch that is ready to wait.
+    pub pace: Pace,
     /// Aborted transactions in the range, when the client reads committed.
     pub aborted: Option<Box<[AbortedTransaction]>>,
     /// The log end offset.
     pub end: Offset,
     /// The replica that the client is to read from instead (KIP-392), or -1.
     pub preferred: BrokerId,
-    /// It says something for which no fetch is to wait, records or not.
-    pub is_urgent: bool,
+
+    /// What is given of it counts against the leader's throttle.
+    pub is_throttled: bool,
+}
+
+/// What a row means for a fetch that is ready to wait.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Pace {
+    /// Its bytes count, and nothing more will be heard of it.
+    Settled,
+    /// A watch was left.
+    Watching,
+    /// It says something that is not to wait, records or not.
+    Urgent,
 }

@@ -126,7 +126,7 @@ impl Shard {
                 self.partitions.worked(now, &mut self.node, token, result, effects);
             }
             Done::Surveyed(token, hole) => self.partitions.surveyed(&mut self.node, token, hole, effects),
-            Done::Found(token, found) => self.partitions.found(now, &mut self.node, token, found, effects),
+            Done::Found(token, found) => self.partitions.found(&mut self.node, token, found, effects),
             Done::Cleaned(token, stepped) => {
                 self.partitions.cleaned(now, &mut self.node, token, *stepped, effects);
             }
@@ -208,7 +208,7 @@ impl Machine for Shard {
                 self.partitions.synced(now, &mut self.node, token, result, effects);
             }
             Event::Read { token, result } if token.issuer() == Issuer::Partition => {
-                self.partitions.read(now, &mut self.node, token, result, effects);
+                self.partitions.read(&mut self.node, token, result, effects);
             }
             Event::Read { token, result } => {
                 let (requests, mut turn) = self.requests(now, effects);

@@ -28,6 +28,8 @@ use crate::turn::Turn;
 
 /// How long to wait before a coordinator that is being read is asked again, or a marker tried.
 const AGAIN_MS: i64 = 100;
+/// Below `min.insync.replicas` a coordinator may not be read for long, and the producers that wait are mostly those of others.
+const PARTIAL_MS: i64 = 10_000;
 /// How many markers are sent before others have their turn.
 const SLICE_COUNT: usize = 200;
 
@@ -49,6 +51,8 @@ struct Round {
     again: BTreeSet<u32>,
     /// Another broker has some of the coordinators.
     is_partial: bool,
+    /// Until when such a round waits for a coordinator that is being read.
+    deadline: Mono,
 }
 
 /// See the module's comment.
@@ -88,6 +92,7 @@ impl Coordinators {
             open: doubts.iter().map(|doubt| doubt.open.clone()).collect(),
             doubts: doubts.into_iter().map(Some).collect(),
             again: waiting.clone(),
+            deadline: turn.now.mono.after_ms(PARTIAL_MS),
             is_partial: waiting.len() < count as usize,
             waiting,
         };
@@ -131,7 +136,9 @@ impl Coordinators {
         let Some(round) = self.in_doubt.rounds.get_mut(&token) else { return };
         let fates = match fates {
             Ok(fates) => fates,
-            Err(_) if is_elsewhere(turn.node, row) => {
+            Err(_)
+                if is_elsewhere(turn.node, row) || (round.is_partial && round.deadline <= turn.now.mono) =>
+            {
                 round.is_partial = true;
                 Vec::new()
             }

@@ -382,7 +382,7 @@ fn answer(node: &mut Node, owed: Vec<Owed>, is_durable: bool) {
                 let answer = if is_durable { answer } else { not_deleted(ErrorCode::KafkaStorageError) };
                 node.send(asker.core, Mesh::Answer { asker, answer });
             }
-            Owed::Partition(core, token) => node.send(core, Mesh::Checkpointed(token)),
+            Owed::Partition(core, token) => node.send(core, Mesh::Checkpointed { token, is_durable }),
         }
     }
 }

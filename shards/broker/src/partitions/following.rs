@@ -6,8 +6,9 @@
 //! - A response that tells of a divergence says nothing else (KAFKA-14704).
 //! - Batches are written as they came, and only if their checksums fit.
 //!
-//! A log with a hole is fetched from the hole. That shows whether the leader has what is missing, and takes this replica out of the ISR.
-//! Only when both are so is the log cut there: nobody who may be elected gives up a committed record.
+//! A log with a hole is fetched from the hole. That shows whether the leader has what is missing, and takes this replica out of the ISR
+//! if that is committed.
+//! Only when the leader has it and nobody counts on this copy is the log cut there: nobody who may be elected gives up a committed record.
 
 use bytes::BytesMut;
 use protocol::client::fetch::PartitionData;
@@ -15,13 +16,14 @@ use protocol::{BrokerId, LeaderEpoch, Now, Offset};
 use storage::Placement;
 use storage::batch::{Broken, Header};
 use storage::log::Hole;
+use storage::names::DirName;
 
 use super::Partitions;
 use super::life::{Entry, Life, Stage};
 use super::partition::{Partition, Role};
 use super::throttle::Side;
 use super::truncation::Cut;
-use crate::effect::Effects;
+use crate::effect::{Effects, Level};
 use crate::mesh::PartitionKey;
 use crate::node::Node;
 
@@ -37,6 +39,8 @@ pub(super) struct Following {
     holes_from: Offset,
     /// It has named its log end while it was not in sync: the controller may have it in the ISR before the metadata here does.
     may_have_joined: bool,
+    /// It has fetched from this hole since it was out of sync: if it has joined by that, nothing behind is counted on.
+    spare_from: Option<Offset>,
 }
 
 /// What a fetch says of a follower's log.
@@ -107,8 +111,12 @@ impl Partitions {
         }
         partition.following.may_have_joined &= !is_in_sync;
         let readiness = partition.readiness(node);
-        if matches!(readiness, Readiness::Ready(position) if position.offset == partition.log.end()) {
-            partition.following.may_have_joined = !is_in_sync;
+        match readiness {
+            Readiness::Ready(at) if at.offset == partition.log.end() => {
+                (partition.following.may_have_joined, partition.following.spare_from) = (!is_in_sync, None);
+            }
+            Readiness::Ready(at) if !is_in_sync => partition.following.spare_from = Some(at.offset),
+            _ => {}
         }
         readiness
     }
@@ -138,9 +146,10 @@ impl Partitions {
         let first = Header::parse(records).ok();
         if let Some(hole) = partition.hole_to_fill(node) {
             // A leader without records there is throttled, or has nothing from there on.
-            let is_there =
-                first.map_or(Offset(row.high_watermark) <= hole.from, |first| first.base < hole.end);
-            if is_there && !partition.isr.members.contains(&node.identity.id) {
+            let is_there = first.map_or(Offset(row.high_watermark) <= hole.from, |first| {
+                first.base < hole.end || partition.config.is_compacted()
+            });
+            if is_there && partition.following.spare_from == Some(hole.from) {
                 self.cut(node, key, Cut::back_to(asked.offset), effects);
             } else if first.is_some() && !is_there {
                 partition.following.holes_from = hole.end;
@@ -155,6 +164,16 @@ impl Partitions {
             // The leader's log starts within a batch, which cannot be asked for by its first offset.
             self.cut(node, key, Cut::anew_at(first.base, records.to_vec()), effects);
             return Ok(());
+        }
+        if let Some(first) =
+            first.filter(|it| it.magic == 2 && it.base > asked.offset && !partition.log.config().has_gaps)
+        {
+            let fields = vec![
+                ("partition", DirName::current(&partition.topic, key.partition)),
+                ("from", asked.offset.0.to_string()),
+                ("end", first.base.0.to_string()),
+            ];
+            effects.log(Level::Warn, "the leader lacks records of a topic that is not compacted", fields);
         }
         self.append_replicated(now, node, key, records, effects)
     }
@@ -270,9 +289,11 @@ impl Partition {
             return Readiness::Writing;
         }
         let log_start = self.log.log_start();
-        let offset = self.hole_to_fill(node).map_or(self.log.end(), |hole| hole.from);
+        // Who knows no high watermark is not parked.
+        let (offset, hw) =
+            self.hole_to_fill(node).map_or((self.log.end(), self.hw()), |hole| (hole.from, Offset::NONE));
         let last_epoch = self.epoch_of(Offset(offset.0 - 1));
-        Readiness::Ready(Position { leader_epoch, offset, last_epoch, log_start, hw: self.hw() })
+        Readiness::Ready(Position { leader_epoch, offset, last_epoch, log_start, hw })
     }
 
     /// The first hole that is to be fetched again; none while the partition cannot do without this replica.
@@ -281,9 +302,11 @@ impl Partition {
         let hole = self.log.holes().iter().find(|hole| hole.end > from.max(hole.from))?;
         let image = node.image.partition(self.key.topic, self.key.partition)?;
         let own = &node.identity.id;
+        let hole = Hole { from: hole.from.max(from), ..*hole };
         let is_needed =
             image.elr.contains(own) || (image.isr.contains(own) && image.isr.len() <= self.min_isr());
-        (!is_needed && !self.following.may_have_joined).then_some(Hole { from: hole.from.max(from), ..*hole })
+        (self.following.spare_from == Some(hole.from) || !(is_needed || self.following.may_have_joined))
+            .then_some(hole)
     }
 
     /// Queues the whole batches in `records`, up to the first that is unsound. Those of one segment make one buffer.

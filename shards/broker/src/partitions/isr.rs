@@ -27,6 +27,10 @@ pub struct Isr {
     partition_epoch: i32,
     pending: Option<Box<Proposal>>,
     quiet_until: Mono,
+    /// Eligible leader replicas.
+    elr: Vec<BrokerId>,
+    /// Followers are led past the holes before this offset.
+    given_up: Offset,
 }
 
 /// Another replica, as its fetches show it.
@@ -87,6 +91,7 @@ impl Isr {
     ) {
         if image.leader != own || begins_at.is_some() {
             self.followers.clear();
+            self.given_up = Offset::ZERO;
             self.epoch_start = begins_at.unwrap_or(Offset::NONE);
             self.commit(&image.isr, image.partition_epoch);
         } else if image.partition_epoch > self.partition_epoch {
@@ -95,6 +100,7 @@ impl Isr {
         if image.leader != own {
             return;
         }
+        self.elr.clone_from(&image.elr);
         self.followers.retain(|follower| image.replicas.contains(&follower.id));
         for &id in &image.replicas {
             if id != own && self.follower(id).is_none() {
@@ -136,6 +142,16 @@ impl Isr {
             |id| self.pending().is_some_and(|it| it.members.iter().any(|(other, _)| *other == id));
         let counts = |it: &&Follower| self.members.contains(&it.id) || is_proposed(it.id) || it.is_joining;
         self.followers.iter().filter(counts).fold(end, |end, follower| end.min(follower.end))
+    }
+
+    /// Whether followers are led past a hole of the leader's log that ends at `end`, without which none would be in sync again. Not while
+    /// a replica that can be elected may have the records.
+    pub fn maybe_give_up(&mut self, end: Offset) -> bool {
+        let mut electable = self.members.iter().chain(&self.elr).filter_map(|id| self.follower(*id));
+        if electable.all(|follower| (Offset::ZERO..end).contains(&follower.end)) {
+            self.given_up = self.given_up.max(end);
+        }
+        end <= self.given_up
     }
 
     /// Whether a broker may fetch as a follower. One that names a leader epoch may know of an assignment that has not come here yet.

@@ -47,11 +47,27 @@ impl Partitions {
     }
 
     /// The checkpoint files say what they were to say of a partition, or cannot be written.
-    pub fn checkpointed(&mut self, now: Now, node: &mut Node, token: Token, effects: &mut Effects) {
+    pub fn checkpointed(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        token: Token,
+        is_durable: bool,
+        effects: &mut Effects,
+    ) {
         match self.end(token) {
             Some((key, Operation::Note)) => {
                 self.noted(now, node, key, effects);
                 self.step(node, key, effects);
+            }
+            Some((key, Operation::Truncate)) if !is_durable && self.may_truncate_again(node, key) => {
+                self.try_later(
+                    now,
+                    node,
+                    key,
+                    "the checkpoints of a truncated log cannot be written; tried again",
+                    effects,
+                );
             }
             Some((key, Operation::Truncate)) => self.reopen(now, node, key, effects),
             Some((key, _)) => self.leaving.push(key),

@@ -231,6 +231,9 @@ impl Partitions {
             &image,
             (leads && !is_same).then(|| partition.log.planned_end()),
         );
+        if partition.replica_count > 1 {
+            partition.log.allow_rewinds();
+        }
         let has_followed = partition.followed().is_some();
         partition.become_role(role, &mut self.answers, &mut self.fired);
         if has_followed || partition.followed().is_some() {

@@ -58,7 +58,7 @@ use crate::admission::{Admission, Patience};
 use crate::done::Done;
 use crate::effect::{Effect, Effects, Lane, Level, io_result};
 use crate::event::{CoreId, IoFailure, IoResult, Issuer, Lack, Token};
-use crate::mesh::{Answer, Ask, Asker, Fetched, Mesh, PartitionKey};
+use crate::mesh::{Answer, Ask, Asker, Fetched, Mesh, Pace, PartitionKey};
 use crate::node::{Identity, Node};
 use crate::timer::Due;
 
@@ -108,6 +108,8 @@ pub struct Partitions {
     page_cache: PageCache,
     /// Batches that are searched.
     finds: InTurn,
+    /// Logs that are cut by reading their files.
+    truncations: InTurn,
     /// Directories for copies in other log dirs, to be made.
     begins: InTurn,
     /// Files to be removed, which may take long.
@@ -194,6 +196,7 @@ impl Partitions {
             ahead: Vec::new(),
             page_cache: PageCache::new(identity.memory_bytes, identity.shards),
             finds: InTurn::of(Lane::Compute),
+            truncations: InTurn::of(Lane::Long),
             begins: InTurn::of(Lane::File),
             removals: InTurn::of(Lane::Long),
             changed: Vec::new(),
@@ -302,7 +305,7 @@ impl Partitions {
                         {
                             return Some(Answer::Fetched(Fetched {
                                 preferred,
-                                is_urgent: true,
+                                pace: Pace::Urgent,
                                 ..partition.row(false)
                             }));
                         }
@@ -315,7 +318,7 @@ impl Partitions {
                         if let Some(plan) = row.plan.as_ref().filter(|plan| !plan.resident) {
                             self.page_cache.pass(u64::from(plan.len));
                         }
-                        partition.hand_out(now, &ask, asker, &mut row, &mut self.throttles);
+                        partition.hand_out(&ask, asker, &mut row);
                         Some(Answer::Fetched(row))
                     }
                     FetchStep::Lookup(lookup) => {
@@ -439,47 +442,26 @@ impl Partitions {
     }
 
     /// A read of a search ended.
-    pub fn read(
-        &mut self,
-        now: Now,
-        node: &mut Node,
-        token: Token,
-        result: IoResult<Bytes>,
-        effects: &mut Effects,
-    ) {
+    pub fn read(&mut self, node: &mut Node, token: Token, result: IoResult<Bytes>, effects: &mut Effects) {
         // An index may be missing, or the segment was deleted meanwhile: the search goes on without it.
         let result = result.or_else(|failure| match failure {
             IoFailure::NotFound => Ok(Bytes::new()),
             other => Err(other),
         });
-        self.searched(now, node, token, result.map(Brought::Bytes), effects);
+        self.searched(node, token, result.map(Brought::Bytes), effects);
     }
 
     /// A batch was searched.
-    pub fn found(
-        &mut self,
-        now: Now,
-        node: &mut Node,
-        token: Token,
-        result: IoResult<Found>,
-        effects: &mut Effects,
-    ) {
+    pub fn found(&mut self, node: &mut Node, token: Token, result: IoResult<Found>, effects: &mut Effects) {
         self.finds.ended(token, effects);
         let brought = match result {
             Err(IoFailure::NotFound) => Ok(Brought::Gone),
             result => result.map(Brought::Record),
         };
-        self.searched(now, node, token, brought, effects);
+        self.searched(node, token, brought, effects);
     }
 
-    fn searched(
-        &mut self,
-        now: Now,
-        node: &mut Node,
-        token: Token,
-        result: IoResult<Brought>,
-        effects: &mut Effects,
-    ) {
+    fn searched(&mut self, node: &mut Node, token: Token, result: IoResult<Brought>, effects: &mut Effects) {
         let Some((key, Operation::Search(asker, search))) = self.end(token) else { return };
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
             self.answers.push((asker, search.fail(self.missing(node, key))));
@@ -490,7 +472,7 @@ impl Partitions {
                 let asked = search.fetch_ask();
                 let mut step = search.step(partition, &brought);
                 if let (Some(ask), Step::Done(Answer::Fetched(row))) = (asked, &mut step) {
-                    partition.hand_out(now, &ask, asker, row, &mut self.throttles);
+                    partition.hand_out(&ask, asker, row);
                 }
                 if let Some(answer) = self.go_on(node, key, asker, step, effects) {
                     self.answers.push((asker, answer));

@@ -294,9 +294,7 @@ impl Partitions {
                     log.restore_cleaned(cleaned);
                 }
                 let hw = log_dir.high_watermark(&topic.name, key.partition).filter(|_| entry.found.is_some());
-                if let Some(hw) = hw {
-                    log.on_high_watermark(hw.max(log.log_start()).min(log.end()));
-                }
+                log.restore_high_watermark(hw.unwrap_or_default());
                 let (name, config) = (Arc::clone(&topic.name), Arc::clone(&topic.config));
                 let mut partition = Box::new(Partition::new(key, name, place, log, config));
                 partition.feed = self.feeds.get(&key).cloned().unwrap_or_default();

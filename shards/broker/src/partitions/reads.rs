@@ -4,13 +4,13 @@
 //! partition has another role; a follower's also when there is a high watermark or a log start that it does not know.
 
 use protocol::client::fetch::AbortedTransaction;
-use protocol::{BrokerId, ErrorCode, LeaderEpoch, Now, Offset};
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset};
 use storage::lookup::Lookup;
 use storage::{Located, ReadError};
 
 use super::partition::{Partition, no_epoch_end};
-use super::throttle::{Side, Throttles};
-use crate::mesh::{Answer, Asker, Fetched, ReadEnd};
+
+use crate::mesh::{Answer, Asker, Fetched, Pace, ReadEnd};
 
 /// What a fetch asks of a partition.
 #[derive(Clone, Copy, Debug)]
@@ -144,8 +144,13 @@ impl Partition {
             return FetchStep::Done(row);
         }
         let limit = self.end_for(ask.end());
-        // Or no follower would ever be in sync again.
-        let offset = if ask.end() == ReadEnd::LogEnd { self.behind_holes(ask.offset) } else { ask.offset };
+        let mut offset = ask.offset;
+        if ask.end() == ReadEnd::LogEnd {
+            let behind = self.behind_holes(offset);
+            if offset < behind && behind < limit && self.isr.maybe_give_up(behind) {
+                offset = behind;
+            }
+        }
         if offset >= limit {
             return FetchStep::Done(self.row(ask.committed));
         }
@@ -186,11 +191,12 @@ impl Partition {
             log_start: self.log.log_start(),
             plan: None,
             diverging: None,
-            watching: false,
+            pace: Pace::Settled,
             aborted: committed.then(Box::default),
             end: self.log.end(),
             preferred: BrokerId::NONE,
-            is_urgent: false,
+
+            is_throttled: false,
         }
     }
 
@@ -203,14 +209,7 @@ impl Partition {
     }
 
     /// A row is about to be given to a fetch. One that has not found enough leaves a watch.
-    pub(super) fn hand_out(
-        &mut self,
-        now: Now,
-        ask: &FetchAsk,
-        asker: Asker,
-        row: &mut Fetched,
-        throttles: &mut Throttles,
-    ) {
+    pub(super) fn hand_out(&mut self, ask: &FetchAsk, asker: Asker, row: &mut Fetched) {
         if row.error != ErrorCode::None {
             return;
         }
@@ -223,15 +222,15 @@ impl Partition {
                 hw = replica.hw;
             }
             let is_awaited = !self.deletions.is_empty() && (Offset::ZERO..from).contains(&replica.log_start);
-            row.is_urgent = hw < row.hw || is_awaited;
-            if self.is_throttled {
-                throttles.record(now.mono, Side::Leader, u64::from(found));
+            if hw < row.hw || is_awaited {
+                row.pace = Pace::Urgent;
             }
+            row.is_throttled = self.is_throttled;
         }
-        if i64::from(found) < i64::from(ask.watch_below) && !row.is_urgent {
+        if i64::from(found) < i64::from(ask.watch_below) && row.pace != Pace::Urgent {
             let end = ask.end();
             self.watches.push(Watch { asker, follower, end, hw, from, seen: self.end_for(end) });
-            row.watching = true;
+            row.pace = Pace::Watching;
         }
     }
 
@@ -275,11 +274,12 @@ impl Fetched {
             log_start: Offset::NONE,
             plan: None,
             diverging: None,
-            watching: false,
+            pace: Pace::Settled,
             aborted: None,
             end: Offset::NONE,
             preferred: BrokerId::NONE,
-            is_urgent: false,
+
+            is_throttled: false,
         }
     }
 }

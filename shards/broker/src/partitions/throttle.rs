@@ -13,8 +13,10 @@ use crate::node::Node;
 
 /// Which of the two rates.
 #[derive(Clone, Copy)]
-pub(super) enum Side {
+pub enum Side {
+    /// What is sent.
     Leader,
+    /// What is received.
     Follower,
 }
 
@@ -60,7 +62,7 @@ impl Throttles {
     }
 
     /// This core has sent or received so much.
-    pub(super) fn record(&mut self, now: Mono, side: Side, bytes: u64) {
+    pub fn record(&mut self, now: Mono, side: Side, bytes: u64) {
         if let Some(bucket) = &mut self.buckets[side as usize] {
             bucket.add(now, bytes);
             self.untold[side as usize] += bytes;

@@ -4,6 +4,8 @@
 //! wanted -> nothing works on the log -> a job cuts and opens it -> the checkpoints are written -> it serves again
 //! ```
 //!
+//! A few batches above the high watermark are given up in memory instead (`Log::maybe_rewind`).
+//!
 //! Invariants:
 //! - A cut that has not begun is forgotten with the leader epoch that asked for it.
 //! - From the job on the partition serves nobody, and nothing is appended before the checkpoints have the lower recovery point.
@@ -13,17 +15,17 @@
 use std::sync::Arc;
 
 use protocol::{Now, Offset};
-use storage::Loaded;
 use storage::jobs::open::OpenRules;
 use storage::jobs::truncate::{restart_log, truncate_log};
 use storage::names::DirName;
+use storage::{Disk, Loaded};
 
 use super::checkpoints::Entries;
 use super::following::Following;
 use super::life::{Life, is_wanted};
 use super::{Operation, Partitions, log_config};
 use crate::done::Done;
-use crate::effect::{Effects, Lane, Level, io_result};
+use crate::effect::{Effects, Level, io_result};
 use crate::event::{IoFailure, IoResult, Token};
 use crate::mesh::{Mesh, PartitionKey};
 use crate::node::Node;
@@ -79,6 +81,15 @@ impl Partitions {
             let Some(entry) = self.entries.get_mut(&key).filter(|it| it.under_way == 0 && !is_busy) else {
                 continue;
             };
+            if let Some(partition) = entry.open()
+                && let Some(Cut { to, anew: None }) = partition.following.cut.as_deref()
+                && partition.log.maybe_rewind(*to, now)
+            {
+                partition.following = Following::default();
+                partition.fire_all(&mut self.fired);
+                self.after_write(now, node, key, effects);
+                continue;
+            }
             let (Life::Open(partition) | Life::Truncating(partition)) = &mut entry.life else { continue };
             let log = &partition.log;
             let Some(cut) = partition.following.cut.as_ref().filter(|_| !log.is_held()) else { continue };
@@ -99,13 +110,14 @@ impl Partitions {
                 again => again,
             };
             let token = self.begin(node, key, Operation::Truncate);
-            effects.job(Lane::Long, move |disk| {
+            let job = move |disk: &dyn Disk| {
                 let cut = if is_anew { restart_log } else { truncate_log };
                 Done::Truncated(
                     token,
                     io_result(cut(disk, &dir, to, &rules)).map(|(loaded, _)| Box::new(loaded)),
                 )
-            });
+            };
+            self.truncations.add(token, job, effects);
         }
     }
 
@@ -124,6 +136,7 @@ impl Partitions {
         result: IoResult<Box<Loaded>>,
         effects: &mut Effects,
     ) {
+        self.truncations.ended(token, effects);
         let Some((key, _)) = self.end(token) else { return };
         let is_closing = self.are_closing();
         let Some(entry) = self.entries.get_mut(&key) else { return };
@@ -131,7 +144,6 @@ impl Partitions {
         let (dir, mut entries) = (partition.dir, Entries::of(partition.dir));
         match result {
             Ok(loaded) => {
-                entry.tries_count = 0;
                 partition.log.reload(*loaded, now);
                 entries.open(partition);
                 entries.tell_noted(self.core, self.begin(node, key, Operation::Truncate));
@@ -158,12 +170,21 @@ impl Partitions {
         self.step(node, key, effects);
     }
 
+    /// Whether a log that was cut may still be appended to one day.
+    pub(super) fn may_truncate_again(&self, node: &Node, key: PartitionKey) -> bool {
+        let life = self.entries.get(&key).map(|entry| &entry.life);
+        matches!(life, Some(Life::Truncating(it)) if !node.dirs.is_failed(it.dir))
+            && is_wanted(node, key)
+            && !self.are_closing()
+    }
+
     /// The checkpoints say where a log ends that was cut: it serves again, and takes in all that it has missed meanwhile.
     pub(super) fn reopen(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         let Some(entry) = self.entries.get_mut(&key) else { return };
         let Life::Truncating(mut partition) = std::mem::replace(&mut entry.life, Life::Offline) else {
             unreachable!("a partition stays as it is while it is truncated");
         };
+        entry.tries_count = 0;
         let records = partition.following.cut.take().and_then(|cut| cut.anew).unwrap_or_default();
         if records.is_empty() {
             partition.following = Following::default();

@@ -141,8 +141,8 @@ impl Shard {
                     lifecycle.published(now, &before, &self.node, &published.delta, effects);
                 }
             }
-            Mesh::Checkpointed(token) => {
-                self.partitions.checkpointed(now, &mut self.node, token, effects);
+            Mesh::Checkpointed { token, is_durable } => {
+                self.partitions.checkpointed(now, &mut self.node, token, is_durable, effects);
             }
             Mesh::Prefer(wanted) => self.partitions.prefer(&wanted),
             Mesh::Checkpoint(entries) => self.dirs.merge(&mut self.node, *entries, effects),

@@ -3,17 +3,16 @@
 use broker::report::{Question, Report};
 use metadata::records::Resource;
 use protocol::client::fetch::{FetchRequest, FetchResponse};
-use protocol::client::write_txn_markers::{
-    WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
-};
-use protocol::records::BatchBuilder;
-use protocol::{BrokerId, Offset, ProducerEpoch, ProducerId};
+
+use protocol::BrokerId;
 use sim::assemble::Shape;
+use sim::disk::Crash;
 use sim::faults::{Kind, Reason};
 use sim::rig::records::{config, partition_in};
 
 use crate::script::{
-    Pair, batches, code, delete_records, deleted, fetch, isr, log, produce, proposed, row, send, set, write,
+    Pair, abort, batches, code, delete_records, deleted, fetch, isr, log, of, produce, proposed, row, send,
+    set, write,
 };
 
 /// Whether a record for all replicas is acknowledged within so long.
@@ -129,11 +128,9 @@ fn a_full_disk_is_waited_out_and_a_broken_one_acknowledges_nothing() {
 #[test]
 fn a_follower_that_comes_to_lead_knows_producers_and_aborted_transactions() {
     let mut pair = Pair::new(&[("transaction.partition.verification.enable", "false")]);
-    let of = |id| BatchBuilder::new(Offset(0)).producer(ProducerId(id), ProducerEpoch(0), 0);
+
     send(&mut pair.one, 0, 1, of(7).transactional(true), &["a"]);
-    let topics = vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes: vec![0] }];
-    let markers = vec![WritableTxnMarker { producer_id: 7, topics, ..Default::default() }];
-    pair.one.send(1, &WriteTxnMarkersRequest { markers });
+    abort(&mut pair.one, 7);
     pair.pass(0);
     // It is elected while it writes.
     pair.two.hold().appends = true;
@@ -173,7 +170,8 @@ fn a_follower_compacts_and_one_that_is_added_takes_the_gaps() {
     pair.agree_on("1@5 4@5 5@5");
     pair.apply(&[partition_in(6, 1, 0, &[1], &[1], 1)]);
     pair.pass(1_000);
-    assert!(!pair.two.names("").contains(&"t-0".to_owned()));
+    pair.two.pass(61_000);
+    assert!(!pair.two.names("").iter().any(|name| name.starts_with("t-0")));
     pair.elect(1, 7);
     pair.agree_on("1@5 4@5 5@5");
     assert_eq!(proposed(&mut pair.one).expect("it has caught up").1, "1@1 2@2");
@@ -227,4 +225,32 @@ fn what_is_replicated_is_counted_apart_from_what_clients_do() {
         ]
     });
     assert_eq!(counted, [[0, 140, 1, 2, 140, 70], [140, 0, 0, 0, 0, 0]]);
+}
+
+#[test]
+fn a_leaders_throttle_counts_what_is_sent_and_not_what_was_found() {
+    let mut pair = Pair::new(&[("replica.fetch.response.max.bytes", "70")]);
+    let rate = config(Resource::broker(BrokerId(1)), "leader.replication.throttled.rate", "280");
+    pair.apply(&[rate, set("leader.replication.throttled.replicas", "*"), isr(&[1])]);
+    write(&mut pair.one, &"a ".repeat(40));
+    pair.pass(3_000);
+    assert!((10..=14).contains(&(log(&pair.two).len() / 70)));
+}
+
+#[test]
+fn an_abort_above_the_high_watermark_holds_the_cleaner_back_after_a_restart_too() {
+    let mut pair = Pair::new(&[("transaction.partition.verification.enable", "false")]);
+    pair.elect(2, 6);
+    pair.apply(&[set("internal.segment.bytes", "100"), set("cleanup.policy", "compact")]);
+    write(&mut pair.two, "k");
+    send(&mut pair.two, 0, 1, of(7).transactional(true), &["k"]);
+    write(&mut pair.two, "a b");
+    pair.apply(&[isr(&[1, 2])]);
+    abort(&mut pair.two, 7);
+    pair.two.close();
+    pair.restart_two(Crash::Process);
+    pair.two.pass(20_000);
+    let said = row(&mut pair.two, &fetch(0));
+    assert_eq!((said.high_watermark, said.last_stable_offset), (4, 1));
+    assert_eq!(batches(&log(&pair.two)), "0@6 1@6 2@6 3@6 4@6");
 }

@@ -9,8 +9,11 @@ use protocol::client::delete_records::{
 };
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
+use protocol::client::write_txn_markers::{
+    WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
+};
 use protocol::records::{BatchBuilder, Batches};
-use protocol::{ApiKey, BrokerId, Offset, PartitionIndex};
+use protocol::{ApiKey, BrokerId, Offset, PartitionIndex, ProducerEpoch, ProducerId};
 use sim::assemble::Shape;
 use sim::disk::Crash;
 use sim::rig::Rig;
@@ -67,6 +70,21 @@ pub fn send(rig: &mut Rig, index: i32, acks: i16, mut batch: BatchBuilder, value
         11,
         &ProduceRequest { acks, timeout_ms: 300_000, topic_data, transactional_id: Some("x".into()) },
     )
+}
+
+/// The first batch of a producer.
+pub fn of(producer: i64) -> BatchBuilder {
+    BatchBuilder::new(Offset(0)).producer(ProducerId(producer), ProducerEpoch(0), 0)
+}
+
+pub fn abort(rig: &mut Rig, producer_id: i64) {
+    let topics = vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes: vec![0] }];
+    rig.send(
+        1,
+        &WriteTxnMarkersRequest {
+            markers: vec![WritableTxnMarker { producer_id, topics, ..Default::default() }],
+        },
+    );
 }
 
 /// One record for all replicas of a partition.

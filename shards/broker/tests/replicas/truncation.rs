@@ -10,7 +10,9 @@ use sim::faults::Kind;
 use sim::rig::Rig;
 use sim::rig::records::{feature, partition_in, uuid};
 
-use crate::script::{Pair, batches, delete_records, fetch, isr, log, proposed, row, set, write};
+use crate::script::{
+    Pair, abort, batches, delete_records, fetch, isr, log, of, proposed, row, send, set, write,
+};
 
 const FIRST: &str = "t-0/00000000000000000000.log";
 
@@ -28,12 +30,21 @@ fn diverge(mut pair: Pair) -> Pair {
 /// Every way in which two brokers can lead in turn four times and write nothing or something unseen by the other (KIP-101, KIP-279).
 #[test]
 fn the_follower_comes_to_the_leaders_log_whatever_both_have_written() {
-    for case in 0..81 {
+    for (case, is_clean) in (0..81).flat_map(|case| [(case, false), (case, true)]) {
         let mut pair = Pair::new(&[]);
         write(&mut pair.one, if case % 2 == 0 { "a" } else { "" });
         pair.pass(0);
         for turn in 0..4 {
-            pair.elect(2 - turn % 2, 6 + turn);
+            let leader = 2 - turn % 2;
+            pair.disconnect();
+            pair.apply(&[partition_in(
+                6 + turn,
+                1,
+                0,
+                &[1, 2],
+                &[leader, 3 - leader][..=usize::from(is_clean)],
+                leader,
+            )]);
             let rig = if turn % 2 == 0 { &mut pair.two } else { &mut pair.one };
             write(rig, ["", "b", "c+d e"][case / 3_usize.pow(turn as u32) % 3]);
         }
@@ -166,10 +177,14 @@ fn damaged() -> Pair {
     let mut pair = Pair::new(&[]);
     write(&mut pair.one, "a b c");
     pair.pass(0);
-    let mut bytes = log(&pair.two);
-    bytes[135] ^= 1;
-    pair.two.write(FIRST, &bytes);
+    damage(&pair.two);
     pair
+}
+
+fn damage(rig: &Rig) {
+    let mut bytes = log(rig);
+    bytes[135] ^= 1;
+    rig.write(FIRST, &bytes);
 }
 
 #[test]
@@ -189,11 +204,84 @@ fn a_replica_with_a_hole_leaves_the_isr_and_then_fetches_again() {
 }
 
 #[test]
-fn a_hole_of_the_leader_keeps_no_follower_from_catching_up() {
+fn a_follower_is_led_past_a_hole_only_where_nobody_in_sync_has_the_records() {
     let mut pair = damaged();
     pair.apply(&[partition_in(6, 1, 0, &[2], &[2], 2)]);
+    // Until its directory is removed.
+    pair.one.pass(61_000);
     pair.restart_two(Crash::Process);
-    pair.elect(2, 7);
+    pair.apply(&[partition_in(7, 1, 0, &[1, 2, 3], &[2, 3], 2)]);
     pair.pass(1_000);
+    assert_eq!(batches(&log(&pair.one)), "0@5", "broker 3 may have it");
+    pair.apply(&[isr(&[2])]);
+    pair.pass(2_000);
+    assert_eq!(pair.one.lines("the leader lacks records"), 1);
     assert_eq!(batches(&log(&pair.one)), "0@5 2@5");
+}
+
+#[test]
+fn a_hole_goes_where_the_leader_has_compacted_those_records_away() {
+    let mut pair = Pair::new(&[]);
+    pair.one.apply(&[set("internal.segment.bytes", "100")]);
+    pair.apply(&[set("cleanup.policy", "compact")]);
+    write(&mut pair.one, "a b b c");
+    pair.pass(0);
+    damage(&pair.two);
+    pair.elect(1, 6);
+    pair.one.pass(20_000);
+    pair.restart_two(Crash::Process);
+    pair.agree_on("0@5 2@5 3@5");
+}
+
+#[test]
+fn a_replica_that_joins_by_a_fetch_from_its_hole_is_cut_all_the_same() {
+    let mut pair = Pair::new(&[]);
+    write(&mut pair.one, "a");
+    pair.pass(0);
+    pair.elect(2, 6);
+    write(&mut pair.two, "x y");
+    damage(&pair.two);
+    pair.elect(1, 7);
+    pair.restart_two(Crash::Process);
+    pair.apply(&[isr(&[1, 2])]);
+    pair.agree_on("0@5");
+}
+
+#[test]
+fn nothing_is_appended_to_a_cut_log_before_its_checkpoints_are_written() {
+    let mut pair = diverge(Pair::new(&[]));
+    pair.two.refuse(Kind::Write, "recovery-point-offset-checkpoint.tmp");
+    pair.pass(500);
+    assert_eq!(batches(&log(&pair.two)), "0@5");
+    pair.two.heal();
+    pair.agree_on("0@5 1@7");
+}
+
+#[test]
+fn what_is_not_committed_is_given_up_without_waiting_for_any_file_work() {
+    for crash in [None, Some(Crash::Process), Some(Crash::Machine)] {
+        let mut pair = Pair::new(&[("transaction.partition.verification.enable", "false")]);
+        send(&mut pair.one, 0, 1, of(7).transactional(true), &["a"]);
+        pair.pass(0);
+        pair.disconnect();
+        pair.apply(&[partition_in(6, 1, 0, &[1, 2], &[1, 2], 2)]);
+        abort(&mut pair.two, 7);
+        send(&mut pair.two, 0, 1, of(8), &["x"]);
+        pair.apply(&[partition_in(7, 1, 0, &[1, 2], &[1, 2], 1)]);
+        write(&mut pair.one, "b");
+        pair.two.hold().jobs = true;
+        pair.pass(100);
+        assert_eq!(row(&mut pair.one, &fetch(0)).high_watermark, 2);
+        pair.two.hold().jobs = false;
+        match crash {
+            Some(crash) => pair.restart_two(crash),
+            None => pair.two.run_jobs(),
+        }
+        pair.agree_on("0@5 1@7");
+        assert_eq!(pair.two.text("t-0/leader-epoch-checkpoint"), "0\n2\n5 0\n7 1\n");
+        assert_eq!(row(&mut pair.two, &fetch(0)).last_stable_offset, 0, "the transaction is open again");
+        pair.elect(2, 8);
+        send(&mut pair.two, 0, 1, of(8), &["x"]);
+        pair.agree_on("0@5 1@7 2@8");
+    }
 }

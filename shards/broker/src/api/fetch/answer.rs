@@ -16,9 +16,10 @@ use crate::api::leaders::Leaders;
 use crate::api::{Cx, Outcome};
 use crate::connections::reply::{self, FileRange};
 use crate::event::ListenerId;
-use crate::mesh::{Asker, Fetched, Mesh, Who};
+use crate::mesh::{Asker, Fetched, Mesh, Pace, Who};
 use crate::node::Node;
 use crate::partitions::reads::FetchedBy;
+use crate::partitions::throttle::Side;
 
 /// The ranges that follow the header fields, each with its place behind them.
 struct Ranges<'a> {
@@ -29,6 +30,14 @@ struct Ranges<'a> {
 
 /// Answers, or begins to where something is cold.
 pub fn answer(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
+    if fetch.is_of_follower() {
+        let throttled = fetch.rows.iter().filter(|row| row.answer.as_ref().is_some_and(|it| it.is_throttled));
+        cx.partitions.throttles.record(
+            cx.now.mono,
+            Side::Leader,
+            throttled.map(|row| u64::from(row.given)).sum(),
+        );
+    }
     note_session(cx, fetch);
     let from = reply::begin(&mut cx.effects.bytes, fetch.head);
     let out = &mut cx.effects.bytes;
@@ -74,7 +83,7 @@ fn note_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
             hw: answer.hw,
             log_start: answer.log_start,
             records: row.given,
-            is_urgent: answer.diverging.is_some() || answer.is_urgent,
+            is_urgent: answer.diverging.is_some() || answer.pace == Pace::Urgent,
         };
         let say = session.note(row.place, row_said);
         if may_sleep

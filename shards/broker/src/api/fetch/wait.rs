@@ -14,7 +14,7 @@ use crate::api::fetch::session::Wanted;
 use crate::api::gather::is_small;
 use crate::connections::reply::RequestHead;
 use crate::event::{IoResult, Token};
-use crate::mesh::{Fetched, PartitionKey};
+use crate::mesh::{Fetched, Pace, PartitionKey};
 use crate::metrics::TopicPlace;
 use crate::partitions::reads::{FetchAsk, FetchedBy};
 
@@ -235,7 +235,7 @@ impl FetchWait {
     /// Fills a row that was asked for.
     pub fn fill(&mut self, row: u32, answer: Fetched) {
         let Some(row) = self.rows.get_mut(row as usize) else { return };
-        row.watching |= answer.watching;
+        row.watching |= answer.pace == Pace::Watching;
         if row.answer.replace(answer).is_none() {
             self.missing -= 1;
         }
@@ -285,7 +285,7 @@ impl FetchWait {
                 continue;
             }
             asked = true;
-            if answer.error != ErrorCode::None || answer.diverging.is_some() || answer.is_urgent {
+            if answer.error != ErrorCode::None || answer.diverging.is_some() || answer.pace == Pace::Urgent {
                 return true;
             }
             if let Some(plan) = &answer.plan {
