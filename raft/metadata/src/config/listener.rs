@@ -80,7 +80,9 @@ pub fn parse_protocol_map(text: &str) -> Result<ProtocolMap, ConfigError> {
 
 /// Reads `KEY:VALUE,...`, split at the last colon of each element, as an IPv6 address holds colons too.
 pub(super) fn parse_pairs(key: &str, text: &str) -> Result<Vec<(String, String)>, ConfigError> {
-    let elements = java::split_list(text);
+    let mut elements = java::split_list(text);
+    // As Java splits: commas at the end say nothing.
+    while elements.pop_if(|last| last.is_empty()).is_some() {}
     let pairs = elements.iter().map(|element| match element.rsplit_once(':') {
         Some((name, value)) => Ok((java::trim(name).to_string(), java::trim(value).to_string())),
         None => Err(ConfigError::invalid_config(format!(
@@ -174,4 +176,13 @@ fn check_together(endpoints: &[Endpoint], all: &str, distinct_ports: bool) -> Re
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn pairs_may_end_with_a_comma() {
+        assert_eq!(super::parse_pairs("key", "a:b,").ok(), Some(vec![("a".to_owned(), "b".to_owned())]));
+        assert!(super::parse_pairs("key", ",a:b").is_err());
+    }
 }
