@@ -27,6 +27,8 @@ const TOGETHER: &[(&str, &str)] = &[
     ("group.consumer.min.session.timeout.ms", "consumer_session_timeout_ms"),
     ("group.consumer.session.timeout.ms", "consumer_session_timeout_ms"),
     ("inter.broker.listener.name", "inter_broker_listener"),
+    ("follower.replication.throttled.rate", "follower_replication_throttled_rate"),
+    ("leader.replication.throttled.rate", "leader_replication_throttled_rate"),
     ("listener.security.protocol.map", "protocol"),
     ("listeners", "node.listeners"),
     ("log.dir", "log_dirs"),
