@@ -67,9 +67,11 @@ pub(super) fn segment(
         let at = walk.position();
         let good = match walk.next_whole()? {
             Step::End => break,
-            Step::Bad => false,
             // A follower has given it up, and gone on in the next segment (`Log::maybe_rewind`).
             Step::Batch { header, .. } if next_base == Some(end) && header.base >= end => break,
+            // No offset is missing, so this is no hole.
+            Step::Bad if next_base == Some(end) => break,
+            Step::Bad => false,
             Step::Batch { header, bytes, .. } => {
                 let fits = header.crc_fits(bytes) && header.last < limit && first_offset(&header) >= end;
                 if fits {

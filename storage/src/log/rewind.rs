@@ -1,8 +1,8 @@
 //! Giving up the last few batches without reading anything, as a follower in sync does that was a little ahead of its new leader.
 //! Produces wait for it meanwhile, and `jobs::truncate` would read its whole segment.
 //!
-//! For batches above the high watermark it is remembered how segment and producers stood before them. The log goes on in a new segment at
-//! once; the old one is cut when it is finished, or after a crash by the recovery, which finds batches there that reach into the next.
+//! For batches above the high watermark it is remembered how segment and producers stood before them. The log goes on in a new segment
+//! once the old one is cut: Kafka would serve both where they overlap. No sync is waited for; the recovery repeats a cut that was lost.
 //!
 //! Invariant: nothing is given up here of which a checkpoint, a snapshot or a `.txnindex` speaks.
 
@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 
 use protocol::{Now, Offset};
 
-use super::Log;
+use super::{Log, TakeBack};
 use crate::segment::Tip;
 
 /// So many batches can be given up, at some 300 bytes each.
@@ -26,8 +26,9 @@ impl Log {
     }
 
     /// Gives up everything from `to` on, if that can be done so. No work on the log may be under way; there is some afterwards.
-    pub fn maybe_rewind(&mut self, to: Offset, now: Now) -> bool {
-        let Some(&(_, tip)) = self.ends.iter().flatten().find(|(end, _)| *end == to) else { return false };
+    /// Nothing may be appended before the file is cut as the answer says.
+    pub fn maybe_rewind(&mut self, to: Offset, now: Now) -> Option<TakeBack> {
+        let &(_, tip) = self.ends.iter().flatten().find(|(end, _)| *end == to)?;
         let segment = self.active();
         let is_possible = self.planned.is_empty()
             && !self.is_held
@@ -38,17 +39,18 @@ impl Log {
             && self.epochs.latest().is_none_or(|latest| latest.start <= to)
             && segment.aborted[..segment.aborted_persisted].last().is_none_or(|txn| txn.last < to);
         if !is_possible {
-            return false;
+            return None;
         }
         (self.end, self.synced_end) = (to, self.synced_end.min(to));
         self.copies += 1;
         let copy = self.copies;
         let segment = self.active_mut();
         (segment.written, segment.copy, segment.complete) = (tip, copy, None);
-        self.take_back();
+        let back = self.take_back();
         self.epochs.truncate_from_end(to);
         self.ends = Some(Ends::new());
-        self.roll(now)
+        self.roll(now);
+        Some(back)
     }
 
     /// Forgets how to undo what is written, unless it may still be given up.

@@ -144,7 +144,7 @@ pub struct Partition {
     /// stand behind the second.
     produces: [VecDeque<Produce>; 2],
     pub(super) watches: Vec<Watch>,
-    /// A failed write is being cut off the file: nothing is planned until that is done.
+    /// A failed write, or what a follower has given up, is being cut off the file: nothing is planned until that is done.
     pub(super) mending: bool,
     /// Since when a sync is under way.
     syncing: Option<Mono>,

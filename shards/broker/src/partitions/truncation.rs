@@ -4,7 +4,7 @@
 //! wanted -> nothing works on the log -> a job cuts and opens it -> the checkpoints are written -> it serves again
 //! ```
 //!
-//! A few batches above the high watermark are given up in memory instead (`Log::maybe_rewind`).
+//! A few batches above the high watermark are cut off without reading or syncing anything (`Log::maybe_rewind`).
 //!
 //! Invariants:
 //! - A cut that has not begun is forgotten with the leader epoch that asked for it.
@@ -25,7 +25,7 @@ use super::following::Following;
 use super::life::{Life, is_wanted};
 use super::{Operation, Partitions, log_config};
 use crate::done::Done;
-use crate::effect::{Effects, Level, io_result};
+use crate::effect::{Effects, Lane, Level, io_result};
 use crate::event::{IoFailure, IoResult, Token};
 use crate::mesh::{Mesh, PartitionKey};
 use crate::node::Node;
@@ -83,10 +83,13 @@ impl Partitions {
             };
             if let Some(partition) = entry.open()
                 && let Some(Cut { to, anew: None }) = partition.following.cut.as_deref()
-                && partition.log.maybe_rewind(*to, now)
+                && let Some(back) = partition.log.maybe_rewind(*to, now)
             {
                 partition.following = Following::default();
                 partition.fire_all(&mut self.fired);
+                partition.mending = true;
+                // Produces wait for it, so it must not stand behind the syncs of other logs.
+                self.mend(node, key, Box::new(back), Lane::Compute, effects);
                 self.after_write(now, node, key, effects);
                 continue;
             }

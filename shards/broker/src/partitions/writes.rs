@@ -64,7 +64,7 @@ impl Partitions {
             Err(failure) => self.failed(node, dir, failure, effects),
         }
         if let Some(back) = back {
-            self.mend(node, key, Box::new(back), effects);
+            self.mend(node, key, Box::new(back), Lane::File, effects);
         }
         self.after_write(now, node, key, effects);
     }
@@ -216,9 +216,16 @@ impl Partitions {
         }
     }
 
-    fn mend(&mut self, node: &mut Node, key: PartitionKey, back: Box<TakeBack>, effects: &mut Effects) {
+    pub(super) fn mend(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        back: Box<TakeBack>,
+        lane: Lane,
+        effects: &mut Effects,
+    ) {
         let token = self.begin(node, key, Operation::Mend(back.clone()));
-        effects.job(Lane::File, move |disk| Done::Files(token, io_result(perform::take_back(disk, &back))));
+        effects.job(lane, move |disk| Done::Files(token, io_result(perform::take_back(disk, &back))));
     }
 
     pub(super) fn on_mended(
@@ -275,7 +282,7 @@ impl Partitions {
                 }
                 Again::Mend(back) => {
                     if self.get(key).is_some() {
-                        self.mend(node, key, back, effects);
+                        self.mend(node, key, back, Lane::File, effects);
                     }
                 }
                 Again::Replace(replacing) => {

@@ -258,7 +258,7 @@ fn nothing_is_appended_to_a_cut_log_before_its_checkpoints_are_written() {
 }
 
 #[test]
-fn what_is_not_committed_is_given_up_without_waiting_for_any_file_work() {
+fn what_is_not_committed_is_given_up_without_waiting_for_a_sync() {
     for crash in [None, Some(Crash::Process), Some(Crash::Machine)] {
         let mut pair = Pair::new(&[("transaction.partition.verification.enable", "false")]);
         send(&mut pair.one, 0, 1, of(7).transactional(true), &["a"]);
@@ -271,6 +271,10 @@ fn what_is_not_committed_is_given_up_without_waiting_for_any_file_work() {
         write(&mut pair.one, "b");
         pair.two.hold().jobs = true;
         pair.pass(100);
+        assert_eq!(batches(&log(&pair.two)), "0@5 1@6 2@6", "Kafka must find no segments that overlap");
+        pair.two.run_job(0);
+        pair.pass(1_000);
+        assert_eq!(batches(&log(&pair.two)), "0@5 1@7");
         assert_eq!(row(&mut pair.one, &fetch(0)).high_watermark, 2);
         pair.two.hold().jobs = false;
         match crash {
@@ -283,5 +287,22 @@ fn what_is_not_committed_is_given_up_without_waiting_for_any_file_work() {
         pair.elect(2, 8);
         send(&mut pair.two, 0, 1, of(8), &["x"]);
         pair.agree_on("0@5 1@7 2@8");
+    }
+}
+
+/// A loss of power has undone the cut, and left the batch behind it whole or torn.
+#[test]
+fn what_was_given_up_and_is_still_in_its_file_goes_at_the_next_start() {
+    for torn_size in [0, 30] {
+        let mut pair = diverge(Pair::new(&[]));
+        let mut uncut = log(&pair.two);
+        pair.agree_on("0@5 1@7");
+        let kept_size = pair.two.read(FIRST).expect("it is there").len();
+        uncut[kept_size..][..torn_size].fill(0);
+        pair.two.write(FIRST, &uncut);
+        pair.two.write("recovery-point-offset-checkpoint", b"0\n1\nt 0 0\n");
+        pair.restart_two(Crash::Process);
+        pair.agree_on("0@5 1@7");
+        assert_eq!(pair.two.lines("records are damaged"), 0);
     }
 }
