@@ -1,0 +1,92 @@
+//! What is committed in one log, whichever replica has said so first; and how batches are found in a replica's files.
+
+use std::path::Path;
+
+use protocol::Offset;
+use protocol::records::{BatchView, Batches};
+use sim::disk::SimDisk;
+use storage::names;
+
+/// A batch.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Entry {
+    pub base: i64,
+    pub end: i64,
+    pub epoch: i32,
+    /// It covers all that the others do not.
+    pub crc: u32,
+    /// The id and its epoch.
+    pub producer: (i64, i16),
+    pub sequence: i32,
+    pub is_transactional: bool,
+    pub is_control: bool,
+}
+
+/// See the module's comment. Without gaps, from offset 0 on.
+#[derive(Default)]
+pub struct Ledger {
+    entries: Vec<Entry>,
+}
+
+impl Entry {
+    pub fn of(batch: &BatchView<'_>) -> Self {
+        Self {
+            base: batch.base_offset().0,
+            end: batch.next_offset().0,
+            epoch: batch.leader_epoch().0,
+            crc: batch.crc(),
+            producer: (batch.producer_id().0, batch.producer_epoch().0),
+            sequence: batch.base_sequence(),
+            is_transactional: batch.is_transactional(),
+            is_control: batch.is_control(),
+        }
+    }
+}
+
+impl Ledger {
+    pub fn end(&self) -> i64 {
+        self.last().map_or(0, |last| last.end)
+    }
+
+    pub fn last(&self) -> Option<Entry> {
+        self.entries.last().copied()
+    }
+
+    /// The batch that holds an offset.
+    pub fn at(&self, offset: i64) -> Option<Entry> {
+        self.entries.get(self.entries.partition_point(|entry| entry.end <= offset)).copied()
+    }
+
+    /// A replica takes a batch for committed. Says whether it is the first to do so, or what the batch contradicts.
+    pub fn take(&mut self, entry: Entry, is_compacted: bool) -> Result<bool, Option<Entry>> {
+        match self.at(entry.base) {
+            Some(known) if known == entry || (is_compacted && known == Entry { crc: known.crc, ..entry }) => {
+                Ok(false)
+            }
+            None if entry.base == self.end() && self.last().is_none_or(|last| last.epoch <= entry.epoch) => {
+                self.entries.push(entry);
+                Ok(true)
+            }
+            known => Err(known.or(self.last())),
+        }
+    }
+}
+
+/// The whole batches in the files of a log that end behind `from` and by `end`, as far as one segment leads to the next.
+pub fn read(disk: &SimDisk, dir: &Path, mut from: i64, end: i64, is_durable: bool) -> Vec<Entry> {
+    let mut entries: Vec<Entry> = Vec::new();
+    while from < end {
+        disk.peek(dir, &names::segment_file(Offset(from), names::LOG), is_durable, |bytes| {
+            let batches =
+                Batches::new(bytes).map_while(Result::ok).skip_while(|batch| batch.next_offset().0 <= from);
+            let batches =
+                batches.take_while(|batch| batch.next_offset().0 <= end && batch.check_crc().is_ok());
+            entries.extend(batches.map(|batch| Entry::of(&batch)));
+        });
+        match entries.last() {
+            Some(last) if last.end > from => from = last.end,
+            _ => break,
+        }
+    }
+    entries
+}

@@ -1,0 +1,116 @@
+//! Looks into every node after each of its turns, and holds it against all the others and against all that was.
+//!
+//! What a violation says begins with the name of its invariant; docs/testing.md lists them. Nothing here changes a node or a disk.
+
+mod ledger;
+mod quorum;
+mod replicas;
+
+use std::sync::Arc;
+
+use broker::mesh::PartitionKey;
+use metadata::image::Image;
+use protocol::{BrokerId, Map};
+use sim::queue::MS;
+
+use crate::cluster::{Host, Marks};
+use crate::plan::{Cue, Plan};
+pub use ledger::Entry;
+
+/// See the module's comment.
+pub struct Audit {
+    /// The time of the simulation.
+    pub now: u64,
+    /// The newest metadata that any node has published.
+    pub image: Arc<Image>,
+    pub marks: Marks,
+    /// Where nodes have just got.
+    pub cues: Vec<(Cue, usize)>,
+    quorum: quorum::Known,
+    partitions: Map<PartitionKey, replicas::Known>,
+    /// `SIM_LOG`: with 2, how far each replica is and what nodes ask one another is told too.
+    loudness: u8,
+}
+
+impl Audit {
+    pub fn new(plan: &Plan) -> Self {
+        Self {
+            now: 0,
+            image: Arc::new(Image::empty()),
+            marks: Marks::new(),
+            cues: Vec::new(),
+            quorum: quorum::Known::new(plan),
+            partitions: Map::default(),
+            loudness: std::env::var("SIM_LOG").map_or(0, |level| level.parse().unwrap_or(1)),
+        }
+    }
+
+    /// Tells what happens to whoever wants to know.
+    pub fn say(&self, what: std::fmt::Arguments<'_>) {
+        if self.loudness > 0 {
+            eprintln!("{:.3} {what}", self.now as f64 / MS as f64);
+        }
+    }
+
+    /// The same of what happens all the time.
+    pub fn whisper(&self, what: std::fmt::Arguments<'_>) {
+        if self.loudness > 1 {
+            self.say(what);
+        }
+    }
+
+    /// Something has happened that lives are meant to bring about.
+    pub fn mark(&mut self, what: &'static str) {
+        *self.marks.entry(what).or_default() += 1;
+    }
+
+    /// A core has had its turn.
+    pub fn turn(&mut self, hosts: &[Host], number: usize, core: u16) {
+        let node = hosts[number].node.as_ref().expect("it has had a turn");
+        if let Some(shard) = node.shard(core) {
+            self.shard_turn(hosts, number, core, shard);
+        } else if core == node.shards() {
+            self.quorum_turn(hosts, number);
+        }
+    }
+
+    /// A node's run is over.
+    pub fn ends(&mut self, number: usize) {
+        self.quorum.forget(number);
+        self.partitions.values_mut().for_each(|known| known.forget(number));
+    }
+
+    /// Who leads the partition that has this place among all.
+    pub fn leader(&self, place: usize) -> Option<usize> {
+        let (_, _, partition) = self.image.partitions().nth(place % self.image.partition_count().max(1))?;
+        usize::try_from(partition.leader.0).ok()
+    }
+
+    /// Whether the run that goes on is the one that the metadata knows.
+    fn is_registered(&self, host: &Host) -> bool {
+        host.node.as_ref().is_some_and(|node| {
+            let broker = self.image.brokers.get(&node.identity.id);
+            broker.is_some_and(|broker| broker.incarnation == node.identity.incarnation)
+        })
+    }
+
+    /// Whether a broker runs and is in sync with another one wherever it is a replica.
+    pub fn is_in_sync(&self, number: usize, host: &Host) -> bool {
+        let id = BrokerId(number as i32);
+        let mut own = self.image.partitions().filter(|(.., partition)| partition.replicas.contains(&id));
+        self.is_registered(host)
+            && own.all(|(.., partition)| partition.isr.contains(&id) && partition.isr.len() > 1)
+    }
+
+    /// What is not yet as it has to be some time after the last fault.
+    pub fn unrest(&self, hosts: &[Host]) -> Option<String> {
+        let is_up = |host: &Host| host.doom.is_none() && host.node.as_ref().is_some_and(|node| node.ready);
+        if let Some(number) = hosts.iter().position(|host| !is_up(host)) {
+            return Some(format!(
+                "L1 a node is not ready: {number}, stopping: {}",
+                hosts[number].is_stopping
+            ));
+        }
+        self.quorum.unrest().or_else(|| self.unrest_of_partitions())
+    }
+}

@@ -1,0 +1,376 @@
+//! The invariants of partitions (P) and of what producers have written to them (T).
+//!
+//! Whenever a replica's high watermark moves, what it has passed is read from its files and held against the partition's ledger. The topic
+//! that allows unclean elections has none: its replicas only have to be equal in the end.
+
+use std::collections::BTreeMap;
+
+use broker::Shard;
+use broker::mesh::PartitionKey;
+use broker::partitions::partition::{Partition, Role};
+use metadata::delta::Delta;
+use metadata::topics::{self, is_internal};
+use protocol::{BrokerId, Offset};
+
+use super::Audit;
+use super::ledger::{self, Entry, Ledger};
+use crate::clients::{KEPT, LOOSE, MIN_ISR};
+use crate::cluster::Host;
+use crate::plan::Cue;
+
+const NODES_MAX: usize = 7;
+
+/// How a replica stood after the last turn of its core.
+#[derive(Clone, Copy, PartialEq, Debug)]
+struct Replica {
+    role: Role,
+    start: i64,
+    lso: i64,
+    hw: i64,
+    leo: i64,
+    /// Who is in sync, and who is proposed to be; a bit for each.
+    isr: u8,
+    proposed: u8,
+}
+
+/// All that was seen of a partition.
+#[derive(Default)]
+pub struct Known {
+    ledger: Ledger,
+    replicas: [Option<Replica>; NODES_MAX],
+    /// How far each was held against the ledger in this run.
+    compared: [i64; NODES_MAX],
+    /// How far the log of each has ever reached.
+    reached: [i64; NODES_MAX],
+    /// By epoch.
+    leaders: BTreeMap<i32, usize>,
+    /// Of each producer in the ledger its epoch and its next sequence.
+    producers: BTreeMap<i64, (i16, i32)>,
+    /// Where the transactions begin that are open at the ledger's end, by producer.
+    open: BTreeMap<i64, i64>,
+    /// How far records were asked to be deleted.
+    deleted: i64,
+}
+
+impl Known {
+    pub fn forget(&mut self, number: usize) {
+        (self.replicas[number], self.compared[number]) = (None, 0);
+    }
+
+    /// A batch of a client, or a marker, is committed.
+    fn follow_producer(&mut self, entry: Entry) {
+        let (id, epoch) = entry.producer;
+        let (last_epoch, next) = self.producers.get(&id).copied().unwrap_or((epoch, 0));
+        assert!(epoch >= last_epoch, "T5 a fenced producer has written: {entry:?} behind epoch {last_epoch}");
+        let mut next = if epoch == last_epoch { next } else { 0 };
+        if entry.is_control {
+            self.open.remove(&id);
+        } else {
+            assert_eq!(entry.sequence, next, "T1 sequences do not follow one another: {entry:?}");
+            next += (entry.end - entry.base) as i32;
+            if entry.is_transactional {
+                self.open.entry(id).or_insert(entry.base);
+            }
+        }
+        self.producers.insert(id, (epoch, next));
+    }
+}
+
+impl Replica {
+    fn of(Partition { role, log, isr, .. }: &Partition) -> Self {
+        let (start, lso, hw, leo) =
+            (log.log_start(), log.last_stable_offset(), log.high_watermark(), log.end());
+        let proposed = bits(isr.pending().iter().flat_map(|it| &it.members).map(|(id, _)| id));
+        Self {
+            role: *role,
+            start: start.0,
+            lso: lso.0,
+            hw: hw.0,
+            leo: leo.0,
+            isr: bits(&isr.members),
+            proposed,
+        }
+    }
+}
+
+fn bits<'a>(ids: impl IntoIterator<Item = &'a BrokerId>) -> u8 {
+    ids.into_iter().map(|id| 1 << id.0).sum()
+}
+
+/// A broker's replica, if its log is open and in service.
+fn replica_on(host: &Host, key: PartitionKey) -> Option<&Partition> {
+    let node = host.node.as_ref()?;
+    let mut open = node.shard(node.identity.owner(key).0)?.partitions().open();
+    open.find(|partition| partition.key == key && partition.role != Role::Offline)
+}
+
+/// The batches of a replica between two offsets.
+fn read(host: &Host, partition: &Partition, from: i64, end: i64) -> Vec<Entry> {
+    let mut entries = Vec::new();
+    let mut bases = partition.log.segments().map(|(base, ..)| base.0).peekable();
+    while let Some(base) = bases.next() {
+        // Compaction leaves gaps at the end of a segment, and a truncation may not have reached its file yet.
+        let end = bases.peek().map_or(end, |next| end.min(*next));
+        entries.extend(ledger::read(&host.disk, partition.log.dir(), from.max(base), end, false));
+    }
+    entries
+}
+
+fn describe(partition: &topics::Partition) -> String {
+    let ids = |ids: &[BrokerId]| ids.iter().map(|id| id.0).collect::<Vec<_>>();
+    let topics::Partition { leader, leader_epoch, partition_epoch, recovery, .. } = partition;
+    let [replicas, isr, elr, adding] =
+        [&partition.replicas, &partition.isr, &partition.elr, &partition.adding].map(|list| ids(list));
+    format!(
+        "leader {leader} in {leader_epoch}/{partition_epoch} of {replicas:?} isr {isr:?} elr {elr:?} adding {adding:?} {recovery:?}"
+    )
+}
+
+impl Audit {
+    /// The committed batch that holds an offset.
+    pub fn committed(&self, key: PartitionKey, offset: i64) -> Option<Entry> {
+        self.partitions.get(&key)?.ledger.at(offset)
+    }
+
+    pub fn committed_end(&self, key: PartitionKey) -> i64 {
+        self.partitions.get(&key).map_or(0, |known| known.ledger.end())
+    }
+
+    /// Records below an offset may go. Says below which all may.
+    pub fn deletes(&mut self, key: PartitionKey, end: i64) -> i64 {
+        let known = self.partitions.entry(key).or_default();
+        known.deleted = known.deleted.max(end);
+        known.deleted
+    }
+
+    pub(super) fn shard_turn(&mut self, hosts: &[Host], number: usize, core: u16, shard: &Shard) {
+        for partition in shard.partitions().open().filter(|partition| partition.role != Role::Offline) {
+            let (now, key) = (Replica::of(partition), partition.key);
+            let known = self.partitions.entry(key).or_default();
+            let before = known.replicas[number].replace(now);
+            if before == Some(now) {
+                continue;
+            }
+            let name = format_args!("{}-{} on node {number}", partition.topic, key.partition);
+            let at = format_args!("{name} {now:?}, before {before:?}");
+            let owner = hosts[number].node.as_ref().map(|node| node.identity.owner(key).0);
+            assert_eq!(owner, Some(core), "X1 a partition is on another core than its own: {at}");
+            assert!(now.hw <= now.leo, "P6 a high watermark is beyond the log: {at}");
+            assert!(now.start <= now.hw, "P12 a log starts beyond its high watermark: {at}");
+            known.reached[number] = known.reached[number].max(now.leo);
+            if let Role::Leader(epoch) = now.role {
+                let first = *known.leaders.entry(epoch.0).or_insert(number);
+                assert_eq!(first, number, "P10 two leaders of an epoch: {at}");
+                self.check_leader(number, partition, before.filter(|before| before.role == now.role), at);
+            }
+            self.whisper(format_args!("{name} {now:?}"));
+            match before {
+                Some(before) if now.leo < before.leo && now.leo > 0 => {
+                    self.cues.push((Cue::Truncates, number));
+                    self.mark("a follower truncates");
+                }
+                Some(before) if now.start > before.leo => {
+                    self.mark("a follower begins at the leader's log start")
+                }
+                _ => {}
+            }
+            if &*partition.topic != LOOSE {
+                let has_grown = self.compare(&hosts[number], number, partition, at);
+                if has_grown || before.is_none_or(|before| now.leo < before.leo) {
+                    self.check_candidates(hosts, key);
+                }
+            }
+        }
+    }
+
+    /// `before` is how it stood, if it has led in the same epoch then.
+    fn check_leader(
+        &mut self,
+        number: usize,
+        partition: &Partition,
+        before: Option<Replica>,
+        at: std::fmt::Arguments<'_>,
+    ) {
+        let (now, Partition { key, log, isr, .. }) = (Replica::of(partition), partition);
+        self.cues.extend(before.is_none().then_some((Cue::Leads, number)));
+        let before = before.unwrap_or(now);
+        if now.proposed != 0 && now.proposed != before.proposed {
+            self.cues.push((Cue::Proposes, number));
+            self.cues.extend((now.proposed & !now.isr).checked_ilog2().map(|id| (Cue::Joins, id as usize)));
+        }
+        assert!(now.hw >= before.hw, "P6 a leader's high watermark goes back: {at}");
+        assert!(now.lso >= before.lso, "T4 a leader's last stable offset goes back: {at}");
+        assert!(now.start >= before.start, "P12 a leader's log start goes back: {at}");
+        let noted = log.epochs().latest().map(|latest| Role::Leader(latest.epoch));
+        assert_eq!(noted, Some(now.role), "P8 a leader has not noted where its epoch begins: {at}");
+        let own = if log.config().flush_messages == 1 { log.synced_end() } else { log.end() };
+        let is_due = isr.members.len() >= MIN_ISR && isr.replicated(own).0 > now.hw;
+        assert!(!is_due, "L1 a high watermark waits for nobody: {at}");
+        let state = self.image.partition(key.topic, key.partition);
+        if let Some(state) = state.filter(|state| now.role == Role::Leader(state.leader_epoch)) {
+            let unknown = bits(&state.isr) & !(now.isr | now.proposed);
+            assert_eq!(unknown, 0, "P4 a leader does not wait for all of the ISR: {at}, {}", describe(state));
+        }
+    }
+
+    /// Holds what a replica takes for committed against the ledger. Says whether that has grown.
+    fn compare(
+        &mut self,
+        host: &Host,
+        number: usize,
+        partition: &Partition,
+        at: std::fmt::Arguments<'_>,
+    ) -> bool {
+        let known = self.partitions.entry(partition.key).or_default();
+        let (now, is_compacted) = (Replica::of(partition), is_internal(&partition.topic));
+        assert!(now.start <= known.deleted || is_compacted, "S9 records are deleted unasked: {at}");
+        let (mut next, mut has_grown) = (known.compared[number].min(now.hw).max(now.start), false);
+        for entry in read(host, partition, next, now.hw) {
+            assert!(
+                entry.base <= next || is_compacted,
+                "S1 a log has a gap: from {next} to {}, {at}",
+                entry.base
+            );
+            next = entry.end;
+            let taken = known.ledger.take(entry, is_compacted);
+            let is_new =
+                taken.unwrap_or_else(|other| panic!("P2 replicas differ: {entry:?} against {other:?}, {at}"));
+            let epoch = partition.log.epochs().epoch_for(Offset(entry.end - 1)).map(|epoch| epoch.0);
+            // A crash may bring records back that were deleted, but not their epochs.
+            assert!(
+                epoch == Some(entry.epoch) || entry.end <= known.deleted,
+                "P8 the epochs are not those of the log: {entry:?}, {at}"
+            );
+            if is_new && &*partition.topic == KEPT {
+                known.follow_producer(entry);
+            }
+            has_grown |= is_new;
+        }
+        known.compared[number] = next;
+        if has_grown {
+            let holders = known.reached.iter().filter(|end| **end >= next).count();
+            assert!(holders >= MIN_ISR, "P11 too few have what is committed: {at}");
+        }
+        if &*partition.topic == KEPT && now.hw == known.ledger.end() && matches!(now.role, Role::Leader(_)) {
+            let first_open = known.open.values().min().copied().unwrap_or(now.hw);
+            assert!(
+                now.lso <= first_open || now.leo > now.hw,
+                "T4 an open transaction is stable: at {first_open}, {at}"
+            );
+            assert!(
+                now.lso >= first_open,
+                "T4 a transaction that has ended is not stable: {first_open}, {at}"
+            );
+        }
+        has_grown
+    }
+
+    /// Whoever may be elected has all that is committed.
+    fn check_candidates(&self, hosts: &[Host], key: PartitionKey) {
+        let last = self.partitions.get(&key).and_then(|known| known.ledger.last());
+        let (Some(last), Some(state)) = (last, self.image.partition(key.topic, key.partition)) else {
+            return;
+        };
+        for id in state.isr.iter().chain(&state.elr) {
+            let host = &hosts[id.0 as usize];
+            let Some(partition) = replica_on(host, key).filter(|_| self.is_registered(host)) else {
+                continue;
+            };
+            let now = Replica::of(partition);
+            let epoch = partition.log.epochs().epoch_for(Offset(last.end - 1)).map(|epoch| epoch.0);
+            assert!(
+                now.leo >= last.end
+                    && (epoch == Some(last.epoch) || self.partitions[&key].deleted >= last.end),
+                "P3 who may lead lacks what is committed: {}-{} on node {id} {now:?} in {epoch:?}, {last:?}, {}",
+                partition.topic,
+                key.partition,
+                describe(state)
+            );
+        }
+    }
+
+    /// The metadata has changed.
+    pub(super) fn changes(&mut self, hosts: &[Host], delta: &Delta) {
+        for broker in delta.brokers.iter().filter_map(|change| change.after.as_ref()) {
+            let (id, epoch, is_active) = (broker.id, broker.epoch, broker.is_active());
+            self.say(format_args!("broker {id} in {epoch} fenced: {}, active: {is_active}", broker.fenced));
+        }
+        for (topic, change) in
+            delta.topics.iter().flat_map(|of| of.partitions.iter().map(|it| (&of.topic, it)))
+        {
+            let Some(after) = &change.after else { continue };
+            self.say(format_args!("{}-{} {}", topic.name, change.key, describe(after)));
+            let Some(before) = &change.before else { continue };
+            match after.leader {
+                leader if leader == before.leader || !after.has_leader() => {}
+                leader if before.isr.contains(&leader) => self.mark("an election from the ISR"),
+                leader if before.elr.contains(&leader) => self.mark("an election from the ELR"),
+                _ => self.mark("an election from neither"),
+            }
+            if before.is_reassigning() && !after.is_reassigning() {
+                self.mark("a reassignment ends");
+            }
+        }
+        if delta.topics.is_empty() && delta.brokers.is_empty() {
+            return;
+        }
+        for (topic, partition, state) in self.image.partitions() {
+            let is_alive = |id| self.image.brokers.get(id).is_some_and(|broker| !broker.fenced);
+            let is_sound = state
+                .isr
+                .iter()
+                .all(|id| is_alive(id) && state.replicas.contains(id) && !state.elr.contains(id))
+                && (!state.has_leader() || state.isr.contains(&state.leader))
+                && (state.isr.len() < MIN_ISR || state.elr.is_empty());
+            assert!(is_sound, "P5 an ISR that cannot be: {}-{partition} {}", topic.name, describe(state));
+            self.check_candidates(hosts, PartitionKey { topic: topic.id, partition });
+        }
+    }
+
+    pub(super) fn unrest_of_partitions(&self) -> Option<String> {
+        self.image.partitions().find_map(|(topic, partition, state)| {
+            let known = self.partitions.get(&PartitionKey { topic: topic.id, partition });
+            let replicas: Vec<_> = state.replicas.iter().map(|id| known?.replicas[id.0 as usize]).collect();
+            let all = |offset: fn(Replica) -> i64| {
+                replicas
+                    .iter()
+                    .all(|replica| replica.is_some() && replica.map(offset) == replicas[0].map(|it| it.leo))
+            };
+            let what = match state.has_leader() {
+                false => "L1 no leader",
+                _ if state.isr.len() < state.replicas.len() => "L1 a replica is not in sync",
+                _ if state.is_reassigning() => "L1 a reassignment does not end",
+                _ if !all(|replica| replica.leo) => "L1 logs end apart",
+                _ if !all(|replica| replica.hw) => "L1 a high watermark stays behind",
+                _ if !all(|replica| replica.lso) => "L4 a transaction stays open",
+                _ => return None,
+            };
+            Some(format!("{what}: {}-{partition} {} {replicas:?}", topic.name, describe(state)))
+        })
+    }
+
+    /// All is at rest: the files of all replicas are read once more, from their starts.
+    pub fn check_files(&self, hosts: &[Host]) {
+        for (topic, partition, state) in self.image.partitions() {
+            let key = PartitionKey { topic: topic.id, partition };
+            let mut first = None;
+            for id in &state.replicas {
+                let host = &hosts[id.0 as usize];
+                let Some(replica) = replica_on(host, key) else { continue };
+                let Replica { start, hw, .. } = Replica::of(replica);
+                let at = format_args!("{}-{partition} on node {id}", topic.name);
+                let entries = read(host, replica, start, hw);
+                if &*topic.name == LOOSE {
+                    assert!(
+                        *first.get_or_insert_with(|| entries.clone()) == entries,
+                        "P2 replicas stay apart: {at}"
+                    );
+                } else if !is_internal(&topic.name) {
+                    let next = |entry: &Entry| self.committed(key, entry.end);
+                    let committed = std::iter::successors(self.committed(key, start), next);
+                    assert!(committed.eq(entries), "P1 the files have not what is committed: {at}");
+                }
+            }
+        }
+    }
+}

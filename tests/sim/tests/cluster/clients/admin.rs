@@ -1,0 +1,193 @@
+//! The administrator: makes the topics, and then reassigns, elects, moves replicas between log dirs, deletes records and a topic,
+//! changes the voters and asks for offsets. Each request is sent once, to any broker; what comes of it is for the audit to see.
+
+use std::collections::BTreeMap;
+
+use protocol::Request;
+use protocol::client::add_raft_voter::{AddRaftVoterRequest, Listener};
+use protocol::client::alter_partition_reassignments::{
+    AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
+};
+use protocol::client::alter_replica_log_dirs::{
+    AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
+};
+use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
+use protocol::client::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
+use protocol::client::delete_topics::DeleteTopicsRequest;
+use protocol::client::elect_leaders::ElectLeadersRequest;
+use protocol::client::remove_raft_voter::RemoveRaftVoterRequest;
+use sim::asker::list_offsets;
+use sim::assemble::CLUSTER;
+use sim::groups::TOPICS;
+use sim::notes::Verdict;
+
+use super::{Client, KEPT, LOOSE, MIN_ISR, TRIMMED, WAIT_MS, judge, partitions_of};
+use crate::plan::{CONTROLLER_PORT, below_any, host_of, pick};
+
+/// All topics, with their partitions.
+const ALL: [(&str, i32); 5] =
+    [TOPICS[0], TOPICS[1], (LOOSE, 1), ("__consumer_offsets", 2), ("__transaction_state", 2)];
+
+impl Client {
+    pub async fn make_topics(mut self) {
+        let id =
+            |client: &Self, name| client.world().cluster.audit.image.topic_named(name).map(|topic| topic.id);
+        for (name, count) in ALL {
+            while id(&self, name).is_none() {
+                self.make_topic(name, count).await;
+                self.sleep(50).await;
+            }
+        }
+        self.world().book.ids = TOPICS.map(|(name, _)| id(&self, name).expect("it was made"));
+    }
+
+    pub(super) async fn administer(&mut self, kinds: u64) {
+        let mut ends = BTreeMap::new();
+        while self.goes_on() {
+            self.is_stale = true;
+            match self.rng.below(10) {
+                kind if kinds >> kind & 1 == 0 => {}
+                0 | 1 => self.reassign().await,
+                2 | 3 => {
+                    self.tell(2, &ElectLeadersRequest { topic_partitions: None, ..Default::default() }).await
+                }
+                4 | 5 => drop(self.delete_records().await),
+                6 => self.make_topic_again().await,
+                7 => self.change_voters().await,
+                8 => self.move_replica().await,
+                _ => drop(self.ask_for_end(&mut ends).await),
+            }
+            self.pause(150).await;
+        }
+    }
+
+    async fn tell<'m, Q: Request<'m> + std::fmt::Debug>(&mut self, version: i16, request: &Q) {
+        let broker = self.any_broker();
+        self.say(format_args!("tells {broker} {request:?}"));
+        self.ask(broker, version, request, |_, _| ()).await;
+    }
+
+    fn any_partition(&mut self) -> (&'static str, i32) {
+        let (name, count) = pick(&mut self.rng, &ALL);
+        (name, self.rng.below(count as u64) as i32)
+    }
+
+    /// With segments of a few batches.
+    async fn make_topic(&mut self, name: &'static str, num_partitions: i32) {
+        let min_isr = if name == LOOSE { 1 } else { MIN_ISR }.to_string();
+        let mut configs = vec![("internal.segment.bytes", "4000"), ("min.insync.replicas", &min_isr)];
+        match name {
+            KEPT | TRIMMED => {}
+            LOOSE => configs.push(("unclean.leader.election.enable", "true")),
+            _ => configs.extend([("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", "0.01")]),
+        }
+        let configs = configs
+            .into_iter()
+            .map(|(key, value)| CreatableTopicConfig { name: key.into(), value: Some(value.into()) });
+        let topic = CreatableTopic {
+            name: name.into(),
+            num_partitions,
+            replication_factor: 3,
+            configs: configs.collect(),
+            ..Default::default()
+        };
+        self.tell(7, &CreateTopicsRequest { topics: vec![topic], ..Default::default() }).await;
+    }
+
+    async fn make_topic_again(&mut self) {
+        self.tell(
+            5,
+            &DeleteTopicsRequest {
+                topic_names: vec![LOOSE.into()],
+                timeout_ms: WAIT_MS,
+                ..Default::default()
+            },
+        )
+        .await;
+        self.make_topic(LOOSE, 1).await;
+    }
+
+    /// To two brokers or more; now and then a reassignment is cancelled.
+    async fn reassign(&mut self) {
+        let (name, partition_index) = self.any_partition();
+        let mut brokers = self.world().cluster.plan.brokers.clone();
+        brokers.sort_by_cached_key(|_| self.rng.next_u64());
+        brokers.truncate(pick(&mut self.rng, &[2, 3, 3, 4]));
+        let partitions = vec![ReassignablePartition {
+            partition_index,
+            replicas: (!self.rng.one_in(6)).then_some(brokers),
+        }];
+        let topics = vec![ReassignableTopic { name: name.into(), partitions }];
+        self.tell(0, &AlterPartitionReassignmentsRequest { topics, ..Default::default() }).await;
+    }
+
+    async fn move_replica(&mut self) {
+        let (name, partition) = self.any_partition();
+        let topics = vec![AlterReplicaLogDirTopic { name: name.into(), partitions: vec![partition] }];
+        let dirs = vec![AlterReplicaLogDir { path: pick(&mut self.rng, &["/d0", "/d1"]).into(), topics }];
+        self.tell(2, &AlterReplicaLogDirsRequest { dirs }).await;
+    }
+
+    async fn delete_records(&mut self) -> Option<()> {
+        let partition_index = self.rng.below(partitions_of(TRIMMED) as u64) as i32;
+        let route = self.route(TRIMMED, partition_index).await?;
+        let kept = below_any(&mut self.rng, &[1, 30]) as i64;
+        let offset = (self.world().cluster.audit.committed_end(route.key) - kept).max(0);
+        self.world().cluster.audit.deletes(route.key, offset);
+        let partitions = vec![DeleteRecordsPartition { partition_index, offset }];
+        let request = DeleteRecordsRequest {
+            topics: vec![DeleteRecordsTopic { name: TRIMMED.into(), partitions }],
+            timeout_ms: WAIT_MS,
+        };
+        self.ask(route.leader, 2, &request, |_, answer| {
+            let row = &answer.topics[0].partitions[0];
+            assert!(
+                row.error_code != 0 || row.low_watermark >= offset,
+                "P12 records are not deleted: {offset}, {row:?}"
+            );
+        })
+        .await
+    }
+
+    /// A static quorum refuses both.
+    async fn change_voters(&mut self) {
+        let keys: Vec<_> = self.world().cluster.plan.voters.iter().map(|voter| voter.key).collect();
+        let key = pick(&mut self.rng, &keys);
+        let (cluster_id, voter_id, voter_directory_id) = (Some(CLUSTER.into()), key.id.0, key.directory);
+        if self.rng.one_in(3) {
+            return self.tell(0, &RemoveRaftVoterRequest { cluster_id, voter_id, voter_directory_id }).await;
+        }
+        let listeners = vec![Listener {
+            name: "CONTROLLER".into(),
+            host: host_of(voter_id).into(),
+            port: CONTROLLER_PORT,
+        }];
+        let request = AddRaftVoterRequest {
+            cluster_id,
+            timeout_ms: WAIT_MS,
+            voter_id,
+            voter_directory_id,
+            listeners,
+            ..Default::default()
+        };
+        self.tell(0, &request).await;
+    }
+
+    /// No later leader tells an earlier end (KIP-207).
+    async fn ask_for_end(&mut self, ends: &mut BTreeMap<i32, i64>) -> Option<()> {
+        for partition in 0..partitions_of(KEPT) {
+            let route = self.route(KEPT, partition).await?;
+            let mut request = list_offsets(KEPT, partition, -1);
+            request.topics[0].partitions[0].current_leader_epoch = route.epoch;
+            let row = self.ask(route.leader, 7, &request, |_, answer| answer.topics[0].partitions[0]).await?;
+            if judge(row.error_code) == Verdict::Good {
+                let before = ends.insert(partition, row.offset).unwrap_or(0);
+                assert!(
+                    row.offset >= before,
+                    "P6 the end that is told goes back: from {before}, {row:?} {route:?}"
+                );
+            }
+        }
+        Some(())
+    }
+}

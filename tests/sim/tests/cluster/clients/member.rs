@@ -1,0 +1,75 @@
+//! Members of a group, as the lives of groups have them, led to whichever broker is their coordinator.
+
+use broker::coordinators::partition_of;
+use sim::groups::member::{Member, Speech, fetch_all, offsets_of};
+use sim::groups::{GROUP, is_at_rest};
+use sim::operator::Heard;
+use sim::queue::MS;
+
+use super::{Client, TIMEOUT_MS};
+
+impl Client {
+    /// Stays until the life ends and the group has come to rest.
+    pub(super) async fn take_part(&mut self) {
+        let place = self.world().members.len();
+        self.world().members.push(Member::new(self.me, Speech::Eager, 5, false));
+        let mut disturbed_at = 0;
+        loop {
+            let broker = self.coordinator(0, GROUP).await;
+            let (led_in, found_at) = (self.coordinates_in(broker), self.now());
+            loop {
+                let heard = self.hear(self.now() + 1_000 * MS).await;
+                let (now, goes_on) = (self.now(), self.goes_on());
+                let may_be_stale = led_in.is_none() || led_in != self.coordinates_in(broker);
+                let mut world = self.world.borrow_mut();
+                let (cx, book, members) = &mut world.cx(self.me, broker);
+                if !goes_on && is_at_rest(members) {
+                    return;
+                }
+                book.may_be_stale = may_be_stale;
+                let member = &mut members[place];
+                let is_idle = !member.is_wanted() || member.paused_until > now;
+                let is_cut_off = member.is_cut_off(now, TIMEOUT_MS) && now > found_at + 1_500 * MS;
+                if std::mem::take(&mut member.is_misled)
+                    || is_cut_off && (!is_idle || now > found_at + 5_000 * MS)
+                {
+                    member.forget(cx, book);
+                    break;
+                }
+                if goes_on && disturbed_at <= now {
+                    disturbed_at = now + self.rng.below(40_000 * MS);
+                    member.is_disturbed(cx, book);
+                }
+                match heard {
+                    Heard::Timer => member.wakes(cx, book),
+                    Heard::Bytes(conn, bytes) => member.hears(cx, book, conn, &bytes),
+                    Heard::Gone(conn) => member.loses(cx, book, conn),
+                }
+                member.take_gained();
+                if let Some(news) = member.take_news() {
+                    world.cluster.audit.say(format_args!("member at {broker} {news}"));
+                }
+            }
+            self.back_off().await;
+        }
+    }
+
+    /// The epoch in which a broker is the group's coordinator, if it truly is.
+    fn coordinates_in(&self, broker: i32) -> Option<i32> {
+        let world = self.world();
+        let partitions = &world.cluster.audit.image.topic_named("__consumer_offsets")?.partitions;
+        let state = partitions.get(&partition_of(GROUP, partitions.len() as i32))?;
+        (state.leader.0 == broker).then_some(state.leader_epoch.0)
+    }
+
+    /// Nothing that members have committed is lost.
+    pub async fn check_group_offsets(&mut self) {
+        let (asked_at, request) = (self.now(), fetch_all());
+        let told = self
+            .insist((0, GROUP), 9, &request, true, |it| (it.groups[0].error_code, offsets_of(&it.groups[0])));
+        let (told, now) = (told.await.expect("offsets are told"), self.now());
+        let book = &mut self.world().book;
+        book.may_be_stale = false;
+        told.into_iter().for_each(|(part, offset)| book.finds(part, offset, (asked_at, now)));
+    }
+}

@@ -1,0 +1,341 @@
+//! The clients of a cluster, and the library that they share: metadata, a connection to each broker, timeouts.
+//!
+//! A client is straight-line code that waits for answers: a future that `life` polls whenever something has reached it. It finds its
+//! brokers by what it is told on the wire; the audit is asked only whether an answer is right.
+
+mod admin;
+mod member;
+mod producer;
+mod reader;
+mod transactions;
+
+use std::cell::{RefCell, RefMut};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::future::poll_fn;
+use std::rc::Rc;
+use std::task::Poll;
+
+use broker::mesh::PartitionKey;
+use protocol::client::find_coordinator::FindCoordinatorRequest;
+use protocol::client::metadata::MetadataRequest;
+use protocol::{ErrorCode, Message, PartitionIndex, Reader, Request, Rng};
+use sim::client::{Cx, Door, Link, Up};
+use sim::groups::TOPICS;
+use sim::groups::book::Book;
+use sim::groups::member::Member;
+use sim::model::Model;
+use sim::notes::{self, Notes, Verdict};
+use sim::operator::Heard;
+use sim::queue::{MS, Thing};
+
+use crate::cluster::Cluster;
+use crate::plan::{Weather, Work, pick};
+
+/// The topic that keeps all its records; the history is about it.
+pub const KEPT: &str = TOPICS[0].0;
+/// The one of which records are deleted.
+pub const TRIMMED: &str = TOPICS[1].0;
+/// The one without promises: `acks=1`, unclean elections, and it is deleted and made again.
+pub const LOOSE: &str = "loose";
+/// `min.insync.replicas` of all others.
+pub const MIN_ISR: usize = 2;
+/// How long a broker may make a request wait, and how long a client waits for the answer.
+const WAIT_MS: i32 = 2_000;
+const TIMEOUT_MS: u64 = 3_000;
+
+/// The cluster, and what its clients have together.
+pub struct World {
+    pub cluster: Cluster,
+    pub notes: Notes,
+    pub book: Book,
+    pub members: Vec<Member>,
+    /// What has reached each client.
+    pub inboxes: Vec<VecDeque<Heard>>,
+    /// When faults come, from the first to the last.
+    pub faults_at: Vec<u64>,
+    /// Clients begin nothing new from then on.
+    pub ends_at: u64,
+    /// Those that were given to producers without transactions.
+    producer_ids: BTreeSet<i64>,
+    /// Nobody looks at it: it is of the clients of a single node.
+    model: Model,
+}
+
+/// Where a partition is, as a client was told.
+#[derive(Clone, Debug)]
+struct Route {
+    key: PartitionKey,
+    leader: i32,
+    epoch: i32,
+    replicas: Vec<i32>,
+}
+
+/// See the module's comment.
+pub struct Client {
+    world: Rc<RefCell<World>>,
+    me: usize,
+    rng: Rng,
+    /// By broker.
+    links: Vec<Link<()>>,
+    routes: BTreeMap<(&'static str, i32), Route>,
+    /// Something has gone wrong since metadata was asked for.
+    is_stale: bool,
+    /// By the type of their key.
+    coordinators: [Option<i32>; 2],
+    timer_at: u64,
+}
+
+pub fn partitions_of(topic: &str) -> i32 {
+    TOPICS.iter().find(|(name, _)| *name == topic).map_or(1, |(_, count)| *count)
+}
+
+/// What an error asks for, with those that only a cluster has.
+fn judge(code: i16) -> Verdict {
+    match notes::code(code) {
+        ErrorCode::NotEnoughReplicasAfterAppend
+        | ErrorCode::FencedLeaderEpoch
+        | ErrorCode::UnknownLeaderEpoch
+        | ErrorCode::UnknownTopicId
+        | ErrorCode::OffsetNotAvailable
+        | ErrorCode::UnstableOffsetCommit => Verdict::Again,
+        code => notes::judge(code),
+    }
+}
+
+impl World {
+    pub fn new(cluster: Cluster) -> Self {
+        let mut book = Book::default();
+        book.held_ms_max = 120_000;
+        Self {
+            cluster,
+            notes: Notes::default(),
+            book,
+            members: Vec::new(),
+            inboxes: Vec::new(),
+            faults_at: Vec::new(),
+            ends_at: u64::MAX,
+            producer_ids: BTreeSet::new(),
+            model: Model::default(),
+        }
+    }
+
+    /// What a client uses to speak to a broker, and what members of the group use besides.
+    fn cx(&mut self, me: usize, broker: i32) -> (Cx<'_>, &mut Book, &mut [Member]) {
+        let Cluster { queue, net, rng, hosts, .. } = &mut self.cluster;
+        let node = hosts.get(broker as usize).and_then(|host| host.node.as_ref());
+        let up = node.map(|node| Up { run: node.run, shards: node.shards(), ready: true });
+        (
+            Cx { queue, net, model: &mut self.model, rng, up, draining: false, me },
+            &mut self.book,
+            &mut self.members,
+        )
+    }
+}
+
+impl Client {
+    pub fn new(shared: &Rc<RefCell<World>>) -> Self {
+        let mut world = shared.borrow_mut();
+        world.inboxes.push(VecDeque::new());
+        Self {
+            world: Rc::clone(shared),
+            me: world.inboxes.len() - 1,
+            rng: Rng::new(world.cluster.rng.next_u64()),
+            links: world.cluster.hosts.iter().map(|_| Link::default()).collect(),
+            routes: BTreeMap::new(),
+            is_stale: true,
+            coordinators: [None; 2],
+            timer_at: 0,
+        }
+    }
+
+    /// Works until the life ends and nothing is owed to it.
+    pub async fn work(mut self, work: Work) {
+        match work {
+            Work::Produce(topic) => self.produce(topic).await,
+            Work::Read(topic) => self.read(topic).await,
+            Work::Transact(id) => self.transact(id).await,
+            Work::Member => self.take_part().await,
+            Work::Administer(kinds) => self.administer(kinds).await,
+        }
+    }
+
+    fn world(&self) -> RefMut<'_, World> {
+        self.world.borrow_mut()
+    }
+
+    fn now(&self) -> u64 {
+        self.world().cluster.queue.now()
+    }
+
+    fn goes_on(&self) -> bool {
+        self.now() < self.world().ends_at
+    }
+
+    fn say(&self, what: std::fmt::Arguments<'_>) {
+        self.world().cluster.audit.whisper(format_args!("client {} {what}", self.me));
+    }
+
+    fn mark(&self, what: &'static str) {
+        self.world().cluster.audit.mark(what);
+    }
+
+    /// The next thing that reaches it: its timer by `until` at the latest.
+    async fn hear(&mut self, until: u64) -> Heard {
+        if self.timer_at <= self.now() || until < self.timer_at {
+            self.timer_at = until;
+            self.world().cluster.queue.push(until, Thing::Timer(self.me));
+        }
+        let heard =
+            poll_fn(|_| self.world().inboxes[self.me].pop_front().map_or(Poll::Pending, Poll::Ready)).await;
+        for link in &mut self.links {
+            match &heard {
+                Heard::Timer => {}
+                Heard::Bytes(conn, bytes) => link.feed(*conn, bytes),
+                Heard::Gone(conn) => drop(link.gone(*conn)),
+            }
+        }
+        heard
+    }
+
+    async fn sleep(&mut self, ms_max: u64) {
+        let until = self.now() + self.rng.below(ms_max * MS);
+        self.sleep_until(until).await;
+    }
+
+    async fn sleep_until(&mut self, until: u64) {
+        while self.now() < until {
+            self.hear(until).await;
+        }
+    }
+
+    /// Rests between two pieces of work: up to so long around a fault, and longer between faults.
+    async fn pause(&mut self, ms_max: u64) {
+        let now = self.now();
+        let (busy_at, factor) = {
+            let world = self.world();
+            let next = world.faults_at.iter().find(|at| **at + 200 * MS > now);
+            let factor = if world.cluster.plan.weather == Weather::Rough { 15 } else { 500 };
+            (next.map_or(world.ends_at, |at| at - 150 * MS), factor)
+        };
+        let until = busy_at.min(now + self.rng.below(factor * ms_max * MS));
+        self.sleep_until(until).await;
+        self.sleep(ms_max).await;
+    }
+
+    /// Something has gone wrong: waits, and believes no longer in what it was told.
+    async fn back_off(&mut self) {
+        (self.is_stale, self.coordinators) = (true, [None; 2]);
+        let is_rough = self.world().cluster.plan.weather == Weather::Rough;
+        self.sleep(if is_rough { 400 } else { 2_000 }).await;
+    }
+
+    fn send<'m, Q: Request<'m>>(&mut self, broker: i32, version: i16, request: &Q) {
+        let mut world = self.world.borrow_mut();
+        let (link, (cx, ..)) = (&mut self.links[broker as usize], &mut world.cx(self.me, broker));
+        if link.connect_to(cx, Door::Broker) {
+            link.send(cx, version, request, 0, Some(()));
+        }
+    }
+
+    /// The body of the next answer of a broker, unless the connection breaks or is given up.
+    async fn receive(&mut self, broker: i32) -> Option<Vec<u8>> {
+        let until = self.now() + TIMEOUT_MS * MS;
+        while self.links[broker as usize].in_flight() > 0 && self.now() < until {
+            if let Some((_, body, ())) = self.links[broker as usize].next_answer() {
+                return Some(body);
+            }
+            self.hear(until).await;
+        }
+        self.say(format_args!("hears nothing from {broker}"));
+        self.links[broker as usize].hang_up(&mut self.world.borrow_mut().cx(self.me, broker).0);
+        None
+    }
+
+    async fn ask<'m, Q: Request<'m>, T>(
+        &mut self,
+        broker: i32,
+        version: i16,
+        request: &Q,
+        read: impl for<'a> FnOnce(&mut Self, Q::Response<'a>) -> T,
+    ) -> Option<T> {
+        self.send(broker, version, request);
+        let body = self.receive(broker).await?;
+        Some(read(self, Message::decode(&mut Reader::new(&body), version).expect("a sound answer")))
+    }
+
+    fn any_broker(&mut self) -> i32 {
+        pick(&mut self.rng, &self.world.borrow().cluster.plan.brokers)
+    }
+
+    /// Where a partition is, if it is said to have a leader. Older epochs than one that it knows are not believed (KIP-320).
+    async fn route(&mut self, topic: &'static str, partition: i32) -> Option<Route> {
+        if std::mem::take(&mut self.is_stale) {
+            let (broker, request) =
+                (self.any_broker(), MetadataRequest { topics: None, ..Default::default() });
+            self.ask(broker, 12, &request, |client, answer| {
+                for name in [KEPT, TRIMMED, LOOSE] {
+                    let Some(told) = answer.topics.iter().find(|told| told.name.as_deref() == Some(name))
+                    else {
+                        continue;
+                    };
+                    for row in &told.partitions {
+                        let key = PartitionKey {
+                            topic: told.topic_id,
+                            partition: PartitionIndex(row.partition_index),
+                        };
+                        let (leader, epoch, replicas) =
+                            (row.leader_id, row.leader_epoch, row.replica_nodes.clone());
+                        let place = (name, row.partition_index);
+                        if client.routes.get(&place).is_none_or(|old| old.key != key || old.epoch <= epoch) {
+                            client.routes.insert(place, Route { key, leader, epoch, replicas });
+                        }
+                    }
+                }
+            })
+            .await;
+        }
+        self.routes.get(&(topic, partition)).filter(|route| route.leader >= 0).cloned()
+    }
+
+    /// The coordinator of its group (0) or of its transactional id (1).
+    async fn coordinator(&mut self, key_type: i8, key: &str) -> i32 {
+        let request =
+            FindCoordinatorRequest { key_type, coordinator_keys: vec![key.into()], ..Default::default() };
+        loop {
+            if let Some(known) = self.coordinators[key_type as usize] {
+                return known;
+            }
+            let broker = self.any_broker();
+            let told = self.ask(broker, 4, &request, |_, answer| {
+                (judge(answer.coordinators[0].error_code), answer.coordinators[0].node_id)
+            });
+            match told.await {
+                Some((Verdict::Good, id)) => self.coordinators[key_type as usize] = Some(id),
+                _ => self.back_off().await,
+            }
+        }
+    }
+
+    /// Asks a coordinator until it grants the request, or refuses it for good. `read` finds the error and what else is wanted.
+    async fn insist<'m, Q: Request<'m>, T>(
+        &mut self,
+        (key_type, key): (i8, &str),
+        version: i16,
+        request: &Q,
+        may_repeat: bool,
+        read: impl for<'a> Fn(Q::Response<'a>) -> (i16, T),
+    ) -> Option<T> {
+        loop {
+            let broker = self.coordinator(key_type, key).await;
+            let told = self.ask(broker, version, request, |_, answer| read(answer)).await;
+            let code = told.as_ref().map(|(code, _)| notes::code(*code));
+            self.say(format_args!("{:?} v{version} of {key} at {broker}: {code:?}", Q::KEY));
+            match told.map(|(code, told)| (judge(code), told)) {
+                Some((Verdict::Good, told)) => return Some(told),
+                Some((Verdict::Over, _)) => return None,
+                None if !may_repeat => return None,
+                Some((Verdict::Again, _)) | None => self.back_off().await,
+            }
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! Producers: idempotent, with `acks=all` and up to five batches of a partition in flight, which they send until they are acknowledged.
+//!
+//! What is acknowledged is in the partition's ledger by then, at that offset and with those bytes.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use history::{Event, Value};
+use protocol::client::init_producer_id::InitProducerIdRequest;
+use protocol::client::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
+use protocol::compress::Codec;
+use protocol::records::batch_crc;
+use protocol::{ErrorCode, ProducerEpoch, ProducerId, Reader};
+use sim::notes::{Verdict, code};
+use sim::payload::pack;
+
+use super::{Client, KEPT, LOOSE, Route, WAIT_MS, judge, partitions_of};
+use crate::plan::{below_any, pick};
+
+/// A producer in one of its epochs.
+pub struct Writer {
+    pub topic: &'static str,
+    pub id: i64,
+    pub epoch: i16,
+    /// Of Produce.
+    pub version: i16,
+    /// The transactional id, and the number of the transaction in the history.
+    pub transaction: Option<(String, u32)>,
+    /// The next of each partition.
+    sequences: BTreeMap<i32, i32>,
+}
+
+struct Batch {
+    values: Vec<Value>,
+    bytes: Vec<u8>,
+}
+
+impl Writer {
+    pub fn new(topic: &'static str, (id, epoch): (i64, i16), version: i16) -> Self {
+        Self { topic, id, epoch, version, transaction: None, sequences: BTreeMap::new() }
+    }
+}
+
+impl Client {
+    pub(super) async fn produce(&mut self, topic: &'static str) {
+        while self.goes_on() {
+            let id = if topic == LOOSE { (-1, -1) } else { (self.producer_id().await, 0) };
+            let mut writer = Writer::new(topic, id, pick(&mut self.rng, &[9, 12, 13]));
+            while self.goes_on() && !self.rng.one_in(100) {
+                let partition = self.rng.below(partitions_of(topic) as u64) as i32;
+                if let Err(code) = self.write(&mut writer, partition).await {
+                    // A replica that has begun behind deleted records knows less of their producers.
+                    assert!(
+                        topic != KEPT,
+                        "T1 a producer is refused for good: {code:?} in {topic}-{partition}"
+                    );
+                    break;
+                }
+                self.pause(40).await;
+            }
+        }
+    }
+
+    async fn producer_id(&mut self) -> i64 {
+        let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
+        loop {
+            let broker = self.any_broker();
+            let told =
+                self.ask(broker, 4, &request, |_, answer| (judge(answer.error_code), answer.producer_id));
+            if let Some((Verdict::Good, id)) = told.await {
+                assert!(self.world().producer_ids.insert(id), "T8 a producer id is given out twice: {id}");
+                return id;
+            }
+            self.back_off().await;
+        }
+    }
+
+    /// Writes some batches to a partition, or says why that cannot be.
+    pub(super) async fn write(&mut self, writer: &mut Writer, partition: i32) -> Result<(), ErrorCode> {
+        // Any sequence is taken from a producer of whom nothing is known, so its first batch goes alone.
+        let is_known = writer.sequences.contains_key(&partition);
+        let more = if is_known { below_any(&mut self.rng, &[1, 5]) } else { 0 };
+        let mut batches: VecDeque<_> = (0..=more).map(|_| self.batch(writer, partition)).collect();
+        loop {
+            if let Some(route) = self.route(writer.topic, partition).await {
+                self.try_write(writer, &route, &mut batches).await?;
+            }
+            if batches.is_empty() {
+                return Ok(());
+            }
+            self.back_off().await;
+            if writer.topic == LOOSE {
+                return Ok(());
+            }
+        }
+    }
+
+    fn batch(&mut self, writer: &mut Writer, partition: i32) -> Batch {
+        let mut world = self.world.borrow_mut();
+        let values: Vec<Value> = (0..=self.rng.below(3)).map(|_| world.notes.next_value()).collect();
+        let (producer, transaction) =
+            (self.me as u32, writer.transaction.as_ref().map(|(_, number)| *number));
+        if writer.topic == KEPT {
+            let write = |value: &Value| Event::Write {
+                value: *value,
+                partition: partition as u32,
+                producer,
+                transaction,
+            };
+            world.notes.events.extend(values.iter().map(write));
+        }
+        let next = writer.sequences.entry(partition).or_default();
+        let sequence = if writer.id < 0 { -1 } else { *next };
+        *next += values.len() as i32;
+        let records = values.iter().map(|value| (*value, (value % 90) as usize));
+        let codec = if self.rng.one_in(20) { Codec::Snappy } else { Codec::None };
+        let bytes = pack(records, world.cluster.queue.clocks().wall, codec, |builder| {
+            builder
+                .producer(ProducerId(writer.id), ProducerEpoch(writer.epoch), sequence)
+                .transactional(transaction.is_some())
+        });
+        Batch { values, bytes }
+    }
+
+    /// Sends all of them at once, and keeps those from the first on that is not acknowledged.
+    async fn try_write(
+        &mut self,
+        writer: &Writer,
+        route: &Route,
+        batches: &mut VecDeque<Batch>,
+    ) -> Result<(), ErrorCode> {
+        let (topic, key) = (writer.topic, route.key);
+        let committed_end = self.world().cluster.audit.committed_end(key);
+        for batch in batches.iter() {
+            let records =
+                PartitionProduceData { index: key.partition.0, records: Some(batch.bytes[..].into()) };
+            let request = ProduceRequest {
+                transactional_id: writer.transaction.as_ref().map(|(id, _)| id.into()),
+                acks: if topic == LOOSE { 1 } else { -1 },
+                timeout_ms: WAIT_MS,
+                topic_data: vec![TopicProduceData {
+                    name: topic.into(),
+                    topic_id: key.topic,
+                    partition_data: vec![records],
+                }],
+            };
+            self.send(route.leader, writer.version, &request);
+        }
+        let mut failure = None;
+        for _ in 0..batches.len() {
+            let Some(body) = self.receive(route.leader).await else { break };
+            let answer =
+                ProduceResponse::decode(&mut Reader::new(&body), writer.version).expect("a sound answer");
+            let row = &answer.responses[0].partition_responses[0];
+            let (error, base) = (code(row.error_code), row.base_offset);
+            let at = format_args!(
+                "{topic}-{} at {} as {}/{}: {error:?} {base}",
+                key.partition, route.leader, writer.id, writer.epoch
+            );
+            self.say(format_args!("produces to {at}"));
+            failure = failure.or((!error.is_none()).then_some(error));
+            let Some(batch) = batches.pop_front_if(|_| failure.is_none()).filter(|_| topic != LOOSE) else {
+                continue;
+            };
+            let committed =
+                self.world().cluster.audit.committed(key, base).map(|entry| (entry.base, entry.crc));
+            assert_eq!(
+                committed,
+                Some((base, batch_crc(&batch.bytes))),
+                "P1 what is acknowledged is not committed: {at}"
+            );
+            self.mark(if base < committed_end {
+                "a batch is sent again and known"
+            } else {
+                "a batch is acknowledged"
+            });
+            if topic == KEPT {
+                let written =
+                    (base..).zip(batch.values).map(|(offset, value)| Event::Written { value, offset });
+                self.world().notes.events.extend(written);
+            }
+        }
+        failure.filter(|error| judge(error.code()) == Verdict::Over).map_or(Ok(()), Err)
+    }
+}

@@ -1,0 +1,167 @@
+//! Producers with transactions, of both protocols: over several brokers, with offsets of a group, fenced by others of their id, and
+//! now and then gone in the middle.
+//!
+//! Invariant: an event stands in the history before its request is sent, or after its answer has come.
+
+use history::{Decision, Event};
+use protocol::client::add_offsets_to_txn::AddOffsetsToTxnRequest;
+use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic};
+use protocol::client::end_txn::EndTxnRequest;
+use protocol::client::init_producer_id::InitProducerIdRequest;
+use protocol::client::txn_offset_commit::{
+    TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+};
+use sim::groups::member::fetch_all;
+use sim::notes::Protocol;
+
+use super::producer::Writer;
+use super::{Client, KEPT, partitions_of};
+use crate::plan::pick;
+
+impl Client {
+    pub(super) async fn transact(&mut self, id: u64) {
+        let id = format!("x{id}");
+        while self.goes_on() {
+            let request = InitProducerIdRequest {
+                transactional_id: Some(id.as_str().into()),
+                transaction_timeout_ms: pick(&mut self.rng, &[1_000, 5_000, 10_000]),
+                ..Default::default()
+            };
+            let told = self.insist((1, &id), 5, &request, true, |it| {
+                (it.error_code, (it.producer_id, it.producer_epoch))
+            });
+            if let Some(identity) = told.await {
+                let (protocol, version) = pick(
+                    &mut self.rng,
+                    &[(Protocol::First, 11), (Protocol::Second, 12), (Protocol::Second, 13)],
+                );
+                let mut writer = Writer::new(KEPT, identity, version);
+                while self.goes_on() && self.transaction(&id, protocol, &mut writer).await.is_some() {
+                    self.pause(100).await;
+                }
+            }
+            // Whoever has fenced it has some time before it is fenced in turn.
+            self.pause(1_000).await;
+        }
+    }
+
+    /// `None` where the producer has to take its id anew.
+    async fn transaction(&mut self, id: &str, protocol: Protocol, writer: &mut Writer) -> Option<()> {
+        let transaction = self.world().notes.begin();
+        writer.transaction = Some((id.to_owned(), transaction));
+        for _ in 0..=self.rng.below(3) {
+            let partition = self.rng.below(partitions_of(KEPT) as u64) as i32;
+            // Some clients forget it; what they write must be refused (KIP-890).
+            if protocol == Protocol::First && !self.rng.one_in(30) {
+                self.add_partition(id, writer, partition).await?;
+            }
+            self.write(writer, partition).await.ok()?;
+        }
+        if self.rng.one_in(2) {
+            self.commit_offset(id, protocol, writer, transaction).await?;
+        }
+        if self.rng.one_in(30) {
+            return None;
+        }
+        let decision = if self.rng.one_in(4) { Decision::Abort } else { Decision::Commit };
+        self.world().notes.events.push(Event::End { transaction, decision });
+        let request = EndTxnRequest {
+            transactional_id: id.into(),
+            producer_id: writer.id,
+            producer_epoch: writer.epoch,
+            committed: decision == Decision::Commit,
+        };
+        let is_second = protocol == Protocol::Second;
+        let version = if is_second { 5 } else { 4 };
+        self.say(format_args!("ends {transaction} as {}/{}: {decision:?}", writer.id, writer.epoch));
+        let told = self.insist((1, id), version, &request, is_second, |it| {
+            (it.error_code, (it.producer_id, it.producer_epoch))
+        });
+        let identity = told.await?;
+        self.world().notes.events.push(Event::Ended { transaction, decision });
+        self.mark("a transaction ends");
+        if is_second {
+            *writer = Writer::new(KEPT, identity, writer.version);
+        }
+        Some(())
+    }
+
+    async fn add_partition(&mut self, id: &str, writer: &Writer, partition: i32) -> Option<()> {
+        let request = AddPartitionsToTxnRequest {
+            v3_and_below_transactional_id: id.into(),
+            v3_and_below_producer_id: writer.id,
+            v3_and_below_producer_epoch: writer.epoch,
+            v3_and_below_topics: vec![AddPartitionsToTxnTopic {
+                name: KEPT.into(),
+                partitions: vec![partition],
+            }],
+            ..Default::default()
+        };
+        self.insist((1, id), 3, &request, true, |answer| {
+            (answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code, ())
+        })
+        .await
+    }
+
+    /// The offset is the number of the transaction.
+    async fn commit_offset(
+        &mut self,
+        id: &str,
+        protocol: Protocol,
+        writer: &Writer,
+        number: u32,
+    ) -> Option<()> {
+        let (group, producer_id, producer_epoch) = (format!("g{}", self.me), writer.id, writer.epoch);
+        let is_second = protocol == Protocol::Second;
+        if !is_second {
+            let request = AddOffsetsToTxnRequest {
+                transactional_id: id.into(),
+                producer_id,
+                producer_epoch,
+                group_id: group.as_str().into(),
+            };
+            self.insist((1, id), 3, &request, true, |answer| (answer.error_code, ())).await?;
+        }
+        let partitions =
+            vec![TxnOffsetCommitRequestPartition { committed_offset: number.into(), ..Default::default() }];
+        let request = TxnOffsetCommitRequest {
+            transactional_id: id.into(),
+            group_id: group.as_str().into(),
+            producer_id,
+            producer_epoch,
+            topics: vec![TxnOffsetCommitRequestTopic { name: KEPT.into(), partitions, ..Default::default() }],
+            ..Default::default()
+        };
+        let version = if is_second { 5 } else { 4 };
+        self.insist((0, &group), version, &request, is_second, |it| {
+            (it.topics[0].partitions[0].error_code, ())
+        })
+        .await?;
+        self.world().notes.has_offset(self.me as u32, number);
+        Some(())
+    }
+
+    /// The group of each client has the offset of its last transaction that holds.
+    pub async fn check_transactional_offsets(&mut self) {
+        for client in 0..self.me as u32 {
+            let (group, mut request) = (format!("g{client}"), fetch_all());
+            (request.groups[0].group_id, request.require_stable) = (group.clone().into(), true);
+            self.coordinators = [None; 2];
+            let told = self.insist((0, &group), 9, &request, true, |answer| {
+                let row = answer.groups[0]
+                    .topics
+                    .iter()
+                    .find(|topic| topic.name == KEPT)
+                    .map(|topic| &topic.partitions[0]);
+                row.map_or((answer.groups[0].error_code, -1), |row| (row.error_code, row.committed_offset))
+            });
+            let told = told.await;
+            let expected = self.world().notes.offset_of(client).unwrap_or(-1);
+            assert_eq!(
+                told,
+                Some(expected),
+                "T2 a group has not the offset of its last transaction: {group}"
+            );
+        }
+    }
+}

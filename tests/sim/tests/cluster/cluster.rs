@@ -1,0 +1,273 @@
+//! The machines of a cluster and all that lies between them: starts and ends their nodes, hands them what happens, and has every
+//! turn audited.
+//!
+//! Runs are counted over all machines, so the number of a run says whose a thing in the queue is.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use protocol::{Map, Rng};
+use sim::assemble::Shape;
+use sim::clock::Clock;
+use sim::dice::Dice;
+use sim::disk::{Crash, SimDisk};
+use sim::net::Net;
+use sim::node::{Cast, RunningNode};
+use sim::operator::Heard;
+use sim::queue::{MS, Queue, Thing};
+use sim::trace::Trace;
+
+use crate::audit::Audit;
+use crate::plan::{Cue, Fault, Plan, pick};
+use crate::wires::{Dial, Way, Wires};
+
+/// What the last end of a node may have cost it, until it is in sync again.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Health {
+    Whole,
+    /// It has lost nothing, but the controller cannot know that.
+    Killed,
+    /// It may have lost records.
+    Lossy,
+}
+
+/// A machine.
+pub struct Host {
+    pub shape: Shape,
+    pub disk: SimDisk,
+    pub clock: Clock,
+    pub node: Option<RunningNode>,
+    pub health: Health,
+    /// How the run ends that a fault has doomed, and how long the node stays away then.
+    pub doom: Option<(Crash, u64)>,
+    pub is_stopping: bool,
+    /// Without power it does not even refuse connections.
+    pub is_dark: bool,
+    system_run: u32,
+}
+
+/// What the cluster has put off.
+pub enum Step {
+    Boot(usize),
+    Fault(Fault),
+    /// The run is killed, if it still goes on.
+    Kill(u32),
+    /// The disk of a machine has room and is fast again.
+    MendDisk(usize),
+    Dial(Dial),
+    /// What was held up on a connection is sent again.
+    Resend(usize, Way),
+}
+
+/// See the module's comment.
+pub struct Cluster {
+    pub plan: Plan,
+    pub rng: Rng,
+    pub queue: Queue,
+    pub net: Net,
+    pub wires: Wires,
+    pub hosts: Vec<Host>,
+    pub audit: Audit,
+    /// What has reached clients.
+    pub heard: VecDeque<(usize, Heard)>,
+    /// Faults that wait for their moment.
+    pub armed: Vec<(Cue, Fault)>,
+    /// Faults that have met something.
+    pub faults_count: u64,
+    pub turns: u64,
+    pub trace: Trace,
+    /// The machine of each run, from run 1 on.
+    runs: Vec<usize>,
+    steps: Map<usize, Step>,
+    steps_count: usize,
+}
+
+/// How often rare things have happened.
+pub type Marks = BTreeMap<&'static str, u64>;
+
+impl Cluster {
+    /// Machines that start their nodes as soon as time passes.
+    pub fn new(plan: Plan) -> Self {
+        let mut rng = Rng::new(!plan.seed);
+        let host = |shape: &Shape| Host {
+            shape: shape.clone(),
+            disk: SimDisk::new(rng.next_u64()),
+            clock: Clock { drift_ppm: rng.below(2_001) as i64 - 1_000, ahead_ms: rng.below(200) as i64 },
+            node: None,
+            health: Health::Whole,
+            doom: None,
+            is_stopping: false,
+            is_dark: false,
+            system_run: 1,
+        };
+        let hosts = plan.nodes.iter().map(host).collect();
+        let mut net = Net::new(Dice::new(Rng::new(rng.next_u64())));
+        net.latency_max = pick(&mut rng, &[MS / 5, 2 * MS, 15 * MS]);
+        let mut cluster = Self {
+            audit: Audit::new(&plan),
+            plan,
+            rng,
+            queue: Queue::default(),
+            net,
+            wires: Wires::default(),
+            hosts,
+            heard: VecDeque::new(),
+            armed: Vec::new(),
+            faults_count: 0,
+            turns: 0,
+            trace: Trace::default(),
+            runs: Vec::new(),
+            steps: Map::default(),
+            steps_count: 0,
+        };
+        for host in 0..cluster.hosts.len() {
+            let ms = cluster.rng.below(500);
+            cluster.after(ms * MS, Step::Boot(host));
+        }
+        cluster
+    }
+
+    /// Puts something off for so many nanoseconds.
+    pub fn after(&mut self, time: u64, step: Step) {
+        self.steps_count += 1;
+        self.steps.insert(self.steps_count, step);
+        self.queue.push(self.queue.now() + time, Thing::Fault(self.steps_count));
+    }
+
+    pub fn host_of(&self, run: u32) -> usize {
+        self.runs[run as usize - 1]
+    }
+
+    pub fn is_running(&self, run: u32) -> bool {
+        self.hosts[self.host_of(run)].runs(run)
+    }
+
+    /// Lets things happen until a client hears something, or until the time is over.
+    pub fn next(&mut self, limit: u64) -> Option<(usize, Heard)> {
+        while self.heard.is_empty() {
+            let Self { queue, hosts, runs, .. } = self;
+            let Some((run, thing)) = queue.pop_of(|run| hosts[runs[run as usize - 1]].runs(run), limit)
+            else {
+                queue.pass_until(limit);
+                break;
+            };
+            self.audit.now = self.queue.now();
+            match thing {
+                Thing::Timer(client) => return Some((client, Heard::Timer)),
+                Thing::Fault(number) => self.step(number),
+                Thing::Opened(conn, _) | Thing::Frame(conn, _) | Thing::Hangup(conn) => {
+                    self.carry(conn, Way::Up, thing)
+                }
+                Thing::Bytes(conn, _) | Thing::Gone(conn) => self.carry(conn, Way::Down, thing),
+                thing => self.happens(run, thing),
+            }
+        }
+        self.heard.pop_front()
+    }
+
+    fn step(&mut self, number: usize) {
+        match self.steps.remove(&number).expect("each is taken once") {
+            Step::Boot(host) => self.boot(host),
+            Step::Fault(fault) => self.fault(fault),
+            Step::Kill(run) if self.is_running(run) => self.crash(self.host_of(run)),
+            Step::Kill(_) => {}
+            Step::MendDisk(host) => self.mend_disk(host),
+            Step::Dial(dial) => self.dial(dial),
+            Step::Resend(conn, way) => self.resend(conn, way),
+        }
+    }
+
+    /// Something happens to a run, if it still goes on.
+    pub fn happens(&mut self, run: u32, thing: Thing) {
+        let number = self.host_of(run);
+        let host = &mut self.hosts[number];
+        let Some(node) = host.node.as_mut().filter(|node| node.run == run) else { return };
+        let (core, turns) = (if let Thing::Turn(core) = thing { core } else { 0 }, node.turns);
+        node.happens(&mut self.queue, &mut self.net, thing);
+        let has_ended = host.disk.is_stopped() || node.fatal.is_some();
+        if let Some(why) = &node.fatal {
+            let has_reason = host.disk.is_stopped() || host.disk.faults_met() > 0;
+            assert!(has_reason, "a node gives up though its disk is whole: {number}, {why}");
+            self.audit.say(format_args!("node {number} gives up: {why}"));
+        }
+        let has_stopped = host.is_stopping && node.is_stopped();
+        if node.turns > turns {
+            self.turns += 1;
+            let outgoing = node.outgoing.replace(Vec::new());
+            self.audit.turn(&self.hosts, number, core);
+            for (core, effect) in outgoing.into_iter().flatten() {
+                self.perform(run, core, effect);
+            }
+            self.take_cues();
+        }
+        if has_ended {
+            self.crash(number);
+        } else if has_stopped {
+            let host = &self.hosts[number];
+            // Whatever goes wrong is left to the next start.
+            let _ = host.shape.release(&host.disk, host.system_run);
+            self.audit.mark("a clean stop");
+            self.end(number);
+        }
+    }
+
+    pub fn boot(&mut self, number: usize) {
+        let host = &mut self.hosts[number];
+        if host.node.is_some() {
+            return;
+        }
+        let now = host.clock.shows(&self.queue);
+        host.is_dark = false;
+        host.disk.heal();
+        host.disk.set_now(now.wall);
+        if self.rng.one_in(4) {
+            host.shape.shards = 1 + self.rng.below(3) as u16;
+        }
+        host.shape.format(&host.disk, &mut self.rng, now).expect("a healthy disk can be formatted");
+        let found = host.shape.identity(&host.disk, self.rng.next_u64(), host.system_run);
+        let (identity, is_clean) = found.unwrap_or_else(|why| panic!("a start is refused: {number}, {why}"));
+        self.audit
+            .say(format_args!("node {number} starts with {} shards, clean: {is_clean}", identity.shards));
+        self.runs.push(number);
+        let (run, dice) = (self.runs.len() as u32, Dice::new(Rng::new(self.rng.next_u64())));
+        let mut node = RunningNode::new(run, identity, Cast::Whole, host.disk.clone(), dice, &mut self.queue);
+        (node.clock, node.outgoing) = (host.clock, Some(Vec::new()));
+        node.detour_one_in = pick(&mut self.rng, &[0, 30, 3]);
+        node.pause_one_in = pick(&mut self.rng, &[0, 0, 0, 20]);
+        host.node = Some(node);
+        self.audit.cues.push((Cue::Starts, number));
+    }
+
+    /// The run ends without a clean stop.
+    pub fn crash(&mut self, number: usize) {
+        let host = &mut self.hosts[number];
+        host.health = host.health.max(Health::Killed);
+        self.end(number);
+    }
+
+    /// The run ends as it was doomed to, and the next one begins later.
+    pub fn end(&mut self, number: usize) {
+        let host = &mut self.hosts[number];
+        let Some(node) = host.node.take() else { return };
+        let ((crash, away_ms), run) = (host.doom.take().unwrap_or((Crash::Process, 500)), node.run);
+        self.audit.say(format_args!("node {number} is gone for {away_ms} ms: {crash:?}"));
+        self.audit.ends(number);
+        if host.disk.faults_met() == 0 && !host.disk.is_stopped() {
+            node.seen.errors.iter().for_each(|message| self.audit.mark(message));
+        }
+        self.trace.add(node.trace.digest());
+        self.trace.add(host.disk.digest());
+        host.disk.stop();
+        node.abandon();
+        host.disk.crash(crash);
+        (host.is_stopping, host.is_dark) = (false, crash == Crash::Machine);
+        host.system_run += u32::from(crash == Crash::Machine);
+        self.hang_up_all(run);
+        self.after((10 + away_ms) * MS, Step::Boot(number));
+    }
+}
+
+impl Host {
+    fn runs(&self, run: u32) -> bool {
+        self.node.as_ref().is_some_and(|node| node.run == run)
+    }
+}

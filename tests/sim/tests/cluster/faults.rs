@@ -1,0 +1,169 @@
+//! Does to a cluster what its plan says, as far as Kafka's promise goes; and ends all of it.
+//!
+//! The promise (KIP-966): with `min.insync.replicas=2` one replica may lose what it has not synced, as long as another one is known to
+//! have lost nothing. So while one broker may have lost records, no other one is killed, and the reverse. Where every write is synced a
+//! loss of power loses nothing. Everything else may meet any number of nodes at any time.
+
+use sim::disk::{Crash, SimDisk};
+use sim::faults::Reason;
+use sim::node::files::Hold;
+use sim::queue::MS;
+
+use crate::cluster::{Cluster, Health, Step};
+use crate::plan::{Fault, Harm, Target, below_any, pick};
+use crate::wires::{Obstacle, Way};
+
+/// How far a wall clock is off at most. Kafka refuses records that are an hour ahead.
+const AHEAD_MS_MAX: i64 = 1_500_000;
+
+impl Cluster {
+    pub fn fault(&mut self, fault: Fault) {
+        for (number, host) in self.hosts.iter_mut().enumerate() {
+            if host.doom.is_none() && self.audit.is_in_sync(number, host) {
+                host.health = Health::Whole;
+            }
+        }
+        let one = |number: Option<usize>| number.map_or(0..1, |number| number..number + 1);
+        let targets = match fault.target {
+            Target::Node(number) => one(Some(number)),
+            Target::Controller => one(self.audit.controller()),
+            Target::Leader(place) => one(self.audit.leader(place)),
+            Target::Next(cue) => return self.armed.push((cue, fault)),
+            Target::All => 0..self.hosts.len(),
+        };
+        let mut has_met = false;
+        for number in targets {
+            if self.hosts[number].node.is_some() {
+                let milder = [fault.harm, Harm::Crash(Crash::Process, 0), Harm::Freeze(None)];
+                let harm = milder.into_iter().find(|harm| self.admits(number, *harm));
+                self.harm(number, harm.expect("any node may freeze"), fault.for_ms);
+                has_met = true;
+            }
+        }
+        self.faults_count += u64::from(has_met);
+    }
+
+    /// Faults that have waited for what has just happened take their course.
+    pub fn take_cues(&mut self) {
+        self.audit.cues.dedup();
+        while let Some((cue, number)) = self.audit.cues.pop() {
+            if let Some(place) = self.armed.iter().position(|(awaited, _)| *awaited == cue) {
+                let fault = Fault { target: Target::Node(number), ..self.armed.remove(place).1 };
+                let delay = below_any(&mut self.rng, &[1, 5 * MS, 50 * MS, 400 * MS]);
+                self.after(delay, Step::Fault(fault));
+            }
+        }
+    }
+
+    /// Whether the promise still holds after that; if so, it is noted what it may cost the node.
+    fn admits(&mut self, number: usize, harm: Harm) -> bool {
+        let is_broker = |number: usize| self.plan.brokers.contains(&(number as i32));
+        let host = &self.hosts[number];
+        let cost = match harm {
+            Harm::Wipe if number < self.plan.voters.len() => return false,
+            Harm::Wipe | Harm::BrokenDisk(..) => Health::Lossy,
+            Harm::Crash(Crash::Machine, _) if !self.plan.is_synced => Health::Lossy,
+            Harm::Stop if host.node.as_ref().is_some_and(|node| node.ready && node.logs_open) => {
+                Health::Whole
+            }
+            Harm::Crash(..) | Harm::Stop | Harm::FullDisk => Health::Killed,
+            _ => Health::Whole,
+        };
+        let others = (0..self.hosts.len()).filter(|other| *other != number && is_broker(*other));
+        let worst = others.map(|other| self.hosts[other].health).max().unwrap_or(Health::Killed);
+        if is_broker(number) && cost.max(worst) == Health::Lossy && cost.min(worst) > Health::Whole {
+            return false;
+        }
+        self.hosts[number].health = host.health.max(cost);
+        true
+    }
+
+    fn harm(&mut self, number: usize, harm: Harm, ms: u64) {
+        self.audit.say(format_args!("FAULT node {number} for {ms} ms: {harm:?}"));
+        let until = self.queue.now() + ms * MS;
+        let host = &mut self.hosts[number];
+        let node = host.node.as_mut().expect("it was looked at");
+        let (run, mut dirs) = (node.run, host.shape.log_dirs());
+        dirs.push(host.shape.metadata_dir());
+        let dir = dirs.swap_remove(self.rng.below(dirs.len() as u64) as usize);
+        match harm {
+            Harm::Crash(crash, count) => {
+                host.doom = Some((crash, ms));
+                host.disk.stop_after(count);
+                self.after(count * 200 * MS, Step::Kill(run));
+            }
+            Harm::Stop if host.is_stopping => {}
+            Harm::Stop => {
+                host.doom.get_or_insert((Crash::Process, ms));
+                host.is_stopping = true;
+                node.stop(&mut self.queue);
+            }
+            Harm::Wipe => {
+                host.doom = Some((Crash::Machine, ms));
+                self.crash(number);
+                self.hosts[number].disk = SimDisk::new(self.rng.next_u64());
+                self.audit.mark("a broker with empty disks");
+            }
+            Harm::Freeze(Some(core)) => node.freeze(core % (node.shards() + 1), until),
+            Harm::Freeze(None) => (0..=node.shards()).for_each(|core| node.freeze(core, until)),
+            Harm::Partition(reach) => self.wires.obstacles.push((until, Obstacle::Partition(number, reach))),
+            Harm::Loss => self.wires.obstacles.push((until, Obstacle::Loss(number))),
+            Harm::Stall => {
+                for conn in self.some_connections(number) {
+                    let way = pick(&mut self.rng, &[Way::Up, Way::Down]);
+                    self.wires.obstacles.push((until, Obstacle::Stall(conn, way)));
+                }
+            }
+            Harm::Reset => {
+                for conn in self.some_connections(number) {
+                    self.net.cut(&mut self.queue, conn);
+                }
+            }
+            Harm::Jump(by_ms) => {
+                host.clock.ahead_ms = (host.clock.ahead_ms + by_ms).clamp(-AHEAD_MS_MAX, AHEAD_MS_MAX);
+                node.clock = host.clock;
+            }
+            Harm::SlowDisk => {
+                node.hold = Hold { appends: self.rng.one_in(2), syncs: true, ..Hold::default() };
+                self.after(ms * MS, Step::MendDisk(number));
+            }
+            Harm::FullDisk => {
+                host.disk.set_full(Some(dir));
+                self.after(ms * MS, Step::MendDisk(number));
+            }
+            Harm::BrokenDisk(kind, count) => {
+                host.doom.get_or_insert((Crash::Process, 100));
+                host.disk.fail(kind, dir, count, Reason::Broken);
+                self.after((1_000 + ms) * MS, Step::Kill(run));
+            }
+        }
+    }
+
+    fn some_connections(&mut self, host: usize) -> Vec<usize> {
+        let mut open = self.net.open_ones();
+        open.retain(|conn| self.ends_of(*conn).contains(&host) && self.rng.one_in(2));
+        open
+    }
+
+    pub fn mend_disk(&mut self, number: usize) {
+        let host = &mut self.hosts[number];
+        host.disk.set_full(None);
+        if let Some(node) = &mut host.node {
+            node.hold = Hold::default();
+            node.release(&mut self.queue);
+        }
+    }
+
+    /// The network is whole again and the clocks are set right, which is forward: timeouts of transactions go by them. What else is
+    /// wrong ends by itself.
+    pub fn heal(&mut self) {
+        self.audit.say(format_args!("FAULTS are over"));
+        self.wires.obstacles.clear();
+        for host in &mut self.hosts {
+            if self.plan.faults.iter().any(|fault| matches!(fault.harm, Harm::Jump(_))) {
+                host.clock.ahead_ms = AHEAD_MS_MAX;
+            }
+            host.node.iter_mut().for_each(|node| node.clock = host.clock);
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! One life of a cluster: it starts, its clients work while faults come, it is healed, comes to rest, and everything is read.
+
+use std::cell::RefCell;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::task::{Context, Waker};
+
+use sim::queue::{MS, Thing};
+
+use crate::clients::{Client, World};
+use crate::cluster::{Cluster, Marks, Step};
+use crate::plan::Plan;
+
+/// How long anything may take once no more faults come: the longest of them, and a minute beyond the longest timeout.
+const PATIENCE_MS: u64 = 150_000;
+/// Turns of a node at rest in a second: heartbeats, and fetches that come back empty.
+const IDLE_TURNS_MAX: u64 = 400;
+
+/// How a life went.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Report {
+    /// Of every turn, every answer and every operation on a disk.
+    pub digest: u64,
+    pub length_ms: u64,
+    pub faults: u64,
+    pub turns: u64,
+    pub marks: Marks,
+}
+
+struct Life {
+    world: Rc<RefCell<World>>,
+    /// By their numbers, until they are done.
+    clients: Vec<Option<Pin<Box<dyn Future<Output = ()>>>>>,
+}
+
+/// Panics where something does not hold.
+pub fn run(plan: &Plan) -> Report {
+    let cluster = Cluster::new(plan.clone());
+    cluster.audit.say(format_args!(
+        "brokers {:?}, clients {:?}, {:?}",
+        plan.brokers, plan.clients, plan.nodes[0].props
+    ));
+    let mut life = Life { world: Rc::new(RefCell::new(World::new(cluster))), clients: Vec::new() };
+    life.settle();
+    life.add(Client::make_topics);
+    life.settle();
+
+    life.schedule(plan);
+    plan.clients.iter().for_each(|work| life.add(|client| client.work(*work)));
+    life.pass(plan.length_ms);
+    life.world.borrow_mut().cluster.armed.clear();
+    // Those that have had their cue still come.
+    life.pass(500);
+    life.world.borrow_mut().cluster.heal();
+    life.settle();
+
+    life.check_idle();
+    life.add(async |mut client| {
+        client.drain().await;
+        client.check_group_offsets().await;
+        client.check_transactional_offsets().await;
+    });
+    life.settle();
+    life.end()
+}
+
+impl Life {
+    fn add<F: Future<Output = ()> + 'static>(&mut self, work: impl FnOnce(Client) -> F) {
+        self.world.borrow_mut().cluster.queue.push(0, Thing::Timer(self.clients.len()));
+        self.clients.push(Some(Box::pin(work(Client::new(&self.world)))));
+    }
+
+    fn schedule(&self, plan: &Plan) {
+        let mut world = self.world.borrow_mut();
+        let now = world.cluster.queue.now();
+        world.ends_at = now + plan.length_ms * MS;
+        for fault in &plan.faults {
+            world.faults_at.push(now + fault.at_ms * MS);
+            world.cluster.after(fault.at_ms * MS, Step::Fault(*fault));
+        }
+    }
+
+    fn pass(&mut self, ms: u64) {
+        let limit = self.world.borrow().cluster.queue.now() + ms * MS;
+        loop {
+            let Some((number, heard)) = self.world.borrow_mut().cluster.next(limit) else { return };
+            let Some(client) = &mut self.clients[number] else { continue };
+            self.world.borrow_mut().inboxes[number].push_back(heard);
+            if client.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready() {
+                self.clients[number] = None;
+            }
+        }
+    }
+
+    /// Lets time pass until the cluster is at rest and all clients are done.
+    fn settle(&mut self) {
+        const STEP_MS: u64 = 170;
+        for waited_ms in (0..).step_by(STEP_MS as usize) {
+            self.pass(STEP_MS);
+            let World { cluster, members, .. } = &*self.world.borrow();
+            let busy = self.clients.iter().position(Option::is_some);
+            let busy = busy.map(|number| format!("L3 a client is not done: {number}, {members:?}"));
+            let Some(unrest) = cluster.audit.unrest(&cluster.hosts).or(busy) else { return };
+            assert!(waited_ms < PATIENCE_MS, "{unrest}");
+        }
+    }
+
+    fn check_idle(&mut self) {
+        let before = self.world.borrow().cluster.turns;
+        self.pass(2_000);
+        let cluster = &self.world.borrow().cluster;
+        let turns = (cluster.turns - before) / 2 / cluster.hosts.len() as u64;
+        assert!(turns <= IDLE_TURNS_MAX, "L5 a cluster at rest is busy: {turns} turns of a node in a second");
+    }
+
+    fn end(self) -> Report {
+        let World { cluster, notes, book, .. } = &mut *self.world.borrow_mut();
+        cluster.audit.check_files(&cluster.hosts);
+        let found = history::check(&notes.events);
+        assert!(found.is_empty(), "T2 the history cannot be: {:?}", &found[..found.len().min(10)]);
+        (0..cluster.hosts.len()).for_each(|number| cluster.end(number));
+        let mut marks = std::mem::take(&mut cluster.audit.marks);
+        marks.insert("a member commits", book.commits);
+        Report {
+            digest: cluster.trace.digest(),
+            length_ms: cluster.queue.now() / MS,
+            faults: cluster.faults_count,
+            turns: cluster.turns,
+            marks,
+        }
+    }
+}

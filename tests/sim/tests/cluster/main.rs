@@ -1,0 +1,71 @@
+//! Lives of a cluster: the real machines of several nodes, on a network, disks and clocks that follow from a seed.
+//!
+//! `plan` says what a seed stands for, `cluster`, `wires` and `faults` make it happen, `clients` work meanwhile, and `audit` looks at every
+//! turn. docs/testing.md says how to run one life, or many.
+
+mod audit;
+mod clients;
+mod cluster;
+mod faults;
+mod life;
+mod plan;
+mod shrink;
+mod wires;
+
+use sim::seeds::{self, Outcome};
+
+use cluster::Marks;
+use life::Report;
+use plan::{Plan, Weather};
+
+/// Lives through a seed, without the clients and faults that `SIM_WITHOUT` names. With `SIM_SHRINK` it finds those that a failure does not need.
+fn live(seed: u64, weather: Weather) -> Report {
+    let plan = Plan::new(seed, weather);
+    let without = std::env::var("SIM_WITHOUT").unwrap_or_default();
+    let mut without: Vec<usize> = without.split(',').filter_map(|part| part.parse().ok()).collect();
+    if let Some(first) = std::env::var_os("SIM_SHRINK").and_then(|_| shrink::violation(&plan)) {
+        without = shrink::needless(plan.parts_count(), |out| {
+            shrink::violation(&plan.without(out)).as_ref() == Some(&first)
+        });
+        let Plan { clients, faults, .. } = plan.without(&without);
+        let numbers: Vec<_> = without.iter().map(usize::to_string).collect();
+        eprintln!(
+            "seed {seed} fails with SIM_WITHOUT={} too, which leaves {clients:?} and {faults:?}",
+            numbers.join(",")
+        );
+    }
+    life::run(&plan.without(&without))
+}
+
+/// Tells what has happened in all lives together; none may have failed.
+fn sum_up(Outcome { reports, failed }: Outcome<Report>) -> Marks {
+    let sum = |count: fn(&Report) -> u64| reports.iter().map(count).sum::<u64>();
+    let (hours, faults, turns) =
+        (sum(|it| it.length_ms) as f64 / 3.6e6, sum(|it| it.faults), sum(|it| it.turns));
+    let mut marks = Marks::new();
+    for (what, count) in reports.iter().flat_map(|report| &report.marks) {
+        *marks.entry(what).or_default() += count;
+    }
+    println!("{} lives, {hours:.2} hours, {faults} faults, {turns} turns: {marks:?}", reports.len());
+    assert!(failed.is_empty(), "lives that fail: {failed:?}");
+    marks
+}
+
+#[test]
+fn rough_lives_have_no_violation() {
+    sum_up(seeds::live("ROUGH", 20, |seed| live(seed, Weather::Rough)));
+}
+
+#[test]
+fn calm_lives_have_no_violation() {
+    sum_up(seeds::live("CALM", 1, |seed| live(seed, Weather::Calm)));
+}
+
+#[test]
+fn a_seed_lived_twice_leaves_the_same_trace() {
+    sum_up(seeds::live("TWICE", 2, |seed| {
+        let report = live(seed, Weather::Rough);
+        assert_eq!(report, live(seed, Weather::Rough));
+        report
+    }));
+}

@@ -1,0 +1,316 @@
+//! What a seed stands for: the nodes and their settings, the clients, and which faults come when.
+//!
+//! Each life has only some kinds of faults and of clients, so that those meet one another often.
+
+use protocol::{BrokerId, Rng, Uuid};
+use raft::{Endpoint, Endpoints, ReplicaKey, Voter};
+use sim::assemble::Shape;
+use sim::disk::Crash;
+use sim::faults::Kind;
+use sim::groups::{HEARTBEAT_MS, SESSION_MS};
+
+pub const BROKER_PORT: u16 = 9092;
+pub const CONTROLLER_PORT: u16 = 9093;
+
+/// How hard a cluster's life is.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Weather {
+    /// About a minute, with a fault every few seconds, short timeouts and busy clients.
+    Rough,
+    /// A quarter of an hour, with two or three faults a minute and Kafka's timeouts; clients are busy around each fault.
+    Calm,
+}
+
+/// Whom a fault meets.
+#[derive(Clone, Copy, Debug)]
+pub enum Target {
+    Node(usize),
+    /// The leader of the quorum.
+    Controller,
+    /// The leader of a partition, by its place among all of them.
+    Leader(usize),
+    All,
+    /// The next node that gets there, at that moment or just behind it.
+    Next(Cue),
+}
+
+/// A moment at which a fault is likely to do harm.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Cue {
+    Starts,
+    Votes,
+    Controls,
+    Leads,
+    /// It asks the controller for another ISR.
+    Proposes,
+    /// It is the one who is to be in that ISR.
+    Joins,
+    Truncates,
+}
+
+const CUES: [Cue; 7] =
+    [Cue::Starts, Cue::Votes, Cue::Controls, Cue::Leads, Cue::Proposes, Cue::Joins, Cue::Truncates];
+
+/// What of a node's traffic is held up.
+#[derive(Clone, Copy, Debug)]
+pub struct Reach {
+    /// The others, a bit for each node; the highest stands for all clients.
+    pub others: u8,
+    pub is_deaf: bool,
+    pub is_mute: bool,
+    /// Only connections to this port.
+    pub port: Option<u16>,
+}
+
+/// What goes wrong.
+#[derive(Clone, Copy, Debug)]
+pub enum Harm {
+    /// The run ends within so many operations on the disk; with 0 at once.
+    Crash(Crash, u64),
+    Stop,
+    /// A node that is only a broker comes back with empty disks.
+    Wipe,
+    /// One core does nothing, or none does anything.
+    Freeze(Option<u16>),
+    Partition(Reach),
+    /// Packets are lost and sent again.
+    Loss,
+    /// Some connections carry nothing, while new ones do.
+    Stall,
+    /// Some connections break.
+    Reset,
+    /// The wall clock is set by so many milliseconds.
+    Jump(i64),
+    /// No write and no sync ends.
+    SlowDisk,
+    FullDisk,
+    /// The `n`th operation of a kind fails; the node is started again later.
+    BrokenDisk(Kind, u64),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Fault {
+    pub at_ms: u64,
+    pub for_ms: u64,
+    pub target: Target,
+    pub harm: Harm,
+}
+
+/// What a client does.
+#[derive(Clone, Copy, Debug)]
+pub enum Work {
+    Produce(&'static str),
+    Read(&'static str),
+    /// Under the transactional id of that number.
+    Transact(u64),
+    Member,
+    /// With these kinds of steps, a bit for each.
+    Administer(u64),
+}
+
+/// See the module's comment.
+#[derive(Clone, Debug)]
+pub struct Plan {
+    pub seed: u64,
+    pub weather: Weather,
+    /// By their ids, from 0 on.
+    pub nodes: Vec<Shape>,
+    pub brokers: Vec<i32>,
+    /// The controllers.
+    pub voters: Vec<Voter>,
+    /// Every replica syncs what it writes: all may lose power at once.
+    pub is_synced: bool,
+    pub clients: Vec<Work>,
+    pub faults: Vec<Fault>,
+    pub length_ms: u64,
+}
+
+/// One of these.
+pub fn pick<T: Copy>(rng: &mut Rng, of: &[T]) -> T {
+    of[rng.below(of.len() as u64) as usize]
+}
+
+/// A number below one of these.
+pub fn below_any(rng: &mut Rng, bounds: &[u64]) -> u64 {
+    let bound = pick(rng, bounds);
+    rng.below(bound)
+}
+
+/// The name of a node's machine.
+pub fn host_of(id: i32) -> String {
+    format!("node{id}")
+}
+
+impl Plan {
+    pub fn new(seed: u64, weather: Weather) -> Self {
+        let rng = &mut Rng::new(seed);
+        // Controllers come first: how many, the first broker, and how many nodes.
+        let layouts =
+            [(3, 0, 3), (3, 0, 3), (3, 0, 3), (3, 0, 4), (1, 1, 4), (1, 0, 3), (3, 3, 6), (5, 1, 5)];
+        let (controllers, first_broker, count) = pick(rng, &layouts);
+        let voters: Vec<Voter> = (0..controllers).map(|id| voter(rng, id)).collect();
+        let (is_synced, dynamic) = (rng.one_in(3), rng.one_in(2));
+        let mut props = settings(rng, weather);
+        props.extend(is_synced.then(|| ("log.flush.interval.messages", "1".to_owned())));
+        let all = |each: fn(i32) -> String| (0..controllers).map(each).collect::<Vec<_>>().join(",");
+        props.push(match dynamic {
+            true => (
+                "controller.quorum.bootstrap.servers",
+                all(|id| format!("{}:{CONTROLLER_PORT}", host_of(id))),
+            ),
+            false => {
+                ("controller.quorum.voters", all(|id| format!("{id}@{}:{CONTROLLER_PORT}", host_of(id))))
+            }
+        });
+        let node = |id| Shape {
+            shards: pick(rng, &[1, 1, 2, 3]),
+            dirs: (0..pick(rng, &[1, 1, 2])).collect(),
+            own_metadata_dir: rng.one_in(2),
+            dynamic,
+            voters: Some(voters.clone()),
+            props: [props.clone(), roles(id, id >= first_broker, id < controllers)].concat(),
+            memory_bytes: pick(rng, &[1 << 16, 64 << 20, 64 << 20]),
+            metadata_segment_bytes: Some(8_000),
+            ..Shape::default()
+        };
+        let nodes: Vec<Shape> = (0..count).map(node).collect();
+        let (length_ms, apart_ms) = match weather {
+            Weather::Rough => (15_000 + rng.below(45_000), pick(rng, &[2_000, 4_000, 8_000])),
+            Weather::Calm => (900_000, 80_000),
+        };
+        let (clients, faults) = (clients(rng), faults(rng, nodes.len(), length_ms, apart_ms));
+        let brokers = (first_broker..count).collect();
+        Self { seed, weather, nodes, brokers, voters, is_synced, clients, faults, length_ms }
+    }
+
+    /// How many clients and faults there are.
+    pub fn parts_count(&self) -> usize {
+        self.clients.len() + self.faults.len()
+    }
+
+    /// The same without some of them; the clients are counted first.
+    pub fn without(&self, parts: &[usize]) -> Self {
+        let (mut plan, mut numbers) = (self.clone(), 0..);
+        let mut stays = || numbers.next().is_some_and(|number| !parts.contains(&number));
+        plan.clients.retain(|_| stays());
+        plan.faults.retain(|_| stays());
+        plan
+    }
+}
+
+fn voter(rng: &mut Rng, id: i32) -> Voter {
+    let endpoint = Endpoint { name: "CONTROLLER".to_owned(), host: host_of(id), port: CONTROLLER_PORT };
+    Voter {
+        key: ReplicaKey { id: BrokerId(id), directory: Uuid::random(rng) },
+        endpoints: Endpoints::new(vec![endpoint]),
+        kraft_version_min: 0,
+        kraft_version_max: 1,
+    }
+}
+
+fn roles(id: i32, is_broker: bool, is_controller: bool) -> Vec<(&'static str, String)> {
+    let broker = is_broker.then(|| ("broker", format!("PLAIN://{}:{BROKER_PORT}", host_of(id))));
+    let controller =
+        is_controller.then(|| ("controller", format!("CONTROLLER://{}:{CONTROLLER_PORT}", host_of(id))));
+    let (roles, listeners): (Vec<_>, Vec<_>) = broker.into_iter().chain(controller).unzip();
+    vec![("node.id", id.to_string()), ("process.roles", roles.join(",")), ("listeners", listeners.join(","))]
+}
+
+/// What all nodes have in `server.properties`.
+fn settings(rng: &mut Rng, weather: Weather) -> Vec<(&'static str, String)> {
+    let always: &[(&str, &[u64])] = &[
+        ("group.initial.rebalance.delay.ms", &[0]),
+        ("group.consumer.min.session.timeout.ms", &[SESSION_MS]),
+        ("group.consumer.session.timeout.ms", &[SESSION_MS]),
+        ("group.consumer.min.heartbeat.interval.ms", &[HEARTBEAT_MS]),
+        ("group.consumer.heartbeat.interval.ms", &[HEARTBEAT_MS]),
+        ("metadata.log.max.record.bytes.between.snapshots", &[2_000, 20_000]),
+        ("metadata.max.retention.bytes", &[1, 100_000]),
+        ("controller.quorum.fetch.snapshot.max.bytes", &[500, 1 << 20]),
+        ("controller.quorum.fetch.max.bytes", &[200, 1 << 20]),
+        ("replica.fetch.max.bytes", &[1, 1_000, 1 << 20]),
+        ("replica.fetch.response.max.bytes", &[500, 1 << 20, 1 << 20]),
+    ];
+    let rough: &[(&str, &[u64])] = &[
+        ("broker.heartbeat.interval.ms", &[500]),
+        ("broker.session.timeout.ms", &[1_500, 3_000, 9_000]),
+        ("replica.lag.time.max.ms", &[1_000, 3_000, 30_000]),
+        ("replica.socket.timeout.ms", &[3_000, 30_000]),
+        ("replica.fetch.backoff.ms", &[100, 1_000]),
+        ("replica.high.watermark.checkpoint.interval.ms", &[1_000, 5_000]),
+        ("leader.imbalance.check.interval.seconds", &[3, 300]),
+        ("transaction.abort.timed.out.transaction.cleanup.interval.ms", &[1_000]),
+        ("log.initial.task.delay.ms", &[100]),
+        ("log.retention.check.interval.ms", &[2_000]),
+        ("log.cleaner.backoff.ms", &[2_000, 15_000]),
+        ("log.segment.delete.delay.ms", &[100, 5_000]),
+    ];
+    let all = always.iter().chain(if weather == Weather::Rough { rough } else { &[] });
+    all.map(|(key, values)| (*key, pick(rng, values).to_string())).collect()
+}
+
+fn clients(rng: &mut Rng) -> Vec<Work> {
+    use crate::clients::{KEPT, LOOSE, TRIMMED};
+    let kinds: [&[Work]; 7] = [
+        &[Work::Produce(KEPT), Work::Read(KEPT)],
+        &[Work::Produce(TRIMMED), Work::Read(TRIMMED)],
+        &[Work::Produce(LOOSE)],
+        &[Work::Transact(0), Work::Transact(rng.below(2)), Work::Read(KEPT)],
+        &[Work::Member, Work::Member],
+        &[Work::Administer(rng.next_u64())],
+        &[Work::Administer(rng.next_u64())],
+    ];
+    let mut clients = vec![Work::Produce(KEPT)];
+    clients.extend(kinds.into_iter().filter(|_| rng.one_in(2)).flatten());
+    clients
+}
+
+const HARMS_COUNT: u64 = 18;
+
+/// They come in bunches: what a cluster does about one fault is met by the next.
+fn faults(rng: &mut Rng, nodes: usize, length_ms: u64, apart_ms: u64) -> Vec<Fault> {
+    let kinds: Vec<u64> = (0..2 + rng.below(8)).map(|_| rng.below(HARMS_COUNT)).collect();
+    let leader = Target::Leader(rng.below(64) as usize);
+    let cues = [Cue::Leads, pick(rng, &CUES), pick(rng, &CUES)];
+    let (mut faults, mut at_ms) = (Vec::new(), rng.below(3_000));
+    while at_ms < length_ms {
+        let target = match rng.below(18) {
+            0 => Target::All,
+            1..4 => Target::Controller,
+            4..7 => leader,
+            7..13 => Target::Next(pick(rng, &cues)),
+            _ => Target::Node(rng.below(nodes as u64) as usize),
+        };
+        let kind = pick(rng, &kinds);
+        let for_ms = below_any(rng, &[300, 3_000, 6_000, apart_ms.clamp(16_000, 60_000)]);
+        faults.push(Fault { at_ms, for_ms, target, harm: harm(rng, kind) });
+        at_ms += below_any(rng, &[100, 2_500, apart_ms, apart_ms]);
+    }
+    faults
+}
+
+fn harm(rng: &mut Rng, kind: u64) -> Harm {
+    match kind {
+        0 | 1 => Harm::Crash(Crash::Process, below_any(rng, &[1, 40])),
+        2 | 3 => Harm::Crash(Crash::Machine, below_any(rng, &[1, 40])),
+        4 | 5 => Harm::Stop,
+        6 => Harm::Wipe,
+        7 => Harm::Freeze(rng.one_in(2).then(|| rng.below(4) as u16)),
+        8..11 => {
+            let (is_deaf, is_mute) = pick(rng, &[(true, true), (true, false), (false, true)]);
+            let some = rng.next_u64() as u8;
+            let port = pick(rng, &[None, None, Some(BROKER_PORT), Some(CONTROLLER_PORT)]);
+            Harm::Partition(Reach { others: pick(rng, &[0xff, 0x7f, 0x7f, some]), is_deaf, is_mute, port })
+        }
+        11 => Harm::Loss,
+        12 => Harm::Stall,
+        13 => Harm::Reset,
+        14 => Harm::Jump(below_any(rng, &[100, 10_000, 600_000]) as i64 * pick(rng, &[-1, 1])),
+        15 => Harm::SlowDisk,
+        16 => Harm::FullDisk,
+        _ => Harm::BrokenDisk(
+            pick(rng, &[Kind::Write, Kind::Sync, Kind::Read, Kind::Change]),
+            1 + rng.below(10),
+        ),
+    }
+}

@@ -1,0 +1,254 @@
+//! The network of a cluster: connections that nodes dial, and what holds any connection up.
+//!
+//! It behaves as TCP does. Nothing of a connection is lost or overtaken while it lasts; a lost packet and a partition hold up all that
+//! is behind them in that direction, the connection's end too, and it arrives when it is sent again: perhaps long after its sender has
+//! given up, and after what he has sent on newer connections.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use broker::effect::Effect;
+use broker::event::{ConnId, Event, Token};
+use broker::node::ListenerKind;
+use broker::peers::DialError;
+use bytes::{Buf, BytesMut};
+use protocol::Map;
+use sim::net::SLOTS_COUNT;
+use sim::operator::Heard;
+use sim::queue::{MS, Thing};
+
+use crate::cluster::{Cluster, Step};
+use crate::plan::{BROKER_PORT, CONTROLLER_PORT, Reach, below_any};
+
+/// The machine of all clients.
+const CLIENTS: usize = 7;
+/// Whose a connection is that a node has dialed: this and its machine's number.
+const DIALERS: usize = 1 << 16;
+
+/// A direction of a connection.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum Way {
+    /// To who has accepted it.
+    Up,
+    Down,
+}
+
+/// A core's wish for a connection to a port of a machine.
+pub struct Dial {
+    run: u32,
+    core: u16,
+    token: Token,
+    to: usize,
+    port: u16,
+    /// When it is given up.
+    until: u64,
+}
+
+/// The end of a connection at the core that has dialed it.
+struct Dialer {
+    run: u32,
+    core: u16,
+    /// What is no whole frame yet.
+    sent: BytesMut,
+    received: BytesMut,
+}
+
+/// What holds traffic up.
+#[derive(Clone, Copy)]
+pub enum Obstacle {
+    Partition(usize, Reach),
+    /// Of a machine's packets.
+    Loss(usize),
+    Stall(usize, Way),
+}
+
+/// See the module's comment.
+#[derive(Default)]
+pub struct Wires {
+    /// Each with its end.
+    pub obstacles: Vec<(u64, Obstacle)>,
+    dialers: BTreeMap<usize, Dialer>,
+    /// Of connections that nodes have dialed.
+    ports: Map<usize, u16>,
+    held: Map<(usize, Way), VecDeque<Thing>>,
+}
+
+fn id_of(conn: usize) -> ConnId {
+    ConnId((conn as u64) << 32 | SLOTS_COUNT)
+}
+
+/// The first frame, if it is whole.
+fn next_frame(bytes: &mut BytesMut) -> Option<BytesMut> {
+    let len = u32::from_be_bytes(*bytes.first_chunk()?) as usize;
+    (bytes.len() >= 4 + len).then(|| {
+        bytes.advance(4);
+        bytes.split_to(len)
+    })
+}
+
+impl Cluster {
+    /// The machines that have made and accepted a connection.
+    pub fn ends_of(&self, conn: usize) -> [usize; 2] {
+        let conn = self.net.get(conn);
+        [conn.client.checked_sub(DIALERS).unwrap_or(CLIENTS), self.host_of(conn.run)]
+    }
+
+    /// Whether a packet is lost that is sent now.
+    fn is_lost(&mut self, [from, to]: [usize; 2], port: u16, on: Option<(usize, Way)>) -> bool {
+        let now = self.queue.now();
+        self.wires.obstacles.retain(|(until, _)| *until > now);
+        let is_in_the_way = |(_, obstacle): &(u64, Obstacle)| match *obstacle {
+            Obstacle::Partition(host, Reach { others, is_deaf, is_mute, port: only }) => {
+                let is_out = is_mute && from == host && others >> to & 1 == 1;
+                let is_in = is_deaf && to == host && others >> from & 1 == 1;
+                from != to && (is_out || is_in) && only.is_none_or(|only| only == port)
+            }
+            Obstacle::Loss(host) => (from == host || to == host) && self.rng.one_in(5),
+            Obstacle::Stall(conn, way) => on == Some((conn, way)),
+        };
+        let is_dark = |host: usize| self.hosts.get(host).is_some_and(|host| host.is_dark);
+        is_dark(from) || is_dark(to) || self.wires.obstacles.iter().any(is_in_the_way)
+    }
+
+    /// After how many nanoseconds it is tried again, where nothing gets through now.
+    fn delay(&mut self, conn: usize, way: Way) -> Option<u64> {
+        let [dialer, listener] = self.ends_of(conn);
+        let port = self.wires.ports.get(&conn).copied().unwrap_or(BROKER_PORT);
+        let ends = if way == Way::Up { [dialer, listener] } else { [listener, dialer] };
+        if self.is_lost(ends, port, Some((conn, way))) {
+            return Some((200 + below_any(&mut self.rng, &[50, 400, 1_500])) * MS);
+        }
+        // Until a broker is ready, its connections wait in the kernel's backlog.
+        let is_starting = self.hosts[listener].node.as_ref().is_some_and(|node| !node.ready);
+        (way == Way::Up && port == BROKER_PORT && is_starting).then_some(50 * MS)
+    }
+
+    /// Something is about to reach an end of a connection.
+    pub fn carry(&mut self, conn: usize, way: Way, thing: Thing) {
+        if let Some(held) = self.wires.held.get_mut(&(conn, way)) {
+            held.push_back(thing);
+        } else if let Some(delay) = self.delay(conn, way) {
+            self.wires.held.insert((conn, way), [thing].into());
+            self.after(delay, Step::Resend(conn, way));
+        } else {
+            self.arrives(conn, thing);
+        }
+    }
+
+    pub fn resend(&mut self, conn: usize, way: Way) {
+        for thing in self.wires.held.remove(&(conn, way)).into_iter().flatten() {
+            self.carry(conn, way, thing);
+        }
+    }
+
+    fn arrives(&mut self, conn: usize, thing: Thing) {
+        let (client, run) = (self.net.get(conn).client, self.net.get(conn).run);
+        match thing {
+            Thing::Bytes(..) if !self.net.takes_bytes(conn) => {}
+            Thing::Gone(_) if !self.net.gone(conn) => {}
+            Thing::Bytes(_, bytes) if client < DIALERS => {
+                self.heard.push_back((client, Heard::Bytes(conn, bytes)))
+            }
+            Thing::Gone(_) if client < DIALERS => self.heard.push_back((client, Heard::Gone(conn))),
+            Thing::Bytes(_, bytes) => {
+                let ends = self.ends_of(conn);
+                let dialer = self.wires.dialers.get_mut(&conn).expect("it takes bytes");
+                dialer.received.extend_from_slice(&bytes);
+                let node = self.hosts[ends[0]].node.as_mut().expect("its connections end with it");
+                let mut frames = Vec::new();
+                while let Some(frame) = next_frame(&mut dialer.received) {
+                    frames.extend(self.audit.awaits(conn).then(|| frame.clone()));
+                    node.deliver(&mut self.queue, dialer.core, Event::Frame { conn: id_of(conn), frame });
+                }
+                frames.iter().for_each(|frame| self.audit.response(&self.hosts, conn, ends, frame));
+            }
+            // An orderly end, or a reset.
+            Thing::Gone(_) if self.rng.one_in(2) => {
+                let Dialer { run, core, .. } = self.wires.dialers[&conn];
+                self.happens(run, Thing::Deliver(core, Event::Finished { conn: id_of(conn) }));
+            }
+            Thing::Gone(_) => self.close(conn),
+            Thing::Hangup(_) => {
+                if let Some((core, event)) = self.net.finished(conn).filter(|_| self.rng.one_in(2)) {
+                    self.happens(run, Thing::Deliver(core, event));
+                }
+                self.happens(run, thing);
+            }
+            thing => self.happens(run, thing),
+        }
+    }
+
+    /// Performs what a core wants of a connection to another node.
+    pub fn perform(&mut self, run: u32, core: u16, effect: Effect) {
+        match effect {
+            Effect::Dial { token, address, timeout_ms, .. } => {
+                let to = address.host.strip_prefix("node").and_then(|id| id.parse().ok());
+                let to = to.unwrap_or_else(|| panic!("nobody has advertised that: {address:?}"));
+                let latency = MS / 10 + self.rng.below(2 * self.net.latency_max);
+                let until = self.queue.now() + timeout_ms as u64 * MS;
+                self.after(latency, Step::Dial(Dial { run, core, token, to, port: address.port, until }));
+            }
+            Effect::SendBytes { conn, bytes } => {
+                let conn = (conn.0 >> 32) as usize;
+                let ends = self.ends_of(conn);
+                let Some(dialer) = self.wires.dialers.get_mut(&conn) else { return };
+                dialer.sent.extend_from_slice(&bytes);
+                while let Some(frame) = next_frame(&mut dialer.sent) {
+                    self.audit.request(&self.hosts, conn, ends, &frame);
+                    self.net.send(&mut self.queue, conn, &frame);
+                }
+            }
+            Effect::Close { conn } => self.close((conn.0 >> 32) as usize),
+            _ => unreachable!("the node performs all others"),
+        }
+    }
+
+    /// The first packet of a connection is sent, and again each second.
+    pub fn dial(&mut self, dial: Dial) {
+        let Dial { run, core, token, to, port, until } = dial;
+        let left = until.saturating_sub(self.queue.now());
+        let from = self.host_of(run);
+        if !self.is_running(run) {
+            return;
+        }
+        let is_lost = self.is_lost([from, to], port, None) || self.is_lost([to, from], port, None);
+        let result = match &self.hosts[to].node {
+            _ if is_lost && left > 0 => {
+                return self.after(left.min(1_000 * MS), Step::Dial(dial));
+            }
+            _ if is_lost => Err(DialError::Unreachable),
+            None => Err(DialError::Refused),
+            Some(_) if self.hosts[to].is_stopping && port == BROKER_PORT => Err(DialError::Refused),
+            Some(node) => {
+                let (kind, other) = match port {
+                    CONTROLLER_PORT => (ListenerKind::Controller, node.shards()),
+                    _ => (ListenerKind::Broker, self.rng.below(node.shards().into()) as u16),
+                };
+                let listener = node.identity.listeners.iter().position(|listener| listener.kind == kind);
+                let listener = listener.expect("it has advertised the port") as u16;
+                let conn = self.net.open(&mut self.queue, DIALERS + from, node.run, other, listener);
+                self.wires.ports.insert(conn, port);
+                self.wires
+                    .dialers
+                    .insert(conn, Dialer { run, core, sent: BytesMut::new(), received: BytesMut::new() });
+                Ok(id_of(conn))
+            }
+        };
+        self.happens(run, Thing::Deliver(core, Event::Dialed { token, result }));
+    }
+
+    /// The end of who has dialed is closed.
+    fn close(&mut self, conn: usize) {
+        let Some(Dialer { run, core, .. }) = self.wires.dialers.remove(&conn) else { return };
+        self.net.close(&mut self.queue, conn);
+        self.queue.push_of(run, 0, Thing::Deliver(core, Event::Closed { conn: id_of(conn) }));
+    }
+
+    /// A run is over, and all its connections with it.
+    pub fn hang_up_all(&mut self, run: u32) {
+        self.net.node_gone(&mut self.queue, run);
+        let dialed = self.wires.dialers.iter().filter(|(_, dialer)| dialer.run == run);
+        for conn in dialed.map(|(conn, _)| *conn).collect::<Vec<_>>() {
+            self.close(conn);
+        }
+    }
+}
