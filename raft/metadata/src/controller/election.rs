@@ -138,8 +138,10 @@ impl<'a> Target<'a> {
             from.iter().copied().filter(|r| !self.removing.contains(r)).collect()
         };
         let (isr, replicas) = (kept(&self.isr), kept(&self.replicas));
+        // A later reassignment may remove what an earlier one was still adding.
+        let adding = kept(&self.adding);
         // Where fewer are left than there were, all of them must be in sync.
-        let awaited = if self.adding.len() < self.removing.len() { &replicas } else { &self.adding };
+        let awaited = if self.adding.len() < self.removing.len() { &replicas } else { &adding };
         if isr.is_empty() || replicas.is_empty() || !awaited.iter().all(|r| isr.contains(r)) {
             return;
         }
@@ -427,6 +429,9 @@ mod tests {
         assert_eq!(build(&[3, 1]).unwrap().replicas, Some(ids(&[1, 2])));
         let shrinking = Partition { adding: Vec::new(), isr: ids(&[3, 1]), ..before.clone() };
         assert_eq!(Target::of(Uuid::ZERO, PartitionIndex(0), &shrinking, rules, &acceptable).build(), None);
+        let undone = Partition { adding: ids(&[3]), isr: ids(&[3, 1]), ..before.clone() };
+        let undone = Target::of(Uuid::ZERO, PartitionIndex(0), &undone, rules, &acceptable).build();
+        assert_eq!(undone.unwrap().replicas, Some(ids(&[1, 2])));
         let done = build(&[3, 1, 2]).unwrap();
         assert_eq!(done.replicas, Some(ids(&[1, 2])));
         assert_eq!(done.isr, Some(ids(&[1, 2])));
