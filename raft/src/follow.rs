@@ -10,6 +10,7 @@ use bytes::Bytes;
 use protocol::records::Batches;
 use protocol::{BrokerId, Mono, Now, Offset};
 
+use crate::bugs;
 use crate::config::{FETCH_WAIT_MS_MAX, SUCCESSION_STEP_MS, UPDATE_VOTER_PERIOD_MS};
 use crate::control::{self, Control};
 use crate::event::{Fault, Peer, RaftEffect, RaftEffects};
@@ -132,7 +133,7 @@ impl Raft {
     }
 
     fn fetch_from(&mut self, now: Now, peer: Peer, fx: &mut RaftEffects) -> Mono {
-        if self.must_sync() && self.log.synced < self.log.end {
+        if self.must_sync() && self.log.synced < self.log.end && !bugs::is_back("KAFKA-13884") {
             return Mono::NEVER;
         }
         let cluster_id = Some(self.config.cluster_id.clone());

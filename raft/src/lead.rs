@@ -9,6 +9,7 @@
 
 use protocol::{BrokerId, Mono, Now, Offset, Timestamp};
 
+use crate::bugs;
 use crate::config::{
     CHECK_QUORUM_PERCENT, FETCH_WAIT_MS_MAX, OBSERVER_SESSION_MS, OBSERVERS_MAX, PARKED_FETCHES_MAX,
 };
@@ -109,6 +110,9 @@ impl Leader {
 
 impl Raft {
     fn check_quorum_ms(&self) -> i64 {
+        if bugs::is_back("KAFKA-15489") {
+            return i32::MAX.into();
+        }
         self.config.fetch_timeout_ms.saturating_mul(CHECK_QUORUM_PERCENT) / 100
     }
 

@@ -13,6 +13,7 @@
 //! 3. `Committed { end }`: the records before `end` go to the state machine above.
 //! 4. `snapshot::Policy` says when; `snapshot_id`, `voters_at` and `snapshot::Writer` make one; `SnapshotFrozen` ends it.
 
+pub mod bugs;
 mod config;
 pub mod control;
 mod elect;

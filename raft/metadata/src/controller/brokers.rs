@@ -22,6 +22,7 @@ use protocol::client::controller_registration::{
 use protocol::client::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use protocol::client::unregister_controller::{UnregisterControllerRequest, UnregisterControllerResponse};
 use protocol::{BrokerId, ErrorCode, Mono, Offset, PartitionIndex, Uuid};
+use raft::bugs;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -164,7 +165,7 @@ impl Turn<'_> {
             _ => {
                 let clean =
                     existing.as_ref().is_some_and(|b| b.epoch == Offset(request.previous_broker_epoch));
-                records = self.new_incarnation(id, clean);
+                records = self.new_incarnation(id, clean || bugs::is_back("KAFKA-15586"));
                 self.active.sessions.remove(&id);
             }
         }

@@ -9,6 +9,7 @@
 use crate::features::MetadataVersion;
 use crate::topics::{LeaderRecovery, Partition, PartitionChange, directory};
 use protocol::{BrokerId, PartitionIndex, Uuid};
+use raft::bugs;
 use std::collections::BTreeMap;
 
 /// How far an election may go.
@@ -145,7 +146,9 @@ impl<'a> Target<'a> {
         if isr.is_empty() || replicas.is_empty() || !awaited.iter().all(|r| isr.contains(r)) {
             return;
         }
-        self.isr = isr;
+        if !bugs::is_back("KAFKA-9672") {
+            self.isr = isr;
+        }
         self.replicas = replicas;
         self.removing.clear();
         self.adding.clear();
@@ -198,7 +201,7 @@ impl<'a> Target<'a> {
         {
             return (last, true);
         }
-        if self.election == Election::Unclean
+        if (self.election == Election::Unclean || bugs::is_back("KAFKA-4623"))
             && let Some(&replica) = self.replicas.iter().find(|r| (self.acceptable)(**r))
         {
             return (replica, true);

@@ -24,6 +24,7 @@ use protocol::client::elect_leaders::{
 };
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, Uuid};
+use raft::bugs;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -321,9 +322,10 @@ impl Turn<'_> {
             return Err(ErrorCode::InvalidRequest);
         }
         let eligible = |(id, epoch): &(BrokerId, Offset)| {
-            self.active
-                .broker(*id)
-                .is_some_and(|b| b.is_active() && (*epoch == Offset::NONE || *epoch == b.epoch))
+            self.active.broker(*id).is_some_and(|b| {
+                (b.is_active() || bugs::is_back("KAFKA-13916"))
+                    && (*epoch == Offset::NONE || *epoch == b.epoch || bugs::is_back("KAFKA-14617"))
+            })
         };
         if !isr.iter().all(eligible) {
             return Err(ErrorCode::IneligibleReplica);

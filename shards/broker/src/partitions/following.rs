@@ -13,6 +13,7 @@
 use bytes::BytesMut;
 use protocol::client::fetch::PartitionData;
 use protocol::{BrokerId, LeaderEpoch, Now, Offset};
+use raft::bugs;
 use storage::Placement;
 use storage::batch::{Broken, Header};
 use storage::log::Hole;
@@ -139,6 +140,11 @@ impl Partitions {
             if !(Offset::ZERO..asked.offset).contains(&to) {
                 return Err(Setback::Unsound);
             }
+            let to = if bugs::is_back("KIP-101") { to.min(partition.hw()) } else { to };
+            if bugs::is_back("KAFKA-14704") {
+                partition.following.leader_hw = Offset(row.high_watermark);
+                partition.follow_leader();
+            }
             self.cut(node, key, Cut::back_to(to), effects);
             return Ok(());
         }
@@ -247,7 +253,9 @@ impl Partitions {
         }
         let planned = partition.plan_replicated(now, records, &mut self.spare);
         partition.follow_leader();
-        partition.fire(&mut self.fired);
+        if !bugs::is_back("KAFKA-14334") {
+            partition.fire(&mut self.fired);
+        }
         if partition.has_queued() && !std::mem::replace(&mut partition.dirty, true) {
             self.dirty.push(key);
         }
@@ -292,7 +300,11 @@ impl Partition {
         // Who knows no high watermark is not parked.
         let (offset, hw) =
             self.hole_to_fill(node).map_or((self.log.end(), self.hw()), |hole| (hole.from, Offset::NONE));
-        let last_epoch = self.epoch_of(Offset(offset.0 - 1));
+        let last_epoch = match self.epoch_of(Offset(offset.0 - 1)) {
+            last if bugs::is_back("KAFKA-7164") && last.0 + 1 < leader_epoch.0 => LeaderEpoch::NONE,
+            _ if bugs::is_back("KAFKA-10706") => self.epoch_of(offset),
+            last => last,
+        };
         Readiness::Ready(Position { leader_epoch, offset, last_epoch, log_start, hw })
     }
 

@@ -8,6 +8,7 @@
 use metadata::image::Image;
 use metadata::topics;
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Mono, Offset};
+use raft::bugs;
 
 use super::reads::Replica;
 
@@ -140,7 +141,10 @@ impl Isr {
     pub fn replicated(&self, end: Offset) -> Offset {
         let is_proposed =
             |id| self.pending().is_some_and(|it| it.members.iter().any(|(other, _)| *other == id));
-        let counts = |it: &&Follower| self.members.contains(&it.id) || is_proposed(it.id) || it.is_joining;
+        let counts = |it: &&Follower| {
+            self.members.contains(&it.id)
+                || ((is_proposed(it.id) || it.is_joining) && !bugs::is_back("KIP-497"))
+        };
         self.followers.iter().filter(counts).fold(end, |end, follower| end.min(follower.end))
     }
 
@@ -198,7 +202,8 @@ impl Isr {
         let is_eligible = follower.is_eligible(measure.image);
         follower.is_joining = is_eligible && follower.keeps_up(measure);
         // A new leader's high watermark may lie below what was committed before it (KAFKA-7128).
-        if !is_eligible || offset < measure.hw.max(self.epoch_start) {
+        if !is_eligible || offset < measure.hw || (offset < self.epoch_start && !bugs::is_back("KAFKA-7128"))
+        {
             return false;
         }
         follower.caught_up_at = follower.caught_up_at.or(Some(measure.now));
@@ -246,7 +251,8 @@ impl Follower {
     fn is_eligible(&self, image: &Image) -> bool {
         let broker = image.brokers.get(&self.id);
         broker.is_some_and(|broker| {
-            broker.is_active() && [Offset::NONE, broker.epoch].contains(&self.broker_epoch)
+            (broker.is_active() || bugs::is_back("KAFKA-13916"))
+                && [Offset::NONE, broker.epoch].contains(&self.broker_epoch)
         })
     }
 }

@@ -5,6 +5,7 @@
 
 use metadata::image::Image;
 use protocol::{BrokerId, ErrorCode, Mono, Now, Offset};
+use raft::bugs;
 use storage::names::DirName;
 
 use super::Partitions;
@@ -160,7 +161,7 @@ impl Partitions {
         effects: &mut Effects,
     ) -> bool {
         node.metrics.replication.failed_isr_updates += u64::from(result.is_err());
-        if self.proposal(key) != Some(proposal) {
+        if self.proposal(key) != Some(proposal) && !bugs::is_back("KAFKA-12686") {
             return false;
         }
         let Some(partition) = self.get(key) else { return false };
@@ -168,8 +169,14 @@ impl Partitions {
             Ok((members, epoch)) if epoch >= proposal.partition_epoch => {
                 partition.tell_altered(node, &members, effects);
                 partition.isr.commit(&members, epoch);
+                if bugs::is_back("KAFKA-13091") {
+                    return false;
+                }
             }
             Err(ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted) => {
+                partition.isr.take_back(now.mono)
+            }
+            Err(ErrorCode::InvalidUpdateVersion) if bugs::is_back("KAFKA-14154") => {
                 partition.isr.take_back(now.mono)
             }
             // The controller is ahead, perhaps by an earlier try of this very change. The metadata will say.

@@ -18,6 +18,7 @@ use coordinator::ask::Marker;
 use metadata::config::topic::TopicConfig;
 use protocol::records::{self, BatchBuilder, EndTxnMarker, TimestampType};
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Now, Offset, ProducerId, Timestamp};
+use raft::bugs;
 use storage::batch::BatchInfo;
 use storage::producers::Origin;
 use storage::work::SyncPlan;
@@ -198,6 +199,7 @@ impl Partition {
     pub fn check_leader(&self, believed: LeaderEpoch) -> Result<LeaderEpoch, ErrorCode> {
         match self.role {
             Role::Offline => Err(ErrorCode::KafkaStorageError),
+            Role::Leader(epoch) if bugs::is_back("KAFKA-7395") => Ok(epoch),
             Role::Leader(epoch) | Role::Follower(_, epoch)
                 if believed != LeaderEpoch::NONE && believed < epoch =>
             {
@@ -593,7 +595,7 @@ impl Partition {
     pub fn advance(&mut self, answers: &mut Answers) {
         match self.role {
             // The high watermark stands still, so that those who have left the ISR last have all that is committed (KIP-966).
-            Role::Leader(_) if self.is_under_min_isr() => {
+            Role::Leader(_) if self.is_under_min_isr() && !bugs::is_back("KIP-966") => {
                 for produce in std::mem::take(&mut self.produces[1]) {
                     answers.push((
                         produce.asker,
@@ -634,9 +636,11 @@ impl Partition {
         self.role = role;
         self.following = Following::default();
         if let Role::Leader(epoch) = role {
-            self.log.assign_epoch(epoch);
+            if !bugs::is_back("KAFKA-7415") {
+                self.log.assign_epoch(epoch);
+            }
             self.advance(answers);
-        } else {
+        } else if !bugs::is_back("KAFKA-9198") {
             let code = if role == Role::Offline {
                 ErrorCode::KafkaStorageError
             } else {

@@ -5,6 +5,7 @@
 
 use protocol::client::fetch::AbortedTransaction;
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset};
+use raft::bugs;
 use storage::lookup::Lookup;
 use storage::{Located, ReadError};
 
@@ -94,6 +95,9 @@ impl Partition {
     #[must_use]
     pub fn end_for(&self, end: ReadEnd) -> Offset {
         match end {
+            ReadEnd::LastStable if bugs::is_back("KAFKA-9807") => {
+                self.log.first_unstable_offset().unwrap_or(self.log.end())
+            }
             ReadEnd::LastStable => self.log.last_stable_offset(),
             ReadEnd::HighWatermark => self.hw(),
             ReadEnd::LogEnd => self.log.end(),
@@ -205,7 +209,8 @@ impl Partition {
         let Some((epoch, end)) = self.log.end_offset_for_epoch(ask.last_fetched_epoch) else {
             return Err(ErrorCode::OffsetOutOfRange);
         };
-        Ok((epoch < ask.last_fetched_epoch || end < ask.offset).then_some((epoch, end)))
+        let is_unknown = epoch < ask.last_fetched_epoch && !bugs::is_back("KAFKA-6361");
+        Ok((is_unknown || end < ask.offset).then_some((epoch, end)))
     }
 
     /// A row is about to be given to a fetch. One that has not found enough leaves a watch.

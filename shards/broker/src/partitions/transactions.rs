@@ -12,6 +12,7 @@ use coordinator::ask::{Kind, Marker, OpenTransaction};
 use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
 use protocol::client::describe_producers::ProducerState;
 use protocol::{ErrorCode, LeaderEpoch, Now, Offset, ProducerEpoch, ProducerId, Timestamp};
+use raft::bugs;
 use storage::batch::{self, BatchInfo};
 use storage::producers::{Origin, ProducerEntry};
 
@@ -177,7 +178,10 @@ impl Partitions {
         batch: Batch,
     ) -> Option<Answer> {
         let adds = batch.transaction.adds_partitions();
-        if !adds && !node.layers.settings.read::<bool>("transaction.partition.verification.enable") {
+        if !adds
+            && (!node.layers.settings.read::<bool>("transaction.partition.verification.enable")
+                || bugs::is_back("KAFKA-14402"))
+        {
             return self.write_batch(now, key, batch);
         }
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {

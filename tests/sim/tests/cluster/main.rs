@@ -4,6 +4,8 @@
 //! turn. docs/testing.md says how to run one life, or many.
 
 mod audit;
+#[cfg(feature = "bugs")]
+mod bugs;
 mod clients;
 mod cluster;
 mod faults;

@@ -1,0 +1,56 @@
+//! The tester is tested: bugs that Apache Kafka has had are put back one at a time (`raft::bugs`), and lives have to find each.
+//!
+//! `BUGS=KAFKA-7128,KIP-966` takes only those.
+
+use crate::plan::{Plan, Weather};
+use crate::shrink::violation;
+
+/// Rough lives within which a bug has to be found: less than a minute of a core in the profile `lives`.
+const LIVES_MAX: u64 = 150;
+
+/// Each under the issue or the KIP that has mended it.
+const BUGS: &[(&str, &str)] = &[
+    ("KAFKA-13884", "a voter fetches what follows before it has synced"),
+    ("KAFKA-15489", "a leader of the quorum that no majority follows never resigns"),
+    ("KAFKA-4623", "elections are unclean unasked"),
+    ("KAFKA-9672", "a reassignment leaves removed replicas in the ISR"),
+    ("KAFKA-13916", "a fenced broker joins the ISR"),
+    ("KAFKA-15586", "an unclean shutdown is taken for a clean one"),
+    ("KIP-101", "a follower truncates to its high watermark"),
+    ("KAFKA-7164", "a follower that has missed an epoch does not look for a divergence"),
+    ("KAFKA-7415", "a leader notes its epoch only with its first write"),
+    ("KAFKA-10706", "an epoch without records stays with a follower, who never gets past it"),
+    ("KAFKA-14704", "a follower takes the high watermark of a response that tells of a divergence"),
+    ("KAFKA-13091", "the high watermark does not move when the ISR has shrunk"),
+    ("KAFKA-14154", "a proposed ISR is dropped though an earlier try may have been committed"),
+    ("KAFKA-12686", "a late response of the controller replaces a newer ISR"),
+    ("KIP-966", "the high watermark moves below min.insync.replicas"),
+    ("KAFKA-9198", "produces go on waiting when their broker leads no more"),
+    ("KAFKA-14334", "what a follower has replicated wakes no consumer"),
+    ("KAFKA-9807", "readers of committed records read beyond the high watermark"),
+    ("KAFKA-14402", "a batch opens a transaction that its coordinator knows nothing of"),
+    ("KIP-497", "the high watermark does not wait for a replica that is proposed for the ISR"),
+    ("KAFKA-7128", "a follower joins the ISR before it has reached the leader's epoch"),
+    ("KAFKA-6361", "logs are taken to agree in an epoch that the leader does not know"),
+    ("KAFKA-7395", "fetches are not fenced by the leader epoch"),
+    ("KAFKA-14617", "a broker joins the ISR by what its run before has fetched"),
+];
+
+#[test]
+fn every_bug_is_found() {
+    let only = std::env::var("BUGS").ok();
+    let mut missed = Vec::new();
+    for (bug, what) in BUGS.iter().filter(|(bug, _)| only.as_ref().is_none_or(|only| only.contains(bug))) {
+        let with = |bug, seed| {
+            raft::bugs::BACK.set(bug);
+            violation(&Plan::new(seed, Weather::Rough))
+        };
+        // A life that fails without the bug shows nothing.
+        let shows = |seed| Some((seed, with(bug, seed).filter(|_| with("", seed).is_none())?));
+        match (0..LIVES_MAX).find_map(shows) {
+            Some((seed, violation)) => println!("{bug}, {what}: found by life {seed}, {violation}"),
+            None => missed.push(bug),
+        }
+    }
+    assert!(missed.is_empty(), "not found: {missed:?}");
+}
