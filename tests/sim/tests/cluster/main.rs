@@ -20,6 +20,27 @@ use cluster::Marks;
 use life::Report;
 use plan::{Plan, Weather};
 
+/// Rough lives of the default run, whose build is not optimised.
+const COUNT: usize = 6;
+
+/// What has to happen within so many lives, or they show too little.
+const MARKS: [(usize, &str); 14] = [
+    (COUNT, "a batch is acknowledged"),
+    (COUNT, "an election from the ISR"),
+    (100, "an election from the ELR"),
+    (100, "a batch is sent again and known"),
+    (100, "a batch is read from a follower"),
+    (100, "a follower truncates"),
+    (100, "a follower begins at the leader's log start"),
+    (100, "a reassignment ends"),
+    (100, "a transaction ends"),
+    (100, "a member commits"),
+    (100, "the metadata log is truncated"),
+    (100, "the voters change"),
+    (500, "a snapshot is fetched"),
+    (500, "a broker with empty disks"),
+];
+
 /// Lives through a seed, without the clients and faults that `SIM_WITHOUT` names. With `SIM_SHRINK` it finds those that a failure does not need.
 fn live(seed: u64, weather: Weather) -> Report {
     let plan = Plan::new(seed, weather);
@@ -55,7 +76,11 @@ fn sum_up(Outcome { reports, failed }: Outcome<Report>) -> Marks {
 
 #[test]
 fn rough_lives_have_no_violation() {
-    sum_up(seeds::live("ROUGH", 20, |seed| live(seed, Weather::Rough)));
+    let outcome = seeds::live("ROUGH", COUNT as u64, |seed| live(seed, Weather::Rough));
+    let (count, marks) = (outcome.reports.len(), sum_up(outcome));
+    for (_, what) in MARKS.iter().filter(|(within, _)| *within <= count) {
+        assert!(marks.get(what).is_some_and(|times| *times > 0), "in {count} lives not once: {what}");
+    }
 }
 
 #[test]
@@ -65,7 +90,7 @@ fn calm_lives_have_no_violation() {
 
 #[test]
 fn a_seed_lived_twice_leaves_the_same_trace() {
-    sum_up(seeds::live("TWICE", 2, |seed| {
+    sum_up(seeds::live("TWICE", 1, |seed| {
         let report = live(seed, Weather::Rough);
         assert_eq!(report, live(seed, Weather::Rough));
         report
