@@ -20,7 +20,7 @@ def versions(api):
 
 
 def build(x):
-    for part in (log_dirs, moves, quotas, resources, credentials, rights, login, tokens, telemetry, listeners, loggers):
+    for part in (log_dirs, moves, quotas, resources, credentials, rights, login, tokens, telemetry, listeners, loggers, features):
         part(x)
 
 
@@ -266,3 +266,28 @@ def loggers(x):
     a("twice", (apis, "INFO"), (apis, "DEBUG"))
     a("another broker", (apis, "INFO"), name="9")
     a("root as before", (root, "INFO"))
+
+
+def features(x):
+    """Nothing is changed: what would be granted is what holds already, or is only checked."""
+    up, down, unsafe = 1, 2, 3
+    for v in range(3):
+        def u(label, *updates, only=False):
+            both(x, "update_features", v, label, {"timeout_ms": 10000, "validate_only": only, "feature_updates": [
+                {"feature": name, "max_version_level": level, "allow_downgrade": how != up, "upgrade_type": how} for name, level, how in updates]})
+        u("none")
+        u("as it is", ("group.version", 1, up))
+        u("unknown", ("no.such", 1, up))
+        u("too high", ("transaction.version", 99, up))
+        u("negative", ("group.version", -1, down))
+        u("down as if up", ("transaction.version", 1, up))
+        u("one of two", ("group.version", 1, up), ("no.such", 1, up))
+        u("kraft.version as it is", ("kraft.version", 0, up))
+        u("kraft.version too high", ("kraft.version", 2, up))
+        u("metadata.version far down", ("metadata.version", 7, down))
+        if v > 0:
+            u("kraft.version checked", ("kraft.version", 1, up), only=True)
+            u("kraft.version up as if down", ("kraft.version", 1, down), only=True)
+            u("down checked", ("transaction.version", 1, down), only=True)
+            u("metadata.version unsafe", ("metadata.version", 7, unsafe), only=True)
+            u("no such type", ("group.version", 1, 9), only=True)

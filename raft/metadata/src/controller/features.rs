@@ -69,7 +69,7 @@ impl Turn<'_> {
                     .map(|u| UpdatableFeatureResult {
                         feature: own(&u.feature),
                         error_code: 0,
-                        error_message: None,
+                        error_message: Some("NONE".into()),
                     })
                     .collect(),
                 ..Default::default()
