@@ -9,18 +9,8 @@ use std::process::Command;
 /// Words in the titles of steps that need share groups.
 const NOT_BUILT: &str = "share|of all types";
 
-/// The programs, and what else each has to leave out.
-const PROGRAMS: [(&str, &str); 9] = [
-    ("kcat", ""),
-    ("aiokafka", ""),
-    ("confluent", ""),
-    ("kafka-python", ""),
-    ("java", ""),
-    ("franz", ""),
-    ("sarama", "|committed offsets"),
-    ("kafkajs", ""),
-    ("platformatic", ""),
-];
+const PROGRAMS: [&str; 9] =
+    ["kcat", "aiokafka", "confluent", "kafka-python", "java", "franz", "sarama", "kafkajs", "platformatic"];
 
 /// Number of shards and backend; the first one by default.
 const WAYS: [(&str, &str); 4] = [("4", "ring"), ("1", "epoll"), ("1", "ring"), ("4", "epoll")];
@@ -30,17 +20,17 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
     let mut report = Report::new("smoke");
     for (shards, backend) in WAYS.iter().take(if is_full { WAYS.len() } else { 1 }) {
         let node = Node::up("smoke", &[("corelog.shards", shards), ("corelog.runtime", backend)]);
-        for (program, more) in PROGRAMS.iter().filter(|(name, _)| only.is_empty() || only.contains(name)) {
-            report.check(&format!("{program} {shards} shards {backend}"), || smoke(program, more, &node));
+        for program in PROGRAMS.iter().filter(|name| only.is_empty() || only.contains(name)) {
+            report.check(&format!("{program} {shards} shards {backend}"), || smoke(program, &node));
         }
     }
     report.close()
 }
 
-fn smoke(program: &str, more: &str, node: &Node) -> Result<String, String> {
+fn smoke(program: &str, node: &Node) -> Result<String, String> {
     let out = Command::new(here().join("peer/clients"))
         .args(["smoke", program, &node.address().to_string()])
-        .env("SKIP_STEPS", format!("{NOT_BUILT}{more}"))
+        .env("SKIP_STEPS", NOT_BUILT)
         // For a machine with much else to do: of a step, and of a program.
         .envs([("STEP_SECONDS", "120"), ("CAP", "900")])
         .output()

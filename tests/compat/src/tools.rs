@@ -2,35 +2,48 @@
 //! with times, rates, ids and ports taken out.
 //!
 //! `compat tools record [NAME...]` writes the scripts anew from a Kafka that it starts on the same settings. The binary's own tools
-//! are held to the same lines by the test `tools` of `it`.
+//! are held to the same lines by the test `tools` of `it`, and on an Apache Kafka by `compat tools ours`, which is part of `--full`.
 
 use crate::report::Report;
 use crate::{here, peer};
 use it::folder::Folder;
 use it::node::Node;
 use it::script::{self, Runner};
-use it::tools::{NODE, plain, words};
+use it::tools::{FOREIGN, NODE, plain, words};
 
 /// What a run without `--full` leaves out: each command starts a JVM.
-const LONG: [&str; 6] = ["6-groups", "7-cluster", "8-partitions", "9-clients", "9-measures", "9-options"];
+const LONG: [&str; 7] =
+    ["6-groups", "7-cluster", "8-partitions", "9-clients", "9-measures", "9-options", "9-replicas"];
 
 /// Runs the scripts of `tools/`, or those named. Returns how many differ.
 pub fn run(words: &[&str], is_full: bool) -> u32 {
     let mut report = Report::new("tools");
     let kafka = here().join("peer/kafka").display().to_string();
+    let kafkas = ["timeout", "60", &kafka, "tool"];
+    let all = it::tools::scripts();
+    let all_but = |others: &[&str]| -> Vec<&str> {
+        all.iter()
+            .filter_map(|file| file.file_stem()?.to_str())
+            .filter(|name| !others.contains(name))
+            .collect()
+    };
     if let ["record", only @ ..] = words {
-        peer::with_kafka(&mut report, &NODE, |report, node| scripts(report, only, &kafka, node, true));
-    } else {
+        peer::with_kafka(&mut report, &NODE, |report, node| scripts(report, only, &kafkas, node, true));
+    } else if words != ["ours"] {
         let node = Node::up("tools", &NODE);
-        let all = it::tools::scripts();
-        let names = all.iter().filter_map(|file| file.file_stem()?.to_str());
-        let short: Vec<&str> = names.filter(|name| is_full || !LONG.contains(name)).collect();
-        scripts(&mut report, if words.is_empty() { &short } else { words }, &kafka, &node, false);
+        let usual = all_but(if is_full { &[] } else { &LONG });
+        scripts(&mut report, if words.is_empty() { &usual } else { words }, &kafkas, &node, false);
+    }
+    if words == ["ours"] || words.is_empty() && is_full {
+        let ours = ["timeout", "60", &it::binary().display().to_string()];
+        peer::with_kafka(&mut report, &NODE, |report, node| {
+            scripts(report, &all_but(&FOREIGN), &ours, node, false)
+        });
     }
     report.close()
 }
 
-fn scripts(report: &mut Report, only: &[&str], kafka: &str, node: &Node, is_recording: bool) {
+fn scripts(report: &mut Report, only: &[&str], program: &[&str], node: &Node, is_recording: bool) {
     let folder = Folder::new("tools");
     for file in it::tools::scripts() {
         let name = file.file_stem().and_then(|n| n.to_str()).unwrap_or_default().to_string();
@@ -38,8 +51,7 @@ fn scripts(report: &mut Report, only: &[&str], kafka: &str, node: &Node, is_reco
             continue;
         }
         let words = words(node, &folder);
-        let runner =
-            Runner { program: &["timeout", "60", kafka, "tool"], folder: &folder, words: &words, plain };
+        let runner = Runner { program, folder: &folder, words: &words, plain };
         if is_recording {
             script::record(&file, &runner);
             continue;

@@ -4,10 +4,7 @@ use it::binary;
 use it::folder::Folder;
 use it::node::Node;
 use it::script::{self, Runner};
-use it::tools::{NODE, plain, scripts, words};
-
-/// Scripts of tools that the binary does not have.
-const FOREIGN: [&str; 1] = ["9-acls"];
+use it::tools::{FOREIGN, NODE, plain, scripts, words};
 
 #[test]
 fn tools_print_what_kafkas_print() {
