@@ -16,8 +16,19 @@ use crate::programs;
 use crate::report::Report;
 
 /// The groups of tests that are run by default: those about what is built.
-const GROUPS: [&str; 7] =
-    ["@produce-fetch", "@requests", "@quorum", "@groups", "@groups-848", "@tools-groups", "@transactions"];
+const GROUPS: [&str; 11] = [
+    "@produce-fetch",
+    "@requests",
+    "@quorum",
+    "@groups",
+    "@groups-848",
+    "@tools-groups",
+    "@transactions",
+    "@topics-admin",
+    "@configs",
+    "@quotas",
+    "@tools",
+];
 const PAGE: &str = "../../docs/compatibility.md";
 const README: &str = "../../README.md";
 /// How the README's line begins.
@@ -75,7 +86,7 @@ fn harness(wanted: &[&str]) -> Result<String, String> {
     let output = Command::new(here().join("peer/kafka-tests/run"))
         .arg(binary())
         .args(wanted)
-        .env("LIMIT", "90")
+        .envs([("LIMIT", "90"), ("BRIEF", "1")])
         .output()
         .map_err(|e| e.to_string())?;
     let printed = String::from_utf8_lossy(&output.stdout).into_owned();
