@@ -113,7 +113,8 @@ pub fn kafka(words: &[&str], node: &Node) -> Result<String, String> {
     said(command.output().map_err(|e| e.to_string())?)
 }
 
-fn said(output: Output) -> Result<String, String> {
+/// All that a program has printed, as an error where it has failed.
+pub fn said(output: Output) -> Result<String, String> {
     let text =
         format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     if output.status.success() { Ok(text) } else { Err(text) }

@@ -1,10 +1,12 @@
 //! A node of the tested binary or of Apache Kafka, which can be killed and started again: what a test shows of one can be
 //! tried on the other.
 
-use crate::exchange::kafka;
+use crate::exchange::{kafka, said};
+use crate::here;
 use it::node::Node;
 use it::probe;
 use std::net::SocketAddr;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 /// Which broker runs.
@@ -19,11 +21,19 @@ pub struct Host {
     node: Node,
     broker: Broker,
     is_up: bool,
+    /// For Apache Kafka, from its next start on.
+    pub jvm_options: Option<String>,
 }
 
 impl Host {
     /// Formats a directory and starts the broker on it.
     pub fn up(broker: Broker, word: &str, settings: &[(&str, &str)]) -> Result<Host, String> {
+        let mut host = Host::format(broker, word, settings);
+        host.start().map(|()| host)
+    }
+
+    /// The same without the start.
+    pub fn format(broker: Broker, word: &str, settings: &[(&str, &str)]) -> Host {
         // A killed broker's session is over soon, and so is a member's who left while there was no node: each start of a
         // node prolongs it. Few partitions of the internal topics are soon made.
         let own = [
@@ -36,9 +46,7 @@ impl Host {
             ("offsets.topic.num.partitions", "8"),
             ("transaction.state.log.num.partitions", "8"),
         ];
-        let mut host = Host { node: Node::format(word, &[&own, settings].concat()), broker, is_up: false };
-        host.start()?;
-        Ok(host)
+        Host { node: Node::format(word, &[&own, settings].concat()), broker, is_up: false, jvm_options: None }
     }
 
     pub fn start(&mut self) -> Result<(), String> {
@@ -47,7 +55,11 @@ impl Host {
                 self.node.start();
                 self.node.wait_until_it_serves();
             }
-            Broker::Kafka => drop(kafka(&["start"], &self.node)?),
+            Broker::Kafka => {
+                let mut command = Command::new(here().join("peer/kafka"));
+                command.envs(self.jvm_options.iter().map(|options| ("JVM_OPTS", options)));
+                said(command.arg("start").arg(self.node.properties()).output().map_err(|e| e.to_string())?)?;
+            }
         }
         self.is_up = true;
         Ok(())
@@ -61,6 +73,10 @@ impl Host {
             Broker::Kafka => drop(kafka(&["stop", "--kill"], &self.node)?),
         }
         Ok(())
+    }
+
+    pub fn node(&self) -> &Node {
+        &self.node
     }
 
     pub fn address(&self) -> SocketAddr {

@@ -3,6 +3,9 @@
 //!   compat cases    the Python cases of `cases/served.txt`
 //!   compat answers  a long list of requests, each answer compared with Apache Kafka 4.4.0's
 //!   compat clients  every client library, codec, backend and number of shards; kill -9 in the middle
+//!   compat consoles the calls of two user interfaces, each answer compared with Apache Kafka 4.4.0's
+//!   compat dashboards a real Prometheus on a node and on Apache Kafka with the JMX exporter
+//!   compat quotas   a quota of 1 MB/s on four shards and on Apache Kafka at the same time
 //!   compat smoke    kcat and every client library, each step of their smoke programs that needs nothing unbuilt
 //!   compat suites   public test suites of clients, the tests of `suites/`
 //!   compat exchange one directory in the hands of Kafka and of the binary in turn
@@ -22,6 +25,8 @@ mod books;
 mod cases;
 mod clients;
 mod cluster;
+mod consoles;
+mod dashboards;
 mod detached;
 mod exchange;
 mod host;
@@ -29,6 +34,7 @@ mod kafka_tests;
 mod peer;
 mod programs;
 mod proxy;
+mod quotas;
 mod report;
 mod rounds;
 mod smoke;
@@ -53,6 +59,9 @@ fn main() -> ExitCode {
         ["cases", only @ ..] => cases::run(only, is_full),
         ["answers", only @ ..] => answers::run(only),
         ["clients", only @ ..] => clients::run(only, is_full),
+        ["consoles", only @ ..] => consoles::run(only),
+        ["dashboards"] => dashboards::run(),
+        ["quotas", only @ ..] => quotas::run(only),
         ["smoke", only @ ..] => smoke::run(only, is_full),
         ["suites", only @ ..] => suites::run(only),
         ["exchange"] if is_full => exchange::run() + books::run() + rounds::run(&[], is_full),
@@ -67,7 +76,7 @@ fn main() -> ExitCode {
         ["node", what, folder] => return detached::command(what, folder.as_ref()),
         _ => {
             eprintln!(
-                "compat cases|answers|clients|smoke|suites|exchange|books|rounds|tools|transactions|programs|cluster|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
+                "compat cases|answers|clients|consoles|dashboards|quotas|smoke|suites|exchange|books|rounds|tools|transactions|programs|cluster|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
             );
             return ExitCode::from(2);
         }

@@ -17,6 +17,7 @@ pub mod lease;
 pub mod node;
 pub mod probe;
 pub mod process;
+pub mod prometheus;
 pub mod proxy;
 pub mod scrape;
 pub mod script;

@@ -119,17 +119,9 @@ fn the_queries_of_well_known_dashboards_find_their_series() {
     let (mut node, admin) = up("dashboards", &[]);
     make(&mut node, "shown", 1);
     let scrape = Scrape::of(admin);
-    for queries in
-        [include_str!("../dashboards/strimzi-kafka.txt"), include_str!("../dashboards/grafana-721.txt")]
-    {
-        for query in queries.lines().filter(|line| !line.starts_with('#')) {
-            let mut words = query.split(' ');
-            let name = words.next().expect("a line has a name");
-            let labels: Vec<&str> = words.collect();
-            let has_all =
-                scrape.all(name, &[]).any(|s| labels.iter().all(|label| s.labels.contains_key(*label)));
-            assert!(has_all, "no series for {query}");
-        }
+    for (name, labels) in it::prometheus::asked_for() {
+        let has_all = scrape.all(name, &[]).any(|s| labels.iter().all(|label| s.labels.contains_key(*label)));
+        assert!(has_all, "no series for {name} {labels:?}");
     }
 }
 
@@ -222,7 +214,18 @@ fn what_clients_measure_stands_beside_what_the_node_does() {
     assert_eq!(own("org_apache_kafka_consumer_lag"), (1.5, labels_count + 2), "`node_id` and `_1`");
     assert_eq!(scrape.all("up", &[]).count(), 0);
     assert_eq!(scrape.all("kafka_log_log_size", &who).count(), 0);
-    drop(connection);
+    // It comes again, while the node knows of no end of its earlier connections.
+    let successors = [2.5, 3.5].map(|lag| {
+        let mut successor = connect(&node);
+        ask(&mut successor);
+        let metrics =
+            measured(&[("group_id", "g")], &[gauge("org.apache.kafka.consumer.lag", &[(hostile, lag)])]);
+        let push = PushTelemetryRequest { metrics: metrics.into(), ..push.clone() };
+        assert_eq!(successor.call_highest(&push).expect("it answers").error_code, 0);
+        assert_eq!(Scrape::of(admin).sum("org_apache_kafka_consumer_lag", &who), lag);
+        successor
+    });
+    drop((connection, successors));
     node.wait_until("it is forgotten", |_| {
         Scrape::of(admin).all("org_apache_kafka_consumer_lag", &[]).count() == 0
     });

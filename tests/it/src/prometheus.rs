@@ -1,0 +1,59 @@
+//! A real Prometheus that scrapes nodes, and what well-known dashboards ask it for.
+
+use crate::folder::Folder;
+use crate::http::ask;
+use crate::node::free_ports;
+use crate::process::Process;
+use std::ffi::OsStr;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::process::{Command, Stdio};
+
+/// Leaves out what Kafka alone has series for: its metadata log, and the connections of a broker to the controller beside it.
+const OF_CLIENTS: &str = r#"topic!="__cluster_metadata",listener!="CONTROLLER""#;
+
+/// The series that dashboards ask for, each with the labels that they select or sum by.
+pub fn asked_for() -> impl Iterator<Item = (&'static str, Vec<&'static str>)> {
+    let lists =
+        [include_str!("../dashboards/strimzi-kafka.txt"), include_str!("../dashboards/grafana-721.txt")];
+    lists.into_iter().flat_map(str::lines).filter(|line| !line.starts_with('#')).map(|line| {
+        let (name, labels) = line.split_once(' ').unwrap_or((line, ""));
+        (name, labels.split_whitespace().collect())
+    })
+}
+
+/// One that runs, gone with its value.
+pub struct Prometheus {
+    address: SocketAddr,
+    _process: Process,
+    _folder: Folder,
+}
+
+impl Prometheus {
+    /// Starts the program, with a job of that name for each target.
+    pub fn start(program: impl AsRef<OsStr>, jobs: &[(&str, SocketAddr)]) -> Prometheus {
+        let [address] = free_ports::<1>().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
+        let folder = Folder::new("prometheus");
+        // A scrape may take no longer than this, and a JVM needs seconds.
+        let mut config = String::from("global: {scrape_interval: 10s}\nscrape_configs:\n");
+        for (job, target) in jobs {
+            config += &format!("- {{job_name: {job}, static_configs: [{{targets: ['{target}']}}]}}\n");
+        }
+        let mut command = Command::new(program);
+        command.arg(format!("--config.file={}", folder.file("prometheus.yml", &config).display()));
+        command.arg(format!("--storage.tsdb.path={}", folder.join("data").display()));
+        command.arg(format!("--web.listen-address={address}"));
+        let process = Process::start(command.stdout(Stdio::null()).stderr(Stdio::null()));
+        Prometheus { address, _process: process, _folder: folder }
+    }
+
+    /// The sum of a job's series of that name which have these labels; none where there is none, or Prometheus is not up yet.
+    pub fn sum(&self, job: &str, name: &str, labels: &[&str]) -> Option<f64> {
+        let labels: String = labels.iter().map(|label| format!(",{label}!=\"\"")).collect();
+        let query = format!("sum({name}{{job=\"{job}\"{labels},{OF_CLIENTS}}})");
+        let encoded: String = query.bytes().map(|byte| format!("%{byte:02X}")).collect();
+        let (_, body) = ask(self.address, "GET", &format!("/api/v1/query?query={encoded}"), "").ok()?;
+        // ..."value":[1797916534.1,"3"]}]}}
+        let (_, value) = body.split_once("\"value\":[")?;
+        value.split('"').nth(1)?.parse().ok()
+    }
+}
