@@ -248,7 +248,10 @@ fn who_has_waited_for_a_leader_that_is_no_more_is_told_the_next() {
         (2, "plain-2.example", 9092, Some("r2"))
     );
     assert_eq!(deleted(&mut rig, deletion), Some((6, -1)));
-    let answer = rig.ask(18, &fetch_of(3, 0));
+    assert!(rig.ask(18, &fetch_of(3, 0)).node_endpoints.is_empty(), "a follower has the metadata");
+    let mut of_consumer = fetch_of(-1, 0);
+    of_consumer.topics[0].partitions[0].current_leader_epoch = 0;
+    let answer = rig.ask(18, &of_consumer);
     assert_eq!(
         (answer.responses[0].partitions[0].current_leader.leader_id, answer.node_endpoints[0].node_id),
         (2, 2)

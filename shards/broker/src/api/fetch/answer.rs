@@ -161,7 +161,8 @@ fn put_body(
     let endpoints = leaders.endpoints(&node.listener(listener).name, |node_id, host, port, rack| {
         NodeEndpoint { node_id, host: host.into(), port, rack: rack.map(Into::into) }
     });
-    writer.end(out, &endpoints)
+    // Kafka tells followers of none: they have the metadata.
+    writer.end(out, if matches!(fetch.by, FetchedBy::Follower(_)) { &[] } else { &endpoints })
 }
 
 /// How many topics the answer has: rows of one topic that follow one another make one.
