@@ -4,11 +4,12 @@
 //! samples, 30 s hold two such bursts or three, on either broker: there the mean over all stretches of 30 s is held to 5 %. With three
 //! samples every single stretch is.
 //!
-//! The clients ignore throttle times, so it is muting that holds them. It goes by the clock, and is no part of the default run.
+//! The clients ignore throttle times, so it is muting that holds them. It goes by the clock and needs an idle machine: no
+//! part of the default run.
 
 use crate::host::{Broker, Host};
 use crate::report::Report;
-use client::{Connection, Error, ProduceOptions};
+use client::{Connection, Error};
 use protocol::client::alter_client_quotas::{AlterClientQuotasRequest, EntityData, OpData, RequestEntryData};
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
@@ -25,6 +26,7 @@ const TOPIC: &str = "limited";
 const LIMITED: &str = "limited";
 /// As Java's producer makes them.
 const BATCH_SIZE: usize = 16_000;
+const WARM_UP_COUNT: usize = 400;
 const STRETCH_MS: u64 = 30_000;
 /// When stretches begin: behind the first burst, and all through one period of bursts.
 const BEGINS_MS: Range<u64> = 12_000..24_000;
@@ -120,8 +122,10 @@ fn load(host: &Host) -> Result<Seen, Error> {
     let (producers, consumers) = (connect(LIMITED, SHARDS)?, connect(LIMITED, SHARDS)?);
     let mut others = connect("other", SHARDS)?;
     set_quotas(&mut others[0])?;
-    for partition in 0..SHARDS {
-        others[0].produce(TOPIC, partition, batch, &ProduceOptions::default())?;
+    // The longest waits come in the first window, and only where the broker is quick enough by then: a cold JVM is not.
+    for partition in (0..SHARDS).cycle().take(WARM_UP_COUNT) {
+        produce(&mut others[0], partition, batch)?;
+        fetch(&mut others[0], partition, batch)?;
     }
     let began = Instant::now();
     let work = |mut connection: Connection, partition, call: Call| {
