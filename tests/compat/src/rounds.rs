@@ -248,8 +248,8 @@ impl Directory {
             Traffic::new(Rng::new(self.rng.next_u64()), broker, self.version >= "4")
         });
         broker.wait_until_loaded();
-        if side == Side::Corelog && self.rng.one_in(3) {
-            // Kafka has to read a metadata log in which a topic id comes twice.
+        if side == Side::Corelog && self.end == End::Kill && self.rng.one_in(3) {
+            // Kafka has to read a metadata log in which a topic id comes twice. Not between clean stops: what is undeleted is recovered.
             broker.0.delete_topic("small").expect("it is there");
             broker
                 .0
