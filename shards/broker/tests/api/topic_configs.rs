@@ -25,6 +25,8 @@ use Shown::{By, In, Waits};
 
 const CLEANER: &str = include_str!("../../../../storage/tests/clean.rs");
 const CLEANING: &str = include_str!("cleaning.rs");
+const CONTROLLER: &str = include_str!("../../../../raft/metadata/src/controller/tests/administration.rs");
+const FOLLOWER: &str = include_str!("../replicas/follower.rs");
 const LOG: &str = include_str!("../../../../storage/tests/log.rs");
 
 const CONFIGS: [(&str, Shown); 38] = [
@@ -41,10 +43,16 @@ const CONFIGS: [(&str, Shown); 38] = [
     ("file.delete.delay.ms", By(given_up_files_stay_for_a_while)),
     ("flush.messages", By(a_write_is_answered_when_it_is_durable)),
     ("flush.ms", By(what_was_written_is_durable_after_a_while)),
-    ("follower.replication.throttled.replicas", Waits("replication")),
+    (
+        "follower.replication.throttled.replicas",
+        In(FOLLOWER, "a_throttle_holds_for_replicas_that_are_named_and_not_in_sync"),
+    ),
     ("index.interval.bytes", By(batches_are_indexed)),
     ("internal.segment.bytes", By(|rig| rolls_by(rig, "internal.segment.bytes", "300", 200))),
-    ("leader.replication.throttled.replicas", Waits("replication")),
+    (
+        "leader.replication.throttled.replicas",
+        In(FOLLOWER, "a_throttle_holds_for_replicas_that_are_named_and_not_in_sync"),
+    ),
     ("local.retention.bytes", Waits("tiered storage")),
     ("local.retention.ms", Waits("tiered storage")),
     ("max.compaction.lag.ms", In(CLEANING, "what_is_too_old_is_compacted_by_the_clock")),
@@ -77,7 +85,10 @@ const CONFIGS: [(&str, Shown); 38] = [
     ("segment.index.bytes", By(a_full_index_ends_a_segment)),
     ("segment.jitter.ms", By(segments_end_a_little_earlier)),
     ("segment.ms", By(segments_end_by_their_records_times)),
-    ("unclean.leader.election.enable", Waits("replication")),
+    (
+        "unclean.leader.election.enable",
+        In(CONTROLLER, "a_replica_that_is_not_in_sync_leads_once_its_topic_allows_it"),
+    ),
 ];
 
 #[test]
@@ -98,7 +109,7 @@ fn every_config_of_a_topic_does_what_it_does_in_kafka_or_is_said_to_wait() {
                 failed.extend(shown.err().map(|_| *key));
             }
             In(file, test) => assert!(file.contains(&format!("fn {test}()")), "{key}: {test}"),
-            Waits(what) => assert!(["replication", "share groups", "tiered storage"].contains(what)),
+            Waits(what) => assert!(["share groups", "tiered storage"].contains(what)),
         }
     }
     assert!(failed.is_empty(), "{failed:?}");

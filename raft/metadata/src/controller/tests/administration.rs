@@ -617,3 +617,44 @@ fn of_a_password_only_what_scram_keeps_is_written() {
         answer 4 "user" ok
     "#]]);
 }
+
+/// `t` lies on two brokers: 1 is in sync and fenced, 2 is neither.
+fn without_replica_in_sync() -> Script {
+    let mut s = Script::with_brokers(2);
+    s.create(&[topic("t", 1, 2)]).committed();
+    for (id, is_fenced) in [(2, true), (1, true), (2, false)] {
+        s.beat(id, |r| r.want_fence = is_fenced).committed();
+    }
+    s
+}
+
+fn leader_of_t(s: &Script) -> Option<i32> {
+    Some(s.controller.state()?.topic_named("t")?.partitions.values().next()?.leader.0)
+}
+
+#[test]
+fn a_replica_that_is_not_in_sync_leads_once_its_topic_allows_it() {
+    let mut s = without_replica_in_sync();
+    for (allowed, leader) in [("false", -1), ("true", 2)] {
+        s.alter(vec![changes(2, "t", &[("unclean.leader.election.enable", 0, Some(allowed))])]);
+        for _ in 0..=s.controller.settings.unclean_check_ms / 2_000 {
+            s.wait(2_000).beat(2, |_| {}).committed();
+        }
+        assert_eq!(leader_of_t(&s), Some(leader));
+    }
+}
+
+#[test]
+fn a_topic_is_undeleted_only_under_a_leader_that_was_in_sync() {
+    let mut s = without_replica_in_sync();
+    s.beat(1, |_| {}).committed();
+    let delete =
+        DeleteTopicsRequest { topic_names: vec!["t".into()], timeout_ms: 1000, ..Default::default() };
+    s.request(5, Request::DeleteTopics(&delete)).committed();
+    let mut again = [topic("t", -1, -1)];
+    again[0].configs = vec![CreatableTopicConfig { name: undelete::UNDELETE.into(), value: Some("".into()) }];
+    for (is_fenced, leader) in [(true, None), (false, Some(1))] {
+        s.beat(1, |r| r.want_fence = is_fenced).create(&again).committed();
+        assert_eq!(leader_of_t(&s), leader);
+    }
+}
