@@ -208,3 +208,22 @@ fn a_full_disk_opens_a_log_with_aborted_transactions() {
     close(&mut log, &disk).unwrap();
     assert_eq!(aborted(&reopen(true, log.end())), [(1, 0, 3), (1, 4, 7)]);
 }
+
+/// A coordinator that is stopped before it has written that all is done sends its markers again.
+#[test]
+fn a_segment_whose_abort_marker_ends_nothing_lacks_no_index() {
+    let (disk, config) = (MemDisk::default(), LogConfig::default());
+    let mut log = fresh(&disk, &config);
+    append(&mut log, &disk, Origin::Client, data(1, 0, 0, 3, true)).unwrap();
+    for _ in 0..2 {
+        log.roll(now(1_000_000));
+        append(&mut log, &disk, Origin::Coordinator, marker(1, 0, false)).unwrap();
+    }
+    close(&mut log, &disk).unwrap();
+    for distrusted in [&[][..], &[Offset(3)]] {
+        let (loaded, report) = open_log(&disk, Path::new(DIR), &options(&config, true, log.end())).unwrap();
+        assert_eq!(report.distrusted, distrusted);
+        assert_eq!(aborted(&log_of(loaded, &config)), [(1, 0, 3)]);
+        disk.remove_file(&Path::new(DIR).join("00000000000000000003.txnindex")).unwrap();
+    }
+}

@@ -456,13 +456,26 @@ fn distrust_missing_txnindexes(
     // Where the cleaner has been, a marker may have outlived all that it aborts.
     let mut begun: Map<ProducerId, ()> = Map::default();
     for opened in loaded.iter_mut().filter(|opened| missing(opened)) {
+        // A marker ends nothing where it was sent twice, or where its transaction wrote nothing here. The snapshot at the segment's
+        // base says which were open.
+        let base = opened.segment.base;
+        let before = files.read(disk, &names::segment_file(base, names::SNAPSHOT), SNAPSHOT_BYTES_MAX);
+        let before = before.ok().and_then(|bytes| crate::snapshot::decode(&bytes)).filter(|_| !has_gaps);
+        if let Some(before) = &before {
+            begun = before
+                .iter()
+                .filter(|(_, entry)| entry.txn_first.is_some())
+                .map(|(id, _)| (*id, ()))
+                .collect();
+        }
+        let may_have_begun = !has_gaps && before.is_none() && base > Offset::ZERO;
         let mut aborts = false;
         recover::walk_headers(disk, &files.dir, &opened.segment, holes, |_, header, bytes| {
             if header.transactional() && !header.control() {
                 begun.insert(header.producer_id, ());
             } else if let Some(marker) = header.info(bytes).marker {
                 let has_begun = begun.remove(&header.producer_id).is_some();
-                aborts |= !marker.commit && (has_begun || !has_gaps);
+                aborts |= !marker.commit && (has_begun || may_have_begun);
             }
         })?;
         if aborts {
