@@ -41,6 +41,7 @@ mod smoke;
 mod suites;
 mod told;
 mod tools;
+mod tools_cluster;
 mod transactions;
 
 use std::path::PathBuf;

@@ -5,7 +5,7 @@
 //! are held to the same lines by the test `tools` of `it`, and on an Apache Kafka by `compat tools ours`, which is part of `--full`.
 
 use crate::report::Report;
-use crate::{here, peer};
+use crate::{here, peer, tools_cluster};
 use it::folder::Folder;
 use it::node::Node;
 use it::script::{self, Runner};
@@ -27,7 +27,9 @@ pub fn run(words: &[&str], is_full: bool) -> u32 {
             .filter(|name| !others.contains(name))
             .collect()
     };
-    if let ["record", only @ ..] = words {
+    if let ["cluster"] | ["record", "cluster"] = words {
+        tools_cluster::run(&mut report, &kafka, words.len() == 2);
+    } else if let ["record", only @ ..] = words {
         peer::with_kafka(&mut report, &NODE, |report, node| scripts(report, only, &kafkas, node, true));
     } else if words != ["ours"] {
         let node = Node::up("tools", &NODE);
@@ -39,6 +41,9 @@ pub fn run(words: &[&str], is_full: bool) -> u32 {
         peer::with_kafka(&mut report, &NODE, |report, node| {
             scripts(report, &all_but(&FOREIGN), &ours, node, false)
         });
+    }
+    if is_full && words.is_empty() {
+        tools_cluster::run(&mut report, &kafka, false);
     }
     report.close()
 }

@@ -522,8 +522,8 @@ pub(super) fn coded(code: ErrorCode) -> Refusal {
         ErrorCode::UnknownTopicId => "This server does not host this topic ID.",
         ErrorCode::UnknownTopicOrPartition => "This server does not host this topic-partition.",
         ErrorCode::ElectionNotNeeded => "The partition needs no election.",
-        ErrorCode::PreferredLeaderNotAvailable => "The preferred leader cannot lead now.",
-        ErrorCode::EligibleLeadersNotAvailable => "No replica can lead now.",
+        ErrorCode::PreferredLeaderNotAvailable => "The preferred leader was not available.",
+        ErrorCode::EligibleLeadersNotAvailable => "Eligible topic partition leaders are not available.",
         _ => "Not authorized for this topic.",
     };
     Refusal::new(code, text)

@@ -278,7 +278,7 @@ fn topics_grow_and_leaders_are_elected_on_demand() {
     elect(&mut s, 1, None);
     elect(&mut s, 7, None);
     s.committed().expect(&expect![[r#"
-        answer 17 t-0 80 The preferred leader cannot lead now.; t-1 84 The partition needs no election.; t-9 3 No such partition as t-9
+        answer 17 t-0 80 The preferred leader was not available.; t-1 84 The partition needs no election.; t-9 3 No such partition as t-9
         answer 18 
         answer 19 
     "#]]);
