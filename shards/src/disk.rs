@@ -72,7 +72,9 @@ impl RealDisk {
 
     /// The log dir that a path lies in, as it was opened at the start.
     fn log_dir_of(&self, path: &Path) -> Option<&fs::File> {
-        self.log_dirs.iter().find(|(log_dir, _)| path.starts_with(log_dir)).map(|(_, open)| open)
+        // One may be mounted inside another.
+        let around = self.log_dirs.iter().filter(|(log_dir, _)| path.starts_with(log_dir));
+        around.max_by_key(|(log_dir, _)| log_dir.as_os_str().len()).map(|(_, open)| open)
     }
 }
 
