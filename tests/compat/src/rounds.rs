@@ -49,7 +49,7 @@ const SETTINGS: [(&str, &str); 15] = [
     ("log.retention.check.interval.ms", "400"),
     ("log.flush.offset.checkpoint.interval.ms", "1000"),
     ("log.initial.task.delay.ms", "1000"),
-    ("log.segment.delete.delay.ms", "500"),
+    ("log.segment.delete.delay.ms", "4000"),
     ("metadata.log.max.record.bytes.between.snapshots", "8192"),
     ("num.network.threads", "1"),
     ("num.io.threads", "2"),

@@ -7,7 +7,7 @@ use super::{RECORDS_PER_REQUEST_MAX, Refusal, Turn};
 use crate::image::ConfigMap;
 use crate::topics::{Partition, Topic};
 use protocol::client::create_topics::CreateTopicsRequest;
-use protocol::{ErrorCode, LeaderEpoch, Mono, Uuid};
+use protocol::{ErrorCode, LeaderEpoch, Mono, Offset, Uuid};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -17,10 +17,10 @@ pub const UNDELETE: &str = "corelog.undelete";
 /// Of so many deleted partitions the topics are remembered; the oldest give way.
 const PARTITIONS_COUNT_MAX: usize = 10 * RECORDS_PER_REQUEST_MAX;
 
-/// Topics that were deleted, oldest first, each with its configs and the end of its time.
+/// Topics that were deleted, oldest first, each with its configs, the offset of its deletion and the end of its time.
 #[derive(Default)]
 pub(super) struct Deleted {
-    topics: VecDeque<(Arc<Topic>, ConfigMap, Mono)>,
+    topics: VecDeque<(Arc<Topic>, ConfigMap, Offset, Mono)>,
     partitions_count: usize,
 }
 
@@ -39,9 +39,10 @@ impl Turn<'_> {
         let delay_ms: i64 = self.active.layers.settings.read("log.segment.delete.delay.ms");
         let (deleted, now) = (&mut self.active.deleted, self.now.mono);
         deleted.partitions_count += topic.partitions.len();
-        // The last tenth is for the brokers to hear of it.
-        deleted.topics.push_back((topic, configs, now.after_ms(delay_ms / 10 * 9)));
-        while let Some((oldest, _, until)) = deleted.topics.front()
+        // A broker that is not fenced hears of it within a session.
+        let margin_ms = self.settings.session_timeout_ms.min(delay_ms / 2);
+        deleted.topics.push_back((topic, configs, self.active.next, now.after_ms(delay_ms - margin_ms)));
+        while let Some((oldest, .., until)) = deleted.topics.front()
             && (*until <= now
                 || deleted.partitions_count > PARTITIONS_COUNT_MAX
                 || deleted.topics.len() > RECORDS_PER_REQUEST_MAX)
@@ -63,7 +64,7 @@ impl Turn<'_> {
         // One that was deleted twice is as it was the last time.
         let mut ids = BTreeSet::new();
         let meant: Vec<_> =
-            meant.rev().filter(|(topic, _, until)| ids.insert(topic.id) && self.now.mono < *until).collect();
+            meant.rev().filter(|(topic, .., until)| ids.insert(topic.id) && self.now.mono < *until).collect();
         if meant.len() > 1 {
             let ids: Vec<String> =
                 meant.iter().rev().take(10).map(|(topic, ..)| topic.id.to_string()).collect();
@@ -71,7 +72,7 @@ impl Turn<'_> {
                 format!("Several topics '{name}' were deleted. Their ids, oldest first: {}", ids.join(" "));
             return Err(Refusal::new(ErrorCode::InvalidRequest, text));
         }
-        let Some((topic, configs, _)) = meant.first() else {
+        let Some((topic, configs, deleted_at, _)) = meant.first() else {
             let text = format!(
                 "Topic '{name}' was not deleted by this controller within log.segment.delete.delay.ms."
             );
@@ -81,8 +82,15 @@ impl Turn<'_> {
         for (index, was) in topic.partitions.iter() {
             let mut isr = was.isr.clone();
             isr.retain(|replica| self.active.is_active(*replica) && self.has_online_replica(was, *replica));
+            // One that was started anew may have lost the end of its log, or set all of it aside.
+            isr.retain(|replica| {
+                self.active.broker(*replica).is_some_and(|broker| broker.epoch < *deleted_at)
+            });
             let Some(&leader) = was.replicas.iter().find(|replica| isr.contains(replica)) else {
-                let text = format!("No replica that was in sync for {name}-{} is online.", index.0);
+                let text = format!(
+                    "No replica that was in sync for {name}-{} is online and has run ever since.",
+                    index.0
+                );
                 return Err(Refusal::new(ErrorCode::EligibleLeadersNotAvailable, text));
             };
             partitions.push(Partition {

@@ -65,6 +65,11 @@ impl Partitions {
     /// The log dir and the name of the directory to be taken back for a partition that has no other. Not where the metadata has it in a
     /// log dir that is left out: this is an older copy then.
     pub(super) fn deleted_dir(&self, node: &Node, key: PartitionKey) -> Option<(u16, String)> {
+        // A replica that is to catch up begins anew: what lies here may be half removed.
+        let of = node.image.partition(key.topic, key.partition)?;
+        if ![&of.isr, &of.elr, &of.last_known_elr].iter().any(|ids| ids.contains(&self.identity.id)) {
+            return None;
+        }
         let path = self.deleted.get(&key)?.path.as_ref().filter(|_| self.absent_dir(node, key).is_none())?;
         Some((self.dir_of(path)?, path.file_name()?.to_str()?.to_owned()))
     }

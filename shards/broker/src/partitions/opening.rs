@@ -105,7 +105,7 @@ impl Partitions {
             // What was found at the start is out of date where the log has been open since.
             let future = future.filter(|_| known.is_none());
             let stray = self.identity.found.stray_of(&topic.name, key.partition, key.topic);
-            let aside = stray.filter(|_| known.is_none()).cloned().or(deleted);
+            let aside = deleted.or_else(|| stray.filter(|_| known.is_none()).cloned());
             // What the checkpoints say under this name is not said of a directory that was set aside.
             let is_told_of = future.is_some() || aside.is_none();
             let own_stray = future.or(aside);

@@ -657,4 +657,8 @@ fn a_topic_is_undeleted_only_under_a_leader_that_was_in_sync() {
         s.beat(1, |r| r.want_fence = is_fenced).create(&again).committed();
         assert_eq!(leader_of_t(&s), leader);
     }
+    s.request(5, Request::DeleteTopics(&delete)).committed().wait(10_000).committed();
+    s.register(1, 77, -1).committed().beat(1, |_| {}).committed().create(&again).committed();
+    assert!(s.controller.state().is_some_and(|state| state.alive_brokers().any(|broker| broker.id.0 == 1)));
+    assert_eq!(leader_of_t(&s), None, "it has started anew");
 }
