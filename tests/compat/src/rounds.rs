@@ -259,6 +259,13 @@ impl Directory {
         }
         if number > 0 {
             self.rows += compare(&self.before.1, &seen::tables(broker, &self.before.0))?;
+            broker.wait_for_markers();
+            if self.end == End::Kill && hand.has_skipped_markers() {
+                println!(
+                    "start {number}: Kafka says that it has skipped markers; it is killed, and the book checked at the next start"
+                );
+                return Ok(());
+            }
             traffic.check(broker);
         }
 

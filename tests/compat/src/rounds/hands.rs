@@ -103,6 +103,11 @@ impl Hand {
         crate::exchange::last_lines(&self.log())
     }
 
+    /// A fault of Kafka's at a start (`docs/differences.md`): committed readers see nothing behind that transaction there.
+    pub fn has_skipped_markers(&self) -> bool {
+        self.log().contains("these partitions are likely deleted already and hence can be skipped")
+    }
+
     /// The lines of its log about the recovery of a partition. The metadata log is recovered at every start.
     pub fn recoveries(&self) -> Vec<String> {
         let log = self.log();
