@@ -49,7 +49,7 @@ impl Cluster {
         while let Some((cue, number)) = self.audit.cues.pop() {
             if let Some(place) = self.armed.iter().position(|(awaited, _)| *awaited == cue) {
                 let fault = Fault { target: Target::Node(number), ..self.armed.remove(place).1 };
-                let delay = below_any(&mut self.rng, &[1, 5 * MS, 50 * MS, 400 * MS]);
+                let delay = below_any(&mut self.rng, &[1, self.net.latency_max, 5 * MS, 50 * MS, 400 * MS]);
                 self.after(delay, Step::Fault(fault));
             }
         }

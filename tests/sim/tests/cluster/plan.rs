@@ -46,10 +46,22 @@ pub enum Cue {
     /// It is the one who is to be in that ISR.
     Joins,
     Truncates,
+    /// It leads, and commits some batches while others are still on their way.
+    Commits,
+    /// It leads, and nobody else is in sync any more.
+    StandsAlone,
 }
 
-const CUES: [Cue; 7] =
-    [Cue::Starts, Cue::Votes, Cue::Controls, Cue::Leads, Cue::Proposes, Cue::Joins, Cue::Truncates];
+const CUES: [Cue; 8] = [
+    Cue::Starts,
+    Cue::Votes,
+    Cue::Controls,
+    Cue::Leads,
+    Cue::Proposes,
+    Cue::Joins,
+    Cue::Truncates,
+    Cue::StandsAlone,
+];
 
 /// What of a node's traffic is held up.
 #[derive(Clone, Copy, Debug)]
@@ -175,7 +187,7 @@ impl Plan {
         };
         let nodes: Vec<Shape> = (0..count).map(node).collect();
         let (length_ms, apart_ms) = match weather {
-            Weather::Rough => (15_000 + rng.below(45_000), pick(rng, &[2_000, 4_000, 8_000])),
+            Weather::Rough => (10_000 + rng.below(35_000), pick(rng, &[2_000, 4_000, 8_000])),
             Weather::Calm => (900_000, 80_000),
         };
         let (clients, faults) = (clients(rng), faults(rng, nodes.len(), length_ms, apart_ms));
@@ -271,14 +283,14 @@ const HARMS_COUNT: u64 = 18;
 fn faults(rng: &mut Rng, nodes: usize, length_ms: u64, apart_ms: u64) -> Vec<Fault> {
     let kinds: Vec<u64> = (0..2 + rng.below(8)).map(|_| rng.below(HARMS_COUNT)).collect();
     let leader = Target::Leader(rng.below(64) as usize);
-    let cues = [Cue::Leads, pick(rng, &CUES), pick(rng, &CUES)];
+    let cues = [Cue::Commits, Cue::Commits, Cue::Leads, Cue::StandsAlone, pick(rng, &CUES), pick(rng, &CUES)];
     let (mut faults, mut at_ms) = (Vec::new(), rng.below(3_000));
     while at_ms < length_ms {
         let target = match rng.below(18) {
             0 => Target::All,
             1..4 => Target::Controller,
             4..7 => leader,
-            7..13 => Target::Next(pick(rng, &cues)),
+            7..15 => Target::Next(pick(rng, &cues)),
             _ => Target::Node(rng.below(nodes as u64) as usize),
         };
         let kind = pick(rng, &kinds);

@@ -131,7 +131,10 @@ impl Audit {
         };
         let now = Replica::of(raft, image);
         let before = self.quorum.replicas[number].replace(now);
-        let is_deposed = now.role == RoleName::Leader && self.controller() != Some(number);
+        // One that finds no room for `quorum-state` stands still, and says nothing meanwhile.
+        let is_deposed = now.role == RoleName::Leader
+            && self.controller() != Some(number)
+            && hosts[number].disk.faults_met() == 0;
         let (turn_at, time) = &mut self.quorum.deposed[number];
         // One that has no turn for a second is frozen.
         (*time, *turn_at) =

@@ -194,6 +194,9 @@ impl Audit {
         let (now, Partition { key, log, isr, .. }) = (Replica::of(partition), partition);
         self.cues.extend(before.is_none().then_some((Cue::Leads, number)));
         let before = before.unwrap_or(now);
+        self.cues.extend((before.hw < now.hw && now.hw < now.leo).then_some((Cue::Commits, number)));
+        self.cues
+            .extend((before.isr != now.isr && isr.members.len() == 1).then_some((Cue::StandsAlone, number)));
         if now.proposed != 0 && now.proposed != before.proposed {
             self.cues.push((Cue::Proposes, number));
             self.cues.extend((now.proposed & !now.isr).checked_ilog2().map(|id| (Cue::Joins, id as usize)));
