@@ -11,7 +11,7 @@ use std::time::{Duration, SystemTime};
 const ROUNDS: u64 = 10;
 const PARTITIONS: i32 = 6;
 
-/// Segments are small, so that kills fall into rolls too; a killed broker's session is over soon.
+/// Segments are small, so that kills fall into rolls too; no start waits for the killed broker's session to end.
 fn node(runtime: &str, shards: &str) -> Node {
     Node::up(
         &format!("crash-{runtime}-{shards}"),
@@ -20,7 +20,7 @@ fn node(runtime: &str, shards: &str) -> Node {
             ("corelog.shards", shards),
             ("log.segment.bytes", "1048576"),
             ("log.index.interval.bytes", "512"),
-            ("broker.session.timeout.ms", "1500"),
+            ("broker.session.timeout.ms", "600000"),
             ("broker.heartbeat.interval.ms", "500"),
         ],
     )

@@ -411,6 +411,9 @@ impl Quorum {
             if let Some((id, at)) = running.last_heard.take() {
                 running.control(now, controller::Event::LastHeard { id, at }, made);
             }
+            if let Some(gone) = probes::own_earlier_run(&self.identity, running.replay.image()) {
+                running.control(now, gone, made);
+            }
             self.probes.suspect_all(now.mono);
         } else {
             running.control(now, controller::Event::Resigned, made);

@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use metadata::controller;
 use metadata::delta::Delta;
+use metadata::image::Image;
 use protocol::{BrokerId, Mono, Now, Offset};
 
 use super::Quorum;
@@ -122,6 +123,14 @@ impl Probes {
             });
         }
     }
+}
+
+/// An earlier run of this node's own broker needs no dial: it has ended, since this run has locked its log dirs.
+pub(super) fn own_earlier_run(identity: &Identity, image: &Image) -> Option<controller::Event<'static>> {
+    let broker = image.brokers.get(&identity.id)?;
+    let is_earlier = broker.incarnation != identity.incarnation
+        && identity.dirs.iter().any(|dir| broker.log_dirs.contains(&dir.id));
+    is_earlier.then_some(controller::Event::BrokerGone { id: broker.id, epoch: broker.epoch })
 }
 
 impl Quorum {
