@@ -43,7 +43,7 @@ pub(super) fn segment(
             index.as_ref().is_none_or(|i| i.count == 0) && times.as_ref().is_none_or(|t| t.count == 0);
         let tip = Tip::empty(base);
         let segment = LoadedSegment::new(base, tip, modified, Vec::new());
-        return Ok(nothing.then_some(Opened { segment, end: base, rebuilt: false }));
+        return Ok(nothing.then_some(Opened { segment, end: base, rebuilt: false, noted: None }));
     }
     let (Some(index), Some(times)) = (index, times) else { return Ok(None) };
     let mut tip =
@@ -80,7 +80,12 @@ pub(super) fn segment(
         tip.first_timestamp = first_timestamp(&mut walk)?;
     }
     let Some(aborted) = read_txnindex(disk, files, base, end)? else { return Ok(None) };
-    Ok(Some(Opened { segment: LoadedSegment::new(base, tip, modified, aborted), end, rebuilt: false }))
+    Ok(Some(Opened {
+        segment: LoadedSegment::new(base, tip, modified, aborted),
+        end,
+        rebuilt: false,
+        noted: None,
+    }))
 }
 
 struct Seen<E> {

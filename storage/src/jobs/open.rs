@@ -248,6 +248,7 @@ fn open(
             end: segment.base,
             segment,
             rebuilt: false,
+            noted: None,
         }));
         end = log_start;
         report.restarted = true;
@@ -323,6 +324,8 @@ pub(super) struct Opened {
     pub end: Offset,
     /// Its sidecars are new, and `aborted` is still to be found out.
     pub rebuilt: bool,
+    /// All its batches, where it was just read whole.
+    pub noted: Option<Vec<recover::Noted>>,
 }
 
 /// Every segment of a log, and what cannot be read between them and in them.

@@ -15,7 +15,7 @@ use protocol::Offset;
 use super::open::{Files, OpenRules, Opened};
 use super::perform::{ignore_missing, is_full};
 use super::walk::{Step, Walk};
-use crate::batch::Header;
+use crate::batch::{BatchInfo, Header};
 use crate::epochs::Epochs;
 use crate::file::{Disk, OpenMode};
 use crate::log::{Hole, LoadedSegment};
@@ -41,6 +41,27 @@ pub(super) struct Recovered {
     pub holes: Vec<Hole>,
 }
 
+/// What the replay of producers needs of a batch.
+pub(super) struct Noted {
+    pub position: u32,
+    pub base: Offset,
+    pub last: Offset,
+    pub info: BatchInfo,
+}
+
+impl Noted {
+    /// Older formats know no producers.
+    pub fn of(position: u64, header: &Header, bytes: &[u8]) -> Option<Self> {
+        let (position, base, last) = (position as u32, header.base, header.last);
+        (header.magic == 2).then(|| Self { position, base, last, info: header.info(bytes) })
+    }
+}
+
+/// Batches are noted in so many of a log's last segments, if one has no more than so many: about 10 MB each. A kill seldom leaves
+/// more segments to be recovered; the others are read a second time.
+const NOTED_SEGMENTS_MAX: usize = 2;
+const NOTED_COUNT_MAX: usize = 1 << 17;
+
 /// Recovers one segment: cuts or keeps, and writes its `.index` and `.timeindex`. `.txnindex` needs the producers and is
 /// written later.
 pub(super) fn segment(
@@ -63,6 +84,7 @@ pub(super) fn segment(
     let mut holes = Vec::new();
     let mut torn = false;
     let mut valid = 0;
+    let mut noted = (task.later.len() < NOTED_SEGMENTS_MAX).then(Vec::new);
     loop {
         let at = walk.position();
         let good = match walk.next_whole()? {
@@ -79,6 +101,10 @@ pub(super) fn segment(
                         epochs.drop_overtaken(header.epoch, end);
                     }
                     take_in(&mut rebuilt, &header, at, options, epochs.as_deref_mut());
+                    noted.take_if(|noted| noted.len() == NOTED_COUNT_MAX);
+                    if let Some(noted) = &mut noted {
+                        noted.extend(Noted::of(at, &header, bytes));
+                    }
                     end = Offset(header.last.0 + 1);
                     valid = at + u64::from(header.size);
                 }
@@ -135,7 +161,7 @@ pub(super) fn segment(
         written => written?,
     }
     let segment = LoadedSegment::new(base, rebuilt.tip, modified, Vec::new());
-    let opened = Opened { segment, end, rebuilt: true };
+    let opened = Opened { segment, end, rebuilt: true, noted: noted.filter(|_| holes.is_empty()) };
     Ok(Recovered { opened, cut_bytes, torn: torn && cut_bytes > 0, holes })
 }
 
@@ -184,12 +210,16 @@ pub(super) fn walk_headers(
 ) -> io::Result<()> {
     let file = disk.open(&names::segment_path(dir, segment.base, names::LOG), OpenMode::Read)?;
     let mut walk = Walk::new(&*file, 0, u64::from(segment.tip.size));
+    let mut size = 0;
     loop {
         if pass_hole(&mut walk, segment.base, holes) {
             continue;
         }
-        match walk.next_header()? {
-            Step::Batch { position, header, bytes } => see(position, &header, bytes),
+        match walk.next_header_behind(size)? {
+            Step::Batch { position, header, bytes } => {
+                size = header.size;
+                see(position, &header, bytes);
+            }
             Step::End | Step::Bad => return Ok(()),
         }
     }

@@ -16,7 +16,7 @@ use protocol::Offset;
 
 use super::open::{Effort, Files, OpenRules, Segments};
 use super::perform::ignore_missing;
-use super::recover::walk_headers;
+use super::recover::{Noted, walk_headers};
 use super::refill::{Edge, refill};
 use crate::file::Disk;
 use crate::names;
@@ -46,19 +46,22 @@ pub(super) fn bring_producers_to_end(
     let before = files.snapshots.len();
     remove_strays(disk, files, log_start, end)?;
     let rebuilt_from = segments.loaded.iter().find(|opened| opened.rebuilt).map(|opened| opened.segment.base);
-    if let Some(base) = rebuilt_from.filter(|&base| base < end) {
-        if effort == Effort::Look {
-            return Ok(None);
-        }
-        let (mut producers, start) = load_newest(disk, files, options, log_start, base)?;
-        replay(disk, files, segments, &mut producers, start, true)?;
+    let rebuilt_from = rebuilt_from.filter(|&base| base < end);
+    if rebuilt_from.is_some() && effort == Effort::Look {
+        return Ok(None);
     }
     // The newest snapshot also knows producers whose batches are all below the log start.
     let (mut producers, start) = load_newest(disk, files, options, log_start, end)?;
+    // After a kill it is mostly the one at the begin of what was rebuilt, and one replay does for both.
+    let earlier = rebuilt_from.filter(|&base| base < start);
+    if let Some(base) = earlier {
+        let (mut producers, start) = load_newest(disk, files, options, log_start, base)?;
+        replay(disk, files, segments, &mut producers, start, true)?;
+    }
     let from = (start < end).then_some(start);
     let edge = match from {
         Some(_) if effort == Effort::Look => return Ok(None),
-        Some(start) => replay(disk, files, segments, &mut producers, start, false)?,
+        Some(start) => replay(disk, files, segments, &mut producers, start, earlier.is_none())?,
         None => None,
     };
     // Where nothing was replayed all that is there lies in front of the snapshot.
@@ -112,14 +115,24 @@ fn replay(
     for (number, opened) in segments.loaded.iter_mut().enumerate().filter(|(_, opened)| opened.end > start) {
         let base = opened.segment.base;
         let mut aborted = Vec::new();
-        walk_headers(disk, &files.dir, &opened.segment, &segments.holes, |position, header, bytes| {
-            if header.magic == 2 && header.last >= start {
-                edge.get_or_insert((number, position));
-                let info = header.info(bytes);
-                let place = Some((base, position as u32));
-                aborted.extend(producers.apply(&info, header.base, place, false));
+        let mut apply = |batch: &Noted| {
+            if batch.last >= start {
+                edge.get_or_insert((number, u64::from(batch.position)));
+                aborted.extend(producers.apply(&batch.info, batch.base, Some((base, batch.position)), false));
             }
-        })?;
+        };
+        match &opened.noted {
+            Some(noted) => noted.iter().for_each(apply),
+            None => walk_headers(
+                disk,
+                &files.dir,
+                &opened.segment,
+                &segments.holes,
+                |position, header, bytes| {
+                    Noted::of(position, header, bytes).iter().for_each(&mut apply);
+                },
+            )?,
+        }
         if find_aborted && opened.rebuilt {
             opened.segment.aborted = aborted;
         }

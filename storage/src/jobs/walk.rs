@@ -13,6 +13,8 @@ use crate::file::{File, read_full};
 /// Read at once where batches are read whole: the kernel copies them without giving up the CPU, which others may wait for.
 const READ_BYTES: usize = 128 << 10;
 const HEADER_READ_BYTES: usize = 4096;
+/// A header, and all that a marker needs.
+const FIRST_BYTES: usize = HEADER_BYTES + 64;
 
 /// A place in a segment's log.
 pub struct Walk<'f> {
@@ -68,7 +70,14 @@ impl<'f> Walk<'f> {
 
     /// The next batch's first bytes: its header, and for a control batch all that a marker needs.
     pub fn next_header(&mut self) -> io::Result<Step<'_>> {
-        self.next(HEADER_BYTES + 64, HEADER_READ_BYTES)
+        self.next(FIRST_BYTES, HEADER_READ_BYTES)
+    }
+
+    /// The same for a walk over a whole segment, where the batch before had this size. Among large batches nothing but their first
+    /// bytes is read; among small ones a read for each would cost more than copying them all.
+    pub fn next_header_behind(&mut self, size: u32) -> io::Result<Step<'_>> {
+        let is_large = size as usize >= HEADER_READ_BYTES;
+        self.next(FIRST_BYTES, if is_large { FIRST_BYTES } else { 4 * HEADER_READ_BYTES })
     }
 
     /// Goes to another position.
