@@ -51,3 +51,4 @@ pub use quotas::{ConnectionLimits, ListenerLimits};
 pub use setup::{Configured, ListenerSetup, Notice, Runtime, Seat, Setup, StartError, Tuning};
 pub use sockets::Traffic;
 pub use stats::Snapshot;
+pub use sys::thread::run_in_background;

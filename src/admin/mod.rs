@@ -16,6 +16,7 @@ mod names;
 mod process;
 mod prometheus;
 mod server;
+mod socket;
 mod table;
 mod view;
 
@@ -79,6 +80,7 @@ fn serve(plane: Plane, address: &str) {
     match listen(address).and_then(|listener| Ok((listener.local_addr()?, listener))) {
         Ok((at, listener)) => {
             log::info("metrics and health are served", &[("at", &at)]);
+            shards::run_in_background();
             plane.run(listener);
         }
         Err(error) => log::info("no metrics are served", &[("at", &address), ("why", &error)]),

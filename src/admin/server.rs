@@ -1,6 +1,7 @@
 //! HTTP for the admin plane: which path is answered by what.
 
 use crate::admin::history::History;
+use crate::admin::socket::Socket;
 use crate::admin::view::{Facts, Parts, Silent, State, View, all_answer};
 use crate::admin::{Life, jolokia, prometheus};
 use crate::log;
@@ -98,7 +99,7 @@ impl Plane {
                 let mut http = http1::Builder::new();
                 // One request each, so that none is cut off for what came before it.
                 http.timer(TokioTimer::new()).keep_alive(false);
-                let served = http.serve_connection(TokioIo::new(socket), serve);
+                let served = http.serve_connection(TokioIo::new(Socket(socket)), serve);
                 // Whoever goes in the middle of an answer does not want it.
                 let _ = tokio::time::timeout(PATIENCE, served).await;
                 drop(permit);

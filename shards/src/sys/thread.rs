@@ -34,13 +34,25 @@ const SLICE_NS: u64 = 100_000;
 /// Has the calling thread run as soon as it wakes, before threads that are in the middle of a longer slice: otherwise it may
 /// wait milliseconds for a neighbour's to end. It gets no more time than before. Kernels before 6.12 take no notice.
 pub fn run_as_soon_as_awake() {
+    schedule(libc::SCHED_OTHER, 0, SLICE_NS);
+}
+
+/// For a thread that computes for milliseconds on a CPU that it may share with a core: it takes the CPU from nobody when it wakes,
+/// and gives it back soon. Beside a core that never sleeps it still gets a tenth of the time.
+pub fn run_in_background() {
+    schedule(libc::SCHED_BATCH, 10, SLICE_NS * 3 / 2);
+}
+
+fn schedule(policy: i32, nicer: i32, slice_ns: u64) {
     let mut scheduling = Scheduling::default();
     let size = size_of::<Scheduling>() as u32;
     // SAFETY: the kernel writes at most the size given.
     let got = unsafe { libc::syscall(libc::SYS_sched_getattr, 0, &raw mut scheduling, size, 0) };
     // A real-time policy knows no slices of this kind.
     if got == 0 && scheduling.policy == libc::SCHED_OTHER as u32 {
-        scheduling.runtime = SLICE_NS;
+        scheduling.policy = policy as u32;
+        scheduling.nice += nicer;
+        scheduling.runtime = slice_ns;
         // SAFETY: the kernel reads the size that stands in the structure.
         unsafe { libc::syscall(libc::SYS_sched_setattr, 0, &raw const scheduling, 0) };
     }
