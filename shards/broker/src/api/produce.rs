@@ -187,6 +187,9 @@ pub struct Validated {
 /// Batches whose walk may take longer than a core should be held: a compressed one from this size on, and one of this size
 /// that has to be repacked.
 const HEAVY_BYTES: usize = 32 << 10;
+/// The same for one that is only unpacked, by any codec but gzip. Below it that takes about 0.1 ms, and a job would cost its
+/// connection a turn for every batch.
+const HEAVY_FAST_BYTES: usize = 64 << 10;
 /// What a small batch may unpack to on the core: a kilobyte can unpack to tens of megabytes.
 const UNPACKED_HERE_MAX: u64 = 512 << 10;
 
@@ -263,9 +266,15 @@ pub fn validated(cx: &mut Cx<'_>, mut gather: Box<Gather>, validated: Validated)
 }
 
 fn is_heavy(records: &[u8], rules: &ValidateRules) -> bool {
-    records.len() >= HEAVY_BYTES
-        && (BatchView::parse(records).is_ok_and(|batch| batch.codec() != Ok(Codec::None))
-            || records::must_repack(records, rules))
+    if records.len() < HEAVY_BYTES {
+        return false;
+    }
+    let unpacks_long = BatchView::parse(records).is_ok_and(|batch| match batch.codec() {
+        Ok(Codec::None) => false,
+        Ok(Codec::Snappy | Codec::Lz4 | Codec::Zstd) => records.len() >= HEAVY_FAST_BYTES,
+        Ok(Codec::Gzip) | Err(_) => true,
+    });
+    unpacks_long || records::must_repack(records, rules)
 }
 
 /// Validates a small batch; `None` if it turns out to hold more than a core should walk, and nothing was changed.
