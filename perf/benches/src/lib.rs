@@ -3,4 +3,5 @@
 //! `cargo run --release -p benches --bin pattern` prints it; `tests/counts.rs` holds it to what it should be.
 
 pub mod allocations;
+pub mod profile;
 pub mod stand;

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use benches::allocations::{self, Counting};
+use benches::profile::Profile;
 use benches::stand::{self, Stand};
 use broker::report::SLICE_COUNT;
 
@@ -20,6 +21,9 @@ const FETCH_INSTRUCTIONS_MAX: u64 = 5_750;
 /// The same for a slice of what a core tells of its partitions, of which it tells one at a time. A core runs some instructions in a nanosecond,
 /// so half a millisecond is far.
 const LOOK_INSTRUCTIONS_MAX: u64 = 250_000;
+
+/// What counting for metrics may take of a request's instructions.
+const METRICS_PERCENT_MAX: f64 = 2.0;
 
 /// Requests until everything that grows once has grown.
 const WARM_COUNT: usize = 20_000;
@@ -103,9 +107,7 @@ fn a_look_at_ten_thousand_partitions_is_told_in_slices() {
 
 #[test]
 fn a_request_keeps_to_its_budget_of_instructions() {
-    if Command::new("valgrind").arg("--version").output().is_err() {
-        assert!(std::env::var("CI").as_deref() != Ok("true"), "valgrind is missing");
-        println!("skipped: valgrind is missing");
+    if is_missing("valgrind") {
         return;
     }
     let program = release_build();
@@ -120,6 +122,41 @@ fn a_request_keeps_to_its_budget_of_instructions() {
     let each = (instructions(&program, "look", 300) - instructions(&program, "look", 100)) / 200;
     println!("look: {each} instructions a slice, at most {LOOK_INSTRUCTIONS_MAX}");
     assert!(each <= LOOK_INSTRUCTIONS_MAX, "{each} instructions a slice");
+}
+
+#[test]
+fn metrics_take_a_small_part_of_the_instructions_of_a_request() {
+    if is_missing("valgrind") || is_missing("addr2line") {
+        return;
+    }
+    let program = release_build();
+    for work in ["produce", "fetch"] {
+        let (few, many) = (Profile::of(&program, work, 3_200), Profile::of(&program, work, 9_600));
+        let requests = many.without(&few);
+        let (all, metrics) = (requests.total / 6_400, requests.part(&program, counts_for_metrics) / 6_400);
+        let percent = 100.0 * metrics as f64 / all as f64;
+        println!("{work}: {metrics} of {all} instructions a request count for metrics, {percent:.2} %");
+        assert!(metrics >= 20, "{work}: the lines that count were not found");
+        assert!(percent <= METRICS_PERCENT_MAX, "{work}: {percent:.2} %");
+    }
+}
+
+/// Whether a line lies in `metrics.rs`, or elsewhere in the broker and reaches into what is counted.
+fn counts_for_metrics(file: &str, number: usize) -> bool {
+    let Some((_, name)) = file.split_once("shards/broker/src/") else { return false };
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shards/broker/src").join(name);
+    let text = std::fs::read_to_string(path).expect("the program was built from it");
+    let line = number.checked_sub(1).and_then(|index| text.lines().nth(index)).unwrap_or_default();
+    name == "metrics.rs" || line.contains("metrics.") || line.contains("counts.")
+}
+
+fn is_missing(tool: &str) -> bool {
+    let is_missing = Command::new(tool).arg("--version").output().is_err();
+    if is_missing {
+        assert!(std::env::var("CI").as_deref() != Ok("true"), "{tool} is missing");
+        println!("skipped: {tool} is missing");
+    }
+    is_missing
 }
 
 /// Builds the program as it is measured; tests themselves are built otherwise.
@@ -139,18 +176,5 @@ fn release_build() -> PathBuf {
 }
 
 fn instructions(program: &Path, work: &str, count: u32) -> u64 {
-    let output = Command::new("valgrind")
-        .args(["--tool=callgrind", "--callgrind-out-file=/dev/null"])
-        .arg(program)
-        .args([work, &count.to_string()])
-        .env_remove("LD_PRELOAD")
-        .output()
-        .expect("valgrind was found");
-    let text = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{text}");
-    // `==1234== Collected : 114818387`
-    let collected = text.lines().find_map(|line| line.split_once("Collected :"));
-    collected
-        .and_then(|(_, number)| number.trim().parse().ok())
-        .expect("callgrind says how much it collected")
+    Profile::of(program, work, count).total
 }
