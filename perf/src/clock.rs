@@ -11,6 +11,12 @@ pub fn now() -> u64 {
     BEGIN.get_or_init(Instant::now).elapsed().as_nanos() as u64
 }
 
+/// Seconds since [`now`] said this.
+#[must_use]
+pub fn seconds_since(begin: u64) -> f64 {
+    (now() - begin) as f64 / 1e9
+}
+
 /// Milliseconds since 1970, as record timestamps count.
 #[must_use]
 pub fn wall_ms() -> i64 {

@@ -111,8 +111,7 @@ const P99_TIMES_MAX: f64 = 2.0;
 /// Runs it on Kafka and Corelog, those that are named.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
-    fs::create_dir_all(&setup.dir)?;
-    let frame = Frame::new(&setup.dir, &setup.note);
+    let frame = setup.begin()?;
     let mut report = Report { frame, run: run.clone(), seen: Vec::new() };
     let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
     Cpus::one(GENERATOR_CPU).enter()?;

@@ -127,6 +127,46 @@ fn process_ticks(pid: &str) -> f64 {
     fields.split_whitespace().skip(11).take(2).filter_map(|ticks| ticks.parse::<f64>().ok()).sum()
 }
 
+/// How long and how often threads have run, as the scheduler counts it: much finer than the ticks of [`CpuTime`].
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Ran {
+    pub nanos: u64,
+    pub count: u64,
+}
+
+impl Ran {
+    /// Up to now, of the living threads of a process whose names begin like this.
+    #[must_use]
+    pub fn of(pid: u32, name: &str) -> Self {
+        let mut ran = Self::default();
+        for thread in fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten() {
+            let read = |file| fs::read_to_string(thread.path().join(file)).unwrap_or_default();
+            let numbers: Vec<u64> = read("schedstat").split_whitespace().flat_map(str::parse).collect();
+            if read("comm").starts_with(name)
+                && let [nanos, _waited, count] = numbers[..]
+            {
+                ran = Self { nanos: ran.nanos + nanos, count: ran.count + count };
+            }
+        }
+        ran
+    }
+
+    /// What came since.
+    #[must_use]
+    pub fn since(self, before: Self) -> Self {
+        Self {
+            nanos: self.nanos.saturating_sub(before.nanos),
+            count: self.count.saturating_sub(before.count),
+        }
+    }
+
+    /// In per cent of one CPU over so many seconds.
+    #[must_use]
+    pub fn percent_of(self, seconds: f64) -> f64 {
+        100.0 * self.nanos as f64 / 1e9 / seconds
+    }
+}
+
 /// Resident memory of a process, in kilobytes.
 #[must_use]
 pub fn resident_kib(pid: u32) -> u64 {

@@ -14,6 +14,7 @@ use perf::servers::{self, Server};
 use perf::sys::Cpus;
 use perf::transactions;
 use perf::work::{self, Shape, Work};
+use perf::{idle, recovery, runtimes, scrape};
 
 const HELP: &str = "\
 perf side-by-side [--quick] [--rounds N] [--seconds S] [--servers bare,corelog,kafka] [--works LIST]
@@ -37,6 +38,16 @@ perf groups [--quick] [--servers corelog,kafka] [--members N] [--partitions N] [
 perf compaction [--quick] [--servers corelog,kafka] [--mib N] [--seconds S] [--binary FILE] [--dir DIR] [--no-preheat]
                   [--no-save] [--note TEXT]
         what a core compacts in a second, and what small produces feel meanwhile
+perf recovery [--servers corelog,kafka] [--partitions N] [--batch-kib N] [--rounds N] [--kafka-rounds N] [--binary FILE]
+                  [--dir DIR] [--no-preheat] [--no-save] [--note TEXT]
+        a start after kill -9, warm and cold, beside a raw scan of the same segments
+perf runtimes [--quick] [--rounds N] [--seconds S] [--works LIST] [--binary FILE] [--dir DIR] [--no-preheat] [--no-save]
+                  [--note TEXT]
+        the works of side-by-side on the ring, on epoll and under glommio
+perf scrape [--rounds N] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
+        what a scrape of 10,000 partitions costs a core, and what a client feels of it
+perf idle [--seconds S] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
+        what 1,000 silent connections and the heartbeats of 200 groups cost
 perf load WORK --at HOST:PORT [--seconds S] [--cpu N] [--connections N] [--in-flight N] [--partitions N]
                   [--records N] [--value-size N] [--rate N] [--idempotent]
         one piece of work (large, small, single, fetch, end-to-end) against whoever listens there
@@ -52,7 +63,15 @@ fn main() -> ExitCode {
         Ok(())
     } else {
         Options::new(&args).and_then(|options| match options.command {
-            "side-by-side" => side_by_side(&options),
+            "side-by-side" => {
+                comparison(&options).and_then(|run| options.conclude(&run.setup, rig::compare(&run)))
+            }
+            "runtimes" => {
+                comparison(&options).and_then(|run| options.conclude(&run.setup, runtimes::compare(&run)))
+            }
+            "recovery" => recovery(&options),
+            "scrape" => scrape(&options),
+            "idle" => idle(&options),
             "beside" => beside(&options),
             "many" => many(&options),
             "transactions" => small_transactions(&options),
@@ -218,6 +237,27 @@ fn compaction(options: &Options<'_>) -> io::Result<()> {
     options.conclude(&run.setup, compaction::compare(&run))
 }
 
+fn recovery(options: &Options<'_>) -> io::Result<()> {
+    let run = recovery::Run {
+        setup: options.setup()?,
+        partitions: options.number("--partitions")?.unwrap_or(2),
+        batch_size: options.number::<usize>("--batch-kib")?.unwrap_or(16).max(2) << 10,
+        rounds: options.number("--rounds")?.unwrap_or(5),
+        kafka_rounds: options.number("--kafka-rounds")?.unwrap_or(2),
+    };
+    options.conclude(&run.setup, recovery::compare(&run))
+}
+
+fn scrape(options: &Options<'_>) -> io::Result<()> {
+    let setup = options.setup()?;
+    options.conclude(&setup, scrape::measure(&setup, options.number("--rounds")?.unwrap_or(40)))
+}
+
+fn idle(options: &Options<'_>) -> io::Result<()> {
+    let setup = options.setup()?;
+    options.conclude(&setup, idle::measure(&setup, options.number("--seconds")?.unwrap_or(30.0)))
+}
+
 fn bare(options: &Options<'_>) -> io::Result<()> {
     if let Some(cpu) = options.number("--cpu")? {
         Cpus::one(cpu).enter()?;
@@ -246,7 +286,7 @@ fn load(options: &Options<'_>) -> io::Result<()> {
     Ok(())
 }
 
-fn side_by_side(options: &Options<'_>) -> io::Result<()> {
+fn comparison(options: &Options<'_>) -> io::Result<Comparison> {
     let is_quick = options.has("--quick");
     let list = |name: &str| options.text(name).map(|text| text.split(',').collect::<Vec<_>>());
     let unknown = |word: &&str| io::Error::other(format!("'{word}' is unknown\n\n{HELP}"));
@@ -257,12 +297,11 @@ fn side_by_side(options: &Options<'_>) -> io::Result<()> {
             .collect::<io::Result<_>>()?,
         None => work::ALL.to_vec(),
     };
-    let comparison = Comparison {
+    Ok(Comparison {
         setup: options.setup()?,
         works,
         rounds: options.number("--rounds")?.unwrap_or(if is_quick { 1 } else { 3 }),
         seconds: options.number("--seconds")?.unwrap_or(if is_quick { 2.0 } else { 8.0 }),
         warm_seconds: 20.0,
-    };
-    options.conclude(&comparison.setup, rig::compare(&comparison))
+    })
 }

@@ -17,8 +17,8 @@ use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProdu
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp};
 
-use crate::clock::{self, SECOND};
-use crate::machine::CpuTime;
+use crate::clock::{self, SECOND, seconds_since};
+use crate::machine::Ran;
 use crate::outcome::Outcome;
 use crate::produce::{self, Producing, Until};
 use crate::report::{self, Frame};
@@ -74,15 +74,13 @@ pub struct Report {
 }
 
 const RATE: f64 = 1000.0;
-/// Processor time is counted in hundredths of a second.
 const IDLE: Duration = Duration::from_secs(20);
 const PATIENCE: u64 = 300 * SECOND;
 
 /// Runs it on all servers.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
-    fs::create_dir_all(&setup.dir)?;
-    let frame = Frame::new(&setup.dir, &setup.note);
+    let frame = setup.begin()?;
     let mut report = Report { frame, run: run.clone(), seen: Vec::new() };
     for server in setup.servers.iter().copied().filter(|server| *server != Server::Bare) {
         let seen = one_server(run, server);
@@ -115,9 +113,9 @@ fn one_server(run: &Run, server: Server) -> io::Result<Seen> {
         accepted.push(seconds_since(begin));
     }
     let bare = bare(&plan.dir.join("data"), &plan.dir.join("bare"), "many-")?;
-    let before = CpuTime::now(running.pid);
+    let before = Ran::of(running.pid, "");
     std::thread::sleep(IDLE);
-    let idle = CpuTime::now(running.pid).since(&before).server / IDLE.as_secs_f64();
+    let idle = Ran::of(running.pid, "").since(before).percent_of(IDLE.as_secs_f64()) / 100.0;
 
     let beside = server.start(&plan_of_few)?;
     let few_topic = create_topic(&mut connect(beside.at)?, "few", 16)?;
@@ -143,10 +141,6 @@ impl Run {
     }
 }
 
-fn seconds_since(begin: u64) -> f64 {
-    (clock::now() - begin) as f64 / 1e9
-}
-
 fn steady(run: &Run, running: &Running, topic: Topic) -> io::Result<Outcome> {
     let counted = (run.seconds * SECOND as f64) as u64;
     produce::run(&Producing {
@@ -161,7 +155,11 @@ fn steady(run: &Run, running: &Running, topic: Topic) -> io::Result<Outcome> {
     })
 }
 
-fn make_topic(connection: &mut Connection, name: &str, partitions: i32) -> io::Result<protocol::Uuid> {
+pub(crate) fn make_topic(
+    connection: &mut Connection,
+    name: &str,
+    partitions: i32,
+) -> io::Result<protocol::Uuid> {
     connection.set_timeout(Duration::from_nanos(PATIENCE)).map_err(io::Error::other)?;
     let topic = CreatableTopic {
         name: name.into(),
@@ -179,7 +177,7 @@ fn make_topic(connection: &mut Connection, name: &str, partitions: i32) -> io::R
 }
 
 /// Sends one record to each of the first partitions of a topic until all have taken theirs.
-fn accept_all(connection: &mut Connection, name: &str, partitions: i32) -> io::Result<()> {
+pub(crate) fn accept_all(connection: &mut Connection, name: &str, partitions: i32) -> io::Result<()> {
     const VERSION: i16 = 9;
     let mut batch = BatchBuilder::new(Offset(0));
     batch.append(Timestamp(clock::wall_ms()), None, Some(b"first"), []);

@@ -129,3 +129,9 @@ pub fn range(values: &[f64]) -> String {
     let show = |value: f64| if value < 100.0 { format!("{value:.1}") } else { format!("{value:.0}") };
     if values.len() == 1 { show(middle) } else { format!("{} ({}..{})", show(middle), show(low), show(high)) }
 }
+
+/// For the column that says whether a target is met.
+#[must_use]
+pub fn met(is_met: bool) -> &'static str {
+    if is_met { "yes" } else { "no" }
+}

@@ -29,6 +29,12 @@ pub struct Setup {
 }
 
 impl Setup {
+    /// Makes the folder of a run that begins now.
+    pub fn begin(&self) -> io::Result<Frame> {
+        std::fs::create_dir_all(&self.dir)?;
+        Ok(Frame::new(&self.dir, &self.note))
+    }
+
     /// Of a server with its data in a folder of that name, on one CPU or on all.
     pub fn plan(&self, name: &str, cpu: Option<usize>) -> io::Result<Plan> {
         Ok(Plan {
@@ -173,7 +179,7 @@ pub(crate) fn measured<T>(
 }
 
 /// A port with a free one above it.
-fn free_port() -> io::Result<u16> {
+pub(crate) fn free_port() -> io::Result<u16> {
     for _ in 0..100 {
         let held = std::net::TcpListener::bind(("127.0.0.1", 0))?;
         let port = held.local_addr()?.port();

@@ -102,7 +102,10 @@ impl Server {
         if self == Self::Kafka {
             run(Command::new(&plan.kafka).arg("fetch").arg(KAFKA_VERSION))?;
         }
-        if let Some(mut format) = self.format(plan, &properties) {
+        // A server may be started again on what it has left.
+        if !plan.dir.join("data/meta.properties").exists()
+            && let Some(mut format) = self.format(plan, &properties)
+        {
             run(&mut format)?;
         }
         let log_path = plan.dir.join("server.log");
@@ -154,8 +157,7 @@ impl Server {
                 command
             }
         };
-        // A server may be started again on what it has left.
-        command.args(["storage", "format", "--standalone", "--ignore-formatted"]);
+        command.args(["storage", "format", "--standalone"]);
         command.args(["-t", "cGVyZi1jbHVzdGVyLWlkMQ", "-c"]);
         command.arg(properties);
         Some(command)
@@ -285,7 +287,7 @@ impl Running {
                 .arg(self.plan.dir.join("server.properties"))
                 .args(KAFKA_PATIENCE));
         }
-        sys::terminate(self.pid)?;
+        sys::signal(self.pid, libc::SIGTERM)?;
         let status = child.map(|mut child| child.wait()).transpose()?;
         match status {
             Some(status) if !status.success() => {
@@ -293,6 +295,32 @@ impl Running {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Ends it as a crash does, and waits until its ports and locks are free.
+    pub fn kill(mut self) -> io::Result<()> {
+        sys::signal(self.pid, libc::SIGKILL)?;
+        self.child.take().map(|mut child| child.wait()).transpose()?;
+        // Kafka is no child of this process.
+        while fs::read_dir(format!("/proc/{}/task", self.pid)).is_ok_and(|threads| threads.count() > 1) {
+            std::thread::sleep(ASK_EVERY);
+        }
+        Ok(())
+    }
+
+    /// The number behind `before` in the last line of its log that has `line` and then `before`.
+    pub fn number_logged(&self, line: &str, before: &str) -> io::Result<f64> {
+        for _ in 0..100 {
+            let log = fs::read_to_string(&self.log)?;
+            let said = log.lines().rev().find_map(|text| text.split_once(line)?.1.split_once(before));
+            if let Some((_, number)) = said {
+                let end = number.find(|c: char| !c.is_ascii_digit()).unwrap_or(number.len());
+                return number[..end].parse().map_err(io::Error::other);
+            }
+            // The log has a thread of its own.
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        Err(io::Error::other(format!("the log has no line with '{line}'")))
     }
 
     /// Which server it is.
@@ -314,7 +342,7 @@ impl Drop for Running {
                 eprintln!("perf: {error}");
             }
         } else {
-            let _ = sys::terminate(self.pid);
+            let _ = sys::signal(self.pid, libc::SIGTERM);
         }
         if let Some(mut child) = self.child.take() {
             // A controlled shutdown may take a while; one that does not end is ended.

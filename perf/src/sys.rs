@@ -193,10 +193,10 @@ pub fn sync_filesystem(file: &File) -> io::Result<()> {
     check(unsafe { libc::syncfs(file.as_raw_fd()) }).map(drop)
 }
 
-/// Asks a process to stop.
-pub fn terminate(pid: u32) -> io::Result<()> {
+/// Sends a signal to a process.
+pub fn signal(pid: u32, signal: i32) -> io::Result<()> {
     // SAFETY: no pointers are passed.
-    check(unsafe { libc::kill(pid as libc::pid_t, libc::SIGTERM) }).map(drop)
+    check(unsafe { libc::kill(pid as libc::pid_t, signal) }).map(drop)
 }
 
 /// How many clock ticks `/proc` counts in a second.

@@ -265,7 +265,7 @@ fn has_at_least(connection: &mut Connection, topic: &Topic, acknowledged: u64) -
     Ok(())
 }
 
-fn producer_id(connection: &mut Connection) -> io::Result<(i64, i16)> {
+pub(crate) fn producer_id(connection: &mut Connection) -> io::Result<(i64, i16)> {
     let request = InitProducerIdRequest {
         transactional_id: None,
         transaction_timeout_ms: 60_000,

@@ -60,6 +60,8 @@ pub struct Seen {
     pub small: Outcome,
     /// Those of them that were not under way while the machine was away; all where that cannot be told.
     pub undisturbed: Outcome,
+    /// Those of these that did not stand behind one that was: what is due during an absence comes all at once after it.
+    pub unqueued: Outcome,
     /// Bytes a second that the readers got.
     pub read_rate: f64,
     /// Bytes a second that were filled.
@@ -313,8 +315,14 @@ pub fn run_between(load: &Beside, edge: &mut dyn FnMut(bool)) -> io::Result<Seen
         small_times.extend(pipe.waiting().chain(late.iter().copied()).map(|since| since..now));
     }
     let absences = watch.end().unwrap_or_default();
-    for time in small_times.iter().filter(|time| !absence::met(&absences, time)) {
-        seen.undisturbed.count(0, 0, time.end.saturating_sub(time.start));
+    let (disturbed, others): (Vec<_>, Vec<_>) =
+        small_times.into_iter().partition(|time| absence::met(&absences, time));
+    for time in others {
+        let latency = time.end.saturating_sub(time.start);
+        seen.undisturbed.count(0, 0, latency);
+        if !disturbed.iter().any(|earlier| earlier.contains(&time.start)) {
+            seen.unqueued.count(0, 0, latency);
+        }
     }
     seen.read_rate = seen.small.per_second(read_counted);
     seen.fill_rate = seen.small.per_second(fill_counted);

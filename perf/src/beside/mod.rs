@@ -50,7 +50,7 @@ pub struct Run {
 pub struct Case {
     /// As a table calls it.
     pub title: &'static str,
-    /// The batches are compressed, and large enough that the broker unpacks them elsewhere.
+    /// The batches are 60 records of 1 KiB, which zstd packs into 47 KB.
     is_compressed: bool,
     reads: bool,
     fills: bool,
@@ -118,8 +118,7 @@ const MEMORY_KIB_MAX: u64 = 128 << 10;
 /// Runs all cases on all servers.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
-    fs::create_dir_all(&setup.dir)?;
-    let frame = Frame::new(&setup.dir, &setup.note);
+    let frame = setup.begin()?;
     let mut report = Report { frame, run: run.clone(), samples: Vec::new() };
     let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
     Cpus::one(GENERATOR_CPU).enter()?;
@@ -395,21 +394,25 @@ impl report::Report for Report {
              Corelog, MB/s | readers Kafka, MB/s | memory above idle, MB, at most 128 | met? |"
         )?;
         writeln!(out, "|---|---|---|---|---|---|---|---|---|")?;
-        for &case in &self.run.cases {
+        for case in CASES.into_iter().filter(|case| self.run.cases.contains(case)) {
             self.put_row(out, case)?;
         }
-        writeln!(out, "\n## All figures\n")?;
         writeln!(
             out,
-            "| round | server | beside | paced | p50 | p99 | p99.9 | max | left out | p99 of the others | read MB/s | filled MB/s | \
+            "\n## All figures\n\nProduces that are due during an absence come all at once after it. *Not behind them* is the p99 \
+             without those that were sent before these were answered; the table above counts them.\n"
+        )?;
+        writeln!(
+            out,
+            "| round | server | beside | paced | p50 | p99 | p99.9 | max | left out | p99 of the others | not behind them | read MB/s | filled MB/s | \
              memory above idle, MB | steal |"
         )?;
-        writeln!(out, "|---|---|---|---|---|---|---|---|---|---|---|---|---|---|")?;
+        writeln!(out, "|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|")?;
         for sample in &self.samples {
             let small = &sample.seen.small;
             writeln!(
                 out,
-                "| {} | {} | {} | {} | {} | {} | {} | {}{} | {:.1} % | {} | {:.0} | {:.0} | {:.0} | {:.1} % |",
+                "| {} | {} | {} | {} | {} | {} | {} | {}{} | {:.1} % | {} | {} | {:.0} | {:.0} | {:.0} | {:.1} % |",
                 sample.round,
                 sample.server.name(),
                 sample.case.title,
@@ -421,6 +424,7 @@ impl report::Report for Report {
                 if small.held_rate() { "" } else { ", rate not held" },
                 100.0 * sample.seen.disturbed_share(),
                 sample.seen.undisturbed.quantile(0.99),
+                sample.seen.unqueued.quantile(0.99),
                 sample.seen.read_rate / 1e6,
                 sample.seen.fill_rate / 1e6,
                 sample.memory_kib as f64 / 1024.0,

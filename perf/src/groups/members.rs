@@ -122,6 +122,12 @@ impl Members {
         Ok(end - begin)
     }
 
+    /// Each member of a stable group takes the answer to its last heartbeat and sends the next one.
+    pub fn heartbeat(&mut self) -> io::Result<()> {
+        (0..self.members.len()).try_for_each(|number| self.answered(number))?;
+        self.is_stable().then_some(()).ok_or_else(|| io::Error::other(format!("{} rebalances", self.group)))
+    }
+
     /// All leave.
     pub fn leave(&mut self) -> io::Result<()> {
         self.members.iter_mut().for_each(|member| member.is_leaving = true);

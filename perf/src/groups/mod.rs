@@ -9,7 +9,6 @@ pub mod offsets;
 use std::fmt::Write;
 use std::fs;
 use std::io;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 
@@ -68,8 +67,7 @@ pub struct Report {
 /// Runs it on Kafka and Corelog, those that are named.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
-    fs::create_dir_all(&setup.dir)?;
-    let frame = Frame::new(&setup.dir, &setup.note);
+    let frame = setup.begin()?;
     let mut report = Report { frame, run: run.clone(), seen: Vec::new() };
     Cpus::one(GENERATOR_CPU).enter()?;
     for server in setup.servers.iter().copied().filter(|server| *server != Server::Bare) {
@@ -144,17 +142,7 @@ fn load_said(running: &Running) -> io::Result<f64> {
         Server::Kafka => ("Finished loading of metadata from __consumer_offsets-0 ", " in "),
         Server::Bare | Server::Corelog => ("a coordinator is loaded\" of=groups", " ms="),
     };
-    for _ in 0..100 {
-        let log = fs::read_to_string(&running.log)?;
-        let said = log.lines().find_map(|text| text.split_once(line)?.1.split_once(before));
-        if let Some((_, number)) = said {
-            let end = number.find(|c: char| !c.is_ascii_digit()).unwrap_or(number.len());
-            return number[..end].parse().map_err(io::Error::other);
-        }
-        // The log has a thread of its own.
-        std::thread::sleep(Duration::from_millis(10));
-    }
-    Err(io::Error::other("the log does not say that a coordinator was loaded"))
+    running.number_logged(line, before)
 }
 
 /// What is wanted: Corelog's part of Kafka's time at most.

@@ -1,0 +1,214 @@
+//! Recovery after kill -9: seconds for each GiB above the recovery point, out of the page cache and from the disk, beside a raw scan
+//! of the same files just before.
+//!
+//! Both servers recover the same directory, which idempotent producers have filled. Before each start it loses what the recovery
+//! before has left there: recovery points and snapshots of producers.
+
+use std::fmt::Write;
+use std::fs;
+use std::io::{self, Read};
+use std::path::PathBuf;
+
+use crate::clock;
+use crate::machine::PageCache;
+use crate::produce::{self, Producing, Until};
+use crate::report::{self, Frame, median, range, sorted};
+use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup};
+use crate::servers::{KAFKA_VERSION, Plan, Server};
+use crate::sys::{self, Cpus};
+use crate::template::{Batch, Topic};
+use crate::work::{connect, create_topic, producer_id, wait_for_end};
+
+/// What is run.
+#[derive(Clone, Debug)]
+pub struct Run {
+    pub setup: Setup,
+    /// Each has one segment, nearly full.
+    pub partitions: i32,
+    pub batch_size: usize,
+    pub rounds: usize,
+    /// Kafka takes long to start.
+    pub kafka_rounds: usize,
+}
+
+/// Everything that was measured.
+#[derive(Clone, Debug)]
+pub struct Report {
+    frame: Frame,
+    run: Run,
+    samples: Vec<Sample>,
+}
+
+/// One start. Times in seconds.
+#[derive(Clone, Copy, Debug)]
+struct Sample {
+    server: Server,
+    is_cold: bool,
+    scan: f64,
+    recovery: f64,
+    /// Of the process, until every partition has named its end.
+    start: f64,
+}
+
+/// The directory of a node that was killed.
+struct Killed {
+    plan: Plan,
+    topic: Topic,
+    /// Of each partition.
+    end: i64,
+}
+
+const SEGMENT_MIB: usize = 1000;
+const SCAN_READ_SIZE: usize = 1 << 20;
+
+/// Runs it on Corelog and Kafka, those that are named.
+pub fn compare(run: &Run) -> io::Result<Report> {
+    let setup = &run.setup;
+    let mut report = Report { frame: setup.begin()?, run: run.clone(), samples: Vec::new() };
+    let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
+    Cpus::one(GENERATOR_CPU).enter()?;
+    let killed = Killed::fill(run)?;
+    for server in setup.servers.iter().copied().filter(|server| *server != Server::Bare) {
+        for _ in 0..if server == Server::Kafka { run.kafka_rounds } else { run.rounds } {
+            // The cold start leaves it warm.
+            for is_cold in [true, false] {
+                killed.reset(is_cold, cache.as_mut())?;
+                let scan = killed.scan(run.batch_size)?;
+                killed.reset(is_cold, cache.as_mut())?;
+                let (recovery, start) = killed.recover(server)?;
+                let sample = Sample { server, is_cold, scan, recovery, start };
+                let cache = if is_cold { "cold" } else { "warm" };
+                println!("{:<8} {cache} scan {scan:.3} s, recovery {recovery:.3} s", server.name());
+                report.samples.push(sample);
+            }
+        }
+    }
+    Ok(report)
+}
+
+impl Killed {
+    fn fill(run: &Run) -> io::Result<Self> {
+        let mut plan = run.setup.plan("killed", Some(SERVER_CPU))?;
+        // Kafka waits until the session of its last life is over.
+        plan.settings.push(("broker.session.timeout.ms", "2000".to_owned()));
+        plan.settings.push(("broker.heartbeat.interval.ms", "250".to_owned()));
+        let running = Server::Corelog.start(&plan)?;
+        let mut connection = connect(running.at)?;
+        let topic = create_topic(&mut connection, "recovered", run.partitions)?;
+        let filled = produce::run(&Producing {
+            at: running.at,
+            topic: topic.clone(),
+            batch: Batch::of_size(run.batch_size),
+            connections: run.partitions as usize,
+            in_flight: 5,
+            producers: (0..run.partitions)
+                .map(|_| producer_id(&mut connection))
+                .collect::<io::Result<_>>()?,
+            rate: None,
+            until: Until::Count(((SEGMENT_MIB << 20) / run.batch_size) as u64),
+        })?;
+        running.kill()?;
+        Ok(Self { plan, topic, end: filled.records as i64 / i64::from(run.partitions) })
+    }
+
+    fn files(&self, extension: &str) -> io::Result<Vec<PathBuf>> {
+        let mut files = Vec::new();
+        for partition in 0..self.topic.partitions {
+            for file in fs::read_dir(self.plan.dir.join(format!("data/{}-{partition}", self.topic.name)))? {
+                files.push(file?.path());
+            }
+        }
+        files.retain(|path| path.extension().is_some_and(|found| found == extension));
+        Ok(files)
+    }
+
+    /// Everything lies above the recovery point again, and is on the disk.
+    fn reset(&self, is_cold: bool, cache: Option<&mut PageCache>) -> io::Result<()> {
+        fs::write(self.plan.dir.join("data/recovery-point-offset-checkpoint"), "0\n0\n")?;
+        self.files("snapshot")?.iter().try_for_each(fs::remove_file)?;
+        sys::sync_filesystem(&fs::File::open(&self.plan.dir)?)?;
+        if is_cold {
+            self.files("log")?.iter().try_for_each(|path| sys::evict(&fs::File::open(path)?))?;
+            cache.map_or(Ok(()), PageCache::fill)?;
+        }
+        Ok(())
+    }
+
+    /// How long it takes the server's CPU to read the segments and to compute a checksum for each batch's worth of bytes.
+    fn scan(&self, batch_size: usize) -> io::Result<f64> {
+        Cpus::one(SERVER_CPU).enter()?;
+        let mut buffer = vec![0; SCAN_READ_SIZE];
+        let begin = clock::now();
+        for path in self.files("log")? {
+            let mut file = fs::File::open(path)?;
+            while let size @ 1.. = file.read(&mut buffer)? {
+                for batch in buffer[..size].chunks(batch_size) {
+                    std::hint::black_box(crc32c::crc32c(batch));
+                }
+            }
+        }
+        let seconds = clock::seconds_since(begin);
+        Cpus::one(GENERATOR_CPU).enter()?;
+        Ok(seconds)
+    }
+
+    /// Starts a server and kills it again: how long the recovery took, and the whole start.
+    fn recover(&self, server: Server) -> io::Result<(f64, f64)> {
+        let running =
+            server.start_until(&self.plan, |at| wait_for_end(&mut connect(at)?, &self.topic, self.end))?;
+        let start = running.first_use as f64 / 1e9;
+        let recovery = match server {
+            Server::Kafka => running.number_logged(" Loaded ", " logs in ")? / 1e3,
+            Server::Bare | Server::Corelog => start,
+        };
+        running.kill()?;
+        // Both write one when they have read a log to its end.
+        if self.files("snapshot")?.len() < self.topic.partitions as usize {
+            return Err(io::Error::other(format!("{} has not recovered every log", server.name())));
+        }
+        Ok((recovery, start))
+    }
+}
+
+impl report::Report for Report {
+    const TITLE: &'static str = "Recovery";
+    const FILE_PREFIX: &'static str = "recovery-";
+
+    fn frame(&self) -> &Frame {
+        &self.frame
+    }
+
+    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
+        let Run { partitions, batch_size, .. } = self.run;
+        writeln!(
+            out,
+            "{partitions} partitions of {SEGMENT_MIB} MiB above the recovery point, in idempotent batches of {batch_size} bytes, after \
+             kill -9; on one CPU. All of it is written back before: what is not costs its sync as well. Cold is evicted with \
+             `POSIX_FADV_DONTNEED`. The raw scan, right before each start, reads 1 MiB at a time and computes the checksums. Of Corelog \
+             the whole start counts, until every partition names its end; of Kafka {KAFKA_VERSION} only what its log says that loading \
+             the logs took. Median and range.\n\n\
+             | | server | rounds | recovery, ms per GiB | raw scan, ms per GiB | whole start, ms | of the scan | at most | met? |\n\
+             |---|---|---|---|---|---|---|---|---|"
+        )?;
+        let gib = f64::from(partitions) * SEGMENT_MIB as f64 / 1024.0;
+        for (title, is_cold, ratio_max) in [("warm", false, 2.0), ("cold", true, 1.3)] {
+            for server in [Server::Corelog, Server::Kafka] {
+                let samples = self.samples.iter().filter(|it| it.server == server && it.is_cold == is_cold);
+                let all = |value: &dyn Fn(&Sample) -> f64| sorted(samples.clone().map(value).collect());
+                let Some(ratio) = median(&all(&|it| it.recovery / it.scan)) else { continue };
+                let times = [
+                    all(&|it| 1e3 * it.recovery / gib),
+                    all(&|it| 1e3 * it.scan / gib),
+                    all(&|it| 1e3 * it.start),
+                ];
+                let times = times.map(|values| range(&values)).join(" | ");
+                write!(out, "| {title} | {} | {} | {times} | {ratio:.2} |", server.name(), samples.count())?;
+                match server {
+                    Server::Corelog => writeln!(out, " {ratio_max} | {} |", report::met(ratio <= ratio_max))?,
+                    Server::Bare | Server::Kafka => writeln!(out, " | |")?,
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,106 @@
+//! What each backend costs: one binary on the ring, on epoll and under glommio, in turn on the same work.
+
+use std::fmt::Write;
+use std::fs;
+use std::io;
+
+use crate::machine::PageCache;
+use crate::report::{self, Frame, median, range, sorted};
+use crate::rig::{Comparison, GENERATOR_CPU, SERVER_CPU, measured};
+use crate::servers::Server;
+use crate::side_by_side::Sample;
+use crate::sys::Cpus;
+use crate::work::{Shape, Work};
+
+/// Everything that was measured.
+#[derive(Clone, Debug)]
+pub struct Report {
+    frame: Frame,
+    run: Comparison,
+    samples: Vec<(&'static str, Sample)>,
+}
+
+/// The values of `corelog.runtime`.
+const RUNTIMES: [&str; 3] = ["ring", "epoll", "glommio"];
+
+/// Runs every work on every backend; another one goes first in each round.
+pub fn compare(run: &Comparison) -> io::Result<Report> {
+    let setup = &run.setup;
+    let mut report = Report { frame: setup.begin()?, run: run.clone(), samples: Vec::new() };
+    let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
+    Cpus::one(GENERATOR_CPU).enter()?;
+    for round in 0..run.rounds {
+        for runtime in RUNTIMES.into_iter().cycle().skip(round).take(RUNTIMES.len()) {
+            let mut plan = setup.plan(runtime, Some(SERVER_CPU))?;
+            plan.settings.push(("corelog.runtime", runtime.to_owned()));
+            cache.as_mut().map_or(Ok(()), PageCache::fill)?;
+            let running = Server::Corelog.start(&plan)?;
+            for &work in &run.works {
+                let (outcome, cpu) =
+                    measured(&running, |edge| work.run(running.at, run.seconds, &Shape::default(), edge))?;
+                let sample = Sample { server: Server::Corelog, work, round, outcome, cpu };
+                println!("{runtime:<8}{}", sample.line());
+                report.samples.push((runtime, sample));
+            }
+            running.kill()?;
+            fs::remove_dir_all(&plan.dir)?;
+        }
+    }
+    Ok(report)
+}
+
+impl Report {
+    fn put_row(
+        &self,
+        out: &mut String,
+        work: Work,
+        unit: &str,
+        value: fn(&Sample) -> f64,
+    ) -> std::fmt::Result {
+        let [ring, epoll, glommio] = RUNTIMES.map(|runtime| {
+            let samples = self.samples.iter().filter(|(of, sample)| *of == runtime && sample.work == work);
+            sorted(samples.map(|(_, sample)| value(sample)).collect())
+        });
+        let ratio = median(&glommio).unwrap_or(f64::NAN) / median(&ring).unwrap_or(f64::NAN);
+        let ranges = [ring, epoll, glommio].map(|values| range(&values)).join(" | ");
+        writeln!(out, "| {} | {unit} | {ranges} | {ratio:.2} |", work.title())
+    }
+}
+
+impl report::Report for Report {
+    const TITLE: &'static str = "The three backends";
+    const FILE_PREFIX: &'static str = "runtimes-";
+
+    fn frame(&self) -> &Frame {
+        &self.frame
+    }
+
+    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
+        let percent = |share: fn(&Sample) -> f64| {
+            range(&sorted(self.samples.iter().map(|(_, sample)| 100.0 * share(sample)).collect()))
+        };
+        writeln!(
+            out,
+            "One binary with each value of `corelog.runtime`. Server on CPU 0, generator on CPU 1. {} rounds of {} s, median and \
+             range. Steal {} %, foreign {} %.\n\n\
+             | work | | ring | epoll | glommio | glommio to ring |\n|---|---|---|---|---|---|",
+            self.run.rounds,
+            self.run.seconds,
+            percent(|sample| sample.cpu.steal_share()),
+            percent(|sample| sample.cpu.foreign_share()),
+        )?;
+        for &work in &self.run.works {
+            match work {
+                Work::Large | Work::Fetch => {
+                    self.put_row(out, work, "MB/s", |it| it.outcome.megabytes_per_second())
+                }
+                Work::Small => self.put_row(out, work, "requests/s", |it| it.outcome.requests_per_second()),
+                Work::Single | Work::EndToEnd => {
+                    self.put_row(out, work, "p50, us", |it| it.outcome.quantile(0.5) as f64)
+                }
+            }?;
+            self.put_row(out, work, "CPU us a request", Sample::cpu_per_million)?;
+        }
+        Ok(())
+    }
+}
