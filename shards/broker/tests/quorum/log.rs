@@ -188,6 +188,7 @@ fn retention_removes_old_snapshots_and_the_segments_before_them() {
     assert!(!renamed(&rig), "renamed files go after a minute: {:?}", files(&rig));
     rig.restart();
     assert!((0..60).all(|n| has_topic(&rig, &format!("t{n}"))));
+    register(&mut rig);
     assert!(created(&mut rig, "after"));
 }
 
@@ -281,6 +282,7 @@ fn damage_that_a_snapshot_covers_takes_nothing_with_it() {
         rig.restart();
         assert_eq!(rig.lines("the metadata log is damaged where a snapshot has its records"), 1);
         assert!((0..30).all(|n| has_topic(&rig, &format!("t{n}"))), "rebooted: {is_rebooted}");
+        register(&mut rig);
         assert!(created(&mut rig, "after"));
         rig.restart();
         assert!(has_topic(&rig, "t2") && has_topic(&rig, "after"));
@@ -296,6 +298,7 @@ fn a_log_that_lost_its_end_goes_on_from_its_snapshot() {
     assert_eq!(rig.lines("the metadata log had lost its end"), 1);
     assert_eq!(rig.running().fatal, None);
     assert!(has_topic(&rig, "t0") && has_topic(&rig, "t9"));
+    register(&mut rig);
     assert!(created(&mut rig, "after"));
     rig.restart();
     assert!(has_topic(&rig, "t9") && has_topic(&rig, "after"));
