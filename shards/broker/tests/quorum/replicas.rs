@@ -26,7 +26,8 @@ use crate::log::created;
 /// Broker 1 registers and is unfenced. Answers its epoch.
 pub fn register(rig: &mut Rig) -> i64 {
     let dir = directory_id(rig);
-    let answer = rig.ask_controller(4, &registration(1, dir));
+    let incarnation_id = rig.running().identity.incarnation;
+    let answer = rig.ask_controller(4, &BrokerRegistrationRequest { incarnation_id, ..registration(1, dir) });
     assert_eq!(answer.error_code, 0);
     beat(rig, answer.broker_epoch);
     answer.broker_epoch
@@ -57,9 +58,10 @@ fn registration(broker_id: i32, log_dir: Uuid) -> BrokerRegistrationRequest<'sta
     }
 }
 
-/// Broker 1 says that it is alive.
+/// Broker 1 says that it is alive, and has read everything.
 pub fn beat(rig: &mut Rig, epoch: i64) {
-    assert!(!rig.ask_controller(2, &heartbeat(1, epoch)).is_fenced);
+    let request = BrokerHeartbeatRequest { current_metadata_offset: i64::MAX, ..heartbeat(1, epoch) };
+    assert!(!rig.ask_controller(2, &request).is_fenced);
 }
 
 fn heartbeat(broker_id: i32, epoch: i64) -> BrokerHeartbeatRequest {
