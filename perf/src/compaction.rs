@@ -115,7 +115,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     let mut report = Report { frame, run: run.clone(), seen: Vec::new() };
     let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
     Cpus::one(GENERATOR_CPU).enter()?;
-    for server in setup.servers.iter().copied().filter(|server| *server != Server::Bare) {
+    for server in setup.brokers() {
         let mut plan = setup.plan(server.name(), Some(SERVER_CPU))?;
         // Begins at once, and says soon that it is done.
         let settings =

@@ -8,6 +8,7 @@ pub mod absence;
 pub mod bare;
 pub mod beside;
 pub mod clock;
+pub mod cluster;
 pub mod compaction;
 pub mod end_to_end;
 pub mod fetch;

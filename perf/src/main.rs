@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use perf::beside::{self, Pace, Run};
+use perf::cluster::{controllers, failover, replicated};
 use perf::compaction;
 use perf::groups;
 use perf::many;
@@ -48,6 +49,14 @@ perf scrape [--rounds N] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
         what a scrape of 10,000 partitions costs a core, and what a client feels of it
 perf idle [--seconds S] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
         what 1,000 silent connections and the heartbeats of 200 groups cost
+perf replicated [--servers corelog,kafka] [--rounds N] [--seconds S] [--warm-seconds S] [--binary FILE] [--dir DIR]
+                  [--no-preheat] [--no-save] [--note TEXT]
+        acks=all over three nodes: throughput, and latencies at a steady rate
+perf failover [--servers corelog,kafka] [--kills N] [--kafka-kills N] [--freezes N] [--binary FILE] [--dir DIR] [--no-save]
+                  [--note TEXT]
+        from the crash or freeze of one of three nodes to the next acknowledged produce
+perf controllers [--servers corelog,kafka] [--topics N] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
+        three controllers with 100,000 partitions and played brokers: fail-over, a start, the loss of a broker
 perf load WORK --at HOST:PORT [--seconds S] [--cpu N] [--connections N] [--in-flight N] [--partitions N]
                   [--records N] [--value-size N] [--rate N] [--idempotent]
         one piece of work (large, small, single, fetch, end-to-end) against whoever listens there
@@ -71,6 +80,9 @@ fn main() -> ExitCode {
             }
             "recovery" => recovery(&options),
             "scrape" => scrape(&options),
+            "replicated" => replicated(&options),
+            "failover" => failover(&options),
+            "controllers" => controllers(&options),
             "idle" => idle(&options),
             "beside" => beside(&options),
             "many" => many(&options),
@@ -256,6 +268,31 @@ fn scrape(options: &Options<'_>) -> io::Result<()> {
 fn idle(options: &Options<'_>) -> io::Result<()> {
     let setup = options.setup()?;
     options.conclude(&setup, idle::measure(&setup, options.number("--seconds")?.unwrap_or(30.0)))
+}
+
+fn replicated(options: &Options<'_>) -> io::Result<()> {
+    let run = replicated::Run {
+        setup: options.setup()?,
+        rounds: options.number("--rounds")?.unwrap_or(3),
+        seconds: options.number("--seconds")?.unwrap_or(4.0),
+        warm_seconds: options.number("--warm-seconds")?.unwrap_or(90.0),
+    };
+    options.conclude(&run.setup, replicated::compare(&run))
+}
+
+fn failover(options: &Options<'_>) -> io::Result<()> {
+    let run = failover::Run {
+        setup: options.setup()?,
+        kills: options.number("--kills")?.unwrap_or(200),
+        kafka_kills: options.number("--kafka-kills")?.unwrap_or(2),
+        freezes: options.number("--freezes")?.unwrap_or(4),
+    };
+    options.conclude(&run.setup, failover::compare(&run))
+}
+
+fn controllers(options: &Options<'_>) -> io::Result<()> {
+    let setup = options.setup()?;
+    options.conclude(&setup, controllers::compare(&setup, options.number("--topics")?.unwrap_or(100)))
 }
 
 fn bare(options: &Options<'_>) -> io::Result<()> {

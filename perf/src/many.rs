@@ -82,7 +82,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
     let frame = setup.begin()?;
     let mut report = Report { frame, run: run.clone(), seen: Vec::new() };
-    for server in setup.servers.iter().copied().filter(|server| *server != Server::Bare) {
+    for server in setup.brokers() {
         let seen = one_server(run, server);
         fs::remove_dir_all(setup.dir.join(server.name()))?;
         let seen = seen?;

@@ -89,6 +89,11 @@ pub fn run(load: &Producing) -> io::Result<Outcome> {
 
 /// The same; `edge(false)` is called when the counted time begins and `edge(true)` when it ends.
 pub fn run_between(load: &Producing, edge: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
+    run_on(load, &[load.at], edge)
+}
+
+/// The same where each partition is led at its place in `leaders`, or all at the only one.
+pub fn run_on(load: &Producing, leaders: &[SocketAddr], edge: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
     let epoll = Epoll::new()?;
     let mut outcome = Outcome { target_rate: load.rate, ..Outcome::default() };
     let (warm, counted, each_max) = match load.until {
@@ -96,7 +101,7 @@ pub fn run_between(load: &Producing, edge: &mut dyn FnMut(bool)) -> io::Result<O
         Until::Count(count) => (0, u64::MAX, count),
     };
     let max = each_max.saturating_mul(load.connections as u64);
-    let mut lanes = connect(load, &epoll, each_max)?;
+    let mut lanes = connect(load, leaders, &epoll, each_max)?;
     let mut ready = vec![Ready::NONE; lanes.len()];
     let begin = clock::now();
     let (from, end) = (begin + warm, (begin + warm).saturating_add(counted));
@@ -118,6 +123,7 @@ pub fn run_between(load: &Producing, edge: &mut dyn FnMut(bool)) -> io::Result<O
         if now >= end || answered >= max {
             break;
         }
+        let mut asleep = SECOND / 10;
         if let Some(rate) = load.rate {
             let mut at = begin + (due_count as f64 * SECOND as f64 / rate) as u64;
             while at <= now && due_count < max {
@@ -127,10 +133,10 @@ pub fn run_between(load: &Producing, edge: &mut dyn FnMut(bool)) -> io::Result<O
                 due_count += 1;
                 at = begin + (due_count as f64 * SECOND as f64 / rate) as u64;
             }
+            // An open loop does not sleep, so that its sending is never late by a wake-up of its own; but a cluster needs its CPU.
+            asleep = if leaders.len() == 1 { 0 } else { at.saturating_sub(clock::now()) };
         }
-        // An open loop does not sleep, so that its sending is never late by a wake-up of its own.
-        let timeout_ms = if is_closed { 100 } else { 0 };
-        for event in epoll.wait(&mut ready, timeout_ms)? {
+        for event in epoll.wait_ns(&mut ready, asleep)? {
             let lane = &mut lanes[event.token()];
             if event.is_readable() {
                 lane.pipe.receive(|slot, answer| {
@@ -158,13 +164,13 @@ pub fn run_between(load: &Producing, edge: &mut dyn FnMut(bool)) -> io::Result<O
     Ok(outcome)
 }
 
-fn connect(load: &Producing, epoll: &Epoll, sent_max: u64) -> io::Result<Vec<Lane>> {
+fn connect(load: &Producing, leaders: &[SocketAddr], epoll: &Epoll, sent_max: u64) -> io::Result<Vec<Lane>> {
     (0..load.connections)
         .map(|number| {
             let partition = number as i32 % load.topic.partitions;
             let frame = ProduceFrame::new(&load.topic, partition, &load.batch);
             let frames = vec![frame; load.in_flight];
-            let pipe = Pipe::connect(load.at, epoll, number, frames)?;
+            let pipe = Pipe::connect(leaders[partition as usize % leaders.len()], epoll, number, frames)?;
             let producer = load.producers.get(number).copied();
             Ok(Lane { pipe, producer, sequence: 0, late: VecDeque::new(), sent: 0, sent_max })
         })

@@ -68,7 +68,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
     Cpus::one(GENERATOR_CPU).enter()?;
     let killed = Killed::fill(run)?;
-    for server in setup.servers.iter().copied().filter(|server| *server != Server::Bare) {
+    for server in setup.brokers() {
         for _ in 0..if server == Server::Kafka { run.kafka_rounds } else { run.rounds } {
             // The cold start leaves it warm.
             for is_cold in [true, false] {

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use crate::machine::{self, CpuTime, PageCache};
@@ -29,6 +30,11 @@ pub struct Setup {
 }
 
 impl Setup {
+    /// Those that are named, without the bare server.
+    pub fn brokers(&self) -> impl Iterator<Item = Server> {
+        self.servers.iter().copied().filter(|server| *server != Server::Bare)
+    }
+
     /// Makes the folder of a run that begins now.
     pub fn begin(&self) -> io::Result<Frame> {
         std::fs::create_dir_all(&self.dir)?;
@@ -45,6 +51,8 @@ impl Setup {
             cpu,
             settings: Vec::new(),
             is_verbose: false,
+            voters: Vec::new(),
+            is_broker: true,
         })
     }
 }
@@ -178,12 +186,13 @@ pub(crate) fn measured<T>(
     Ok((outcome, spent))
 }
 
-/// A port with a free one above it.
+/// A port with a free one above it; never the same twice, and none that an outgoing connection may take while its node is down.
 pub(crate) fn free_port() -> io::Result<u16> {
+    static TAKEN: AtomicU32 = AtomicU32::new(0);
     for _ in 0..100 {
-        let held = std::net::TcpListener::bind(("127.0.0.1", 0))?;
-        let port = held.local_addr()?.port();
-        if port < u16::MAX && std::net::TcpListener::bind(("127.0.0.1", port + 1)).is_ok() {
+        let pair = (std::process::id() * 16 + TAKEN.fetch_add(1, Ordering::Relaxed)) % 1000;
+        let port = 7000 + 2 * pair as u16;
+        if [port, port + 1].iter().all(|port| std::net::TcpListener::bind(("127.0.0.1", *port)).is_ok()) {
             return Ok(port);
         }
     }

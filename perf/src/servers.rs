@@ -46,6 +46,18 @@ pub struct Plan {
     pub settings: Vec<(&'static str, String)>,
     /// Whether Corelog says in its log what Kafka always says there.
     pub is_verbose: bool,
+    /// The controllers' ports of a static quorum, by node id; none for a lone node.
+    pub voters: Vec<u16>,
+    /// Otherwise it is a controller only.
+    pub is_broker: bool,
+}
+
+impl Plan {
+    /// Where it is asked: as a broker, if it is one.
+    #[must_use]
+    pub fn address(&self) -> SocketAddr {
+        SocketAddr::from(([127, 0, 0, 1], self.port + u16::from(!self.is_broker)))
+    }
 }
 
 /// A server that answers.
@@ -68,6 +80,7 @@ pub struct Running {
     pub first_use: u64,
 }
 
+pub(crate) const CLUSTER_ID: &str = "cGVyZi1jbHVzdGVyLWlkMQ";
 /// The version of Kafka that is compared with.
 pub const KAFKA_VERSION: &str = "4.4.0";
 /// Kafka's heap, and what else its JVM is told.
@@ -131,7 +144,7 @@ impl Server {
             plan: plan.clone(),
             pid: child.id(),
             child: Some(child),
-            at: SocketAddr::from(([127, 0, 0, 1], plan.port)),
+            at: plan.address(),
             log: log_path,
             first_answer: 0,
             first_metadata: 0,
@@ -157,8 +170,8 @@ impl Server {
                 command
             }
         };
-        command.args(["storage", "format", "--standalone"]);
-        command.args(["-t", "cGVyZi1jbHVzdGVyLWlkMQ", "-c"]);
+        command.args(["storage", "format"]).args(plan.voters.is_empty().then_some("--standalone"));
+        command.args(["-t", CLUSTER_ID, "-c"]);
         command.arg(properties);
         Some(command)
     }
@@ -194,11 +207,21 @@ impl Server {
 /// What a node of one process needs, and nothing that makes it faster or slower; what is deleted makes room soon.
 fn properties_text(plan: &Plan) -> String {
     let (port, controller) = (plan.port, plan.port + 1);
+    let (roles, listener) = match plan.is_broker {
+        true => ("broker,controller", format!("PLAINTEXT://127.0.0.1:{port},")),
+        false => ("controller", String::new()),
+    };
+    let voters: Vec<String> =
+        (0..).zip(&plan.voters).map(|(id, port)| format!("{id}@127.0.0.1:{port}")).collect();
+    let (id, quorum) = match plan.voters.iter().position(|port| *port == controller) {
+        Some(id) => (id, format!("voters={}", voters.join(","))),
+        None => (1, format!("bootstrap.servers=127.0.0.1:{controller}")),
+    };
     let mut text = format!(
-        "process.roles=broker,controller\n\
-         node.id=1\n\
-         controller.quorum.bootstrap.servers=127.0.0.1:{controller}\n\
-         listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}\n\
+        "process.roles={roles}\n\
+         node.id={id}\n\
+         controller.quorum.{quorum}\n\
+         listeners={listener}CONTROLLER://127.0.0.1:{controller}\n\
          controller.listener.names=CONTROLLER\n\
          listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT\n\
          log.dirs={}\n\
@@ -241,6 +264,9 @@ impl Running {
                 if self.first_answer == 0 {
                     self.first_answer = clock::now() - begin;
                 }
+                if !self.plan.is_broker {
+                    return Ok(());
+                }
                 while let Ok(metadata) = connection.metadata(Some(&[])) {
                     if !metadata.brokers.is_empty() {
                         self.first_metadata = clock::now() - begin;
@@ -258,7 +284,8 @@ impl Running {
                 let log = fs::read_to_string(self.plan.dir.join("server.log")).unwrap_or_default();
                 return Err(io::Error::other(format!("{} does not serve:\n{log}", self.server.name())));
             }
-            std::thread::sleep(ASK_EVERY);
+            // The nodes of a cluster need the CPU on which they are asked.
+            std::thread::sleep(if self.plan.voters.is_empty() { ASK_EVERY } else { 20 * ASK_EVERY });
         }
     }
 
@@ -299,7 +326,8 @@ impl Running {
 
     /// Ends it as a crash does, and waits until its ports and locks are free.
     pub fn kill(mut self) -> io::Result<()> {
-        sys::signal(self.pid, libc::SIGKILL)?;
+        // It may be gone already.
+        let _ = sys::signal(self.pid, libc::SIGKILL);
         self.child.take().map(|mut child| child.wait()).transpose()?;
         // Kafka is no child of this process.
         while fs::read_dir(format!("/proc/{}/task", self.pid)).is_ok_and(|threads| threads.count() > 1) {

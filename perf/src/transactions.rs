@@ -67,8 +67,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     let mut report =
         Report { frame: Frame::new(&run.setup.dir, &run.setup.note), run: run.clone(), seen: Vec::new() };
     for round in 0..run.rounds {
-        let mut servers: Vec<Server> =
-            run.setup.servers.iter().copied().filter(|server| *server != Server::Bare).collect();
+        let mut servers: Vec<Server> = run.setup.brokers().collect();
         if round % 2 == 1 {
             servers.reverse();
         }

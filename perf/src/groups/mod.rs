@@ -70,7 +70,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     let frame = setup.begin()?;
     let mut report = Report { frame, run: run.clone(), seen: Vec::new() };
     Cpus::one(GENERATOR_CPU).enter()?;
-    for server in setup.servers.iter().copied().filter(|server| *server != Server::Bare) {
+    for server in setup.brokers() {
         let mut plan = setup.plan(server.name(), Some(SERVER_CPU))?;
         plan.is_verbose = true;
         let settings = [

@@ -1,0 +1,133 @@
+//! A hundred thousand partitions, metadata only: three real controllers, and three brokers that are played.
+//!
+//! Every partition has a replica on every broker, so the loss of one changes them all, and a third or more get another leader.
+
+use std::fmt::Write;
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use super::played::Played;
+use super::{Cluster, NODES_COUNT, until};
+use crate::clock::{self, seconds_since};
+use crate::machine;
+use crate::report::{self, Frame};
+use crate::rig::Setup;
+use crate::servers::{KAFKA_HEAP, KAFKA_VERSION, Server};
+use crate::work::connect;
+
+/// Everything that was measured.
+#[derive(Clone, Debug)]
+pub struct Report {
+    frame: Frame,
+    topics: usize,
+    /// A figure for each of [`ROWS`].
+    seen: Vec<(Server, [f64; ROWS.len()])>,
+}
+
+/// Of each topic.
+const PARTITIONS: i32 = 1000;
+/// Between two steps, for followers and snapshots.
+const PAUSE: Duration = Duration::from_secs(2);
+/// What is measured, and its goal.
+const ROWS: [(&str, Option<f64>); 6] = [
+    ("all topics made, s", None),
+    ("kill -9 of the active controller to the next committed change, s", Some(1.0)),
+    ("start of all three after kill -9 to the first committed change, s", Some(3.0)),
+    ("crash of a broker until the changes of all partitions are committed, s", Some(3.0)),
+    ("the same for a second one that asks to be fenced, s", Some(3.0)),
+    ("the most that a controller had resident, GiB", Some(1.0)),
+];
+
+/// Runs it with so many topics on Corelog and Kafka, those that are named.
+pub fn compare(setup: &Setup, topics: usize) -> io::Result<Report> {
+    let mut report = Report { frame: setup.begin()?, topics, seen: Vec::new() };
+    for server in setup.brokers() {
+        let figures = measure(&mut Cluster::start(setup, server, false)?, topics)?;
+        println!("{:<8}{figures:.2?}", server.name());
+        report.seen.push((server, figures));
+    }
+    Ok(report)
+}
+
+fn measure(cluster: &mut Cluster, topics: usize) -> io::Result<[f64; ROWS.len()]> {
+    let controllers = cluster.controllers();
+    let play = |id| Played::start(id, controllers.clone());
+    let (crashing, leaving, _staying) = (play(11)?, play(12)?, play(13)?);
+    let peak_kib =
+        |cluster: &Cluster| cluster.running().map(|node| machine::peak_kib(node.pid)).fold(0, u64::max);
+
+    let mut connection = connect(controllers[cluster.quorum()?.0])?;
+    let begin = clock::now();
+    for number in 0..topics {
+        connection.create_topic(&format!("many-{number}"), PARTITIONS, 3, &[]).map_err(io::Error::other)?;
+    }
+    let made = seconds_since(begin);
+
+    std::thread::sleep(PAUSE);
+    let (peak_making, (active, _)) = (peak_kib(cluster), cluster.quorum()?);
+    let begin = clock::now();
+    cluster.kill(active)?;
+    commit_a_change(&controllers)?;
+    let failover = seconds_since(begin);
+
+    let peak_before = peak_making.max(peak_kib(cluster));
+    (0..NODES_COUNT).try_for_each(|id| cluster.kill(id))?;
+    cluster.revive(|_| commit_a_change(&controllers))?;
+    let start = cluster.running().map(|node| node.first_use).fold(u64::MAX, u64::min) as f64 / 1e9;
+
+    let partitions = topics as i64 * i64::from(PARTITIONS);
+    let crashed = sweep(cluster, partitions, || crashing.crash())?;
+    let fenced = sweep(cluster, partitions, || leaving.fence())?;
+    let peak = peak_before.max(peak_kib(cluster)) as f64 / f64::from(1 << 20);
+    Ok([made, failover, start, crashed, fenced, peak])
+}
+
+/// Has a small topic made by whoever leads.
+fn commit_a_change(controllers: &[SocketAddr]) -> io::Result<()> {
+    let make =
+        |at: &SocketAddr| connect(*at).ok()?.create_topic(&format!("one-{}", clock::now()), 1, 1, &[]).ok();
+    until("a change is committed", || controllers.iter().find_map(make)).map(drop)
+}
+
+/// Seconds from the loss of a broker until a record for every partition is committed.
+fn sweep(cluster: &Cluster, partitions: i64, lose: impl FnOnce() -> io::Result<()>) -> io::Result<f64> {
+    std::thread::sleep(PAUSE);
+    let (_, before) = cluster.quorum()?;
+    let begin = clock::now();
+    lose()?;
+    until("all partitions are changed", || {
+        // To be asked costs the controllers something too.
+        std::thread::sleep(Duration::from_millis(20));
+        cluster.quorum().ok().filter(|(_, committed)| *committed > before + partitions)
+    })?;
+    Ok(seconds_since(begin))
+}
+
+impl report::Report for Report {
+    const TITLE: &'static str = "Controllers of many partitions";
+    const FILE_PREFIX: &'static str = "controllers-";
+
+    fn frame(&self) -> &Frame {
+        &self.frame
+    }
+
+    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
+        writeln!(
+            out,
+            "{} topics of {PARTITIONS} partitions with three replicas. Three controllers with default timeouts share all CPUs; three \
+             played brokers register and send heartbeats, and fetch no metadata. Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP} each) learns \
+             of a crash by the end of the session, 9 s; nobody waits for that where the broker asks. Each step once.\n\n\
+             | | Corelog | Kafka | goal | met? |\n|---|---|---|---|---|",
+            self.topics,
+        )?;
+        for (row, (title, goal)) in ROWS.into_iter().enumerate() {
+            let of = |server| self.seen.iter().find(|(of, _)| *of == server).map(|(_, figures)| figures[row]);
+            let cells = [of(Server::Corelog), of(Server::Kafka), goal]
+                .map(|cell| cell.map_or(String::new(), |it| format!("{it:.2}")));
+            let met = of(Server::Corelog).zip(goal).map_or("", |(seen, goal)| report::met(seen <= goal));
+            writeln!(out, "| {title} | {} | {met} |", cells.join(" | "))?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,143 @@
+//! From the crash or the freeze of a node to the next acknowledged produce on every partition, with default timeouts.
+//!
+//! The client asks a survivor every few milliseconds who leads; a real one adds its own back-off. Every other fault hits the active
+//! controller.
+
+use std::fmt::Write;
+use std::io;
+
+use client::ProduceOptions;
+
+use super::{Cluster, NODES_COUNT, leaders, until};
+use crate::clock;
+use crate::report::{self, Frame, range, sorted};
+use crate::rig::Setup;
+use crate::servers::{KAFKA_VERSION, Server};
+use crate::sys;
+use crate::template::{Batch, Topic};
+use crate::work::connect;
+
+/// What is run.
+#[derive(Clone, Debug)]
+pub struct Run {
+    pub setup: Setup,
+    pub kills: usize,
+    /// Each takes Kafka a session and a start.
+    pub kafka_kills: usize,
+    /// Of Corelog alone: to Kafka a freeze is the same as a crash.
+    pub freezes: usize,
+}
+
+/// Everything that was measured.
+#[derive(Clone, Debug)]
+pub struct Report {
+    frame: Frame,
+    /// Each with its milliseconds.
+    samples: Vec<(Fault, f64)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+struct Fault {
+    server: Server,
+    signal: i32,
+    hits_controller: bool,
+}
+
+const PARTITIONS: i32 = 6;
+const CRASH_MS_MAX: f64 = 1000.0;
+/// The default of `broker.session.timeout.ms`, and half a second.
+const FREEZE_MS_MAX: f64 = 9500.0;
+
+/// Runs it on Corelog and Kafka, those that are named.
+pub fn compare(run: &Run) -> io::Result<Report> {
+    let mut report = Report { frame: run.setup.begin()?, samples: Vec::new() };
+    for server in run.setup.brokers() {
+        let mut cluster = Cluster::start(&run.setup, server, true)?;
+        let (kills, freezes) =
+            if server == Server::Kafka { (run.kafka_kills, 0) } else { (run.kills, run.freezes) };
+        let mut before = None;
+        for number in 0..kills + freezes {
+            cluster.revive(|_| Ok(()))?;
+            // A new one, of which the node that came back leads its share.
+            let (topic, _) = cluster.topic(PARTITIONS)?;
+            before.replace(topic.clone()).map_or(Ok(()), |topic| cluster.delete(&topic))?;
+            let signal = if number < kills { libc::SIGKILL } else { libc::SIGSTOP };
+            let fault = Fault { server, signal, hits_controller: number % 2 == 1 };
+            let ms = fault.inflict(&mut cluster, &topic)?;
+            println!("{fault:?}: {ms:.0} ms");
+            report.samples.push((fault, ms));
+        }
+    }
+    Ok(report)
+}
+
+impl Fault {
+    /// Milliseconds until the others have taken over. The node is dead afterwards.
+    fn inflict(self, cluster: &mut Cluster, topic: &Topic) -> io::Result<f64> {
+        let led_by = produce_to_all(cluster, topic, None)?;
+        let victim = (cluster.quorum()?.0 + usize::from(!self.hits_controller)) % NODES_COUNT;
+        let node = cluster.nodes[victim].as_ref().filter(|_| led_by.contains(&victim));
+        let pid = node.ok_or_else(|| io::Error::other(format!("node {victim} leads nothing")))?.pid;
+        let begin = clock::now();
+        sys::signal(pid, self.signal)?;
+        produce_to_all(cluster, topic, Some(victim))?;
+        let ms = 1e3 * clock::seconds_since(begin);
+        cluster.kill(victim)?;
+        Ok(ms)
+    }
+}
+
+/// Has one record acknowledged by every partition; who leads them.
+fn produce_to_all(cluster: &Cluster, topic: &Topic, victim: Option<usize>) -> io::Result<Vec<usize>> {
+    let survivor = cluster.plans[victim.map_or(0, |id| (id + 1) % NODES_COUNT)].address();
+    let (batch, options) = (Batch::new(1, 100), ProduceOptions { acks: -1, ..ProduceOptions::default() });
+    let produce = |partition: i32| {
+        let leader =
+            Some(leaders(survivor, topic, 1)?[partition as usize]).filter(|id| Some(*id) != victim)?;
+        let mut connection = connect(cluster.plans[leader].address()).ok()?;
+        connection.produce(&topic.name, partition, batch.bytes(), &options).ok().map(|_| leader)
+    };
+    (0..topic.partitions).map(|partition| until("a record is acknowledged", || produce(partition))).collect()
+}
+
+impl report::Report for Report {
+    const TITLE: &'static str = "Fail-over";
+    const FILE_PREFIX: &'static str = "failover-";
+
+    fn frame(&self) -> &Frame {
+        &self.frame
+    }
+
+    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
+        writeln!(
+            out,
+            "Three nodes of both roles with default timeouts and no other load; Kafka is {KAFKA_VERSION}. From the signal until each of \
+             {PARTITIONS} partitions, of which the node led a third, has acknowledged a record with `acks=all`. The client tries again \
+             every 5 ms. A machine that vanishes refuses no connection, and is like a frozen node.\n\n\
+             | server | fault | the node is | times | ms, median and range | p99 | at most | met? |\n|---|---|---|---|---|---|---|---|"
+        )?;
+        let mut shown = Vec::new();
+        for (fault, _) in &self.samples {
+            if shown.contains(fault) {
+                continue;
+            }
+            shown.push(*fault);
+            let times =
+                sorted(self.samples.iter().filter(|(of, _)| of == fault).map(|(_, ms)| *ms).collect());
+            let p99 = times[(times.len() * 99).div_ceil(100) - 1];
+            let (name, max) = if fault.signal == libc::SIGKILL {
+                ("kill -9", CRASH_MS_MAX)
+            } else {
+                ("SIGSTOP", FREEZE_MS_MAX)
+            };
+            let role = if fault.hits_controller { "the active controller" } else { "another one" };
+            let (server, count, met) = (fault.server.name(), times.len(), report::met(p99 <= max));
+            writeln!(
+                out,
+                "| {server} | {name} | {role} | {count} | {} | {p99:.0} | {max} | {met} |",
+                range(&times)
+            )?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,148 @@
+//! Three nodes of one kind on this machine, and what is measured on them. Nodes and generator share all CPUs.
+
+pub mod controllers;
+pub mod failover;
+mod played;
+pub mod replicated;
+
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use protocol::Timestamp;
+use protocol::client::describe_quorum::{DescribeQuorumRequest, RequestPartitionData, RequestTopicData};
+
+use crate::clock::{self, SECOND};
+use crate::rig::Setup;
+use crate::servers::{Plan, Running, Server};
+use crate::template::Topic;
+use crate::work::connect;
+
+/// Three voters of a static quorum. A node's id is its place.
+struct Cluster {
+    server: Server,
+    plans: Vec<Plan>,
+    /// Nothing for one that was killed.
+    nodes: Vec<Option<Running>>,
+}
+
+const NODES_COUNT: usize = 3;
+const PATIENCE: u64 = 60 * SECOND;
+const RETRY: Duration = Duration::from_millis(5);
+
+impl Cluster {
+    /// Formats and starts controllers, which are brokers too or not.
+    fn start(setup: &Setup, server: Server, is_broker: bool) -> io::Result<Self> {
+        let plans = (0..NODES_COUNT).map(|id| setup.plan(&format!("{}-{id}", server.name()), None));
+        let mut plans = plans.collect::<io::Result<Vec<_>>>()?;
+        let voters: Vec<u16> = plans.iter().map(|plan| plan.port + 1).collect();
+        for plan in &mut plans {
+            (plan.voters, plan.is_broker) = (voters.clone(), is_broker);
+            plan.settings.push(("min.insync.replicas", "2".to_owned()));
+        }
+        let mut cluster = Self { server, plans, nodes: (0..NODES_COUNT).map(|_| None).collect() };
+        cluster.revive(|_| Ok(()))?;
+        Ok(cluster)
+    }
+
+    /// Starts all that do not run, at the same time: none serves without the others.
+    fn revive(&mut self, first_use: impl Fn(SocketAddr) -> io::Result<()> + Sync) -> io::Result<()> {
+        let (server, first_use) = (self.server, &first_use);
+        std::thread::scope(|scope| {
+            let down = self.nodes.iter_mut().zip(&self.plans).filter(|(node, _)| node.is_none());
+            let starts: Vec<_> = down
+                .map(|(node, plan)| (node, scope.spawn(move || server.start_until(plan, first_use))))
+                .collect();
+            for (node, start) in starts {
+                *node = Some(start.join().expect("a start does not panic")?);
+            }
+            Ok(())
+        })
+    }
+
+    fn kill(&mut self, id: usize) -> io::Result<()> {
+        self.nodes[id].take().map_or(Ok(()), Running::kill)
+    }
+
+    fn running(&self) -> impl Iterator<Item = &Running> {
+        self.nodes.iter().flatten()
+    }
+
+    fn controllers(&self) -> Vec<SocketAddr> {
+        self.plans.iter().map(|plan| SocketAddr::from(([127, 0, 0, 1], plan.port + 1))).collect()
+    }
+
+    /// The active controller, and the high watermark of the metadata log.
+    fn quorum(&self) -> io::Result<(usize, i64)> {
+        let partitions = vec![RequestPartitionData { partition_index: 0 }];
+        let request = DescribeQuorumRequest {
+            topics: vec![RequestTopicData { topic_name: "__cluster_metadata".into(), partitions }],
+        };
+        let ask = |at| {
+            let mut connection = connect(at).ok()?;
+            let answer = connection.call_highest(&request).ok()?;
+            let row = answer.topics.first()?.partitions.first()?;
+            (row.error_code == 0).then_some((row.leader_id as usize, row.high_watermark))
+        };
+        until("the quorum has a leader", || self.controllers().into_iter().find_map(ask))
+    }
+
+    /// A new topic with all replicas in sync, and the leader of each partition.
+    fn topic(&self, partitions: i32) -> io::Result<(Topic, Vec<usize>)> {
+        let at = self.plans[0].address();
+        until("all brokers serve", || {
+            self.running().try_for_each(|node| {
+                (connect(node.at).ok()?.metadata(Some(&[])).ok()?.brokers.len() == NODES_COUNT).then_some(())
+            })
+        })?;
+        let name = format!("replicated-{}", clock::now());
+        let id = connect(at)?
+            .create_topic(&name, partitions, NODES_COUNT as i16, &[])
+            .map_err(io::Error::other)?;
+        let topic = Topic { id, name, partitions };
+        let leaders = until("all replicas are in sync", || leaders(at, &topic, NODES_COUNT))?;
+        for (partition, &leader) in (0..).zip(&leaders) {
+            let mut connection = connect(self.plans[leader].address())?;
+            until("a leader serves", || connection.list_offset(&topic.name, partition, Timestamp(-1)).ok())?;
+        }
+        Ok((topic, leaders))
+    }
+
+    fn delete(&self, topic: &Topic) -> io::Result<()> {
+        connect(self.plans[0].address())?.delete_topic(&topic.name).map_err(io::Error::other)
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        // In a clean stop the last node would wait for a quorum that is gone.
+        for id in 0..NODES_COUNT {
+            let _ = self.kill(id);
+        }
+    }
+}
+
+/// Who leads each partition, if a broker says that all have a leader and at least so many replicas in sync.
+fn leaders(at: SocketAddr, topic: &Topic, isr_min: usize) -> Option<Vec<usize>> {
+    let mut connection = connect(at).ok()?;
+    let metadata = connection.metadata(Some(&[&topic.name])).ok()?;
+    let rows = &metadata.topics.first()?.partitions;
+    let leader = |partition| {
+        let row =
+            rows.iter().find(|row| row.partition_index == partition && row.isr_nodes.len() >= isr_min)?;
+        usize::try_from(row.leader_id).ok()
+    };
+    (0..topic.partitions).map(leader).collect()
+}
+
+/// Tries something again and again.
+fn until<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> io::Result<T> {
+    let deadline = clock::now() + PATIENCE;
+    while clock::now() < deadline {
+        if let Some(found) = attempt() {
+            return Ok(found);
+        }
+        std::thread::sleep(RETRY);
+    }
+    Err(io::Error::other(format!("waited in vain until {what}")))
+}

@@ -1,0 +1,182 @@
+//! `acks=all` over three nodes: how much goes through, and how long a produce takes at a steady rate.
+//!
+//! Invariant: a figure counts only if all replicas are in sync at its end, under the leaders of its begin.
+
+use std::fmt::Write;
+use std::io;
+use std::time::Duration;
+
+use super::{Cluster, NODES_COUNT, leaders};
+use crate::clock::SECOND;
+use crate::machine::{CpuTime, PageCache};
+use crate::outcome::Outcome;
+use crate::produce::{self, Producing, Until};
+use crate::report::{self, Frame, median, range, sorted};
+use crate::rig::{Setup, measured};
+use crate::servers::{KAFKA_HEAP, KAFKA_VERSION, Server};
+use crate::template::Batch;
+
+/// What is run.
+#[derive(Clone, Debug)]
+pub struct Run {
+    pub setup: Setup,
+    pub rounds: usize,
+    /// How long each load is measured.
+    pub seconds: f64,
+    /// How long Kafka is warmed up.
+    pub warm_seconds: f64,
+}
+
+/// Everything that was measured.
+#[derive(Clone, Debug)]
+pub struct Report {
+    frame: Frame,
+    run: Run,
+    samples: Vec<(Server, Load, Outcome, CpuTime)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+struct Load {
+    title: &'static str,
+    records: usize,
+    value_size: usize,
+    connections: usize,
+    rate: Option<f64>,
+}
+
+const PARTITIONS: i32 = 6;
+const SMALL: Load = Load {
+    title: "one 100 B record a request, 48 connections x 5",
+    records: 1,
+    value_size: 100,
+    connections: 48,
+    rate: None,
+};
+const STEADY: Load = Load {
+    title: "one 100 B record at 1,000 requests/s, 12 connections",
+    connections: 12,
+    rate: Some(1000.0),
+    ..SMALL
+};
+const LARGE: Load = Load {
+    title: "60 records of 1 KiB a request, 6 connections x 5",
+    records: 60,
+    value_size: 1024,
+    connections: 6,
+    rate: None,
+};
+/// Until the files of a deleted topic are gone.
+const REMOVAL: Duration = Duration::from_millis(1500);
+
+/// Runs it on Corelog and Kafka, those that are named.
+pub fn compare(run: &Run) -> io::Result<Report> {
+    let setup = &run.setup;
+    let mut report = Report { frame: setup.begin()?, run: run.clone(), samples: Vec::new() };
+    let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
+    for server in setup.brokers() {
+        let cluster = Cluster::start(setup, server, true)?;
+        if server == Server::Kafka {
+            // The steady load leaves the compiler time.
+            for (load, part) in [(LARGE, 0.1), (SMALL, 0.4), (STEADY, 0.3)] {
+                load.run(&cluster, part * run.warm_seconds)?;
+            }
+        }
+        for load in [SMALL, STEADY, LARGE] {
+            for _ in 0..run.rounds {
+                cache.as_mut().map_or(Ok(()), PageCache::fill)?;
+                let (outcome, cpu) = load.run(&cluster, run.seconds)?;
+                println!("{:<8}{}", server.name(), outcome.line());
+                report.samples.push((server, load, outcome, cpu));
+            }
+        }
+    }
+    Ok(report)
+}
+
+impl Load {
+    /// For so many seconds, behind a quarter as many that are not counted.
+    fn run(self, cluster: &Cluster, seconds: f64) -> io::Result<(Outcome, CpuTime)> {
+        let (topic, led_by) = cluster.topic(PARTITIONS)?;
+        let addresses: Vec<_> = led_by.iter().map(|id| cluster.plans[*id].address()).collect();
+        let counted = (seconds * SECOND as f64) as u64;
+        let load = Producing {
+            at: addresses[0],
+            topic,
+            batch: Batch::new(self.records, self.value_size),
+            connections: self.connections,
+            in_flight: 5,
+            producers: Vec::new(),
+            rate: self.rate,
+            until: Until::Time { warm: counted / 4, counted },
+        };
+        // Followers may take a while to find a new partition.
+        produce::run_on(&Producing { until: Until::Count(1), ..load.clone() }, &addresses, &mut |_| {})?;
+        let first = cluster.running().next().expect("none was killed");
+        let seen = measured(first, |edge| produce::run_on(&load, &addresses, edge))?;
+        if leaders(load.at, &load.topic, NODES_COUNT) != Some(led_by) {
+            return Err(io::Error::other("a replica fell out of sync, or a leader changed"));
+        }
+        // The small ones stay, so that no removal falls into the steady load.
+        if self == LARGE {
+            cluster.delete(&load.topic)?;
+            std::thread::sleep(REMOVAL);
+        }
+        Ok(seen)
+    }
+}
+
+impl report::Report for Report {
+    const TITLE: &'static str = "Three replicas";
+    const FILE_PREFIX: &'static str = "replicated-";
+
+    fn frame(&self) -> &Frame {
+        &self.frame
+    }
+
+    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
+        let Run { rounds, seconds, warm_seconds, .. } = self.run;
+        writeln!(
+            out,
+            "`acks=all` to {PARTITIONS} partitions of three replicas, `min.insync.replicas=2`. Three nodes and the generator share all \
+             CPUs and one disk. Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP} each) is warmed up for {warm_seconds} s. {rounds} rounds of \
+             {seconds} s, median and range; no request is left out.\n\n\
+             | work | | Corelog | Kafka | times better | at least | met? |\n|---|---|---|---|---|---|---|"
+        )?;
+        type Value = fn(&Outcome) -> f64;
+        let rows: [(Load, &str, Option<f64>, Value); 5] = [
+            (LARGE, "MB/s", Some(3.0), Outcome::megabytes_per_second),
+            (SMALL, "requests/s", Some(3.0), Outcome::requests_per_second),
+            (STEADY, "p50, us", None, |it| it.quantile(0.5) as f64),
+            (STEADY, "p99, us", None, |it| it.quantile(0.99) as f64),
+            (STEADY, "p99.9, us", Some(5.0), |it| it.quantile(0.999) as f64),
+        ];
+        for (load, unit, floor, value) in rows {
+            let [corelog, kafka] = [Server::Corelog, Server::Kafka].map(|server| {
+                let samples = self.samples.iter().filter(|(of, under, ..)| (*of, *under) == (server, load));
+                sorted(samples.map(|(_, _, outcome, _)| value(outcome)).collect())
+            });
+            let ratio = median(&corelog).unwrap_or(f64::NAN) / median(&kafka).unwrap_or(f64::NAN);
+            let better = if load.rate.is_some() { ratio.recip() } else { ratio };
+            let verdict =
+                floor.map_or("|".to_owned(), |floor| format!("{floor} | {}", report::met(better >= floor)));
+            writeln!(
+                out,
+                "| {} | {unit} | {} | {} | {better:.1} | {verdict} |",
+                load.title,
+                range(&corelog),
+                range(&kafka)
+            )?;
+        }
+        writeln!(out, "\n## All figures\n\n```")?;
+        for (server, _, outcome, cpu) in &self.samples {
+            writeln!(
+                out,
+                "{:<8}{}, steal {:.1} %",
+                server.name(),
+                outcome.line(),
+                100.0 * cpu.steal_share()
+            )?;
+        }
+        writeln!(out, "```")
+    }
+}
