@@ -130,9 +130,7 @@ impl Shard {
             Done::Cleaned(token, stepped) => {
                 self.partitions.cleaned(now, &mut self.node, token, *stepped, effects);
             }
-            Done::Moved(token, moved) => {
-                self.partitions.moved(now, &mut self.node, token, *moved, effects);
-            }
+            Done::Moved(token, moved) => self.partitions.moved(now, &mut self.node, token, *moved, effects),
             Done::Truncated(token, left) => {
                 self.partitions.truncated(now, &mut self.node, token, left, effects);
             }

@@ -258,7 +258,8 @@ fn collect(
         true => acts,
         false => client.allows(node, AclOperation::Read, ResourceType::Topic, name),
     };
-    let count = request.topics.iter().map(|topic| topic.partitions.len()).sum();
+    // It decodes the request once more, so only sessions ask for it.
+    let count = || request.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>();
     let by_id = cx.head.version >= 13;
     let session = match opening {
         Opening::Incremental(id) => {
@@ -268,7 +269,7 @@ fn collect(
         }
         Opening::Full => {
             let sizes = request.topics.iter().map(|topic| size_of(topic.topic.len(), topic.partitions.len()));
-            let weight = if acts { usize::MAX } else { count };
+            let weight = if acts { usize::MAX } else { count() };
             cx.fetch_sessions.create(by_id, weight, sizes.sum(), cx.now.mono).map(|(id, session)| {
                 fetch.session = id;
                 session.standing = acts.then(Box::default);
@@ -348,7 +349,7 @@ fn collect(
     }
     let is_over = fetch.incremental && session.is_empty();
     // Names that are no UTF-8 have become longer than they came.
-    if is_over || (count > 0 && cx.fetch_sessions.is_overfull()) {
+    if is_over || (cx.fetch_sessions.is_overfull() && count() > 0) {
         cx.fetch_sessions.remove(fetch.session);
         fetch.session = 0;
         fetch.incremental = false;
