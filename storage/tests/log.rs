@@ -385,6 +385,21 @@ fn deleted_records_are_out_of_range_and_their_segments_go_with_retention() {
     assert_eq!(reopen(&disk, &config, false, Offset(0)).end(), Offset(501));
 }
 
+// A follower rolls after a truncation, and a segment gets its file with its first write.
+#[test]
+fn a_log_keeps_its_end_when_only_a_segment_without_records_is_left() {
+    let (disk, config) = (MemDisk::default(), LogConfig::default());
+    let mut log = fresh(&disk, &config);
+    append(&mut log, &disk, 0, &mut batch(2, 100, 1000)).unwrap();
+    assert!(log.roll(now(0)));
+    perform(&mut log, &disk).unwrap();
+    log.on_high_watermark(Offset(2));
+    assert_eq!(log.delete_records(Offset(2)), Ok(true));
+    assert_eq!(log.delete_old_segments(now(0)).below_start, 1);
+    perform(&mut log, &disk).unwrap();
+    assert_eq!(reopen(&disk, &config, false, Offset(0)).end(), Offset(2));
+}
+
 #[test]
 fn a_follower_truncates_to_a_batch_and_goes_on() {
     let disk = MemDisk::default();

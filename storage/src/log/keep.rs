@@ -151,8 +151,8 @@ impl Log {
         while let Some(segment) = self.segments.get(count) {
             let next = self.segments.get(count + 1).map(|next| next.base);
             let upper = next.unwrap_or(self.end);
-            // Writes under way may still fail, and then go back into this segment.
-            let quiet = segment.base < self.written_segment || self.planned.is_empty();
+            // Writes under way may still fail, and then go back into this segment. Or they have yet to make the next one's file.
+            let quiet = (segment.base < self.written_segment && upper < self.end) || self.planned.is_empty();
             let empty_last = next.is_none() && segment.tip.size == 0;
             if !quiet || empty_last || self.high_watermark < upper || !due(segment, next) {
                 break;
@@ -162,7 +162,8 @@ impl Log {
         if count == 0 {
             return 0;
         }
-        let begin = (count == self.segments.len()).then(|| {
+        // A segment without records may have no file, and then nothing would say where the log ends.
+        let begin = self.segments.get(count).is_none_or(|left| left.base == self.end).then(|| {
             self.roll(now);
             let snapshot = self.snapshot_piece(self.end, snapshot::encode(&self.producers));
             (names::segment_path(&self.dir, self.end, names::LOG), snapshot)
