@@ -77,8 +77,20 @@ pub fn read(disk: &SimDisk, dir: &Path, mut from: i64, end: i64, is_durable: boo
     let mut entries: Vec<Entry> = Vec::new();
     while from < end {
         disk.peek(dir, &names::segment_file(Offset(from), names::LOG), is_durable, |bytes| {
-            let batches =
-                Batches::new(bytes).map_while(Result::ok).skip_while(|batch| batch.next_offset().0 <= from);
+            let begins_at = |at: &usize| {
+                let batch = BatchView::parse(&bytes[*at..]);
+                batch.is_ok_and(|it| {
+                    (it.base_offset().0..it.next_offset().0).contains(&from) && it.check_crc().is_ok()
+                })
+            };
+            let before =
+                Batches::new(bytes).map_while(Result::ok).take_while(|batch| batch.next_offset().0 <= from);
+            let mut at = before.map(|batch| batch.total_len()).sum();
+            // A loss of power may have left damage before the log start, which nobody mends.
+            if at < bytes.len() && !begins_at(&at) {
+                at = (0..bytes.len()).find(begins_at).unwrap_or(at);
+            }
+            let batches = Batches::new(&bytes[at..]).map_while(Result::ok);
             let batches =
                 batches.take_while(|batch| batch.next_offset().0 <= end && batch.check_crc().is_ok());
             entries.extend(batches.map(|batch| Entry::of(&batch)));
