@@ -5,7 +5,7 @@
 
 use std::path::PathBuf;
 
-use protocol::{Map, PartitionIndex, Uuid};
+use protocol::{Map, Offset, PartitionIndex, Uuid};
 use storage::Disk;
 use storage::jobs::dir::{PartitionDir, reach};
 use storage::names::DirKind;
@@ -31,6 +31,8 @@ pub struct FoundDir {
     pub dir: u16,
     /// The topic it says it is of; none if it says nothing that can be read.
     pub topic: Option<Uuid>,
+    /// It says nothing and holds nothing, as a crash leaves one that was being made. Any other of its name goes before it.
+    is_blank: bool,
 }
 
 impl FoundDir {
@@ -49,10 +51,16 @@ impl FoundPartitions {
         match found.name.kind {
             DirKind::Current => {
                 let copies = self.current.entry((found.name.topic.clone(), partition)).or_default();
+                let is_blank = found.topic_id.is_none()
+                    && matches!(reach(disk, &found.path), Ok(None | Some((Offset::ZERO, 0))));
                 let may_be_same =
                     |other: &&FoundDir| found.topic_id.is_none_or(|topic| other.may_be_of(topic));
-                let twin = copies.iter().find(may_be_same).map(|other| other.dir);
-                copies.push(FoundDir { dir, topic: found.topic_id });
+                let twin = copies
+                    .iter()
+                    .filter(|other| !is_blank && !other.is_blank)
+                    .find(may_be_same)
+                    .map(|other| other.dir);
+                copies.push(FoundDir { dir, topic: found.topic_id, is_blank });
                 twin
             }
             DirKind::Stray | DirKind::Future => {
@@ -80,7 +88,7 @@ impl FoundPartitions {
     #[must_use]
     pub fn dir_of(&self, name: &str, partition: PartitionIndex, topic: Uuid) -> Option<FoundDir> {
         let copies = self.current.get(&(name.to_owned(), partition.0))?;
-        copies.iter().find(|copy| copy.topic == Some(topic)).or(copies.first()).copied()
+        copies.iter().min_by_key(|copy| (copy.topic != Some(topic), copy.is_blank)).copied()
     }
 
     /// The directory that was set aside although it holds this partition, where no other does: it was found while the

@@ -2,6 +2,7 @@
 
 use sim::faults::Kind;
 use sim::rig::Rig;
+use storage::Disk;
 
 use crate::upkeep::{code, produce, produce_number};
 
@@ -23,6 +24,20 @@ fn logs_that_were_closed_cleanly_are_opened_together() {
     assert_eq!(rig.running().held_jobs(), 2);
     rig.run_job(1);
     (0..3).for_each(|partition| rig.produce("t", partition, 1_700_000_000_000));
+}
+
+// A topic is made again in one log dir while its namesake still lies in another, and the node crashes.
+#[test]
+fn a_directory_that_was_only_begun_is_no_second_copy() {
+    let mut rig = closed();
+    rig.shape.dirs.push(1);
+    rig.restart();
+    let records = rig.read("t-0/00000000000000000000.log").expect("it was written");
+    rig.disk().create_dir("/d1/t-0".as_ref()).unwrap();
+    rig.restart();
+    rig.produce("t", 0, 1_700_000_000_000);
+    assert_eq!(rig.read("t-0/00000000000000000000.log").map(|now| now.len()), Some(2 * records.len()));
+    assert!(rig.names("/d1").iter().any(|name| name.starts_with("t-0.") && name.ends_with("-stray")));
 }
 
 #[test]
