@@ -46,13 +46,16 @@ fn every_bug_is_found() {
     println!("not tried unless named, since no life has shown them yet: {NOT_FOUND:?}");
     let is_tried = |bug: &str| only.as_ref().map_or(!NOT_FOUND.contains(&bug), |only| only.contains(bug));
     for (bug, what) in BUGS.iter().filter(|(bug, _)| is_tried(bug)) {
+        // Only calm lives cut a node off for long enough; one costs as much as eight rough ones.
+        let (weather, count) =
+            if *bug == "KAFKA-15489" { (Weather::Calm, LIVES_MAX / 8) } else { (Weather::Rough, LIVES_MAX) };
         let with = |bug, seed| {
             raft::bugs::BACK.set(bug);
-            violation(&Plan::new(seed, Weather::Rough))
+            violation(&Plan::new(seed, weather))
         };
         // A life that fails without the bug shows nothing.
         let shows = |seed| Some((seed, with(bug, seed).filter(|_| with("", seed).is_none())?));
-        match (0..LIVES_MAX).find_map(shows) {
+        match (0..count).find_map(shows) {
             Some((seed, violation)) => println!("{bug}, {what}: found by life {seed}, {violation}"),
             None => missed.push(bug),
         }
