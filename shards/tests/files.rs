@@ -194,7 +194,7 @@ fn a_full_disk_and_a_missing_file_are_told_apart() {
             std::os::unix::fs::symlink("/dev/full", node.dir.join("core-0.log")).expect("a link");
             let mut client = node.connect();
             for _ in 0..3 {
-                assert_eq!(client.call(b'A', b"no room"), b"Full");
+                assert_eq!(client.call(b'A', b"no room"), b"Full(Space)");
             }
             node.stop();
             let node = start(runtime, 1, slow);
