@@ -26,6 +26,10 @@ fn check(name: &str, exceptions: &[Except]) {
 /// Starts a node on these files; the rows that differ, Kafka's with a minus.
 fn differences(files: &node::Files, expected: &Tables, exceptions: &[Except]) -> Vec<String> {
     let mut rig = node::on(files, expected);
+    // Kafka was described when it had waited out the session of its killed run, and its cleaner had worked meanwhile.
+    if !files.keys().any(|path| path.ends_with(".kafka_cleanshutdown")) {
+        rig.pass(18_000);
+    }
     let found = seen::tables(&mut rig, expected);
     let is_known = |table: &str, row: &str| {
         exceptions.iter().any(|(of, begin)| *of == table && row.starts_with(begin))
