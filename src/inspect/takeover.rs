@@ -116,7 +116,7 @@ fn look(dirs: &[&Path], found: &mut Findings) -> Result<(), String> {
         changes(dir, log_dir, &examined.image, found);
     }
     missing(&examined.image, first.node_id, &partitions, found);
-    unserved(&examined.image, first.node_id, found);
+    unserved(&examined.image, found);
     found.unserved.extend(UnservedGroups::read(&partitions).describe());
     Ok(())
 }
@@ -262,8 +262,7 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
 }
 
 /// What the cluster has that is not built here yet.
-fn unserved(image: &Image, node_id: i32, found: &mut Findings) {
-    let others = image.brokers.iter().filter(|(id, _)| id.0 != node_id).count();
+fn unserved(image: &Image, found: &mut Findings) {
     let lines = [
         (
             image.acls.len(),
@@ -271,7 +270,6 @@ fn unserved(image: &Image, node_id: i32, found: &mut Findings) {
         ),
         (image.scram.len(), "SCRAM credentials"),
         (image.tokens.len(), "delegation tokens"),
-        (others, "other brokers: their replicas are not fetched from here"),
     ];
     found
         .unserved
