@@ -11,7 +11,7 @@ use std::thread::JoinHandle;
 
 /// What a broker has said.
 #[derive(Debug)]
-pub struct Told {
+pub struct Leaders {
     /// Where the brokers are, by id.
     pub nodes: BTreeMap<i32, String>,
     /// The topics with their leaders by partition, or with an error.
@@ -19,7 +19,7 @@ pub struct Told {
 }
 
 /// Asks and waits for the answer. Topics that are not there are made by the broker, if it does that and `is_making` says so.
-pub fn ask(cluster: &mut Cluster, names: &[String], is_making: bool) -> Result<Told, Exception> {
+pub fn ask(cluster: &mut Cluster, names: &[String], is_making: bool) -> Result<Leaders, Exception> {
     let named =
         |name: &String| MetadataRequestTopic { topic_id: Uuid::ZERO, name: Some(name.clone().into()) };
     let request = MetadataRequest {
@@ -49,13 +49,13 @@ pub fn ask(cluster: &mut Cluster, names: &[String], is_making: bool) -> Result<T
             };
             (row.name.as_deref().unwrap_or_default().to_owned(), found)
         });
-        Ok(Told { nodes: nodes.collect(), topics: topics.collect() })
+        Ok(Leaders { nodes: nodes.collect(), topics: topics.collect() })
     })
 }
 
 /// A question under way.
 #[derive(Debug)]
-pub struct Asking(JoinHandle<Result<Told, Exception>>);
+pub struct Asking(JoinHandle<Result<Leaders, Exception>>);
 
 impl Asking {
     /// Has somebody ask who has a cluster of his own.
@@ -65,7 +65,7 @@ impl Asking {
     }
 
     /// The answer, if it is there.
-    pub fn answer(asking: &mut Option<Self>) -> Option<Result<Told, Exception>> {
+    pub fn answer(asking: &mut Option<Self>) -> Option<Result<Leaders, Exception>> {
         let done = asking.take_if(|asking| asking.0.is_finished())?;
         Some(done.0.join().unwrap_or_else(|panic| resume_unwind(panic)))
     }

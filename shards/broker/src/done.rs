@@ -5,7 +5,7 @@ use storage::Room;
 use storage::log::Hole;
 
 use crate::api::produce::Validated;
-use crate::api::telemetry::{Subscribed, Told};
+use crate::api::telemetry::{Pushed, Subscribed};
 use crate::coordinators;
 use crate::event::{IoResult, Token};
 use crate::mesh::RequestRef;
@@ -25,7 +25,7 @@ pub enum Done {
     /// What a client is to tell of itself.
     Subscribed(Box<Subscribed>),
     /// What a client tells of itself.
-    Told(Box<Told>),
+    Pushed(Box<Pushed>),
     /// Work on the files of a partition.
     Files(Token, IoResult<()>),
     /// Damage in a partition's log is measured.

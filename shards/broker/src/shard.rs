@@ -120,7 +120,7 @@ impl Shard {
                 self.wake(now, validated.request, Wake::Validated(validated), effects);
             }
             Done::Subscribed(found) => self.wake(now, found.request, Wake::Subscribed(found), effects),
-            Done::Told(told) => self.wake(now, told.request, Wake::Told(told), effects),
+            Done::Pushed(pushed) => self.wake(now, pushed.request, Wake::Pushed(pushed), effects),
             Done::Body(request, body) => self.wake(now, request, Wake::Body(body), effects),
             Done::Files(token, result) => {
                 self.partitions.worked(now, &mut self.node, token, result, effects);

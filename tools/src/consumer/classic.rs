@@ -91,7 +91,7 @@ impl Classic {
         match self.state {
             State::Joining => self.joined(cluster),
             State::Syncing => self.synced(),
-            State::In => self.beaten(),
+            State::In => self.on_heartbeat_response(),
             State::Out => Ok(None),
         }
     }
@@ -241,7 +241,7 @@ impl Classic {
         }
     }
 
-    fn beaten(&mut self) -> Result<Option<Change>, Exception> {
+    fn on_heartbeat_response(&mut self) -> Result<Option<Change>, Exception> {
         match self.seat.answer::<HeartbeatRequest<'_>, _>(|answer| answer.error_code) {
             None | Some(Ok(0)) => Ok(None),
             // The coordinator is elsewhere, and knows the member as this one did.

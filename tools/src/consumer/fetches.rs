@@ -5,7 +5,7 @@
 use super::records::Fetched;
 use super::{ABSENT_INTERVAL, Assigned, Consumer, TopicPartition};
 use crate::failure::Exception;
-use crate::leaders::{Asking, Told};
+use crate::leaders::{Asking, Leaders};
 use crate::line::{DIALLING_SLICE, Line, Manner};
 use crate::sockets::{self, Buffer};
 use client::{Connection, Error};
@@ -65,7 +65,7 @@ impl Consumer {
         let now = Instant::now();
         match Asking::answer(&mut self.leaders_asked) {
             None => {}
-            Some(Ok(told)) => self.learn(told)?,
+            Some(Ok(response)) => self.learn(response)?,
             Some(Err(exception)) if exception.is("Timeout") => {
                 self.leaders_due = Some(now + LEADERS_INTERVAL)
             }
@@ -88,10 +88,10 @@ impl Consumer {
         Ok(())
     }
 
-    fn learn(&mut self, told: Told) -> Result<(), Exception> {
-        self.nodes = told.nodes;
+    fn learn(&mut self, response: Leaders) -> Result<(), Exception> {
+        self.nodes = response.nodes;
         for part in &mut self.assigned {
-            let found = told.topics.iter().find(|(name, _)| *name == part.at.0);
+            let found = response.topics.iter().find(|(name, _)| *name == part.at.0);
             let leader = match found.map(|(_, leaders)| leaders) {
                 Some(Err(ErrorCode::TopicAuthorizationFailed)) => {
                     return Err(Exception::unauthorized(&[&part.at.0]));

@@ -29,7 +29,7 @@ pub struct Modern {
 }
 
 /// What a heartbeat's answer says.
-struct Beaten {
+struct HeartbeatResult {
     code: i16,
     message: Option<String>,
     member_id: Option<String>,
@@ -90,7 +90,7 @@ impl Modern {
         if self.seat.is_ready(cluster)? {
             self.beat(cluster, topics)?;
         }
-        let answer = self.seat.answer::<ConsumerGroupHeartbeatRequest<'_>, _>(|answer| Beaten {
+        let answer = self.seat.answer::<ConsumerGroupHeartbeatRequest<'_>, _>(|answer| HeartbeatResult {
             code: answer.error_code,
             message: answer.error_message.as_deref().map(str::to_owned),
             member_id: answer.member_id.as_deref().map(str::to_owned),
@@ -102,8 +102,8 @@ impl Modern {
         });
         match answer {
             None => Ok(None),
-            Some(Ok(beaten)) if beaten.code == 0 => self.beaten(cluster, beaten),
-            Some(Ok(beaten)) => self.refused(beaten.code, beaten.message.as_deref()),
+            Some(Ok(response)) if response.code == 0 => self.on_heartbeat_response(cluster, response),
+            Some(Ok(response)) => self.refused(response.code, response.message.as_deref()),
             Some(Err(code)) => self.refused(code.code(), None),
         }
     }
@@ -144,14 +144,18 @@ impl Modern {
         rows.into_iter().map(|(topic_id, partitions)| TopicPartitions { topic_id, partitions }).collect()
     }
 
-    fn beaten(&mut self, cluster: &mut Cluster, beaten: Beaten) -> Result<Option<Change>, Exception> {
-        self.epoch = beaten.epoch;
-        if let Some(id) = beaten.member_id {
+    fn on_heartbeat_response(
+        &mut self,
+        cluster: &mut Cluster,
+        response: HeartbeatResult,
+    ) -> Result<Option<Change>, Exception> {
+        self.epoch = response.epoch;
+        if let Some(id) = response.member_id {
             self.member_id = id;
         }
         self.seat.due =
-            Instant::now() + Duration::from_millis(u64::try_from(beaten.interval_ms).unwrap_or(0).max(1));
-        let Some(assignment) = beaten.assignment else { return Ok(None) };
+            Instant::now() + Duration::from_millis(u64::try_from(response.interval_ms).unwrap_or(0).max(1));
+        let Some(assignment) = response.assignment else { return Ok(None) };
         if assignment.iter().any(|(id, _)| !self.ids.contains_key(id)) {
             self.ids = cluster.topics(None)?.into_iter().map(|topic| (topic.id, topic.name)).collect();
         }

@@ -5,7 +5,7 @@
 use super::partition::Partition;
 use super::{Producer, place};
 use crate::failure::Exception;
-use crate::leaders::{self, Asking, Told};
+use crate::leaders::{self, Asking, Leaders};
 use crate::signals;
 use protocol::ErrorCode;
 use std::collections::BTreeMap;
@@ -47,9 +47,9 @@ impl<M> Producer<M> {
         }
         let deadline = Instant::now() + self.config.block_time_max;
         loop {
-            let told = leaders::ask(&mut self.cluster, &[name.to_owned()], true)?;
-            self.metadata.nodes = told.nodes;
-            let Some((_, found)) = told.topics.into_iter().next() else {
+            let response = leaders::ask(&mut self.cluster, &[name.to_owned()], true)?;
+            self.metadata.nodes = response.nodes;
+            let Some((_, found)) = response.topics.into_iter().next() else {
                 return Err(Exception::of_code(ErrorCode::UnknownTopicOrPartition.code(), None));
             };
             let code = match found {
@@ -95,7 +95,7 @@ impl<M> Producer<M> {
     pub(super) fn refresh(&mut self, now: Instant) {
         match Asking::answer(&mut self.metadata.asking) {
             None => {}
-            Some(Ok(told)) => self.learn(told),
+            Some(Ok(response)) => self.learn(response),
             Some(Err(_)) => self.metadata.is_stale = true,
         }
         let age =
@@ -120,10 +120,10 @@ impl<M> Producer<M> {
     }
 
     /// Partitions that have come are used from now on; none ever goes.
-    fn learn(&mut self, told: Told) {
-        self.metadata.nodes = told.nodes;
+    fn learn(&mut self, response: Leaders) {
+        self.metadata.nodes = response.nodes;
         for topic in &mut self.topics {
-            let found = told.topics.iter().find(|(name, _)| *name == topic.name);
+            let found = response.topics.iter().find(|(name, _)| *name == topic.name);
             let Some((_, Ok(leaders))) = found else {
                 self.metadata.is_stale = true;
                 continue;

@@ -92,7 +92,7 @@ struct Subscription {
 }
 
 /// A job has read what a client tells, or says why that cannot be read.
-pub struct Told {
+pub struct Pushed {
     /// The request that waits for it.
     pub request: RequestRef,
     /// What it tells.
@@ -112,7 +112,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let id = match cx.head.key {
         ApiKey::PushTelemetry => match PushTelemetryRequest::decode(reader, version) {
             Ok(request) if [Uuid::ZERO, Uuid::METADATA_TOPIC].contains(&request.client_instance_id) => {
-                return told(cx, ErrorCode::InvalidRequest);
+                return respond(cx, ErrorCode::InvalidRequest);
             }
             Ok(request) => request.client_instance_id,
             Err(_) => return Outcome::Close,
@@ -165,14 +165,14 @@ fn answer(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         let code = instance.tell(now, &message, size_max);
         if code != ErrorCode::None || message.metrics.is_empty() || !cx.node.identity.takes_telemetry {
             cx.telemetry.unknown_subscriptions += u64::from(code == ErrorCode::UnknownSubscriptionId);
-            return told(cx, code);
+            return respond(cx, code);
         }
         let (asked, before) = (Arc::clone(&instance.subscription), instance.series.clone());
         cx.effects.job(Lane::Compute, move |_| {
             let series = read(&body, version, size_max, &asked, before.as_deref());
-            Done::Told(Box::new(Told { request, series }))
+            Done::Pushed(Box::new(Pushed { request, series }))
         });
-        return cx.wait(Wait::Told(cx.head));
+        return cx.wait(Wait::Pushed(cx.head));
     }
     if !instance.ask(now) {
         let error_code = ErrorCode::ThrottlingQuotaExceeded.code();
@@ -192,15 +192,15 @@ fn answer(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     cx.answer(response)
 }
 
-fn told(cx: &mut Cx<'_>, code: ErrorCode) -> Outcome {
+fn respond(cx: &mut Cx<'_>, code: ErrorCode) -> Outcome {
     cx.answer(PushTelemetryResponse { error_code: code.code(), ..Default::default() })
 }
 
 /// What a client tells is read.
-pub fn was_told(cx: &mut Cx<'_>, series: Result<Series, ErrorCode>) -> Outcome {
+pub fn on_pushed(cx: &mut Cx<'_>, series: Result<Series, ErrorCode>) -> Outcome {
     let code = series.as_ref().err().copied().unwrap_or(ErrorCode::None);
     cx.telemetry.keep(cx.now.mono, cx.request.conn, series.ok());
-    told(cx, code)
+    respond(cx, code)
 }
 
 /// Reads what a client tells. It unpacks to no more than it may be when it is not packed, as with Kafka.

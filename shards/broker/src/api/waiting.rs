@@ -11,7 +11,7 @@ use crate::api::fetch::wait::FetchWait;
 use crate::api::forward::Forward;
 use crate::api::gather::{Finish, Gather};
 use crate::api::produce::{self, Validated};
-use crate::api::telemetry::{self, Subscribed, Told};
+use crate::api::telemetry::{self, Pushed, Subscribed};
 use crate::api::{Cx, Outcome, encode, fetch, forward, init_producer_id};
 use crate::connections::reply::RequestHead;
 use crate::event::{IoResult, Token};
@@ -38,7 +38,7 @@ pub enum Wait {
     /// What a client is to tell of itself; the body of the request is kept.
     Subscription(RequestHead, BytesMut),
     /// What a client tells of itself is read.
-    Told(RequestHead),
+    Pushed(RequestHead),
 }
 
 /// What a request that waits may hear.
@@ -68,7 +68,7 @@ pub enum Wake {
     /// It is known what a client is to tell of itself.
     Subscribed(Box<Subscribed>),
     /// What a client tells of itself is read.
-    Told(Box<Told>),
+    Pushed(Box<Pushed>),
     /// Its time is up.
     Due,
     /// All that it was to be told is there.
@@ -85,7 +85,7 @@ impl Wait {
             Self::Stream(stream) => stream.head,
             Self::Forward(forward) => forward.head,
             Self::Session(head, _) | Self::Subscription(head, _) => *head,
-            Self::ProducerId(head) | Self::Body(head) | Self::Told(head) => *head,
+            Self::ProducerId(head) | Self::Body(head) | Self::Pushed(head) => *head,
         }
     }
 
@@ -98,7 +98,7 @@ impl Wait {
             Self::Stream(stream) => stream.since,
             Self::Forward(forward) => forward.since,
             Self::Session(..) | Self::ProducerId(_) | Self::Body(_) => Mono::NEVER,
-            Self::Subscription(..) | Self::Told(_) => Mono::NEVER,
+            Self::Subscription(..) | Self::Pushed(_) => Mono::NEVER,
         }
     }
 
@@ -154,7 +154,7 @@ impl Wait {
                 Ok(())
             }),
             (Self::Subscription(_, body), Wake::Subscribed(found)) => telemetry::subscribed(cx, body, *found),
-            (Self::Told(_), Wake::Told(told)) => telemetry::was_told(cx, told.series),
+            (Self::Pushed(_), Wake::Pushed(pushed)) => telemetry::on_pushed(cx, pushed.series),
             // Late word of something that it does not wait for any more.
             (wait, _) => cx.wait(wait),
         }
