@@ -56,7 +56,7 @@ pub(super) const REMOTE_LOG: &[Key] = &[
 ];
 
 pub(super) const REPLICATION: &[Key] = &[
-    int("controller.socket.timeout.ms", "30000").unbuilt(),
+    int("controller.socket.timeout.ms", "30000").tuning(),
     int("default.replication.factor", "1"),
     long("replica.lag.time.max.ms", "30000"),
     int("replica.socket.timeout.ms", "30000"),

@@ -116,11 +116,11 @@ pub(super) const METRICS: &[Key] = &[
 pub(super) const QUOTA: &[Key] = &[
     int("quota.window.num", "11").at_least(1),
     int("replication.quota.window.num", "11").at_least(1),
-    int("alter.log.dirs.replication.quota.window.num", "11").at_least(1).unbuilt(),
+    int("alter.log.dirs.replication.quota.window.num", "11").at_least(1).tuning(),
     int("controller.quota.window.num", "11").at_least(1),
     int("quota.window.size.seconds", "1").at_least(1),
     int("replication.quota.window.size.seconds", "1").at_least(1),
-    int("alter.log.dirs.replication.quota.window.size.seconds", "1").at_least(1).unbuilt(),
+    int("alter.log.dirs.replication.quota.window.size.seconds", "1").at_least(1).tuning(),
     int("controller.quota.window.size.seconds", "1").at_least(1),
     class("client.quota.callback.class", "").or_null().refused_unless(
         &["", static_quotas::CLASS],
