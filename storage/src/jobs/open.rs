@@ -61,6 +61,11 @@ pub struct OpenReport {
     pub lost_below_recovery_point: bool,
     /// The log start lay above the log end: the log was begun anew there.
     pub restarted: bool,
+    /// The log start of the checkpoint has removed offsets that `leader-epoch-checkpoint` still had: the first, and their end.
+    /// Either a crash came between the two files, or a digit of one is damaged.
+    pub unconfirmed_start: Option<(Offset, Offset)>,
+    /// The log start of the checkpoint, where it cannot be right and was not followed.
+    pub ignored_start: Option<Offset>,
     /// `leader-epoch-checkpoint` was missing or unreadable and was made from the batches.
     pub epochs_rebuilt: bool,
     /// Producers were replayed from here because no newer snapshot held.
@@ -72,7 +77,7 @@ impl OpenReport {
     #[must_use]
     pub fn is_harmless(&self) -> bool {
         let is_intact = self.distrusted.is_empty() && self.dropped.is_empty() && !self.epochs_rebuilt;
-        is_intact && !self.lost_below_recovery_point && !self.restarted
+        is_intact && !self.lost_below_recovery_point && !self.restarted && self.ignored_start.is_none()
     }
 }
 
@@ -98,6 +103,12 @@ impl fmt::Display for OpenReport {
         }
         if self.restarted {
             said.push("begun anew at the log start, which lay above the end".to_owned());
+        }
+        if let Some((from, end)) = self.unconfirmed_start {
+            said.push(format!("log start raised from {} to {} by its checkpoint alone", from.0, end.0));
+        }
+        if let Some(start) = self.ignored_start {
+            said.push(format!("damaged log start {} replaced by that of the leader epochs", start.0));
         }
         if self.epochs_rebuilt {
             said.push("leader epochs made from the batches".to_owned());
@@ -211,26 +222,26 @@ fn open(
     // A clean directory is only looked at: ten thousand of them must not cost a sync each.
     let mut changed = remove_orphans(disk, &files)? || interrupted || !options.clean;
     let mut report = OpenReport::default();
+    let mut epochs = read_epochs(disk, &files)?;
+    let start = checked_start(options, &files, epochs.as_ref(), &mut report);
     // Segments below the log start were on their way out; a power loss may have brought them back, and torn.
-    let start = options.log_start.unwrap_or(Offset::ZERO);
     let below = files.bases.partition_point(|&base| base <= start).saturating_sub(1);
     for base in files.bases.drain(..below) {
         remove_segment(disk, dir, base)?;
         changed = true;
     }
     if files.bases.is_empty() {
-        let start = options.log_start.unwrap_or(Offset::ZERO).max(Offset::ZERO);
+        let start = start.max(Offset::ZERO);
         disk.open(&names::segment_path(dir, start, names::LOG), OpenMode::Create)?;
         disk.sync_dir(dir)?;
         files = Files::list(disk, dir)?;
     }
-    let mut epochs = read_epochs(disk, &files)?;
     let segments = load_segments(disk, &mut files, options, effort, epochs.as_mut(), &mut report)?;
     let Some(mut segments) = segments else { return Ok(None) };
     let mut end = segments.loaded.last().map_or(Offset::ZERO, |segment| segment.end);
 
     let first = segments.loaded.first().map_or(Offset::ZERO, |segment| segment.segment.base);
-    let mut log_start = options.log_start.unwrap_or(Offset::ZERO).max(first);
+    let mut log_start = start.max(first);
     if log_start > end {
         // Everything up to the start was deleted, and the end that went with it was lost.
         for base in std::mem::take(&mut files.bases) {
@@ -315,6 +326,27 @@ fn open(
         names_new: false,
     };
     Ok(Some((loaded, report)))
+}
+
+/// The log start of the checkpoint, which has no checksum, compared with the leader epochs, which are cut whenever it moves.
+fn checked_start(
+    options: &OpenRules,
+    files: &Files,
+    epochs: Option<&Epochs>,
+    report: &mut OpenReport,
+) -> Offset {
+    let start = options.log_start.unwrap_or(Offset::ZERO);
+    let first = epochs.and_then(|epochs| epochs.entries().first()).zip(files.bases.first());
+    let Some(lower) = first.map(|(epoch, base)| epoch.start.max(*base)).filter(|lower| *lower < start) else {
+        return start;
+    };
+    // After a clean stop the recovery point is the log end: two files then speak against one.
+    if options.clean && lower < options.recovery_point && options.recovery_point < start {
+        report.ignored_start = Some(start);
+        return lower;
+    }
+    report.unconfirmed_start = Some((lower, start));
+    start
 }
 
 /// A segment and its end while the log is being opened.

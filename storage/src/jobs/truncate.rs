@@ -33,7 +33,8 @@ pub fn truncate_log(
     disk.sync_dir(dir)?;
     let options = OpenRules {
         clean: true,
-        recovery_point: options.recovery_point.min(to),
+        // This start is from memory. Above the recovery point it would be taken for a damaged one.
+        recovery_point: options.recovery_point.max(options.log_start.unwrap_or_default()).min(to),
         log_start: options.log_start.map(|start| start.min(to)),
         ..options.clone()
     };
