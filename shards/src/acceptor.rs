@@ -86,6 +86,8 @@ pub struct Controls {
 pub struct TurnedAway {
     /// Their address had enough.
     pub of_address: AtomicU64,
+    /// Their address connected too often.
+    pub over_rate: AtomicU64,
     /// The process had no descriptor for them.
     pub without_descriptor: AtomicU64,
     /// They had to make room for others.
@@ -268,6 +270,7 @@ impl Acceptor {
             }
             let now = clock::mono();
             if let Some(wait) = self.rates.connected(now, address.ip()) {
+                self.controls.turned_away.over_rate.fetch_add(1, Ordering::Relaxed);
                 self.rates.turn_away(now.after(wait), socket);
                 continue;
             }

@@ -351,6 +351,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             closed_idle: self.sockets.closed_idle,
             closed_bad_length: self.sockets.closed_bad_length,
             closed_short_file: self.sockets.closed_short_file,
+            closed_stalled: self.sockets.closed_stalled,
             detours: self.files.detour_count() as u64,
             buffer_bytes: self.sockets.buffers.held_by_node(),
             read_buffer_bytes: self.files.buffer_bytes(),

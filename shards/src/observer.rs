@@ -64,11 +64,12 @@ impl Observer {
 
     /// Connections that were not let in, or had to go for others: each reason, and how many.
     #[must_use]
-    pub fn turned_away(&self) -> [(&'static str, u64); 3] {
-        let TurnedAway { of_address, without_descriptor, evicted } = &self.controls.turned_away;
+    pub fn turned_away(&self) -> [(&'static str, u64); 4] {
+        let TurnedAway { of_address, over_rate, without_descriptor, evicted } = &self.controls.turned_away;
         let count = |count: &AtomicU64| count.load(Ordering::Relaxed);
         [
             ("address-limit", count(of_address)),
+            ("address-rate", count(over_rate)),
             ("no-descriptor", count(without_descriptor)),
             ("made-room", count(evicted)),
         ]

@@ -122,6 +122,8 @@ pub struct Sockets {
     pub closed_bad_length: u64,
     /// See `closed_idle`.
     pub closed_short_file: u64,
+    /// Connections that did not take their last bytes, or kept memory from others and sent nothing.
+    pub closed_stalled: u64,
 }
 
 /// Connections read from in one turn.
@@ -179,6 +181,7 @@ impl Sockets {
             closed_idle: 0,
             closed_bad_length: 0,
             closed_short_file: 0,
+            closed_stalled: 0,
         }
     }
 
@@ -567,6 +570,7 @@ impl Sockets {
             && due <= now
         {
             self.lingering.pop_front();
+            self.closed_stalled += u64::from(self.table.get(id).is_some());
             self.close(id, backend, events);
         }
         for _ in 0..CLOSED_PER_TURN_MAX {
@@ -583,6 +587,7 @@ impl Sockets {
                 self.holder = None;
                 self.buffers.passes_no_more();
             } else if now.since(conn.active_at) > HOLDER_PATIENCE {
+                self.closed_stalled += 1;
                 self.close(id, backend, events);
             }
         }

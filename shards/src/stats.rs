@@ -25,6 +25,7 @@ pub struct Stats {
     closed_idle: AtomicU64,
     closed_bad_length: AtomicU64,
     closed_short_file: AtomicU64,
+    closed_stalled: AtomicU64,
     detours: AtomicU64,
     buffer_bytes: AtomicU64,
     read_buffer_bytes: AtomicU64,
@@ -53,6 +54,8 @@ pub struct Snapshot {
     pub closed_bad_length: u64,
     /// Connections ended because a file was shorter than announced.
     pub closed_short_file: u64,
+    /// Connections that did not take their last bytes, or kept memory from others and sent nothing.
+    pub closed_stalled: u64,
     /// Files whose appends leave the core because the kernel holds writers back.
     pub detours: u64,
     /// Bytes of buffers that the whole node holds.
@@ -85,6 +88,7 @@ impl Stats {
             (&self.closed_idle, now.closed_idle),
             (&self.closed_bad_length, now.closed_bad_length),
             (&self.closed_short_file, now.closed_short_file),
+            (&self.closed_stalled, now.closed_stalled),
             (&self.detours, now.detours),
             (&self.buffer_bytes, now.buffer_bytes),
             (&self.read_buffer_bytes, now.read_buffer_bytes),
@@ -119,6 +123,7 @@ impl Stats {
             closed_idle: get(&self.closed_idle),
             closed_bad_length: get(&self.closed_bad_length),
             closed_short_file: get(&self.closed_short_file),
+            closed_stalled: get(&self.closed_stalled),
             detours: get(&self.detours),
             buffer_bytes: get(&self.buffer_bytes),
             read_buffer_bytes: get(&self.read_buffer_bytes),

@@ -7,11 +7,15 @@ use crate::admin::metric::{
     CORE_TIME, MICROSECONDS, Metric, Out, Value, attribute, gauge, histogram, meter, ratio, timer, total,
 };
 use crate::admin::view::{Core, View};
-use shards::metrics::{ApiCounts, Histogram, TopicCounts};
+use crate::settings::KAFKA_VERSION;
+use shards::metrics::{ApiCounts, Histogram, LoadTimes, TopicCounts};
 use shards::report::{PartitionReport, QuorumReport, ShardReport};
 
 /// The newer and the older name of the JVM's exporter.
 const MEMORY: &[&str] = &["jvm_memory_used_bytes", "jvm_memory_bytes_used"];
+
+/// How far beyond the longest timeout a transaction counts as late (KIP-664).
+const LATE_TRANSACTION_MARGIN_MS: i64 = 5 * 60_000;
 
 macro_rules! table {
     ($($metric:expr;)*) => { &[$($metric,)*] };
@@ -40,6 +44,11 @@ pub static TABLE: &[Metric] = table! {
     meter("kafka.server:type=BrokerTopicMetrics,name=ReassignmentBytesOutPerSec", "bytes", |v, out| one(out, sum(v, |core| core.report.replication.reassignment_bytes_out)));
     meter("kafka.server:type=BrokerTopicMetrics,name=ProduceMessageConversionsPerSec", "requests", |_, out| one(out, 0_u64));
     meter("kafka.server:type=BrokerTopicMetrics,name=FetchMessageConversionsPerSec", "requests", |_, out| one(out, 0_u64));
+    meter("kafka.server:type=BrokerTopicMetrics,name=BytesRejectedPerSec", "bytes", |v, out| one(out, sum(v, |core| core.report.faults.bytes_rejected)));
+    meter("kafka.server:type=BrokerTopicMetrics,name=InvalidMessageCrcRecordsPerSec", "requests", |v, out| one(out, sum(v, |core| core.report.faults.invalid_checksums)));
+    meter("kafka.server:type=BrokerTopicMetrics,name=InvalidOffsetOrSequenceRecordsPerSec", "requests", |v, out| one(out, sum(v, |core| core.report.faults.invalid_offsets)));
+    meter("kafka.server:type=BrokerTopicMetrics,name=NoKeyCompactedTopicRecordsPerSec", "requests", |v, out| one(out, sum(v, |core| core.report.faults.missing_keys)));
+    meter("kafka.server:type=BrokerTopicMetrics,name=InvalidMagicNumberRecordsPerSec", "requests", |_, out| one(out, 0_u64));
     // Requests. Times are those between two turns of a core: what is answered in the turn in which it came took 0.
     meter("kafka.network:type=RequestMetrics,name=RequestsPerSec,request=*,version=*", "requests", requests);
     meter("kafka.network:type=RequestMetrics,name=ErrorsPerSec,request=*,error=*", "requests", errors);
@@ -82,6 +91,7 @@ pub static TABLE: &[Metric] = table! {
     });
     ratio("kafka.server:type=KafkaRequestHandlerPool,name=RequestHandlerAvgIdlePercent", |v, out| out(&[], idle(v)));
     ratio("kafka.server:type=KafkaRequestHandlerPool,name=BrokerRequestHandlerAvgIdlePercent", |v, out| out(&[], idle(v)));
+    ratio("kafka.server:type=KafkaRequestHandlerPool,name=ControllerRequestHandlerAvgIdlePercent", quorum_idle);
     // Partitions: how many, and how each stands.
     gauge("kafka.server:type=ReplicaManager,name=PartitionCount", |v, out| one(out, v.partitions.len())).of_partitions();
     gauge("kafka.server:type=ReplicaManager,name=LeaderCount", |v, out| one(out, count(v, |p| p.is_led))).of_partitions();
@@ -97,6 +107,13 @@ pub static TABLE: &[Metric] = table! {
         for (p, (leader, lag)) in v.partitions.iter().filter_map(|p| Some((p, p.lag?))) {
             out(&[&format!("ReplicaFetcherThread-0-{leader}"), &p.topic, &p.partition.to_string()], Value::Int(lag));
         }
+    }).of_partitions();
+    gauge("kafka.server:type=ReplicaFetcherManager,name=DeadThreadCount,clientId=*", |_, out| out(&["Replica"], Value::Int(0)));
+    attribute("kafka.server:type=LeaderReplication", "byte-rate", |v, out| throttled(v, out, 0));
+    attribute("kafka.server:type=FollowerReplication", "byte-rate", |v, out| throttled(v, out, 1));
+    gauge("kafka.server:type=ReplicaManager,name=PartitionsWithLateTransactionsCount", |v, out| {
+        let late = v.now_ms() - most(v, |s| s.transaction_timeout_ms_max) as i64 - LATE_TRANSACTION_MARGIN_MS;
+        one(out, v.partitions.iter().filter(|p| p.is_led && p.oldest_transaction.is_some_and(|at| at.0 < late)).count());
     }).of_partitions();
     gauge("kafka.server:type=ReplicaManager,name=ProducerIdCount", |v, out| one(out, v.partitions.iter().map(|p| p.producers).sum::<u64>())).of_partitions();
     meter("kafka.server:type=ReplicaManager,name=IsrExpandsPerSec", "expands", |v, out| one(out, sum(v, |core| core.report.replication.isr_expands)));
@@ -154,6 +171,10 @@ pub static TABLE: &[Metric] = table! {
     gauge("kafka.server:type=KafkaServer,name=linux-disk-syscr", |v, out| one(out, v.process.io("syscr")));
     gauge("kafka.server:type=KafkaServer,name=linux-disk-syscw", |v, out| one(out, v.process.io("syscw")));
     // The node and its controller.
+    attribute("kafka.server:type=app-info", "version", |_, out| out(&[], Value::Word(KAFKA_VERSION)));
+    attribute("kafka.server:type=app-info", "start-time-ms", |v, out| out(&[], Value::Int(v.facts.started_ms)));
+    gauge("kafka.server:type=MetadataLoader,name=AvgIdleRatio", quorum_idle);
+    gauge("kafka.controller:type=ControllerEventManager,name=AvgIdleRatio", quorum_idle);
     gauge("kafka.server:type=KafkaServer,name=BrokerState", |v, out| one(out, v.state.broker_state()));
     gauge("kafka.server:type=KafkaServer,name=ClusterId", |v, out| out(&[], Value::Word(&v.facts.cluster)));
     gauge("kafka.server:type=MetadataLoader,name=CurrentMetadataVersion", |v, out| one(out, v.image.metadata_version().0 as u64));
@@ -177,6 +198,14 @@ pub static TABLE: &[Metric] = table! {
     gauge("kafka.controller:type=KafkaController,name=ActiveControllerCount", |v, out| quorum(v, out, |q| q.is_active.into()));
     gauge("kafka.controller:type=KafkaController,name=ActiveBrokerCount", |v, out| one(out, v.image.brokers.values().filter(|b| !b.fenced).count()));
     gauge("kafka.controller:type=KafkaController,name=FencedBrokerCount", |v, out| one(out, v.image.brokers.values().filter(|b| b.fenced).count()));
+    gauge("kafka.controller:type=KafkaController,name=ControlledShutdownBrokerCount", |v, out| one(out, v.image.brokers.values().filter(|b| !b.fenced && b.in_controlled_shutdown).count()));
+    // The numbers are those of KIP-1131.
+    gauge("kafka.controller:type=KafkaController,name=BrokerRegistrationState,broker=*", |v, out| {
+        for b in v.image.brokers.values() {
+            out(&[&b.id.0.to_string()], Value::Int(if b.fenced { 10 } else if b.in_controlled_shutdown { 20 } else { 30 }));
+        }
+    });
+    gauge("kafka.controller:type=KafkaController,name=LastAppliedRecordLagMs", |v, out| out(&[], Value::Int(v.now_ms() - v.image.provenance.timestamp.0)));
     gauge("kafka.controller:type=KafkaController,name=GlobalTopicCount", |v, out| one(out, v.image.topics().len()));
     gauge("kafka.controller:type=KafkaController,name=GlobalPartitionCount", |v, out| one(out, v.image.partition_count()));
     gauge("kafka.controller:type=KafkaController,name=OfflinePartitionsCount", |v, out| one(out, v.image.partitions().filter(|(_, _, p)| !p.has_leader()).count()));
@@ -186,8 +215,8 @@ pub static TABLE: &[Metric] = table! {
     gauge("kafka.controller:type=KafkaController,name=NewActiveControllersCount", |v, out| quorum(v, out, |q| q.leaders_seen.into()));
     gauge("kafka.controller:type=KafkaController,name=LastCommittedRecordOffset", |v, out| quorum(v, out, |q| Value::Int(q.high_watermark.0 - 1)));
     gauge("kafka.controller:type=KafkaController,name=MetadataErrorCount", |_, out| one(out, 0_u64));
-    meter("kafka.controller:type=ControllerStats,name=UncleanLeaderElectionsPerSec", "elections", |_, out| one(out, 0_u64));
-    meter("kafka.controller:type=ControllerStats,name=ElectionFromEligibleLeaderReplicasPerSec", "elections", |_, out| one(out, 0_u64));
+    meter("kafka.controller:type=ControllerStats,name=UncleanLeaderElectionsPerSec", "elections", |v, out| one(out, sum(v, |core| core.report.faults.unclean_elections)));
+    meter("kafka.controller:type=ControllerStats,name=ElectionFromEligibleLeaderReplicasPerSec", "elections", |v, out| one(out, sum(v, |core| core.report.faults.elr_elections)));
     attribute("kafka.server:type=raft-metrics", "current-state", |v, out| quorum(v, out, |q| Value::Word(q.state)));
     attribute("kafka.server:type=raft-metrics", "current-leader", |v, out| quorum(v, out, leader));
     attribute("kafka.server:type=raft-metrics", "current-vote", |v, out| quorum(v, out, |q| Value::Int(q.vote.map_or(-1, |id| id.0.into()))));
@@ -197,8 +226,13 @@ pub static TABLE: &[Metric] = table! {
     attribute("kafka.server:type=raft-metrics", "log-end-epoch", |v, out| quorum(v, out, |q| Value::Int(q.log_end_epoch.0.into())));
     attribute("kafka.server:type=raft-metrics", "number-of-voters", |v, out| quorum(v, out, |q| q.voters.into()));
     attribute("kafka.server:type=raft-metrics", "uncommitted-voter-change", |v, out| quorum(v, out, |q| q.has_uncommitted_voters.into()));
-    attribute("kafka.server:type=raft-metrics", "poll-idle-ratio-avg", |v, out| out(&[], Value::Float(v.cores.last().map_or(1.0, |core| core.idle))));
-    // Groups.
+    attribute("kafka.server:type=raft-metrics", "poll-idle-ratio-avg", quorum_idle);
+    // Transactions and groups.
+    attribute("kafka.server:type=transaction-coordinator-metrics", "partition-load-time-max", |v, out| one(out, most(v, |s| s.loads[0].ms_max)));
+    attribute("kafka.server:type=transaction-coordinator-metrics", "partition-load-time-avg", |v, out| mean_load(v, out, |s| s.loads[0]));
+    attribute("kafka.server:type=group-coordinator-metrics", "partition-load-time-max", |v, out| one(out, most(v, |s| s.loads[1].ms_max)));
+    attribute("kafka.server:type=group-coordinator-metrics", "partition-load-time-avg", |v, out| mean_load(v, out, |s| s.loads[1]));
+    attribute("kafka.server:type=group-coordinator-metrics", "offset-count", |v, out| one(out, v.offsets_count)).of_groups();
     gauge("kafka.coordinator.group:type=GroupMetadataManager,name=NumGroups", |v, out| one(out, groups(v, "classic", ""))).of_groups();
     gauge("kafka.coordinator.group:type=GroupMetadataManager,name=NumOffsets", |v, out| one(out, v.offsets_count)).of_groups();
     gauge("kafka.coordinator.group:type=GroupMetadataManager,name=NumGroupsPreparingRebalance", |v, out| one(out, groups(v, "classic", "PreparingRebalance"))).of_groups();
@@ -240,13 +274,17 @@ pub static TABLE: &[Metric] = table! {
         out(&["connection", "idle"], sum(v, |core| core.loop_.closed_idle).into());
         out(&["connection", "frame-length"], sum(v, |core| core.loop_.closed_bad_length).into());
         out(&["connection", "short-file"], sum(v, |core| core.loop_.closed_short_file).into());
+        out(&["connection", "stalled"], sum(v, |core| core.loop_.closed_stalled).into());
         out(&["connection", "no-answer"], sum(v, |core| core.report.closed_unanswered).into());
+        out(&["write", "no-room"], sum(v, |core| core.report.faults.without_room).into());
         out(&["fetch-session", "no-room"], of_shards(v, |s| s.fetch_session_evictions).into());
         out(&["client-series", "no-room"], of_shards(v, |s| s.telemetry_without_room).into());
         out(&["client-series", "left-out"], of_shards(v, |s| s.telemetry_left_out).into());
         v.drops.iter().for_each(|(what, reason, count)| out(&[what, reason], (*count).into()));
         out(&["producer", "no-room"], v.producers_dropped.into());
     }).of_partitions();
+    meter("corelog.log:type=Log,name=TornTailsPerSec", "logs", |v, out| one(out, sum(v, |core| core.report.faults.torn_tails)));
+    meter("corelog.log:type=Log,name=RepairsPerSec", "logs", |v, out| one(out, sum(v, |core| core.report.faults.repairs)));
     gauge("corelog.log:type=Log,name=DamagedRanges", |v, out| one(out, v.partitions.iter().map(|p| p.holes).sum::<u64>())).of_partitions();
 };
 
@@ -290,6 +328,23 @@ fn cores(view: &View, out: &mut Out<'_>, of: fn(&Core) -> Value<'_>) {
 fn idle(view: &View) -> Value<'static> {
     let shards = view.shards();
     Value::Float(shards.iter().map(|core| core.idle).sum::<f64>() / shards.len().max(1) as f64)
+}
+
+fn quorum_idle(view: &View, out: &mut Out<'_>) {
+    out(&[], Value::Float(view.cores.last().map_or(1.0, |core| core.idle)));
+}
+
+/// As in Kafka it is there once a replica has been throttled.
+fn throttled(view: &View, out: &mut Out<'_>, side: usize) {
+    if view.cores.iter().filter_map(|core| core.report.shard).any(|shard| shard.throttled_bytes[side] > 0) {
+        out(&[], Value::Float(view.cores.iter().map(|core| core.throttled_rates[side]).sum()));
+    }
+}
+
+fn mean_load(view: &View, out: &mut Out<'_>, of: fn(&ShardReport) -> LoadTimes) {
+    let loads = view.cores.iter().filter_map(|core| core.report.shard.as_ref()).map(of);
+    let (count, ms) = loads.fold((0, 0), |(count, ms), load| (count + load.count, ms + load.ms_sum));
+    out(&[], Value::Float(ms as f64 / count.max(1) as f64));
 }
 
 fn partitions(view: &View, out: &mut Out<'_>, of: fn(&PartitionReport) -> Value<'_>) {

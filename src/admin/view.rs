@@ -81,6 +81,8 @@ pub struct Core {
     pub busy: Duration,
     /// The part of its time that it has lately slept: since the view before, or since the start.
     pub idle: f64,
+    /// Bytes a second of throttled replicas in the same time: sent, and received.
+    pub throttled_rates: [f64; 2],
 }
 
 /// See the module's comment.
@@ -135,7 +137,12 @@ impl View {
                 before.map_or((facts.started, Duration::ZERO), |view| (view.at, view.cores[number].busy));
             let (time, busy_time) = (at.duration_since(since), busy.saturating_sub(had));
             let idle = 1.0 - (busy_time.as_secs_f64() / time.as_secs_f64().max(1e-3)).min(1.0);
-            cores.push(Core { report: *report, traffic: seen.traffic, loop_, busy, idle });
+            let throttled_rates = [0, 1].map(|side| {
+                let bytes = |report: &CoreReport| report.shard.map_or(0, |shard| shard.throttled_bytes[side]);
+                let had = before.map_or(0, |view| bytes(&view.cores[number].report));
+                bytes(&report).saturating_sub(had) as f64 / time.as_secs_f64().max(1e-3)
+            });
+            cores.push(Core { report: *report, traffic: seen.traffic, loop_, busy, idle, throttled_rates });
         }
         let newest = cores.iter().max_by_key(|core| core.report.image.provenance.last);
         let image = Arc::clone(&newest.expect("a node has cores").report.image);

@@ -9,7 +9,11 @@
 
 use std::sync::Arc;
 
+use metadata::delta::Delta;
+use metadata::topics::LeaderRecovery;
+use protocol::records::{BatchError, Invalid, RecordReject, Reject, Unknown};
 use protocol::{ApiKey, ErrorCode, Mono};
+use storage::jobs::open::OpenReport;
 
 use crate::connections::reply::RequestHead;
 
@@ -52,6 +56,44 @@ pub struct Metrics {
     pub replication: ReplicationCounts,
     /// Those of all fetches that were a follower's.
     pub follower_fetches: Box<ApiCounts>,
+    /// Of bad batches, logs and disks.
+    pub faults: FaultCounts,
+    /// Of the coordinators of transactions, and of groups.
+    pub loads: [LoadTimes; 2],
+}
+
+/// What is counted where something has gone wrong.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct FaultCounts {
+    /// Bytes of batches that were too large.
+    pub bytes_rejected: u64,
+    /// Batches with a wrong checksum.
+    pub invalid_checksums: u64,
+    /// Batches with offsets or a sequence that cannot be.
+    pub invalid_offsets: u64,
+    /// Records without a key for a compacted topic, as far as responses name them.
+    pub missing_keys: u64,
+    /// Logs whose end was cut off when they were opened.
+    pub torn_tails: u64,
+    /// Logs in which more was found than a kill leaves.
+    pub repairs: u64,
+    /// File operations that lacked space, descriptors or memory.
+    pub without_room: u64,
+    /// Leaders that were neither in sync nor eligible.
+    pub unclean_elections: u64,
+    /// Leaders from the eligible leader replicas (KIP-966).
+    pub elr_elections: u64,
+}
+
+/// How long coordinators took to read their partitions.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct LoadTimes {
+    /// Partitions read.
+    pub count: u64,
+    /// All together.
+    pub ms_sum: u64,
+    /// The slowest.
+    pub ms_max: u64,
 }
 
 /// What is counted of replication.
@@ -198,6 +240,58 @@ impl Metrics {
     pub fn apis(&self) -> impl Iterator<Item = (ApiKey, &ApiCounts)> {
         let keys = ApiKey::all().iter().map(|info| info.key);
         keys.zip(&self.apis).filter_map(|(key, api)| Some((key, api.as_deref()?)))
+    }
+}
+
+impl FaultCounts {
+    /// A producer's batch is refused.
+    #[cold]
+    pub fn rejected(&mut self, reject: &Reject) {
+        match reject {
+            Reject::TooLarge(size) => self.bytes_rejected += *size as u64,
+            Reject::Corrupt(BatchError::Crc { .. }) => self.invalid_checksums += 1,
+            Reject::Invalid(
+                Invalid::OffsetRange
+                | Invalid::Count(_)
+                | Invalid::OffsetsAndCount
+                | Invalid::Control
+                | Invalid::Sequence(_),
+            )
+            | Reject::Unknown(Unknown::OffsetDeltas) => self.invalid_offsets += 1,
+            Reject::Records(records) => {
+                self.missing_keys +=
+                    records.first.iter().filter(|(_, why)| *why == RecordReject::NoKey).count() as u64;
+            }
+            _ => {}
+        }
+    }
+
+    /// A log that was there before is open.
+    pub fn opened(&mut self, report: &OpenReport) {
+        self.torn_tails += u64::from(report.cut.is_some());
+        self.repairs += u64::from(!report.is_harmless());
+    }
+
+    /// Counts the leaders that a change of the metadata has taken from outside the ISR.
+    pub fn elected(&mut self, delta: &Delta) {
+        for change in delta.topics.iter().flat_map(|topic| &topic.partitions) {
+            let (Some(before), Some(after)) = (&change.before, &change.after) else { continue };
+            if !after.has_leader() || before.isr.contains(&after.leader) {
+                continue;
+            }
+            if after.recovery == LeaderRecovery::Recovering {
+                self.unclean_elections += 1;
+            } else if before.elr.contains(&after.leader) {
+                self.elr_elections += 1;
+            }
+        }
+    }
+}
+
+impl LoadTimes {
+    /// One more partition is read.
+    pub fn record(&mut self, ms: u64) {
+        *self = Self { count: self.count + 1, ms_sum: self.ms_sum + ms, ms_max: self.ms_max.max(ms) };
     }
 }
 

@@ -14,7 +14,7 @@ use crate::api::telemetry::series::Series;
 use crate::coordinators::Coordinators;
 use crate::event::{ConnId, CoreId};
 use crate::mesh::PartitionKey;
-use crate::metrics::{ApiCounts, Histogram, Metrics, ReplicationCounts, TopicCounts};
+use crate::metrics::{ApiCounts, FaultCounts, Histogram, LoadTimes, Metrics, ReplicationCounts, TopicCounts};
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
 
@@ -73,6 +73,8 @@ pub struct CoreReport {
     pub follower_fetches: ApiCounts,
     /// See [`Metrics`].
     pub closed_unanswered: u64,
+    /// See [`Metrics`].
+    pub faults: FaultCounts,
     /// The log dirs that are out of service, by their places in `log.dirs`.
     pub failed_dirs: Vec<u16>,
     /// Those in which nothing new is to lie.
@@ -104,6 +106,12 @@ pub struct ShardReport {
     pub telemetry_without_room: u64,
     /// What it has compacted.
     pub cleaner: CleanerReport,
+    /// See [`Metrics`].
+    pub loads: [LoadTimes; 2],
+    /// Bytes of throttled replicas: sent, and received.
+    pub throttled_bytes: [u64; 2],
+    /// `transaction.max.timeout.ms`
+    pub transaction_timeout_ms_max: u64,
 }
 
 /// What a core has compacted.
@@ -181,6 +189,8 @@ pub struct PartitionReport {
     pub log_end: Offset,
     /// How far the last stable offset is behind the high watermark.
     pub stable_lag: i64,
+    /// When the producer of its oldest open transaction last wrote.
+    pub oldest_transaction: Option<Timestamp>,
     /// Bytes of records.
     pub size_bytes: u64,
     /// Files of records.
@@ -236,6 +246,7 @@ impl CoreReport {
             replication: node.metrics.replication,
             follower_fetches: node.metrics.whole(ApiKey::Fetch, &node.metrics.follower_fetches),
             closed_unanswered: *closed_unanswered,
+            faults: node.metrics.faults,
             failed_dirs: dirs.clone().filter(|dir| node.dirs.is_failed(*dir)).collect(),
             cordoned_dirs: dirs.filter(|dir| node.is_cordoned(*dir)).collect(),
             image: Arc::clone(&node.image),
@@ -259,7 +270,13 @@ impl Report {
             Question::Alive => Self::Alive,
             Question::Core => {
                 let mut report = CoreReport::of(node);
-                report.shard = Some(ShardReport { cleaner: partitions.cleaner(), ..requests.report() });
+                report.shard = Some(ShardReport {
+                    cleaner: partitions.cleaner(),
+                    loads: node.metrics.loads,
+                    throttled_bytes: partitions.throttles.total_bytes,
+                    transaction_timeout_ms_max: node.identity.config.fixed.transaction_max_timeout_ms as u64,
+                    ..requests.report()
+                });
                 Self::Core(report)
             }
             Question::Topics(from) => Self::topics(node, *from),

@@ -134,6 +134,20 @@ impl Node {
         node
     }
 
+    /// The same with an admin listener, and its address.
+    pub fn with_admin(word: &str, settings: &[(&str, &str)]) -> (Node, SocketAddr) {
+        let admin = SocketAddr::from((Ipv4Addr::LOCALHOST, free_ports::<1>()[0]));
+        (Node::up(word, &[&[("corelog.admin.listener", &*admin.to_string())], settings].concat()), admin)
+    }
+
+    /// Runs one of the binary's tools against it; `words` are the tool and its options.
+    pub fn tool(&self, words: &str) {
+        let mut command = Command::new(binary());
+        command.args(words.split(' ')).args(["--bootstrap-server", &self.address().to_string()]);
+        let done = command.output().expect("the binary runs");
+        assert!(done.status.success(), "{words}: {done:?}");
+    }
+
     /// Starts the process; its output goes on in `server.log`.
     pub fn start(&mut self) {
         self.start_with(|_| {});

@@ -68,6 +68,11 @@ impl Scrape {
         found[0].value
     }
 
+    /// How many of something were dropped at a bound for that reason.
+    pub fn drops(&self, what: &str, reason: &str) -> f64 {
+        self.value("corelog_server_bounds_drops_total", &[("what", what), ("reason", reason)])
+    }
+
     /// The sum of all series of a name that have these labels.
     pub fn sum(&self, name: &str, labels: &[(&str, &str)]) -> f64 {
         self.all(name, labels).map(|series| series.value).sum()

@@ -3,7 +3,7 @@
 use bodies::otlp::{gauge, measured, sum};
 use client::{Connection, FetchOptions, ProduceOptions};
 use it::http::{ask, get};
-use it::node::{Node, free_ports};
+use it::node::Node;
 use it::probe;
 use it::scrape::Scrape;
 use protocol::client::get_telemetry_subscriptions::GetTelemetrySubscriptionsRequest;
@@ -13,19 +13,9 @@ use protocol::client::incremental_alter_configs::{
 use protocol::client::push_telemetry::PushTelemetryRequest;
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp, Uuid};
-use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 const ADMIN: &str = "corelog.admin.listener";
-
-/// A node that serves, with its admin listener.
-fn up(word: &str, settings: &[(&str, &str)]) -> (Node, SocketAddr) {
-    let [port] = free_ports::<1>();
-    let admin = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    let place = admin.to_string();
-    let settings = [&[(ADMIN, place.as_str())], settings].concat();
-    (Node::up(word, &settings), admin)
-}
 
 fn connect(node: &Node) -> Connection {
     Connection::connect(node.address(), "metrics", Duration::from_secs(20)).expect("it serves")
@@ -48,7 +38,7 @@ fn batch(count: i64) -> Vec<u8> {
 
 #[test]
 fn counts_are_what_clients_have_done() {
-    let (mut node, admin) = up("counts", &[("corelog.shards", "2")]);
+    let (mut node, admin) = Node::with_admin("counts", &[("corelog.shards", "2")]);
     make(&mut node, "counted", 3);
     let mut connection = connect(&node);
     let (mut messages, mut bytes) = (0, 0);
@@ -115,8 +105,24 @@ fn counts_are_what_clients_have_done() {
 }
 
 #[test]
+fn refused_batches_are_counted_by_their_reason() {
+    let (mut node, admin) =
+        Node::with_admin("refused", &[("message.max.bytes", "1000"), ("log.cleanup.policy", "compact")]);
+    make(&mut node, "t", 1);
+    let mut flipped = batch(1);
+    flipped[100] ^= 1;
+    for batch in [batch(20), flipped, batch(3)] {
+        connect(&node).produce("t", 0, &batch, &ProduceOptions::default()).expect_err("it is refused");
+    }
+    let scrape = Scrape::of(admin);
+    let counts = ["bytesrejected", "invalidmessagecrcrecords", "nokeycompactedtopicrecords"]
+        .map(|name| scrape.value(&format!("kafka_server_brokertopicmetrics_{name}_total"), &[]));
+    assert_eq!(counts, [batch(20).len() as f64, 1.0, 3.0]);
+}
+
+#[test]
 fn the_queries_of_well_known_dashboards_find_their_series() {
-    let (mut node, admin) = up("dashboards", &[]);
+    let (mut node, admin) = Node::with_admin("dashboards", &[]);
     make(&mut node, "shown", 1);
     let scrape = Scrape::of(admin);
     for (name, labels) in it::prometheus::asked_for() {
@@ -127,7 +133,9 @@ fn the_queries_of_well_known_dashboards_find_their_series() {
 
 /// What Kafka has only once something has failed, and what the rules that Strimzi ships leave out, or spell otherwise than the example of the
 /// exporter.
-const BESIDE: [&str; 6] = [
+const BESIDE: [&str; 8] = [
+    "kafka_server_app_info_",
+    "kafka_server_transaction_coordinator_metrics_",
     "kafka_server_brokertopicmetrics_failed",
     "kafka_coordinator_group_",
     "kafka_server_group_coordinator_metrics_",
@@ -138,7 +146,7 @@ const BESIDE: [&str; 6] = [
 
 #[test]
 fn names_and_labels_are_those_of_kafka_behind_the_exporter() {
-    let (mut node, admin) = up("exporter", &[]);
+    let (mut node, admin) = Node::with_admin("exporter", &[]);
     make(&mut node, "shown", 1);
     connect(&node).produce("shown", 0, &batch(1), &ProduceOptions::default()).expect("it is taken");
     let recorded: Vec<&str> = include_str!("../dashboards/exporter.txt").lines().collect();
@@ -162,7 +170,7 @@ fn names_and_labels_are_those_of_kafka_behind_the_exporter() {
 #[test]
 fn what_clients_measure_stands_beside_what_the_node_does() {
     const CLIENT_METRICS: i8 = 16;
-    let (mut node, admin) = up("clients", &[("corelog.client.telemetry", "true")]);
+    let (mut node, admin) = Node::with_admin("clients", &[("corelog.client.telemetry", "true")]);
     let config = |name: &'static str, value: &'static str| AlterableConfig {
         name: name.into(),
         config_operation: 0,
@@ -233,7 +241,7 @@ fn what_clients_measure_stands_beside_what_the_node_does() {
 
 #[test]
 fn who_speaks_jolokia_reads_kafkas_beans() {
-    let (mut node, admin) = up("jolokia", &[]);
+    let (mut node, admin) = Node::with_admin("jolokia", &[]);
     make(&mut node, "t", 1);
     connect(&node).produce("t", 0, &batch(3), &ProduceOptions::default()).expect("it is taken");
     let version = get(admin, "/jolokia/version");
@@ -254,7 +262,7 @@ fn who_speaks_jolokia_reads_kafkas_beans() {
 
 #[test]
 fn health_says_whether_the_node_serves_and_whether_it_moves() {
-    let (mut node, admin) = up("health", &[]);
+    let (mut node, admin) = Node::with_admin("health", &[]);
     node.wait_until("it is ready", |_| {
         ask(admin, "GET", "/ready", "").is_ok_and(|(status, _)| status == 200)
     });
@@ -265,7 +273,7 @@ fn health_says_whether_the_node_serves_and_whether_it_moves() {
 
 #[test]
 fn a_taken_port_is_a_line_in_the_log_and_nothing_more() {
-    let (_first, admin) = up("taken", &[]);
+    let (_first, admin) = Node::with_admin("taken", &[]);
     let mut second = Node::up("taken", &[(ADMIN, &admin.to_string())]);
     assert!(second.stop().success());
     assert_eq!(second.log().matches("no metrics are served").count(), 1, "{}", second.log());

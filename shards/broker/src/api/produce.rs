@@ -240,6 +240,7 @@ fn admit(
     let verdict = match verdict {
         Ok(verdict) => verdict,
         Err(reject) => {
+            cx.node.metrics.faults.rejected(&reject);
             let (error, why) = crate::error::of_reject(&reject);
             if !crate::error::names_log_start(&reject, cx.head.version) {
                 return Some(refused(error, why));

@@ -502,11 +502,13 @@ impl Coordinators {
             let fields = vec![("partition", key.partition.0.to_string()), ("count", load.unread.to_string())];
             turn.effects.log(Level::Error, "some of what groups have committed cannot be read", fields);
         }
+        let ms = turn.now.mono.since(load.begun).as_millis() as u64;
+        turn.node.metrics.loads[usize::from(host.is_of_groups)].record(ms);
         let fields = vec![
             ("of", if host.is_of_groups { "groups" } else { "transactions" }.to_owned()),
             ("partition", key.partition.0.to_string()),
             ("records", load.taken_in.to_string()),
-            ("ms", turn.now.mono.since(load.begun).as_millis().to_string()),
+            ("ms", ms.to_string()),
         ];
         turn.effects.log(Level::Debug, "a coordinator is loaded", fields);
         let Load { epoch, coordinator, deleted, .. } = *load;

@@ -522,6 +522,7 @@ impl Partitions {
 
     /// An operation on files of a log dir failed.
     fn failed(&mut self, node: &mut Node, dir: u16, failure: IoFailure, effects: &mut Effects) {
+        node.metrics.faults.without_room += u64::from(matches!(failure, IoFailure::Full(_)));
         match failure {
             IoFailure::Full(lack) if node.dirs.note_room(dir, false) => {
                 let what = match lack {

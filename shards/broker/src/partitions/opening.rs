@@ -132,7 +132,8 @@ impl Partitions {
                 holes_above_recovery_point: true,
             };
             if let Some(known) = known {
-                (rules.log_start, rules.recovery_point) = (Some(known.log_start), known.recovery_point);
+                (rules.log_start, rules.recovery_point) =
+                    (Some(known.log_start), known.recovery_point.max(known.log_start));
                 rules.config.has_gaps |= known.has_gaps;
             }
             let path = log_dir.path.join(DirName::current(&topic.name, key.partition));
@@ -281,7 +282,11 @@ impl Partitions {
         match opened {
             Ok(Opened::Log(loaded, report, resolved)) => {
                 let (is_new, is_resolved) = (report.is_none(), resolved.is_some());
-                tell(&field, report, resolved, effects);
+                let is_start_mended = report.as_ref().is_some_and(|report| report.ignored_start.is_some());
+                report.iter().for_each(|report| node.metrics.faults.opened(report));
+                let epoch =
+                    node.image.partition(key.topic, key.partition).map_or(-1, |one| one.leader_epoch.0);
+                tell(&field, epoch, report, resolved, effects);
                 let log_dir = &self.identity.dirs[usize::from(place)];
                 let mut config = log_config(&topic.config, node);
                 config.has_gaps |= !is_new && log_dir.was_compacted(&topic.name, key.partition);
@@ -304,8 +309,8 @@ impl Partitions {
                     let what = "records are damaged and cannot be read";
                     effects.log(Level::Error, what, damaged(&partition, hole));
                 }
-                if is_resolved || (is_new && entry.found.is_some()) {
-                    // The checkpoints still speak of the directory that bore the name before.
+                if is_resolved || is_start_mended || (is_new && entry.found.is_some()) {
+                    // The checkpoints still speak of the directory that bore the name before, or are damaged.
                     let mut entries = Entries::of(place);
                     entries.open(&partition);
                     node.send(self.identity.dir_owner(place), Mesh::Checkpoint(Box::new(entries)));
@@ -323,6 +328,7 @@ impl Partitions {
                 self.resume_move(node, key, effects);
             }
             Err(IoFailure::Full(lack)) => {
+                node.metrics.faults.without_room += 1;
                 // Said of the first one: on a full disk there may be thousands.
                 if node.dirs.note_room(place, false) {
                     effects.log(
@@ -435,18 +441,20 @@ fn is_damaged(id: Uuid, of: Uuid) -> bool {
 /// Says what was done to a log that was there before, and to its directory.
 fn tell(
     field: &(&'static str, String),
-    report: Option<OpenReport>,
+    epoch: i32,
+    mut report: Option<OpenReport>,
     resolved: Option<Resolved>,
     effects: &mut Effects,
 ) {
+    let epoch = || ("epoch", epoch.to_string());
     match resolved {
         Some(Resolved::Adopted) => {
             let what = "partition.metadata could not be read and is written anew";
-            effects.log(Level::Warn, what, vec![field.clone()]);
+            effects.log(Level::Warn, what, vec![field.clone(), epoch()]);
         }
         Some(Resolved::SetAside(name)) => {
             let what = "the directory is of another topic of this name; set aside, and the log begins anew";
-            effects.log(Level::Warn, what, vec![field.clone(), ("directory", name)]);
+            effects.log(Level::Warn, what, vec![field.clone(), epoch(), ("directory", name)]);
         }
         Some(Resolved::TakenBack(name)) => {
             let what = match DirName::parse(&name).map(|name| name.kind) {
@@ -456,15 +464,23 @@ fn tell(
                 }
                 _ => "the directory had been set aside, and the metadata places it here; taken back",
             };
-            effects.log(Level::Warn, what, vec![field.clone(), ("directory", name)]);
+            effects.log(Level::Warn, what, vec![field.clone(), epoch(), ("directory", name)]);
         }
         None => {}
+    }
+    if let Some((from, end)) = report.as_mut().and_then(|report| report.unconfirmed_start.take()) {
+        let what = "the log start is raised by its checkpoint alone: a deletion was interrupted, or a file is damaged";
+        effects.log(
+            Level::Warn,
+            what,
+            vec![field.clone(), epoch(), ("from", from.0.to_string()), ("to", end.0.to_string())],
+        );
     }
     if let Some(report) = report.filter(|report| *report != OpenReport::default()) {
         let (level, message) = match report.is_harmless() {
             true => (Level::Info, "the log was recovered"),
             false => (Level::Warn, "the log was repaired"),
         };
-        effects.log(level, message, vec![field.clone(), ("what", report.to_string())]);
+        effects.log(level, message, vec![field.clone(), epoch(), ("what", report.to_string())]);
     }
 }

@@ -46,6 +46,7 @@ fn of(partition: &Partition) -> PartitionReport {
         log_start: log.log_start(),
         log_end: log.end(),
         stable_lag: log.high_watermark().0 - log.last_stable_offset().0,
+        oldest_transaction: Some(log.producers().oldest_txn_last_timestamp()).filter(|at| at.0 > 0),
         size_bytes: log.size_bytes(),
         segments: log.segments_count() as u64,
         retention_bytes: log.config().retention_bytes,

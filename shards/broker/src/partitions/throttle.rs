@@ -27,6 +27,8 @@ pub struct Throttles {
     buckets: [Option<Bucket>; 2],
     /// Bytes that the other cores have not heard of.
     untold: [u64; 2],
+    /// By side: all that this core has sent or received under a limit.
+    pub total_bytes: [u64; 2],
 }
 
 struct Bucket {
@@ -66,6 +68,7 @@ impl Throttles {
         if let Some(bucket) = &mut self.buckets[side as usize] {
             bucket.add(now, bytes);
             self.untold[side as usize] += bytes;
+            self.total_bytes[side as usize] += bytes;
         }
     }
 

@@ -53,6 +53,7 @@ impl Quorum {
         let (layers, is_first) = (Arc::clone(&self.node.layers), self.node.metadata_offset == Offset::NONE);
         self.node.publish(&published);
         if identity.raft.controller {
+            self.node.metrics.faults.elected(&published.delta);
             self.probes.publish(now.mono, identity, &published.delta);
         }
         if !identity.config.node.is_broker {

@@ -113,3 +113,19 @@ fn a_log_start_outlasts_garbage_in_its_checkpoint() {
         }
     }
 }
+
+#[test]
+fn a_wrong_digit_in_a_log_start_is_logged_and_does_not_empty_a_log_that_stopped_cleanly() {
+    for (written, start, raised, repaired) in [(3, 3, 0, 0), (7, 7, 1, 0), (30, 3, 0, 1)] {
+        let mut rig = ten();
+        assert_eq!(delete(&mut rig, "t", &[(0, 3)]), [(0, 0, 3)]);
+        rig.stop();
+        rig.write("log-start-offset-checkpoint", format!("0\n1\nt 0 {written}\n").as_bytes());
+        rig.restart();
+        assert_eq!(fetched(&mut rig, start), (0, start));
+        assert_eq!(rig.lines("the log start is raised by its checkpoint alone"), raised);
+        assert_eq!(rig.lines("the log was repaired partition=t-0 epoch="), repaired);
+        rig.restart();
+        assert_eq!(fetched(&mut rig, start), (0, start), "after a kill too");
+    }
+}
