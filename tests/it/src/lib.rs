@@ -5,6 +5,7 @@
 //!
 //! Invariant: what a test started is gone when its values are dropped, and so is its folder.
 
+pub mod archive;
 pub mod ask;
 pub mod book;
 pub mod cluster;
@@ -26,6 +27,7 @@ pub mod tools;
 pub mod transactions;
 pub mod wire;
 
+use std::io::Write;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -47,4 +49,9 @@ pub fn lacks(log: &str, text: &str) -> bool {
     let known = Command::new("grep").args(["-qF", "--", text]).arg(binary()).status();
     assert!(known.expect("grep is everywhere").success(), "{text:?} is never said");
     !log.contains(text)
+}
+
+/// Says why a test is skipped. Not by `eprintln!`, which cargo swallows when a test passes.
+pub fn skipped(why: &str) {
+    let _ = writeln!(std::io::stderr(), "skipped: {why}");
 }

@@ -1,10 +1,12 @@
-//! Limits of connections that change while the node runs.
+//! Limits of connections, and of the time that their requests take, that change while the node runs.
 //!
 //! A limit takes hold a moment after the answer to the change, as Kafka's do, so each test waits until it does.
 
 use client::Connection;
 use it::node::Node;
 use it::probe;
+use it::scrape::Scrape;
+use protocol::client::alter_client_quotas::{AlterClientQuotasRequest, EntityData, OpData, RequestEntryData};
 use protocol::client::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
@@ -34,6 +36,14 @@ fn alter(admin: &mut Connection, broker: &str, key: &str, value: Option<&str>) {
     };
     let answer = admin.call_highest(&request).expect("it answers");
     assert_eq!(answer.responses[0].error_code, 0, "{:?}", answer.responses[0].error_message);
+}
+
+fn set_quota(admin: &mut Connection, (kind, name): (&str, &str), key: &str, value: Option<f64>) {
+    let ops = vec![OpData { key: key.into(), value: value.unwrap_or(0.0), remove: value.is_none() }];
+    let entity = vec![EntityData { entity_type: kind.into(), entity_name: Some(name.into()) }];
+    let request =
+        AlterClientQuotasRequest { entries: vec![RequestEntryData { entity, ops }], validate_only: false };
+    assert_eq!(admin.call_highest(&request).expect("it answers").entries[0].error_code, 0);
 }
 
 fn is_refused(node: &Node) -> bool {
@@ -98,4 +108,33 @@ fn a_lowered_limit_of_all_connections_closes_those_that_are_too_many() {
     admin.metadata(Some(&[])).expect("it is still there");
     alter(&mut admin, "1", "max.connections", None);
     assert!(node.stop().success());
+}
+
+#[test]
+fn an_address_over_its_connection_rate_is_turned_away_and_counted() {
+    let (mut node, admin) = Node::with_admin("rate", &[("quota.window.num", "2")]);
+    let mut connection = connect(&node);
+    assert_eq!(Scrape::of(admin).drops("connection", "address-rate"), 0.0);
+    set_quota(&mut connection, ("ip", "127.0.0.1"), "connection_creation_rate", Some(1.0));
+    node.wait_until("one is turned away", |node| {
+        is_refused(node) && Scrape::of(admin).drops("connection", "address-rate") > 0.0
+    });
+    set_quota(&mut connection, ("ip", "127.0.0.1"), "connection_creation_rate", None);
+    node.wait_until("the quota is gone", |node| (0..20).all(|_| !is_refused(node)));
+}
+
+#[test]
+fn a_client_over_its_request_percentage_waits_and_others_do_not() {
+    let mut node = Node::up("percentage", &[]);
+    let mut other = connect(&node);
+    // A nanosecond a second: any request takes more.
+    set_quota(&mut other, ("client-id", "greedy"), "request_percentage", Some(1e-7));
+    let throttle_ms =
+        |connection: &mut Connection| connection.metadata(Some(&[])).expect("it answers").throttle_time_ms;
+    node.wait_until("it is to wait for a whole window", |node| {
+        let mut greedy =
+            Connection::connect(node.address(), "greedy", Duration::from_secs(20)).expect("it listens");
+        throttle_ms(&mut greedy) == 1000
+    });
+    assert_eq!(throttle_ms(&mut other), 0);
 }

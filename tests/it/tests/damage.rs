@@ -2,8 +2,9 @@
 //! and a dir that fails takes only its own partitions with it.
 
 use client::{Connection, Error, FetchOptions};
-use it::node::Node;
+use it::node::{Node, free_ports};
 use it::probe;
+use it::scrape::Scrape;
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp};
 use std::path::{Path, PathBuf};
@@ -106,6 +107,30 @@ fn damage_is_measured_and_the_rest_served_on_the_ring() {
 #[test]
 fn damage_is_measured_and_the_rest_served_on_epoll() {
     damage_is_measured_and_the_rest_served("epoll");
+}
+
+#[test]
+fn a_hole_and_a_torn_tail_are_told_by_log_and_metrics() {
+    let admin = std::net::SocketAddr::from(([127, 0, 0, 1], free_ports::<1>()[0]));
+    let mut node = with_topic(&[("corelog.admin.listener", &admin.to_string())]);
+    let counts = || {
+        ["corelog_log_log_damagedranges", "corelog_log_log_torntails_total", "corelog_log_log_repairs_total"]
+            .map(|name| Scrape::of(admin).value(name, &[]))
+    };
+    let mut connection = connect(&node);
+    (0..BATCHES).for_each(|offset| assert_eq!(produce(&mut connection, 0).expect("it is taken"), offset));
+    assert_eq!(counts(), [0.0; 3]);
+    assert!(node.stop().success());
+    let path = node.data().join("t-0/00000000000000000000.log");
+    let mut bytes = std::fs::read(&path).expect("the log is there");
+    bytes[1500] ^= 4;
+    std::fs::write(&path, &bytes[..bytes.len() - 37]).expect("it is ours");
+    node.start();
+    wait_for_leaders(&mut node);
+    assert_eq!(counts(), [1.0; 3]);
+    for words in ["records are damaged and cannot be read", "end cut off at offset 39"] {
+        node.wait_until(words, |node| node.times_logged(words) == 1);
+    }
 }
 
 /// Makes the next checkpoint in a log dir fail as a broken disk would: its temporary file cannot be made.

@@ -35,7 +35,7 @@ impl Mount {
         match mount {
             Ok(done) if done.status.success() => Some(Mount { at, _folder: folder }),
             other => {
-                println!("skipped: no file system can be mounted here ({other:?})");
+                it::skipped(&format!("no file system can be mounted here ({other:?})"));
                 None
             }
         }
@@ -218,6 +218,23 @@ fn a_node_killed_on_a_full_disk_starts_on_it_and_serves_what_it_has() {
     node.kill();
 }
 
+#[test]
+fn the_first_produce_without_room_is_refused_and_counted() {
+    let Some(mount) = Mount::new("first-full", 32) else { return };
+    let dir = mount.at.join("data").display().to_string();
+    let (node, admin) = Node::with_admin("first-full", &[("log.dirs", &dir), ("log.retention.ms", "-1")]);
+    let mut connection = connect(&node);
+    connection.create_topic("a", 1, 1, &[]).expect("it is made");
+    assert_eq!(produce_once_there_is_room(&mut connection, "a", 0), 0);
+    assert_eq!(Scrape::of(admin).drops("write", "no-room"), 0.0);
+    std::fs::write(mount.at.join("rest"), vec![1; 32 << 20]).expect_err("it takes all that is left");
+    let options = ProduceOptions { timeout_ms: i32::MAX, ..ProduceOptions::default() };
+    let refusal = connection.produce("a", 0, &batch(1, 500_000), &options).expect_err("there is no room");
+    assert_eq!(refusal.code(), Some(KAFKA_STORAGE_ERROR));
+    // A checkpoint may have found no room either.
+    assert!(Scrape::of(admin).drops("write", "no-room") >= 1.0);
+}
+
 /// A node with `a` in a sound log dir and `b` in one that can fail.
 struct TwoDisks {
     node: Node,
@@ -231,7 +248,7 @@ struct TwoDisks {
 impl TwoDisks {
     fn new(runtime: &str) -> Option<TwoDisks> {
         let fuse = Fuse::mount("failing")
-            .inspect_err(|why| println!("skipped: no FUSE can be mounted here ({why})"))
+            .inspect_err(|why| it::skipped(&format!("no FUSE can be mounted here ({why})")))
             .ok()?;
         let (folder, admin) =
             (Folder::new("sound"), std::net::SocketAddr::from(([127, 0, 0, 1], free_ports::<1>()[0])));

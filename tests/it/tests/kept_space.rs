@@ -66,7 +66,7 @@ fn keeps_space() -> bool {
     // SAFETY: the descriptor is open for as long as the call takes.
     let done = unsafe { libc::fallocate(file.as_raw_fd(), libc::FALLOC_FL_KEEP_SIZE, 1_800_000, 1 << 20) };
     if by_itself > ROUNDING || done != 0 || kept(&path) <= ROUNDING {
-        println!("skipped: what the file system of {} keeps cannot be told", folder.path().display());
+        it::skipped(&format!("what the file system of {} keeps cannot be told", folder.path().display()));
         return false;
     }
     true
@@ -116,4 +116,25 @@ fn space_is_given_back_when_a_segment_is_rolled() {
     write(&mut connection, 1, 2);
     assert_eq!(logs(node).len(), 2);
     node.wait_until("it is given back", |_| kept(&first) <= ROUNDING);
+}
+
+#[test]
+fn a_whole_segment_is_kept_once_its_topic_says_preallocate() {
+    if !keeps_space() {
+        return;
+    }
+    let mut node = Node::up("whole", &[("corelog.shards", "1"), ("log.segment.bytes", "8388608")]);
+    let mut connection = connect(&node);
+    connection.create_topic("t", 1, 1, TOPIC).expect("it is created");
+    write(&mut connection, 1, 0);
+    assert!(kept(&logs(&node)[0]) <= ROUNDING);
+    node.tool("configs --alter --topic t --add-config preallocate=true");
+    // Each write begins a segment, which stays far below its first MiB.
+    node.wait_until("a segment is kept whole", |node| {
+        let logs = logs(node);
+        let is_kept = kept(&logs[logs.len() - 1]) > 7 << 20;
+        write(&mut connect(node), 1, 2 * logs.len() as i64);
+        std::thread::sleep(Duration::from_millis(200));
+        is_kept
+    });
 }

@@ -4,64 +4,15 @@
 //! The archives were made by Kafka itself; the tables beside them are what Kafka's own clients said was in them.
 
 use client::{Connection, FetchOptions, FetchedRecord};
-use it::folder::Folder;
+use it::archive::{data, unpacked};
 use it::node::Node;
 use protocol::records::{BatchBuilder, Batches};
 use protocol::wire::Reader;
 use protocol::{Map, Offset, Timestamp, Uuid};
 use std::collections::BTreeMap;
-use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
-
-fn data(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("data/directories").join(name)
-}
-
-/// Unpacks an archive into a folder of its own and makes a node of it.
-fn unpacked(name: &str) -> Node {
-    let folder = Folder::new(name);
-    let archive = match name {
-        "static-clean" | "static-killed-3" => Path::new(env!("CARGO_MANIFEST_DIR"))
-            .join("../../storage/tests/data")
-            .join(name)
-            .join("dir.tar.zst"),
-        _ => data(&format!("{name}.tar.zst")),
-    };
-    let packed = std::fs::read(archive).expect("the archive is part of the repository");
-    let tar = zstd::decode_all(&packed[..]).expect("a whole archive");
-    let mut child = Command::new("tar")
-        .args(["-xf", "-", "-C"])
-        .arg(folder.path())
-        .stdin(Stdio::piped())
-        .spawn()
-        .expect("tar is everywhere");
-    child.stdin.take().expect("it is piped").write_all(&tar).expect("tar reads it");
-    assert!(child.wait().expect("it was started here").success());
-    let text = std::fs::read_to_string(data(&format!("{name}.properties"))).expect("part of the repository");
-    Node::existing(folder, |folder, [client, _, controller]| {
-        let mut out = String::new();
-        for line in text.lines() {
-            let (key, value) = line.split_once('=').expect("a property");
-            let listen = format!("PLAINTEXT://127.0.0.1:{client},CONTROLLER://127.0.0.1:{controller}");
-            let value = match key {
-                "controller.quorum.voters" => format!("1@127.0.0.1:{controller}"),
-                "controller.quorum.bootstrap.servers" => format!("127.0.0.1:{controller}"),
-                "listeners" => listen,
-                "advertised.listeners" => format!("PLAINTEXT://127.0.0.1:{client}"),
-                "log.dirs" => {
-                    let absolute =
-                        |dir: &str| folder.join(dir.trim_start_matches("./")).display().to_string();
-                    value.split(',').map(absolute).collect::<Vec<_>>().join(",")
-                }
-                _ => value.to_owned(),
-            };
-            out += &format!("{key}={value}\n");
-        }
-        out
-    })
-}
 
 fn connect(node: &Node) -> Connection {
     Connection::connect(node.address(), "directories", Duration::from_secs(20)).expect("it serves")
@@ -359,4 +310,18 @@ fn what_lies_in_kafkas_directory_is_told_and_stays_as_it_is() {
     std::fs::rename(data.join("__cluster_metadata-0"), node.folder().join("away")).expect("it can be moved");
     let (code, text) = inspect(&[takeover, &data]);
     assert!(code == 1 && text.contains("The metadata log in"), "{text}");
+}
+
+#[test]
+fn damaged_meta_properties_refuse_the_start_as_they_do_kafkas() {
+    for (name, words) in [
+        ("damaged-meta-properties-missing", "No readable meta.properties files found."),
+        ("damaged-meta-properties-node-id", "Stored node id 7 doesn't match previous node id 1"),
+    ] {
+        let mut node = unpacked(name);
+        node.start();
+        assert_eq!(node.wait().code(), Some(1));
+        assert!(node.log().contains(words), "{}", node.log());
+        assert!(node.data().join(".kafka_cleanshutdown").exists());
+    }
 }

@@ -482,3 +482,43 @@ fn a_link_named_like_another_of_kafkas_scripts_says_which_there_are() {
     let said = String::from_utf8_lossy(&refused.stderr);
     assert!(said.contains("kafka-acls.sh, only for kafka-server-start.sh, "), "{said}");
 }
+
+#[test]
+fn systemd_hears_that_the_node_is_ready_lives_and_stops() {
+    use std::os::linux::net::SocketAddrExt;
+    use std::os::unix::net::{SocketAddr, UnixDatagram};
+
+    let mut node = Node::format("systemd", &[]);
+    // An abstract name: a path has only 107 bytes.
+    let name = format!("corelog-test-{}", node.address().port());
+    let address = SocketAddr::from_abstract_name(&name).expect("it is short");
+    let socket = UnixDatagram::bind_addr(&address).expect("a free name");
+    socket.set_read_timeout(Some(std::time::Duration::from_secs(60))).expect("a socket option");
+    let mut heard = std::iter::repeat_with(|| {
+        let mut bytes = [0; 64];
+        let size = socket.recv(&mut bytes).expect("the node says something");
+        String::from_utf8_lossy(&bytes[..size]).into_owned()
+    });
+    node.start_with(|command| {
+        command
+            .env("NOTIFY_SOCKET", format!("@{name}"))
+            .env("WATCHDOG_USEC", "1000000")
+            .env_remove("WATCHDOG_PID");
+    });
+    assert_eq!(heard.by_ref().take(3).collect::<Vec<_>>(), ["READY=1", "WATCHDOG=1", "WATCHDOG=1"]);
+    node.signal("TERM");
+    assert_eq!(heard.find(|state| state != "WATCHDOG=1").as_deref(), Some("STOPPING=1"));
+    drop(socket);
+    assert!(node.wait().success());
+}
+
+#[test]
+fn an_unstable_metadata_version_is_taken_only_where_the_file_allows_it() {
+    for is_allowed in [false, true] {
+        let node = Node::up("unstable", &[("unstable.feature.versions.enable", &is_allowed.to_string())]);
+        let mut upgrade = std::process::Command::new(it::binary());
+        upgrade.args(["features", "--bootstrap-server", &node.address().to_string()]);
+        let done = upgrade.args(["upgrade", "--feature", "metadata.version=34"]).output().expect("it runs");
+        assert_eq!(done.status.success(), is_allowed, "{done:?}");
+    }
+}

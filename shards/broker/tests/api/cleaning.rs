@@ -25,7 +25,7 @@ fn compacted(settings: &[(&'static str, &str)]) -> Rig {
     rig
 }
 
-fn put(rig: &mut Rig, key: &str, value: &str) {
+pub fn put(rig: &mut Rig, key: &str, value: &str) {
     put_to(rig, "t", key, value);
 }
 
@@ -39,7 +39,7 @@ fn put_to(rig: &mut Rig, topic: &str, key: &str, value: &str) {
 }
 
 /// Offsets of what a consumer gets from the beginning on.
-fn offsets(rig: &mut Rig) -> Vec<i64> {
+pub fn offsets(rig: &mut Rig) -> Vec<i64> {
     let mut offsets: Vec<i64> = Vec::new();
     loop {
         let from = offsets.last().map_or(0, |last| last + 1);

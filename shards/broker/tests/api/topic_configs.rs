@@ -10,6 +10,7 @@ use protocol::{Offset, Timestamp};
 use sim::rig::Rig;
 use sim::rig::records::{config, partition};
 
+use crate::cleaning::{offsets, put};
 use crate::upkeep::{Produced, code, produce};
 
 /// What shows a config.
@@ -23,11 +24,10 @@ enum Shown {
 }
 use Shown::{By, In, Waits};
 
-const CLEANER: &str = include_str!("../../../../storage/tests/clean.rs");
 const CLEANING: &str = include_str!("cleaning.rs");
 const CONTROLLER: &str = include_str!("../../../../raft/metadata/src/controller/tests/administration.rs");
 const FOLLOWER: &str = include_str!("../replicas/follower.rs");
-const LOG: &str = include_str!("../../../../storage/tests/log.rs");
+const KEPT_SPACE: &str = include_str!("../../../../tests/it/tests/kept_space.rs");
 
 const CONFIGS: [(&str, Shown); 38] = [
     (
@@ -38,7 +38,7 @@ const CONFIGS: [(&str, Shown); 38] = [
     ("compression.lz4.level", By(|rig| levels(rig, "lz4", "1", "17"))),
     ("compression.type", By(batches_are_compressed_anew)),
     ("compression.zstd.level", By(|rig| levels(rig, "zstd", "-50", "19"))),
-    ("delete.retention.ms", In(CLEANER, "a_tombstone_stays_until_its_horizon_has_passed")),
+    ("delete.retention.ms", By(tombstones_go)),
     ("errors.deadletterqueue.group.enable", Waits("share groups")),
     ("file.delete.delay.ms", By(given_up_files_stay_for_a_while)),
     ("flush.messages", By(a_write_is_answered_when_it_is_durable)),
@@ -55,7 +55,7 @@ const CONFIGS: [(&str, Shown); 38] = [
     ),
     ("local.retention.bytes", Waits("tiered storage")),
     ("local.retention.ms", Waits("tiered storage")),
-    ("max.compaction.lag.ms", In(CLEANING, "what_is_too_old_is_compacted_by_the_clock")),
+    ("max.compaction.lag.ms", By(old_records_are_compacted)),
     (
         "max.decompressed.message.bytes",
         By(|rig| refuses(rig, "max.decompressed.message.bytes", "1000", Codec::Gzip)),
@@ -70,10 +70,10 @@ const CONFIGS: [(&str, Shown); 38] = [
         By(|rig| refuses_time(rig, "message.timestamp.before.max.ms", -1_800_000)),
     ),
     ("message.timestamp.type", By(timestamps_are_the_brokers)),
-    ("min.cleanable.dirty.ratio", In(CLEANING, "what_is_too_old_is_compacted_by_the_clock")),
-    ("min.compaction.lag.ms", In(CLEANER, "what_is_young_and_what_is_undecided_is_left_alone")),
+    ("min.cleanable.dirty.ratio", By(|rig| holds_the_cleaner_back(rig, "min.cleanable.dirty.ratio", "1.0"))),
+    ("min.compaction.lag.ms", By(|rig| holds_the_cleaner_back(rig, "min.compaction.lag.ms", "3600000"))),
     ("min.insync.replicas", By(too_few_replicas_refuse_a_write)),
-    ("preallocate", In(LOG, "space_is_kept_in_doubling_steps_behind_the_first_mebibyte")),
+    ("preallocate", In(KEPT_SPACE, "a_whole_segment_is_kept_once_its_topic_says_preallocate")),
     ("remote.copy.lag.bytes", Waits("tiered storage")),
     ("remote.copy.lag.ms", Waits("tiered storage")),
     ("remote.log.copy.disable", Waits("tiered storage")),
@@ -129,6 +129,10 @@ fn segments(rig: &Rig) -> Vec<i64> {
 fn send(rig: &mut Rig, value: &[u8], timestamp: Timestamp, codec: Codec) -> (i16, i64) {
     let mut batch = BatchBuilder::new(Offset(0)).compression(Compression::new(codec));
     batch.append(timestamp, None, Some(value), []);
+    send_batch(rig, batch)
+}
+
+fn send_batch(rig: &mut Rig, batch: BatchBuilder) -> (i16, i64) {
     let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.finish().into()) }];
     let topic_data = vec![TopicProduceData { name: "t".into(), partition_data, ..Default::default() }];
     let answer = rig.ask(9, &ProduceRequest { acks: -1, timeout_ms: 1000, topic_data, ..Default::default() });
@@ -315,4 +319,47 @@ fn levels(rig: &mut Rig, codec: &str, low: &str, high: &str) {
         last_batch(rig).1
     });
     assert!(sizes[1] < sizes[0], "{codec} {sizes:?}");
+}
+
+/// Nothing is compacted with that value, and with 0 all is but the newest segment.
+fn holds_the_cleaner_back(rig: &mut Rig, key: &str, value: &str) {
+    set(rig, "cleanup.policy", "compact");
+    set(rig, "internal.segment.bytes", "300");
+    set(rig, key, value);
+    (0..4).for_each(|_| put(rig, "a", ""));
+    rig.pass(60_000);
+    assert_eq!(offsets(rig), [0, 1, 2, 3]);
+    set(rig, key, "0");
+    rig.pass(60_000);
+    assert_eq!(offsets(rig), [2, 3]);
+}
+
+fn old_records_are_compacted(rig: &mut Rig) {
+    set(rig, "cleanup.policy", "compact");
+    (0..4).for_each(|_| put(rig, "a", ""));
+    rig.pass(400_000);
+    assert_eq!(offsets(rig), [0, 1, 2, 3]);
+    set(rig, "max.compaction.lag.ms", "60000");
+    rig.pass(400_000);
+    assert_eq!(offsets(rig), [3]);
+}
+
+/// The first compaction gives a tombstone its horizon, and one behind that removes it.
+fn tombstones_go(rig: &mut Rig) {
+    set(rig, "cleanup.policy", "compact");
+    set(rig, "internal.segment.bytes", "300");
+    set(rig, "min.cleanable.dirty.ratio", "0");
+    let delete = |rig: &mut Rig, key: &[u8]| {
+        let mut batch = BatchBuilder::new(Offset(0));
+        batch.append(rig.now().wall, Some(key), None, []);
+        assert_eq!(send_batch(rig, batch).0, 0);
+        for _ in 0..3 {
+            put(rig, "other", "");
+            rig.pass(60_000);
+        }
+        offsets(rig)
+    };
+    assert_eq!(delete(rig, b"a"), [0, 2, 3]);
+    set(rig, "delete.retention.ms", "1000");
+    assert_eq!(delete(rig, b"b"), [0, 6, 7], "the first keeps its horizon, and that at 4 is gone");
 }

@@ -58,9 +58,7 @@ fn a_controller_whose_packets_are_dropped_is_replaced() {
             command
         };
         if !crate::is_full() || !succeeds(apart().arg("true")) {
-            return eprintln!(
-                "skipped: it needs CLUSTER_FULL=1, `ip`, and the right to make a network namespace"
-            );
+            return it::skipped("it needs CLUSTER_FULL=1, `ip`, and the right to make a network namespace");
         }
         let (program, test) = (std::env::current_exe().expect("it runs"), std::thread::current());
         return assert!(succeeds(
