@@ -131,6 +131,7 @@ fn a_hole_and_a_torn_tail_are_told_by_log_and_metrics() {
     for words in ["records are damaged and cannot be read", "end cut off at offset 39"] {
         node.wait_until(words, |node| node.times_logged(words) == 1);
     }
+    assert_eq!(node.times_logged("partition=t-0 epoch=-1"), 0);
 }
 
 /// Makes the next checkpoint in a log dir fail as a broken disk would: its temporary file cannot be made.

@@ -305,10 +305,6 @@ impl Partitions {
                 partition.feed = self.feeds.get(&key).cloned().unwrap_or_default();
                 partition.doubt();
                 partition.place = topic.place;
-                for hole in partition.log.holes() {
-                    let what = "records are damaged and cannot be read";
-                    effects.log(Level::Error, what, damaged(&partition, hole));
-                }
                 if is_resolved || is_start_mended || (is_new && entry.found.is_some()) {
                     // The checkpoints still speak of the directory that bore the name before, or are damaged.
                     let mut entries = Entries::of(place);
@@ -319,6 +315,15 @@ impl Partitions {
                 (entry.found, entry.tries_count) = (None, 0);
                 self.note_changed(key);
                 self.lead(now, node, key, effects);
+                // Only with its role does it know its epoch.
+                if let Some(Life::Open(partition) | Life::Truncating(partition)) =
+                    self.entries.get(&key).map(|entry| &entry.life)
+                {
+                    for hole in partition.log.holes() {
+                        let what = "records are damaged and cannot be read";
+                        effects.log(Level::Error, what, damaged(partition, hole));
+                    }
+                }
                 self.ask_early(now, node, key, effects);
                 self.tell_place(node, key, place);
                 if is_new {

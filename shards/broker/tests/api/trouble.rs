@@ -198,7 +198,7 @@ fn what_lies_behind_damage_is_kept_whether_the_system_was_restarted_or_not() {
         rig.is_rebooted = is_rebooted;
         rig.restart();
         let said =
-            "records are damaged and cannot be read partition=t-0 epoch=-1 from=2 end=4 segment=0 position=";
+            "records are damaged and cannot be read partition=t-0 epoch=5 from=2 end=4 segment=0 position=";
         assert_eq!(rig.lines(said), 1, "{:?}", rig.seen().lines);
         let sent = produce(&mut rig, 1, 8);
         assert_eq!(answer(&mut rig, sent), "0@8");
