@@ -8,11 +8,12 @@ use protocol::Rng;
 use protocol::records::Batches;
 use sim::disk::{Crash, Moment, SimDisk};
 use sim::rig::Rig;
+use storage::jobs::dir::Checkpoint;
 use storage::{Disk, names};
 
 use crate::books::{Goes, Topic};
 use crate::life::{self, BRIEF, Life, Scale};
-use crate::{Counts, EACH, reader};
+use crate::{Counts, EACH, promises, reader};
 
 const PAGE_BYTES: usize = 4096;
 
@@ -109,7 +110,8 @@ fn damage(life: &Life, moment: &Moment, rng: &mut Rng) -> &'static str {
             return "refused";
         }
     };
-    let touched = if path.extension().is_some_and(|kind| kind == "log") {
+    // A compacted copy is the log from the moment at which it is named `.swap`.
+    let touched = if [".log", ".log.swap"].iter().any(|end| path.to_string_lossy().ends_with(end)) {
         touched(&before, &changed)
     } else {
         BTreeSet::new()
@@ -126,12 +128,12 @@ fn damage(life: &Life, moment: &Moment, rng: &mut Rng) -> &'static str {
         }
         let is_here = path.parent().is_some_and(|dir| dir.ends_with(format!("{}-0", topic.name)));
         let nothing = BTreeSet::new();
-        check(topic, moment, if is_here { &touched } else { &nothing }, &mut rig, &shown);
+        check(topic, moment, if is_here { &touched } else { &nothing }, &mut rig, &path, &shown);
     }
     "served"
 }
 
-fn check(topic: &Topic, moment: &Moment, touched: &BTreeSet<i64>, rig: &mut Rig, shown: &str) {
+fn check(topic: &Topic, moment: &Moment, touched: &BTreeSet<i64>, rig: &mut Rig, path: &Path, shown: &str) {
     let seen = reader::read(rig, topic.name, false);
     let name = topic.name;
     for (offset, found) in seen.records.iter().filter(|(offset, _)| !touched.contains(offset)) {
@@ -139,10 +141,22 @@ fn check(topic: &Topic, moment: &Moment, touched: &BTreeSet<i64>, rig: &mut Rig,
         assert_eq!(known, Some(found.id), "{shown}: {name} at {offset}");
     }
     let mut owed = topic.owed(moment, Crash::Process);
-    owed.retain(|offset| *offset >= seen.start && !touched.contains(offset));
     if topic.goes == Goes::Older {
-        return;
+        // Of each key the newest record, unless one is there that is newer and was not acknowledged yet.
+        let all: BTreeSet<i64> = owed.iter().chain(seen.records.keys()).chain(touched).copied().collect();
+        let newest: BTreeMap<u64, i64> =
+            all.iter().filter_map(|offset| Some((topic.records.get(offset)?.key, *offset))).collect();
+        owed = newest.into_values().collect();
     }
+    if path.ends_with(Checkpoint::LogStart.file_name()) && topic.goes == Goes::Deleted {
+        // The file has no checksum. A lower start loses nothing, and a higher one must not be silent.
+        let is_logged = rig.lines("the log start is raised by its checkpoint alone") > 0;
+        let highest = topic.starts_at(moment).pop_last();
+        assert!(Some(seen.start) <= highest || is_logged, "{shown}: {name} starts at {}", seen.start);
+    } else {
+        promises::check_start(topic, moment, &seen);
+    }
+    owed.retain(|offset| *offset >= seen.start && !touched.contains(offset));
     let lost: Vec<_> = owed.iter().filter(|offset| !seen.records.contains_key(offset)).collect();
     assert!(lost.is_empty(), "{shown}: {name}: {lost:?} are gone, {:?} refused", seen.refused);
 }

@@ -90,7 +90,8 @@ fn check_keys(topic: &Topic, moment: &Moment, owed: &BTreeSet<i64>, seen: &Seen)
     assert!(lost.is_empty(), "{name}: {lost:?} are gone from the newest segment, which begins at {active}");
 }
 
-fn check_start(topic: &Topic, moment: &Moment, seen: &Seen) {
+/// The log starts where it has a reason to.
+pub fn check_start(topic: &Topic, moment: &Moment, seen: &Seen) {
     let (name, start) = (topic.name, seen.start);
     match topic.goes {
         Goes::Nothing | Goes::Older => assert_eq!(start, 0, "{name}"),

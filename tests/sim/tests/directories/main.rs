@@ -89,7 +89,8 @@ fn a_node_that_was_killed_is_what_kafka_said_after_its_recovery() {
     }
 }
 
-const DAMAGED: [&str; 30] = [
+/// Those with a damaged `meta.properties` are refused before a node runs: see `tests/it`.
+const DAMAGED: [&str; 31] = [
     "damaged-base",
     "damaged-checkpoint-empty-recovery",
     "damaged-checkpoint-garbage-cleaner",
@@ -120,10 +121,17 @@ const DAMAGED: [&str; 30] = [
     "damaged-quorum-state-garbage",
     "damaged-quorum-state-missing",
     "damaged-tail-zeros-marked",
+    "damaged-txnindex-garbage",
 ];
 
 /// Neither what Kafka made of the damage nor what was there before.
-const OTHERWISE: [&str; 12] = [
+const OTHERWISE: [&str; 15] = [
+    // A log start of 999999 has Kafka delete the log. These are the records from before.
+    "damaged-checkpoint-hw-behind records: t.start\t0\t999999\t74\tc6b7863fca51dc15",
+    // From offset 30 on, as with Kafka. No table has the 16 that had been deleted.
+    "damaged-checkpoints-missing records: t.start\t0\t120\t90\t2b5ca40ca2e20308",
+    // All but the broken batch, at which Kafka's consumers stop.
+    "damaged-flip-active-marked records: t.plain\t0\t200\t195\t1e540eda2683af6b",
     // Log starts are gone with their file: the first segment's base counts, as where Kafka finds none.
     "damaged-checkpoint-garbage-log offsets: t.start\t0\t30\t120\t120\t119\t1700012009002",
     "damaged-checkpoint-garbage-log times: t.start\t0\t1700004005000\t45\t1700004005000",
@@ -165,8 +173,9 @@ fn what_was_damaged_is_what_kafka_made_of_it_or_what_was_there_before() {
             let (table, columns) = row.split_once(": ").expect("a table and its row");
             let was_there = base.get(table).is_some_and(|rows| rows.iter().any(|row| row == columns));
             // These tables have a row of ours for each of Kafka's.
-            let is_answered =
-                sign == "- " && (has_started || was_there) && ["offsets", "times"].contains(&table);
+            let is_answered = sign == "- "
+                && (has_started || was_there)
+                && ["offsets", "times", "records"].contains(&table);
             let row = format!("{name} {row}");
             if !(is_answered || OTHERWISE.contains(&&*row) || sign == "+ " && was_there) {
                 differ.push(format!("{sign}{row}"));

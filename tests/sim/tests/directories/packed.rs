@@ -93,7 +93,7 @@ fn read(folder: &Path) -> Tables {
     let mut ends: BTreeMap<(String, String), i64> = BTreeMap::new();
     let mut starts = ends.clone();
     let mut batches: BTreeMap<(String, String), Vec<(i64, String)>> = BTreeMap::new();
-    for row in rows("offsets").into_iter().filter(|_| !is_damaged) {
+    for row in rows("offsets") {
         let key = (row[0].clone(), row[1].clone());
         ends.insert(key.clone(), row[3].parse().unwrap_or(0));
         starts.insert(key, row[2].parse().unwrap_or(0));
@@ -109,7 +109,7 @@ fn read(folder: &Path) -> Tables {
         let of = batches.entry((topic.to_owned(), partition.to_owned())).or_default();
         of.push((last, columns.join(" ")));
     }
-    for (key, start) in &starts {
+    for (key, start) in starts.iter().filter(|_| !is_damaged) {
         let mut of = batches.remove(key).unwrap_or_default();
         of.sort();
         let end = ends[key].min(of.last().map_or(0, |(last, _)| last + 1));
@@ -119,9 +119,12 @@ fn read(folder: &Path) -> Tables {
         tables.add("batches", format!("{}\t{}\t{end}\t{}", key.0, key.1, digest.text()));
     }
     let mut records: BTreeMap<(String, String), Digest> = BTreeMap::new();
-    for row in rows("records") {
+    // Where nobody has read Kafka's records after the damage, those from before count, between Kafka's offsets.
+    let is_unread = is_damaged && !folder.join("records.tsv.gz").exists();
+    for row in rows(if is_unread { "../damaged-base.expect/records" } else { "records" }) {
         let key = (row[0].clone(), row[1].clone());
-        if ends.get(&key).is_some_and(|end| row[2].parse::<i64>().expect("an offset") < *end) {
+        let offset: i64 = row[2].parse().expect("an offset");
+        if ends.get(&key).is_some_and(|end| (starts[&key]..*end).contains(&offset)) {
             let columns = [2, 5, 6, 7, 8, 9].map(|column| short(&row[column]));
             records.entry(key).or_default().add(&columns.join(" "));
         }

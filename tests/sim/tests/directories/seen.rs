@@ -173,6 +173,8 @@ fn offsets(peer: &mut impl Peer, expected: &Tables, seen: &mut Tables) {
     }
 }
 
+const KAFKA_STORAGE_ERROR: i16 = 56;
+
 fn fetch(
     peer: &mut impl Peer,
     topic: &str,
@@ -193,7 +195,7 @@ fn fetch(
         ..FetchRequest::default()
     };
     let row = ask(peer, 12, &request).responses.remove(0).partitions.remove(0);
-    assert_eq!(row.error_code, 0, "{topic}-{partition} at {from}");
+    assert!([0, KAFKA_STORAGE_ERROR].contains(&row.error_code), "{topic}-{partition} at {from}: {row:?}");
     row
 }
 
@@ -208,6 +210,12 @@ fn read(
     let (mut records, mut all, mut at) = (Vec::new(), Vec::new(), Offset(from));
     loop {
         let row = fetch(peer, topic, index, at.0, committed);
+        if row.error_code == KAFKA_STORAGE_ERROR {
+            // A hole, which shows in the digest.
+            assert!(at.0 < list_offset(peer, topic, index, -1, false).0, "{topic}-{index} cannot be read");
+            at.0 += 1;
+            continue;
+        }
         let aborted = row.aborted_transactions.iter().flatten();
         let aborted = aborted.map(|row| (Offset(row.first_offset), ProducerId(row.producer_id))).collect();
         let bytes = row.records.as_deref().unwrap_or_default();
