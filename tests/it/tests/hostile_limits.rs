@@ -37,6 +37,8 @@ const MORE_SIZE_MAX: usize = 128 * MIB;
 const PLAIN_SIZE_MAX: usize = 8 * MIB;
 /// For the slowest of builds on the busiest of machines.
 const PATIENCE: Duration = Duration::from_secs(120);
+/// Processor time that the node may use while the second client waits. On a loaded machine 63 ms is the most that was seen.
+const BUSY_MAX: Duration = Duration::from_secs(2);
 
 const CLUSTER: &str = "MkU3OEVBNTcwNTJENDM2Qk";
 /// A broker that is registered and never there.
@@ -422,6 +424,12 @@ impl Siege<'_> {
                 busy.as_millis(),
             );
         }
+        // The full run has heavier requests, and a debug build is slower.
+        let is_slow = self.plan.is_full || it::binary().parent().is_some_and(|dir| dir.ends_with("debug"));
+        assert!(
+            busy <= BUSY_MAX * if is_slow { 10 } else { 1 },
+            "others have waited for {busy:?} of work; {what}"
+        );
         assert!(peak <= REQUESTS_SIZE_MAX + MORE_SIZE_MAX, "{} MiB above idle; {what}", peak / MIB);
     }
 }
