@@ -11,6 +11,7 @@
 //!   compat exchange one directory in the hands of Kafka and of the binary in turn
 //!   compat books    the same with books of every record, on either side killed in the middle of writing; part of `exchange`
 //!   compat rounds   the same under a workload by seed, stopped or killed, with Kafka 4.4, 4.0, 3.9 and 3.6; part of `exchange --full`
+//!   compat untouched ACLs, SCRAM credentials, tokens and share groups go back to Kafka as they were; part of `exchange --full`
 //!   compat kafka-tests Kafka's own integration tests; writes docs/compatibility.md
 //!   compat tools    Kafka's console tools, line by line what they print against Apache Kafka 4.4.0
 //!   compat transactions histories of transactions while the node is killed; `transactions kafka` tries it on Apache Kafka
@@ -43,6 +44,7 @@ mod told;
 mod tools;
 mod tools_cluster;
 mod transactions;
+mod untouched;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -65,7 +67,10 @@ fn main() -> ExitCode {
         ["quotas", only @ ..] => quotas::run(only),
         ["smoke", only @ ..] => smoke::run(only, is_full),
         ["suites", only @ ..] => suites::run(only),
-        ["exchange"] if is_full => exchange::run() + books::run() + rounds::run(&[], is_full),
+        ["exchange"] if is_full => {
+            exchange::run() + books::run() + untouched::run() + rounds::run(&[], is_full)
+        }
+        ["untouched"] => untouched::run(),
         ["exchange"] => exchange::run() + books::run(),
         ["books"] => books::run(),
         ["rounds", only @ ..] => rounds::run(only, is_full),
@@ -77,7 +82,7 @@ fn main() -> ExitCode {
         ["node", what, folder] => return detached::command(what, folder.as_ref()),
         _ => {
             eprintln!(
-                "compat cases|answers|clients|consoles|dashboards|quotas|smoke|suites|exchange|books|rounds|tools|transactions|programs|cluster|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
+                "compat cases|answers|clients|consoles|dashboards|quotas|smoke|suites|exchange|books|rounds|untouched|tools|transactions|programs|cluster|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
             );
             return ExitCode::from(2);
         }

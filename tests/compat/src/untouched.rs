@@ -1,0 +1,103 @@
+//! What Corelog keeps and does not serve is handed back: Kafka says the same of ACLs, SCRAM credentials, delegation tokens and share
+//! groups before and after Corelog has had its directory, and has written the metadata snapshot that Kafka starts from.
+
+use crate::exchange::{kafka, said};
+use crate::here;
+use crate::report::Report;
+use it::node::Node;
+use std::path::PathBuf;
+use std::process::Command;
+
+const LOGIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
+
+/// Kafka's tools, each with something that it has to print.
+const QUESTIONS: [(&str, &str); 4] = [
+    ("acls --list", "t.txid-"),
+    ("configs --describe --entity-type users --entity-name t.alice", "SCRAM-SHA-512=iterations=8192"),
+    ("delegation-tokens --describe --owner-principal User:owner", "number of tokens : 1"),
+    ("share-groups --describe --group t.g-share", "571"),
+];
+
+/// Returns how many checks failed.
+pub fn run() -> u32 {
+    let mut report = Report::new("untouched");
+    let mut node = it::archive::unpacked("static-clean");
+    let mut before = Vec::new();
+    report.check("Kafka makes a token and describes what it has", || {
+        before = with_kafka(&node, || {
+            tool(&node, "delegation-tokens --create --max-life-time-period -1")?;
+            describe(&node)
+        })?;
+        Ok(format!("{} lines", before.len()))
+    });
+    let kafkas = newest_snapshot(&node);
+    node.start();
+    node.wait_until_it_serves();
+    // More bytes than may lie between two snapshots.
+    let replicas: Vec<String> = (0..3000).map(|partition| format!("{partition}:1")).collect();
+    node.tool(&format!(
+        "topics --create --topic new --config leader.replication.throttled.replicas={}",
+        replicas.join(",")
+    ));
+    node.wait_until("there is a new snapshot", |node| newest_snapshot(node) > kafkas);
+    assert!(node.stop().success());
+    report.check("Kafka describes the same after Corelog's turn", || {
+        let after = with_kafka(&node, || describe(&node))?;
+        if after == before {
+            Ok(String::new())
+        } else {
+            Err(format!("before: {before:#?}\nafter: {after:#?}"))
+        }
+    });
+    report.close()
+}
+
+fn newest_snapshot(node: &Node) -> Option<PathBuf> {
+    let files = std::fs::read_dir(node.data().join("__cluster_metadata-0")).ok()?.flatten();
+    files.map(|file| file.path()).filter(|path| path.extension().is_some_and(|e| e == "checkpoint")).max()
+}
+
+/// Kafka runs meanwhile, with an authorizer, and with SASL, which tokens need.
+fn with_kafka<T>(node: &Node, work: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
+    let clients = format!("PLAINTEXT://{},SASL://{}", node.address(), node.external());
+    let settings = [
+        &format!("listeners={clients},CONTROLLER://{}", node.controller()),
+        &format!("advertised.listeners={clients}"),
+        &format!("listener.name.sasl.plain.sasl.jaas.config={LOGIN} user_owner=word;"),
+        "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+        "sasl.enabled.mechanisms=PLAIN",
+        "delegation.token.secret.key=test",
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "super.users=User:ANONYMOUS;User:owner",
+    ];
+    let overrides = settings.into_iter().flat_map(|setting| ["--override", setting]);
+    let start: Vec<&str> = ["start", "--timeout", "240", "--"].into_iter().chain(overrides).collect();
+    let result = kafka(&start, node).and_then(|_| work());
+    let stopped = kafka(&["stop"], node);
+    result.and_then(|value| stopped.map(|_| value))
+}
+
+fn tool(node: &Node, words: &str) -> Result<String, String> {
+    let login = format!(
+        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={LOGIN} username=owner password=word;\n"
+    );
+    let mut command = Command::new(here().join("peer/kafka"));
+    command.env("LEVEL", "OFF").arg("tool").args(words.split(' '));
+    command.args(["--bootstrap-server", &node.external().to_string()]);
+    command.arg("--command-config").arg(node.folder().file("client.properties", &login));
+    said(command.output().map_err(|e| e.to_string())?)
+}
+
+/// The lines of all tools, sorted.
+fn describe(node: &Node) -> Result<Vec<String>, String> {
+    let mut lines = Vec::new();
+    for (words, expected) in QUESTIONS {
+        let text = tool(node, words)?;
+        if !text.contains(expected) {
+            return Err(format!("{words}: no {expected} in {text}"));
+        }
+        lines.extend(text.lines().map(str::to_owned));
+    }
+    lines.sort();
+    Ok(lines)
+}
