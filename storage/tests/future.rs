@@ -59,3 +59,19 @@ fn little_is_left_for_the_end_of_a_log_of_many_small_segments() {
     replica.settle(&disk, from, &parts).unwrap();
     assert!(disk.operations() - before < 50, "{}", disk.operations() - before);
 }
+
+#[test]
+fn a_snapshot_from_before_a_truncation_is_not_kept() {
+    const SNAPSHOT: &str = "00000000000000000005.snapshot";
+    let (disk, from) = (MemDisk::default(), Path::new("/a/t-0"));
+    disk.put(Path::new("/b/meta.properties"), Vec::new());
+    let mut replica =
+        FutureReplica::begin(&disk, Path::new("/b"), "t-0.1-delete", "t-0.1-future", Uuid::ZERO).unwrap();
+    for copy in [0, 1] {
+        disk.put(&from.join(LOG), vec![1; 100]);
+        disk.put(&from.join(SNAPSHOT), vec![copy as u8; 56]);
+        let parts = [Part { id: SegmentId { base: Offset(0), copy }, size: 100, is_finished: true }];
+        replica.step(&disk, from, &parts).unwrap();
+    }
+    assert_eq!(disk.files()[&replica.dir().join(SNAPSHOT)], [1; 56]);
+}

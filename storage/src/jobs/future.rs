@@ -226,6 +226,12 @@ impl FutureReplica {
         };
         let old: Vec<Offset> =
             self.segments.iter().filter(|(_, copied)| !is_kept(copied.id)).map(|(base, _)| *base).collect();
+        if self.segments.last_key_value().is_some_and(|(_, newest)| !is_kept(newest.id)) {
+            // The log may have been truncated, and have another snapshot of the same name and size by now.
+            for entry in disk.list(&self.dir)?.iter().filter(|entry| entry.name.ends_with(names::SNAPSHOT)) {
+                ignore_missing(disk.remove_file(&self.dir.join(&entry.name)))?;
+            }
+        }
         for base in old {
             // The records last: they say that there is something.
             for suffix in [names::INDEX, names::TIMEINDEX, names::TXNINDEX, names::LOG] {
@@ -287,7 +293,7 @@ impl FutureReplica {
         Ok(())
     }
 
-    /// Producer snapshots, which are named by the offset that they are of, and say the same as long as they are there.
+    /// Producer snapshots, which are named by the offset that they are of, and say the same until the log is truncated.
     fn copy_snapshots(&mut self, disk: &dyn Disk, from: &Path) -> Result<(), CopyError> {
         let snapshots = |dir: &Path| -> io::Result<BTreeMap<String, u64>> {
             let entries = disk.list(dir)?.into_iter();
