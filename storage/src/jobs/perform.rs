@@ -137,7 +137,9 @@ pub fn take_back(disk: &dyn Disk, back: &TakeBack) -> io::Result<()> {
     for file in &back.remove {
         ignore_missing(disk.remove_file(file.path()))?;
     }
-    back.file.get(disk)?.set_len(back.cut_to)
+    let file = back.file.get(disk)?;
+    file.set_len(back.cut_to)?;
+    if back.must_sync { file.sync_all() } else { Ok(()) }
 }
 
 /// Runs a look-up to its end with blocking reads.

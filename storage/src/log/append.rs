@@ -70,6 +70,8 @@ pub struct TakeBack {
     pub cut_to: u64,
     /// Files of segments that were never begun; they may not exist.
     pub remove: Vec<FileRef>,
+    /// The cut is to be durable before the log goes on.
+    pub must_sync: bool,
 }
 
 impl Log {
@@ -190,7 +192,7 @@ impl Log {
         let (file, cut_to) = (segment.log.clone(), u64::from(segment.written.size));
         // Cutting the file gives kept space back.
         segment.allocated = cut_to;
-        TakeBack { file, cut_to, remove }
+        TakeBack { file, cut_to, remove, must_sync: false }
     }
 
     /// Rolls the active segment unless it is empty, as retention and a snapshot do. Takes effect once all that is planned is

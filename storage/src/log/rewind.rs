@@ -2,7 +2,9 @@
 //! Produces wait for it meanwhile, and `jobs::truncate` would read its whole segment.
 //!
 //! For batches above the high watermark it is remembered how segment and producers stood before them. The log goes on in a new segment
-//! once the old one is cut: Kafka would serve both where they overlap. No sync is waited for; the recovery repeats a cut that was lost.
+//! once the old one is cut: Kafka would serve both where they overlap. Where all that stays is synced, the cut is synced too: that is
+//! quick, and the next sync would be of the new segment alone. Otherwise it would wait for all of the segment that is only in memory, so it
+//! is left to the roll or the next sync, and the recovery repeats a cut that was lost.
 //!
 //! Invariant: nothing is given up here of which a checkpoint, a snapshot or a `.txnindex` speaks.
 
@@ -46,7 +48,7 @@ impl Log {
         let copy = self.copies;
         let segment = self.active_mut();
         (segment.written, segment.copy, segment.complete) = (tip, copy, None);
-        let back = self.take_back();
+        let back = TakeBack { must_sync: self.synced_end == to, ..self.take_back() };
         self.epochs.truncate_from_end(to);
         self.ends = Some(Ends::new());
         self.roll(now);

@@ -6,9 +6,7 @@
 //! - A response that tells of a divergence says nothing else (KAFKA-14704).
 //! - Batches are written as they came, and only if their checksums fit.
 //!
-//! A log with a hole is fetched from the hole. That shows whether the leader has what is missing, and takes this replica out of the ISR
-//! if that is committed.
-//! Only when the leader has it and nobody counts on this copy is the log cut there: nobody who may be elected gives up a committed record.
+//! A log with a hole is not fetched from its end: see `holes`.
 
 use bytes::BytesMut;
 use protocol::client::fetch::PartitionData;
@@ -16,7 +14,6 @@ use protocol::{BrokerId, LeaderEpoch, Now, Offset};
 use raft::bugs;
 use storage::Placement;
 use storage::batch::{Broken, Header};
-use storage::log::Hole;
 use storage::names::DirName;
 
 use super::Partitions;
@@ -36,12 +33,14 @@ pub(super) struct Following {
     leader_start: Offset,
     /// The log is to be cut as soon as nothing works on it.
     pub cut: Option<Box<Cut>>,
-    /// Holes before this offset stay: the leader lacks those records too.
-    holes_from: Offset,
+    /// Holes before this offset stay: the leader lacks those records too, or later ones that are here.
+    pub holes_from: Offset,
     /// It has named its log end while it was not in sync: the controller may have it in the ISR before the metadata here does.
-    may_have_joined: bool,
+    pub may_have_joined: bool,
     /// It has fetched from this hole since it was out of sync: if it has joined by that, nothing behind is counted on.
-    spare_from: Option<Offset>,
+    pub spare_from: Option<Offset>,
+    /// From that hole up to here the leader has shown its records. Below its high watermark, so that a fetch from here joins no ISR.
+    pub shown_end: Option<Offset>,
 }
 
 /// What a fetch says of a follower's log.
@@ -116,7 +115,12 @@ impl Partitions {
             Readiness::Ready(at) if at.offset == partition.log.end() => {
                 (partition.following.may_have_joined, partition.following.spare_from) = (!is_in_sync, None);
             }
-            Readiness::Ready(at) if !is_in_sync => partition.following.spare_from = Some(at.offset),
+            Readiness::Ready(_) if !is_in_sync => {
+                let from = partition.hole_to_fill(node).map(|hole| hole.from);
+                if std::mem::replace(&mut partition.following.spare_from, from) != from {
+                    partition.following.shown_end = None;
+                }
+            }
             _ => {}
         }
         readiness
@@ -151,16 +155,7 @@ impl Partitions {
         let records = row.records.as_deref().unwrap_or_default();
         let first = Header::parse(records).ok();
         if let Some(hole) = partition.hole_to_fill(node) {
-            // A leader without records there is throttled, or has nothing from there on.
-            let is_there = first.map_or(Offset(row.high_watermark) <= hole.from, |first| {
-                first.base < hole.end || partition.config.is_compacted()
-            });
-            if is_there && partition.following.spare_from == Some(hole.from) {
-                self.cut(node, key, Cut::back_to(asked.offset), effects);
-            } else if first.is_some() && !is_there {
-                partition.following.holes_from = hole.end;
-            }
-            return Err(Setback::Retry);
+            return self.on_refetched(now, node, key, hole, row, effects);
         }
         partition.following.leader_hw = Offset(row.high_watermark);
         partition.following.leader_start = Offset(row.log_start_offset);
@@ -297,28 +292,18 @@ impl Partition {
             return Readiness::Writing;
         }
         let log_start = self.log.log_start();
+        let hole = self.hole_to_fill(node);
         // Who knows no high watermark is not parked.
         let (offset, hw) =
-            self.hole_to_fill(node).map_or((self.log.end(), self.hw()), |hole| (hole.from, Offset::NONE));
+            hole.map_or((self.log.end(), self.hw()), |hole| (self.shown_end(hole), Offset::NONE));
         let last_epoch = match self.epoch_of(Offset(offset.0 - 1)) {
+            // Behind a hole the epochs are compared here: a cut that the leader asks for would leave the hole.
+            _ if hole.is_some_and(|hole| hole.from < offset) => LeaderEpoch::NONE,
             last if bugs::is_back("KAFKA-7164") && last.0 + 1 < leader_epoch.0 => LeaderEpoch::NONE,
             _ if bugs::is_back("KAFKA-10706") => self.epoch_of(offset),
             last => last,
         };
         Readiness::Ready(Position { leader_epoch, offset, last_epoch, log_start, hw })
-    }
-
-    /// The first hole that is to be fetched again; none while the partition cannot do without this replica.
-    fn hole_to_fill(&self, node: &Node) -> Option<Hole> {
-        let from = self.following.holes_from.max(self.log.log_start());
-        let hole = self.log.holes().iter().find(|hole| hole.end > from.max(hole.from))?;
-        let image = node.image.partition(self.key.topic, self.key.partition)?;
-        let own = &node.identity.id;
-        let hole = Hole { from: hole.from.max(from), ..*hole };
-        let is_needed =
-            image.elr.contains(own) || (image.isr.contains(own) && image.isr.len() <= self.min_isr());
-        (self.following.spare_from == Some(hole.from) || !(is_needed || self.following.may_have_joined))
-            .then_some(hole)
     }
 
     /// Queues the whole batches in `records`, up to the first that is unsound. Those of one segment make one buffer.

@@ -111,8 +111,12 @@ impl Partitions {
             && !partition.isr.members.contains(&replica.id)
             && self.throttles.wait_ms(now.mono, Side::Leader) > 0;
         let row = is_withheld.then(|| partition.row(false));
+        let is_in_hole = ask.offset < partition.behind_holes(ask.offset);
         if partition.hw() != hw || !partition.deletions.is_empty() {
             self.settle_leader(now, node, key);
+        }
+        if is_in_hole {
+            self.maybe_append_behind_hole(now, key, ask.offset);
         }
         row
     }

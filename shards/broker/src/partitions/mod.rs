@@ -18,6 +18,7 @@ mod closing;
 mod deleted;
 mod early;
 pub mod following;
+mod holes;
 mod idle;
 mod in_turn;
 pub mod isr;

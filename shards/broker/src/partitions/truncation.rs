@@ -4,7 +4,7 @@
 //! wanted -> nothing works on the log -> a job cuts and opens it -> the checkpoints are written -> it serves again
 //! ```
 //!
-//! A few batches above the high watermark are cut off without reading or syncing anything (`Log::maybe_rewind`).
+//! A few batches above the high watermark are cut off without reading anything (`Log::maybe_rewind`).
 //!
 //! Invariants:
 //! - A cut that has not begun is forgotten with the leader epoch that asked for it.
@@ -88,8 +88,9 @@ impl Partitions {
                 partition.following = Following::default();
                 partition.fire_all(&mut self.fired);
                 partition.mending = true;
-                // Produces wait for it, so it must not stand behind the syncs of other logs.
-                self.mend(node, key, Box::new(back), Lane::Compute, effects);
+                // Produces wait for it, so it stands behind the syncs of other logs only if it is one itself.
+                let lane = if back.must_sync { Lane::File } else { Lane::Compute };
+                self.mend(node, key, Box::new(back), lane, effects);
                 self.after_write(now, node, key, effects);
                 continue;
             }

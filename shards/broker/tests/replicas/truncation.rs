@@ -182,9 +182,62 @@ fn damaged() -> Pair {
 }
 
 fn damage(rig: &Rig) {
+    damage_at(rig, 1);
+}
+
+/// Of batches with one letter each.
+fn damage_at(rig: &Rig, offset: usize) {
     let mut bytes = log(rig);
-    bytes[135] ^= 1;
+    bytes[70 * offset + 65] ^= 1;
     rig.write(FIRST, &bytes);
+}
+
+#[test]
+fn an_unclean_leader_keeps_its_hole_and_fills_it_when_another_leads() {
+    let mut pair = damaged();
+    let whole = log(&pair.one);
+    pair.elect(2, 6);
+    pair.restart_two(Crash::Process);
+    pair.pass(2_000);
+    assert_eq!([0, 1, 2].map(|offset| row(&mut pair.two, &fetch(offset)).error_code), [0, 56, 0]);
+    assert!(log(&pair.one) == whole, "the good copy stays");
+    pair.elect(1, 7);
+    pair.agree_on("0@5 1@5 2@5");
+}
+
+#[test]
+fn a_hole_is_fetched_again_only_if_the_leader_has_all_behind_it() {
+    for (fetch_bytes, is_leader_damaged) in [("1", true), ("1000", true), ("1", false)] {
+        let mut pair = Pair::new(&[("replica.fetch.max.bytes", fetch_bytes)]);
+        write(&mut pair.one, "a b c d e f");
+        pair.pass(0);
+        pair.elect(1, 6);
+        damage(&pair.two);
+        if is_leader_damaged {
+            damage_at(&pair.one, 4);
+            pair.one.restart_after(Crash::Process);
+            pair.one.join();
+        }
+        let expected = log(if is_leader_damaged { &pair.two } else { &pair.one });
+        pair.restart_two(Crash::Process);
+        pair.pass(3_000);
+        assert!(log(&pair.two) == expected, "{}", batches(&log(&pair.two)));
+        assert_eq!(pair.two.lines("damage is not repaired"), usize::from(is_leader_damaged));
+        assert!(proposed(&mut pair.one).is_some(), "it is in sync again");
+    }
+}
+
+#[test]
+fn a_follower_gets_past_a_hole_at_the_leaders_very_end() {
+    let mut pair = Pair::new(&[]);
+    pair.elect(2, 6);
+    write(&mut pair.two, "a b");
+    pair.apply(&[set("min.insync.replicas", "2")]);
+    pair.restart_two(Crash::Process);
+    damage(&pair.two);
+    pair.pass(5_000);
+    assert_eq!(batches(&log(&pair.one)), "0@6 2@6");
+    assert!(proposed(&mut pair.two).is_some(), "it is in sync");
 }
 
 #[test]
@@ -288,6 +341,26 @@ fn what_is_not_committed_is_given_up_without_waiting_for_a_sync() {
         send(&mut pair.two, 0, 1, of(8), &["x"]);
         pair.agree_on("0@5 1@7 2@8");
     }
+}
+
+/// Kafka would serve both segments.
+#[test]
+fn a_cut_of_synced_records_is_durable_before_the_next_segment_is() {
+    let mut pair = Pair::new(&[("log.flush.interval.messages", "1")]);
+    write(&mut pair.one, "a");
+    pair.pass(0);
+    pair.disconnect();
+    pair.apply(&[partition_in(6, 1, 0, &[1, 2], &[1, 2], 2)]);
+    write(&mut pair.two, "x");
+    pair.apply(&[partition_in(7, 1, 0, &[1, 2], &[1, 2], 1)]);
+    write(&mut pair.one, "b");
+    pair.two.hold().jobs = true;
+    pair.pass(100);
+    pair.two.run_job(0);
+    let durable = pair.two.disk().peek(&pair.two.path("t-0"), &FIRST[4..], true, batches);
+    assert_eq!(durable.as_deref(), Some("0@5"));
+    pair.two.run_jobs();
+    pair.agree_on("0@5 1@7");
 }
 
 /// A loss of power has undone the cut, and left the batch behind it whole or torn.

@@ -1,0 +1,144 @@
+//! Holes in the logs of a partition that has several replicas.
+//!
+//! A follower fetches from its hole, which takes it out of the ISR if those records are committed. It then reads on, and writes nothing,
+//! until the leader has shown all that a cut at the hole would give up. Only then is the log cut and fetched again. So those records
+//! cross the network twice.
+//!
+//! A leader keeps its holes, however it was elected: if it cut its log there, its followers would give up their good copies.
+//!
+//! Invariants:
+//! - Nobody who may be elected gives up a committed record.
+//! - Nobody gives up a committed record that the leader is seen to lack. In a compacted topic a gap shows nothing.
+
+use bytes::BytesMut;
+use protocol::client::fetch::PartitionData;
+use protocol::records::BatchBuilder;
+use protocol::{Now, Offset};
+use storage::batch::{BatchInfo, Broken, Header};
+use storage::log::Hole;
+use storage::producers::Origin;
+
+use super::following::Setback;
+use super::life::Entry;
+use super::partition::{Partition, Role};
+use super::throttle::Side;
+use super::truncation::Cut;
+use super::{Partitions, damaged};
+use crate::effect::{Effects, Level};
+use crate::mesh::PartitionKey;
+use crate::node::Node;
+
+/// What batches of the leader show to a follower with a hole.
+enum Shown {
+    /// The leader has everything before this offset.
+    Upto(Offset),
+    /// It has everything up to where the logs diverge.
+    All,
+    /// It cannot give the record at this offset.
+    Lacks(Offset),
+}
+
+impl Partitions {
+    /// Takes in the leader's response to a follower that has a hole to fill.
+    pub(super) fn on_refetched(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        hole: Hole,
+        row: &PartitionData<'_>,
+        effects: &mut Effects,
+    ) -> Result<(), Setback> {
+        let partition = self.entries.get_mut(&key).and_then(Entry::open).ok_or(Setback::Retry)?;
+        let records = row.records.as_deref().unwrap_or_default();
+        if partition.is_throttled {
+            self.throttles.record(now.mono, Side::Follower, records.len() as u64);
+        }
+        let (from, committed_end) =
+            (partition.shown_end(hole), partition.log.end().min(Offset(row.high_watermark)));
+        match partition.compare(hole, records) {
+            Shown::Lacks(offset) => {
+                partition.following.holes_from = hole.end.max(offset);
+                let mut fields = damaged(partition, &hole);
+                fields.push(("leader_lacks", offset.0.to_string()));
+                effects.log(Level::Error, "damage is not repaired: the leader's log is damaged too", fields);
+            }
+            _ if partition.following.spare_from != Some(hole.from) => {}
+            // The leader is throttled.
+            Shown::Upto(end) if end == from && end < committed_end => {}
+            Shown::Upto(end) if end < committed_end => {
+                partition.following.shown_end = Some(end);
+                self.stirred.push(key);
+                return Ok(());
+            }
+            Shown::Upto(_) | Shown::All => self.cut(node, key, Cut::back_to(hole.from), effects),
+        }
+        Err(Setback::Retry)
+    }
+
+    /// A follower asks for `offset`. It gets past a hole only by a batch behind it, and below `min.insync.replicas` no producer
+    /// may write one. So a log that ends with that hole gets a batch without records, such as compaction leaves.
+    pub(super) fn maybe_append_behind_hole(&mut self, now: Now, key: PartitionKey, offset: Offset) {
+        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
+        let (Role::Leader(epoch), end) = (partition.role, partition.log.planned_end()) else { return };
+        if partition.behind_holes(offset) < end || partition.mending || !partition.isr.maybe_give_up(end) {
+            return;
+        }
+        let mut batch = BytesMut::from(&BatchBuilder::new(Offset::ZERO).last_offset_delta(0).finish()[..]);
+        let info = BatchInfo::parse(&batch).expect("it was built a line ago");
+        if let Ok(placement) = partition.log.plan_append(now, epoch, Origin::Replication, &mut batch, &info) {
+            partition.enqueue(placement, batch, &mut self.spare);
+            if !std::mem::replace(&mut partition.dirty, true) {
+                self.dirty.push(key);
+            }
+        }
+    }
+}
+
+impl Partition {
+    /// The first hole that is to be fetched again; none while the partition cannot do without this replica.
+    pub(super) fn hole_to_fill(&self, node: &Node) -> Option<Hole> {
+        let from = self.following.holes_from.max(self.log.log_start());
+        let hole = self.log.holes().iter().find(|hole| hole.end > from.max(hole.from))?;
+        let image = node.image.partition(self.key.topic, self.key.partition)?;
+        let own = &node.identity.id;
+        let hole = Hole { from: hole.from.max(from), ..*hole };
+        let is_needed =
+            image.elr.contains(own) || (image.isr.contains(own) && image.isr.len() <= self.min_isr());
+        (self.following.spare_from == Some(hole.from) || !(is_needed || self.following.may_have_joined))
+            .then_some(hole)
+    }
+
+    /// How far the leader has shown its records from a hole on.
+    pub(super) fn shown_end(&self, hole: Hole) -> Offset {
+        self.following.shown_end.filter(|_| self.following.spare_from == Some(hole.from)).unwrap_or(hole.from)
+    }
+
+    /// Holds the leader's next batches against this log.
+    fn compare(&self, hole: Hole, mut records: &[u8]) -> Shown {
+        let mut next = self.shown_end(hole);
+        while next < self.log.end() {
+            let header = match Header::parse(records) {
+                Ok(header) => header,
+                Err(Broken::Short(_)) => break,
+                Err(Broken::Invalid) => return Shown::Lacks(next),
+            };
+            let Some((batch, rest)) = records.split_at_checked(header.size as usize) else { break };
+            // Older formats name neither their first offset nor an epoch.
+            let is_told = header.magic == 2;
+            let fills_nothing = next == hole.from && header.base >= hole.end;
+            let has_gap = fills_nothing || header.base > self.behind_holes(next);
+            if !header.crc_fits(batch) || (is_told && has_gap && !self.log.config().has_gaps) {
+                return Shown::Lacks(next);
+            }
+            if is_told
+                && self.behind_holes(header.last) == header.last
+                && header.epoch != self.epoch_of(header.last)
+            {
+                return Shown::All;
+            }
+            (next, records) = (next.max(Offset(header.last.0.saturating_add(1))), rest);
+        }
+        Shown::Upto(next)
+    }
+}
