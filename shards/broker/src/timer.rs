@@ -13,6 +13,8 @@ use crate::partitions::upkeep::Round;
 const SLOTS: usize = 4096;
 const WORDS: usize = SLOTS / 64;
 const TICK_NS: u64 = 1_000_000;
+/// How many entries are looked at to find the next deadline.
+const PASSED_COUNT_MAX: usize = 256;
 
 /// What a shard has to do at some time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -137,37 +139,36 @@ impl<T> Wheel<T> {
         }
         debug_assert!(tick >= first);
         self.next_tick = self.next_tick.max(last + 1);
-        self.deadline = self.next_filled();
+        self.deadline = self.next_due();
     }
 
-    /// When [`Self::expire`] is to be called. An entry of a later round or one that was taken out makes it early, nothing
+    /// When [`Self::expire`] is to be called. Many entries of later rounds, or one that was taken out, make it early, nothing
     /// makes it late.
     #[must_use]
     pub fn deadline(&self) -> Mono {
         self.deadline
     }
 
-    /// When the next slot that holds anything comes round.
-    fn next_filled(&self) -> Mono {
-        if self.len == 0 {
-            return Mono::NEVER;
-        }
-        let start = (self.next_tick % SLOTS as u64) as usize;
-        for step in 0..=WORDS {
-            let word = (start / 64 + step) % WORDS;
-            let mut bits = self.filled[word];
-            if step == 0 {
-                bits &= u64::MAX << (start % 64);
-            } else if step == WORDS {
-                bits &= !(u64::MAX << (start % 64));
+    /// When the first entry is due. Entries of later rounds are passed over, or every session would wake its core once a round; but only
+    /// so many, and then it is the time of the slot that comes next.
+    fn next_due(&self) -> Mono {
+        let (mut first, mut seen_count) = (u64::MAX, 0);
+        let (mut tick, end) = (self.next_tick, self.next_tick + SLOTS as u64);
+        while tick < end.min(first) && seen_count < self.len {
+            let slot = (tick % SLOTS as u64) as usize;
+            let bits = self.filled[slot / 64] >> (slot % 64);
+            if bits & 1 == 0 {
+                tick += u64::from(bits.trailing_zeros()).min(64 - tick % 64);
+                continue;
             }
-            if bits != 0 {
-                let slot = word * 64 + bits.trailing_zeros() as usize;
-                let ahead = (slot + SLOTS - start) % SLOTS;
-                return Mono((self.next_tick + ahead as u64) * TICK_NS);
+            seen_count += self.slots[slot].len();
+            if seen_count > PASSED_COUNT_MAX {
+                return Mono(tick * TICK_NS);
             }
+            first = self.slots[slot].iter().fold(first, |first, (due, _)| first.min(*due));
+            tick += 1;
         }
-        Mono::NEVER
+        Mono(first.saturating_mul(TICK_NS))
     }
 
     /// How many entries wait.
@@ -234,6 +235,24 @@ mod tests {
         assert_eq!(due, ['y']);
         wheel.remove(late, &'y');
         assert_eq!((wheel.len(), wheel.deadline()), (0, Mono::NEVER));
+    }
+
+    #[test]
+    fn long_waits_wake_nobody_before_their_time_and_none_is_late() {
+        for count in [50, 600] {
+            let (mut wheel, mut due, mut wakes_count) = (Wheel::default(), Vec::new(), 0);
+            for at in (0..count).map(|number| Mono(0).after_ms(45_000 + number * 977)) {
+                wheel.insert(at, at);
+            }
+            wheel.expire(Mono(0), &mut due);
+            while !wheel.is_empty() {
+                let now = wheel.deadline();
+                wheel.expire(now, &mut due);
+                assert!(due.drain(..).all(|at| at == now));
+                wakes_count += 1;
+            }
+            assert!(wakes_count == count || count as usize > PASSED_COUNT_MAX);
+        }
     }
 
     #[test]

@@ -11,6 +11,7 @@ mod logger_names;
 pub mod loggers;
 pub mod quotas;
 
+use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -293,7 +294,7 @@ pub struct Node {
     /// What this core has counted.
     pub metrics: Metrics,
     /// Messages to other cores, or to this one itself; whoever runs the core takes them away after every event.
-    pub outbox: Vec<(CoreId, Mesh)>,
+    pub outbox: VecDeque<(CoreId, Mesh)>,
     by_name: Map<Arc<str>, Arc<TopicEntry>>,
     by_id: Map<Uuid, Arc<TopicEntry>>,
     /// The configs of every topic that has none of its own, which nearly all have in common.
@@ -334,7 +335,7 @@ impl Node {
             broker_epoch: Offset::NONE,
             loggers: Loggers::default(),
             said: Said::default(),
-            outbox: Vec::new(),
+            outbox: VecDeque::new(),
             by_name: Map::default(),
             by_id: Map::default(),
             plain_topic,
@@ -375,7 +376,7 @@ impl Node {
 
     /// Says something to a core; to this one too.
     pub fn send(&mut self, to: CoreId, message: Mesh) {
-        self.outbox.push((to, message));
+        self.outbox.push_back((to, message));
     }
 
     /// Whether nothing new is to lie in a log dir (`cordoned.log.dirs`, KIP-1066). Below the level that knows of it, none is.

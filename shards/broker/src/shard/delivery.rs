@@ -16,6 +16,9 @@ use crate::effect::{Effect, Effects};
 use crate::event::{CoreId, Issuer};
 use crate::mesh::{Answer, Asker, Mesh, RequestRef, Who};
 
+/// For so many messages the outbox keeps its memory.
+const OUTBOX_KEPT_MAX: usize = 64;
+
 impl Shard {
     /// Takes away what the partitions have to say until they have nothing more to say.
     pub(super) fn deliver(&mut self, now: Now, effects: &mut Effects) {
@@ -90,12 +93,16 @@ impl Shard {
 
     /// Sends what the node has to say to other cores; what it says to this one is heard at once.
     fn post(&mut self, now: Now, effects: &mut Effects) {
-        for (to, message) in std::mem::take(&mut self.node.outbox) {
+        for _ in 0..self.node.outbox.len() {
+            let Some((to, message)) = self.node.outbox.pop_front() else { break };
             if to == self.node.core {
                 self.on_mesh(now, to, message, effects);
             } else {
                 effects.push(Effect::Mesh { to, message });
             }
+        }
+        if self.node.outbox.capacity() > OUTBOX_KEPT_MAX {
+            self.node.outbox.shrink_to_fit();
         }
     }
 

@@ -90,17 +90,19 @@ fn begin(cx: &mut Cx<'_>, finish: Finish) -> Box<Gather> {
 
 /// Asks the coordinator of a partition; its answer fills the row.
 fn ask(cx: &mut Cx<'_>, row: u32, key: PartitionKey, request: Request) {
-    // Members alone are known by it. It may be long, and other requests are about many groups.
-    let id = match request {
-        Request::Join(_) | Request::ConsumerHeartbeat(_) => cx.client.id.clone(),
-        _ => String::new(),
+    // Members alone are known by them. An id may be long, and other requests are about many groups.
+    let (id, host) = match request {
+        Request::Join(_) | Request::ConsumerHeartbeat(_) => {
+            (cx.client.id.clone(), host(cx.client.address.ip()))
+        }
+        _ => (String::new(), String::new()),
     };
     let version = match cx.head.key {
         // It has versions of its own: to the coordinator it is what older clients add.
         ApiKey::AddOffsetsToTxn => cx.head.version.min(3),
         _ => cx.head.version,
     };
-    let client = Client { version, id, host: host(cx.client.address.ip()) };
+    let client = Client { version, id, host };
     let asker = Asker::row_of(cx.node.core, cx.request, row);
     let to = cx.node.identity.owner(key);
     cx.node.send(to, Mesh::Coordinate { asker, key, question: Box::new(Question { client, request }) });
