@@ -178,7 +178,9 @@ impl Requests {
     /// A peer has answered what a request asked, or what was asked for the sake of requests.
     pub fn answered(&mut self, turn: &mut Turn<'_>, token: Token, result: Result<Bytes, PeerError>) {
         match token.issuer() {
-            Issuer::AutoCreate => self.shared.auto_create.answered(token),
+            Issuer::AutoCreate => {
+                self.shared.auto_create.answered(turn.now.mono, token, &result, turn.effects)
+            }
             Issuer::ProducerIds => {
                 for request in turn.producer_ids.answered(turn.now.mono, token, &result) {
                     self.wake(turn, request, Wake::ProducerIds);

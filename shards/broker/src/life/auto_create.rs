@@ -1,41 +1,64 @@
 //! Topics that come into being because somebody asked for them.
 //!
 //! The controller is asked in the background; whoever asked for the topic asks again. A topic is asked for once at a time
-//! by each core. What the controller answers is of no interest here: the topic is there soon, or the next request for it
-//! tries again.
+//! by each core. The topic is there soon, or the next request for it tries again. Clients only see that they wait, so the log says
+//! when brokers are lacking.
 //!
 //! Internal topics get the settings of their coordinator, all others the defaults of this broker.
 
 use std::borrow::Cow;
 
+use bytes::Bytes;
 use metadata::config::static_config::FixedConfig;
 use metadata::topics;
 use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
-use protocol::{Map, Set};
+use protocol::{ErrorCode, Map, Mono, Set};
 
 use crate::connections::client::Client;
-use crate::effect::Effects;
+use crate::effect::{Effects, Level};
 use crate::event::{Issuer, Token};
 use crate::node::Node;
-use crate::peers::{self, Peer};
+use crate::peers::{self, Peer, PeerError};
 
 /// How many topics a core has asked for at most; more are not asked for until one is answered.
 const ASKED_MAX: usize = 10_000;
+const WARNING_INTERVAL_MS: i64 = 60_000;
 
 /// What a core has asked for.
 #[derive(Default)]
 pub struct AutoCreate {
     names: Set<Box<str>>,
     requests: Map<Token, Vec<Box<str>>>,
+    /// No warning before.
+    quiet_until: Mono,
 }
 
 impl AutoCreate {
-    /// The controller answered, or nobody did. False if the token is of something else.
-    pub fn answered(&mut self, token: Token) {
+    /// The controller answered, or nobody did.
+    pub fn answered(
+        &mut self,
+        now: Mono,
+        token: Token,
+        result: &Result<Bytes, PeerError>,
+        effects: &mut Effects,
+    ) {
         let Some(names) = self.requests.remove(&token) else { return };
         for name in &names {
             self.names.remove(name);
         }
+        let Ok(Ok(response)) = result.as_deref().map(peers::read::<CreateTopicsRequest<'_>>) else { return };
+        let code = ErrorCode::InvalidReplicationFactor.code();
+        let refused = response.topics.iter().find(|topic| topic.error_code == code);
+        let Some(topic) = refused.filter(|_| self.quiet_until <= now) else { return };
+        self.quiet_until = now.after_ms(WARNING_INTERVAL_MS);
+        let key = match &*topic.name {
+            "__consumer_offsets" => "offsets.topic.replication.factor",
+            "__transaction_state" => "transaction.state.log.replication.factor",
+            "__share_group_state" => "share.coordinator.state.topic.replication.factor",
+            _ => "default.replication.factor",
+        };
+        let fields = vec![("topic", topic.name.to_string()), ("setting", key.to_owned())];
+        effects.log(Level::Warn, "clients wait for a topic that needs more brokers than there are", fields);
     }
 
     /// Asks for those topics that can be made and were not asked for yet; they come last in `missing` from then on. Without a

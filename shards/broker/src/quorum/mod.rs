@@ -374,7 +374,15 @@ impl Quorum {
                     Fault::InconsistentLeader { .. } => Level::Warn,
                     _ => Level::Error,
                 };
-                if self.stranger_lines.allows(now.mono) {
+                if !self.stranger_lines.allows(now.mono) {
+                    return;
+                }
+                if fault
+                    == (Fault::UnexpectedError { code: protocol::ErrorCode::InconsistentClusterId.code() })
+                {
+                    let what = "a controller answers INCONSISTENT_CLUSTER_ID: it was formatted for another cluster than this node";
+                    effects.log(level, what, vec![("cluster.id", self.identity.cluster.to_string())]);
+                } else {
                     let what = vec![("fault", format!("{fault:?}"))];
                     effects.log(level, "the quorum met what cannot be", what);
                 }
