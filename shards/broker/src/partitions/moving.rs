@@ -80,6 +80,8 @@ struct Move {
     told: Option<u16>,
     /// How long its copy rests before it is made: none unless the controller took no note of the one before.
     rest_ms: i64,
+    /// Since when it rests for its rate, and for how many bytes. The rate may be raised meanwhile.
+    throttled: Option<(Mono, f64)>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -304,7 +306,12 @@ impl Partitions {
         if let Some(one) = self.moves.under_way.get_mut(&key)
             && one.stage == Stage::Resting
         {
-            one.stage = Stage::Copying;
+            let until =
+                one.throttled.map_or(now.mono, |(since, bytes)| since.after_ms(throttle_ms(node, bytes)));
+            if now.mono < until {
+                return node.timers.insert(until.min(now.mono.after_ms(RETRY_MS)), Due::Move(key));
+            }
+            (one.stage, one.throttled) = (Stage::Copying, None);
         }
         self.step_move(now, node, key, effects);
     }
@@ -525,7 +532,7 @@ impl Partitions {
             (one.size_bytes, one.end) = (replica.size_bytes(), replica.end());
         }
         one.replica = replica.map(|replica| (to, replica));
-        one.stage = Stage::Copying;
+        (one.stage, one.throttled) = (Stage::Copying, None);
         match came_to {
             Ok(CameTo::Begun) if one.rest_ms > 0 => {
                 one.stage = Stage::Resting;
@@ -577,8 +584,6 @@ impl Partitions {
     fn pace_copy(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
         // More may have been written during the step than it has copied.
         let Some(parts) = self.get(key).map(|partition| partition.log.parts()) else { return };
-        let shards = i64::from(self.identity.shards.max(1));
-        let rate = BrokerConfig::read(&node.layers).replica_alter_log_dirs_rate_max;
         let Some(one) = self.moves.under_way.get_mut(&key) else { return };
         let Some((_, replica)) = &mut one.replica else { return };
         let (copied, is_near, is_stuck) = (replica.take_moved(), replica.is_near(&parts), replica.is_stuck());
@@ -586,11 +591,7 @@ impl Partitions {
         self.page_cache.pass(2 * copied);
         // Nobody can write meanwhile, so it must not be held for what takes long.
         let is_busy = is_near && (self.cleaner.at == Some(key) || self.has_trouble(key));
-        let rest_ms = if is_stuck || is_busy {
-            RETRY_MS
-        } else {
-            (copied as f64 * 1000.0 * shards as f64 / rate.max(1) as f64) as i64
-        };
+        let rest_ms = if is_stuck || is_busy { RETRY_MS } else { throttle_ms(node, copied as f64) };
         let Some(one) = self.moves.under_way.get_mut(&key) else { return };
         if is_near && is_wanted && !is_busy {
             one.stage = Stage::Held;
@@ -598,8 +599,8 @@ impl Partitions {
                 partition.log.hold();
             }
         } else if rest_ms > 0 {
-            one.stage = Stage::Resting;
-            node.timers.insert(now.mono.after_ms(rest_ms), Due::Move(key));
+            (one.stage, one.throttled) = (Stage::Resting, Some((now.mono, copied as f64)));
+            node.timers.insert(now.mono.after_ms(rest_ms.min(RETRY_MS)), Due::Move(key));
         }
     }
 
@@ -745,6 +746,7 @@ impl Move {
             has_warned: false,
             told: None,
             rest_ms: 0,
+            throttled: None,
         }
     }
 
@@ -752,6 +754,12 @@ impl Move {
     fn place(&self) -> u16 {
         self.replica.as_ref().map_or(self.to, |(dir, _)| *dir)
     }
+}
+
+/// How long so many bytes take at this core's share of `replica.alter.log.dirs.io.max.bytes.per.second`.
+fn throttle_ms(node: &Node, bytes: f64) -> i64 {
+    let rate = BrokerConfig::read(&node.layers).replica_alter_log_dirs_rate_max;
+    (bytes * 1000.0 * f64::from(node.identity.shards.max(1)) / rate.max(1) as f64) as i64
 }
 
 fn done(
