@@ -71,6 +71,13 @@ impl Broker {
         self.log_dirs.iter().copied().filter(move |dir| !cordoned.contains(dir))
     }
 
+    /// Whether none of its log dirs takes new replicas.
+    #[must_use]
+    pub fn is_cordoned(&self) -> bool {
+        let count = self.cordoned.as_ref().map_or(0, Vec::len);
+        (1..=count).contains(&self.log_dirs.len()) && self.open_dirs().next().is_none()
+    }
+
     /// Its address on that listener.
     #[must_use]
     pub fn endpoint(&self, listener: &str) -> Option<&Endpoint> {

@@ -149,8 +149,7 @@ fn alter(
 }
 
 /// Changes one broker's own config, or the default of all. `layers` is what holds now, `existing` what the altered
-/// resource holds in the metadata log. While eligible leader replicas are on (`elr`), the number of replicas in sync that
-/// the cluster asks for is the cluster's alone, and stays.
+/// resource holds in the metadata log.
 pub fn alter_broker(
     file: &StaticConfig,
     layers: &Layers,
@@ -178,6 +177,19 @@ pub fn alter_broker(
             .collect(),
     };
     check_broker(file, layers, scope, &new).map_err(|error| error.with_code(Code::InvalidRequest))?;
+    alter_other_broker(elr, scope, existing, changes)
+}
+
+/// The same on a controller that does not have the broker's file, and so cannot judge the values: the broker does, and does not
+/// take what is wrong. While eligible leader replicas are on (`elr`), the number of replicas in sync that the cluster asks for is
+/// the cluster's alone, and stays.
+pub fn alter_other_broker(
+    elr: bool,
+    scope: Scope,
+    existing: &Props,
+    changes: Changes<'_>,
+) -> Result<Writes, ConfigError> {
+    changes.check_form()?;
     let writes = writes(&keys::BROKER, existing, changes)?;
     let min_isr = writes.iter().find(|(key, _)| key == "min.insync.replicas").filter(|_| elr);
     match (min_isr, scope) {

@@ -22,6 +22,8 @@ pub struct Caller<'a> {
     pub throttle_ms: i32,
     /// Whether the node of this controller asks for itself.
     pub is_own: bool,
+    /// Whether it comes through a broker, which has looked at it.
+    pub is_forwarded: bool,
     /// Whether the authorizer lets the caller do this to the resource of that name.
     pub allows: &'a dyn Fn(AclOperation, ResourceType, &str) -> bool,
 }

@@ -11,7 +11,7 @@ use super::api::Response;
 use super::election::{Election, Rules, Target};
 use super::{Active, Outcome, Refusal, Turn};
 use crate::cluster::{Broker, BrokerChange, Controller, Endpoint, SupportedFeature};
-use crate::features::{METADATA_VERSION, MetadataVersion};
+use crate::features::METADATA_VERSION;
 use crate::records::Record;
 use crate::topics::{Partition, Topic, directory};
 use protocol::client::broker_heartbeat::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
@@ -231,11 +231,11 @@ impl Turn<'_> {
                 max: f.max_supported_version,
             });
         }
-        // A broker that does not name metadata.version is one of the first release that had it.
         if !request.features.iter().any(|f| f.name == METADATA_VERSION) {
-            let level = MetadataVersion::MIN.0;
-            check(METADATA_VERSION, level, level)?;
-            features.push(SupportedFeature { name: METADATA_VERSION.to_owned(), min: level, max: level });
+            return Err(Refusal::new(
+                ErrorCode::InvalidRegistration,
+                "Request features do not contain 'metadata.version'",
+            ));
         }
         for (name, level) in &finalized.levels {
             if *level != 0 && !request.features.iter().any(|f| f.name == *name) {
@@ -578,10 +578,14 @@ impl Turn<'_> {
         request: &UnregisterControllerRequest,
     ) -> Result<Outcome, Refusal> {
         let id = BrokerId(request.controller_id);
+        if id == self.settings.node {
+            let text = "Controller cannot unregister itself while it is active.";
+            return Err(Refusal::new(ErrorCode::InvalidRequest, text));
+        }
         if !self.level().has_controller_unregistration() {
             return Err(Refusal::new(
                 ErrorCode::UnsupportedVersion,
-                "The current MetadataVersion is too old to support controller unregistrations.",
+                "The current MetadataVersion is too old to support controller unregistration.",
             ));
         }
         if !self.state().controllers.contains_key(&id) {

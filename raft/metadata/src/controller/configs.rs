@@ -11,6 +11,7 @@ use super::{Outcome, RECORDS_PER_REQUEST_MAX, Refusal, Settings, Turn};
 use crate::config::alter::{self, Change, Changes, Writes};
 use crate::config::dynamic::{Layers, Scope};
 use crate::config::error::{Code, ConfigError};
+use crate::config::java::split_list;
 use crate::config::policy::Asked;
 use crate::image::{ConfigMap, Image};
 use crate::records::{Record, Resource, ResourceKind};
@@ -180,7 +181,9 @@ impl Turn<'_> {
             }
             ResourceKind::BROKER => {
                 allowed(cluster.0, cluster.1, cluster.2)?;
-                self.alter_broker(name, existing, changes)?
+                let writes = self.alter_broker(name, existing, changes)?;
+                self.check_cordoned(caller, existing, &writes)?;
+                writes
             }
             ResourceKind::CLIENT_METRICS => {
                 allowed(cluster.0, cluster.1, cluster.2)?;
@@ -214,8 +217,12 @@ impl Turn<'_> {
         let invalid = |text: &'static str| Refusal::new(ErrorCode::InvalidRequest, text);
         let (file, layers) = (&self.settings.file, &self.active.layers);
         let elr = self.state().features.elr_enabled();
+        let alter = |scope, has_file| match has_file {
+            true => alter::alter_broker(file, layers, elr, scope, existing, changes),
+            false => alter::alter_other_broker(elr, scope, existing, changes),
+        };
         if name.is_empty() {
-            return Ok(alter::alter_broker(file, layers, elr, Scope::Cluster, existing, changes)?);
+            return Ok(alter(Scope::Cluster, file.node.is_broker)?);
         }
         let id: i32 =
             name.parse().map_err(|_| invalid("Unable to parse broker name as a base 10 number."))?;
@@ -232,7 +239,28 @@ impl Turn<'_> {
                 format!("No node with id {name} found."),
             ));
         }
-        Ok(alter::alter_broker(file, layers, elr, Scope::Broker, existing, changes)?)
+        Ok(alter(Scope::Broker, node == self.settings.node)?)
+    }
+
+    /// KIP-1066. Only a broker knows its log dirs, so who asks the controller itself may only take some out of the list.
+    fn check_cordoned(
+        &self,
+        caller: &Caller<'_>,
+        existing: &ConfigMap,
+        writes: &Writes,
+    ) -> Result<(), Refusal> {
+        let Some((key, value)) = writes.iter().find(|(key, _)| key == "cordoned.log.dirs") else {
+            return Ok(());
+        };
+        let dirs = |text: Option<&String>| BTreeSet::from_iter(split_list(text.map_or("", String::as_str)));
+        let text = if !self.level().has_cordoned_log_dirs() {
+            "The cordoned.log.dirs configuration value cannot be set because it requires metadata.version >= 4.3-IV0"
+        } else if !caller.is_forwarded && !dirs(value.as_ref()).is_subset(&dirs(existing.get(key))) {
+            "When updating cordoned.log.dirs via controllers,  the new value must be a subset of the current configuration value."
+        } else {
+            return Ok(());
+        };
+        Err(Refusal::new(ErrorCode::InvalidConfig, text))
     }
 
     /// The record that follows config records about `resource` when they touch the minimum of in-sync replicas.

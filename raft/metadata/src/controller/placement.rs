@@ -85,7 +85,9 @@ pub fn place(
         ));
     }
     if unfenced == 0 {
-        return Err("All brokers are currently fenced.".to_owned());
+        return Err(
+            "All brokers are currently fenced, or have all their log directories cordoned.".to_owned()
+        );
     }
     if replicas as usize > total {
         return Err(format!(
@@ -218,8 +220,14 @@ mod tests {
             place(brokers(list).into_iter(), 1, n, &mut Rng::new(0)).unwrap_err()
         };
         assert!(err(&[(1, None, false)], 2).contains("only 1 broker(s) are registered or some brokers"));
-        assert_eq!(err(&[(1, None, true)], 1), "All brokers are currently fenced.");
-        assert_eq!(err(&[], 1), "All brokers are currently fenced.");
+        assert_eq!(
+            err(&[(1, None, true)], 1),
+            "All brokers are currently fenced, or have all their log directories cordoned."
+        );
+        assert_eq!(
+            err(&[], 1),
+            "All brokers are currently fenced, or have all their log directories cordoned."
+        );
         assert!(err(&[(1, None, false)], 0).contains("must be positive"));
         assert_eq!(place(brokers(&[(7, None, false)]).into_iter(), 3, 1, &mut Rng::new(0)).unwrap().len(), 3);
     }

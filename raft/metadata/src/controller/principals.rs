@@ -156,11 +156,36 @@ fn check_quota(keys: &[(&str, bool)], key: &str, value: f64) -> Result<(), Refus
     let Some((_, whole)) = keys.iter().find(|(name, _)| *name == key) else {
         return invalid(format!("Invalid configuration key {key}"));
     };
+    if !value.is_finite() {
+        return invalid(format!("Quota {key} must be a finite number"));
+    }
     if value <= 0.0 {
         return invalid(format!("Quota {key} must be greater than 0"));
+    }
+    let (max, kind) = if key == "connection_creation_rate" {
+        (f64::from(i32::MAX), "an INT")
+    } else {
+        (i64::MAX as f64, "a LONG")
+    };
+    if *whole && value > max {
+        return invalid(format!("Proposed value for {key} is too large for {kind}."));
     }
     if *whole && (value % 1.0).abs() > 1e-6 {
         return invalid(format!("{key} cannot be a fractional value."));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_quota_is_a_number_that_its_type_in_kafka_holds() {
+        let keys =
+            [("request_percentage", false), ("producer_byte_rate", true), ("connection_creation_rate", true)];
+        let check = |value| keys.map(|(key, _)| check_quota(&keys, key, value).is_ok());
+        assert_eq!([check(f64::NAN), check(f64::INFINITY)], [[false; 3]; 2]);
+        assert_eq!([check(1e10), check(1e19)], [[true, true, false], [true, false, false]]);
+    }
 }

@@ -262,10 +262,8 @@ impl Turn<'_> {
     /// New partitions wherever there is room.
     pub(super) fn place(&mut self, count: usize, replicas: i16) -> Result<Vec<Partition>, String> {
         let active = &self.active;
-        let usable = active.state.brokers.values().filter(|b| {
-            let open = b.log_dirs.is_empty() || b.open_dirs().next().is_some();
-            open && !active.is_shutting_down(b.id)
-        });
+        let usable =
+            active.state.brokers.values().filter(|b| !b.is_cordoned() && !active.is_shutting_down(b.id));
         let usable = usable.map(|b| Usable { id: b.id, rack: b.rack.clone(), fenced: b.fenced });
         let placed = placement::place(usable, count, i32::from(replicas), self.rng)?;
         let level = self.level();
@@ -345,9 +343,14 @@ impl Turn<'_> {
         sorted.sort_unstable();
         let mut previous = None;
         for id in sorted {
-            if self.active.broker(id).is_none() {
+            let Some(broker) = self.active.broker(id) else {
                 return invalid(format!(
                     "The manual partition assignment includes broker {id}, but no such broker is registered."
+                ));
+            };
+            if broker.is_cordoned() {
+                return invalid(format!(
+                    "The manual partition assignment includes broker {id}, but all its log directories are cordoned."
                 ));
             }
             if previous == Some(id) {

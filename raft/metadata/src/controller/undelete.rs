@@ -68,8 +68,10 @@ impl Turn<'_> {
         if meant.len() > 1 {
             let ids: Vec<String> =
                 meant.iter().rev().take(10).map(|(topic, ..)| topic.id.to_string()).collect();
-            let text =
-                format!("Several topics '{name}' were deleted. Their ids, oldest first: {}", ids.join(" "));
+            let text = format!(
+                "Several topics '{name}' were deleted. Their ids for --topic-id, oldest first: {}",
+                ids.join(" ")
+            );
             return Err(Refusal::new(ErrorCode::InvalidRequest, text));
         }
         let Some((topic, configs, deleted_at, _)) = meant.first() else {

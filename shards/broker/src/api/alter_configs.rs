@@ -20,6 +20,7 @@ use protocol::wire::Reader;
 use protocol::{ApiKey, ErrorCode, Map};
 
 use super::{Cx, Outcome, forward};
+use crate::connections::client::Client;
 use crate::effect::Effects;
 use crate::node::{Node, loggers};
 
@@ -50,13 +51,7 @@ pub fn start_incremental(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         if row.verdict.is_some() {
             continue;
         }
-        let changes: Vec<Change<'_>> = (resource.configs.iter())
-            .map(|config| Change {
-                key: &config.name,
-                op: config.config_operation,
-                value: config.value.as_deref(),
-            })
-            .collect();
+        let changes = changes_of(resource);
         row.verdict = if ResourceKind(row.kind) == ResourceKind::BROKER_LOGGER {
             let may = cx.client.allows_cluster(cx.node, AclOperation::AlterConfigs);
             Some(Verdict::of(match may {
@@ -76,6 +71,49 @@ pub fn start_incremental(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::Close;
     }
     go_on(cx, rows, passed, request.resources.is_empty())
+}
+
+/// On a controller's listener: the answer to an IncrementalAlterConfigs that is about loggers alone. They are each node's own, so it
+/// need not be the active controller.
+pub fn of_controller_loggers<'a>(
+    node: &mut Node,
+    client: &Client,
+    (version, body): (i16, &'a [u8]),
+    effects: &mut Effects,
+) -> Option<incremental::IncrementalAlterConfigsResponse<'a>> {
+    let request =
+        incremental::IncrementalAlterConfigsRequest::decode(&mut Reader::new(body), version).ok()?;
+    let [resource] = &request.resources[..] else { return None };
+    if ResourceKind(resource.resource_type) != ResourceKind::BROKER_LOGGER {
+        return None;
+    }
+    let verdict = Verdict::of(match client.allows_cluster(node, AclOperation::ClusterAction) {
+        true => alter_loggers(
+            node,
+            &resource.resource_name,
+            &changes_of(resource),
+            request.validate_only,
+            effects,
+        ),
+        false => Err((ErrorCode::ClusterAuthorizationFailed, String::new())),
+    });
+    let responses = vec![incremental::AlterConfigsResourceResponse {
+        error_code: verdict.code.code(),
+        error_message: verdict.message.map(Cow::Owned),
+        resource_type: resource.resource_type,
+        resource_name: resource.resource_name.clone(),
+    }];
+    Some(incremental::IncrementalAlterConfigsResponse { responses, ..Default::default() })
+}
+
+fn changes_of<'a>(resource: &'a incremental::AlterConfigsResource<'_>) -> Vec<Change<'a>> {
+    (resource.configs.iter())
+        .map(|config| Change {
+            key: &config.name,
+            op: config.config_operation,
+            value: config.value.as_deref(),
+        })
+        .collect()
 }
 
 /// Starts an AlterConfigs.

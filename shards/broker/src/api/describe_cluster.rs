@@ -33,9 +33,18 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let identity = Arc::clone(&cx.node.identity);
     let listener = Arc::clone(cx.node.listener(cx.client.listener));
     let here = if listener.kind == ListenerKind::Broker { BROKERS } else { CONTROLLERS };
+    if here == CONTROLLERS && !cx.node.image.metadata_version().has_controller_registration() {
+        let error_code = ErrorCode::UnsupportedVersion.code();
+        let text = "Direct-to-controller communication is not supported with the current MetadataVersion.";
+        return cx.answer(DescribeClusterResponse {
+            error_code,
+            error_message: Some(text.into()),
+            ..Default::default()
+        });
+    }
     if here == CONTROLLERS && !cx.client.allows_cluster(cx.node, AclOperation::Alter) {
         let error_code = ErrorCode::ClusterAuthorizationFailed.code();
-        let error_message = Some("Only who may alter the cluster is answer of its controllers.".into());
+        let error_message = Some("Only who may alter the cluster is told of its controllers.".into());
         return cx.answer(DescribeClusterResponse { error_code, error_message, ..Default::default() });
     }
     if let Err(refusal) = check(here, version, request.endpoint_type) {

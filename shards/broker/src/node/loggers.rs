@@ -113,8 +113,8 @@ pub fn set(node: &mut Node, logger: &str, level: Option<u8>, effects: &mut Effec
     node.loggers.set(logger, level);
     effects.push(Effect::LogLevel(node.loggers.most()));
     let quorum = node.identity.quorum().0;
-    for core in (0..=quorum).map(CoreId).filter(|core| *core != node.core).collect::<Vec<_>>() {
-        node.send(core, Mesh::LogLevel { logger, level });
+    for to in (0..=quorum).map(CoreId).filter(|core| *core != node.core) {
+        effects.push(Effect::Mesh { to, message: Mesh::LogLevel { logger, level } });
     }
 }
 

@@ -61,6 +61,7 @@ impl Quorum {
                 client_id: "",
                 throttle_ms: 0,
                 is_own: true,
+                is_forwarded: false,
                 allows: &|_, _, _| true,
             };
             let request = Request::ControllerRegistration(&make(identity));

@@ -83,6 +83,7 @@ impl Quorum {
                 client_id: client.map_or("", |client| &client.id),
                 throttle_ms: client.map_or(0, Client::throttle_ms),
                 is_own: client.is_none(),
+                is_forwarded: !matches!(origin, Origin::Conn { .. }),
                 allows: &allows,
             };
             let event = controller::Event::Request { token: controller::Token(token), caller, request };
@@ -144,6 +145,16 @@ impl Quorum {
         body: &[u8],
         effects: &mut Effects,
     ) -> Option<api::Outcome> {
+        if head.key == ApiKey::IncrementalAlterConfigs {
+            let (node, client) = (&mut self.node, self.connections.client_mut(request.conn)?);
+            if let Some(response) =
+                api::alter_configs::of_controller_loggers(node, client, (head.version, body), effects)
+            {
+                return Some(api::encode(&mut effects.bytes, head, |out, version| {
+                    response.encode(out, version)
+                }));
+            }
+        }
         match table::by(head.key, ListenerKind::Controller) {
             By::Node(serve) => {
                 let active = self.running.as_ref().and_then(|r| r.raft.leader_and_epoch().leader);

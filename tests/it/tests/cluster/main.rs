@@ -1,5 +1,6 @@
 //! Clusters of real processes: their quorum, faults under load, and what an operator does with them.
 
+mod configs;
 mod faults;
 mod load;
 mod network;

@@ -498,6 +498,7 @@ fn a_broker_that_is_gone_for_good_is_taken_out_of_every_partition() {
     s.request(0, Request::UnregisterBroker(&UnregisterBrokerRequest { broker_id: 2 }))
         .request(0, Request::UnregisterBroker(&UnregisterBrokerRequest { broker_id: 2 }))
         .request(0, Request::UnregisterController(&UnregisterControllerRequest { controller_id: 0 }))
+        .request(0, Request::UnregisterController(&UnregisterControllerRequest { controller_id: 1 }))
         .committed()
         .expect(&expect![[r#"
             propose @13
@@ -506,6 +507,7 @@ fn a_broker_that_is_gone_for_good_is_taken_out_of_every_partition() {
             answer 6 ok
             answer 7 102 Broker ID 2 is not currently registered
             answer 8 136 Controller ID 0 is not currently registered.
+            answer 9 42 Controller cannot unregister itself while it is active.
         "#]]);
     s.wait(60_000);
 }

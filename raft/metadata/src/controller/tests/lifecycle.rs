@@ -465,6 +465,7 @@ fn what_waits_to_be_committed_has_a_bound() {
             client_id: "c",
             throttle_ms: 0,
             is_own,
+            is_forwarded: true,
             allows: &|_, _, _| true,
         };
         s.effects.clear();

@@ -138,6 +138,7 @@ impl Script {
             client_id: "c",
             throttle_ms: 0,
             is_own: self.is_own,
+            is_forwarded: true,
             allows: &allows,
         };
         self.event(Event::Request { token: Token(self.tokens), caller, request });

@@ -1,0 +1,56 @@
+//! Configs of a broker that change while it runs, also where its controller is another node, with another file.
+
+use it::cluster::{BROKER, CONTROLLER, Cluster, corelog, eventually};
+use it::folder::Folder;
+use it::node::Node;
+
+#[test]
+fn a_broker_judges_its_own_config_and_one_that_is_cordoned_gets_no_replica() {
+    let cluster = Cluster::up("cordon", &[CONTROLLER, BROKER], &[]);
+    let direct =
+        |args: &str| corelog(&format!("configs --bootstrap-controller {} {args}", cluster[1].controller()));
+    let cordon = format!("--alter --broker 2 --add-config cordoned.log.dirs={}", cluster[2].data().display());
+    cluster.tool("configs", &cordon).expect("it is a log dir of the broker");
+    let mut count = 0;
+    let said = eventually("the controller knows", || {
+        count += 1;
+        cluster.tool("topics", &format!("--create --topic t{count} --replica-assignment 2")).err()
+    });
+    assert!(said.contains("all its log directories are cordoned"), "{said}");
+
+    direct("--alter --broker-logger 1 --add-config kafka=DEBUG").expect("a controller has loggers");
+    assert!(direct("--describe --broker-logger 1").is_ok_and(|said| said.contains(" kafka=DEBUG")));
+}
+
+#[test]
+fn the_log_names_the_setting_that_keeps_groups_waiting_for_more_brokers() {
+    let cluster = Cluster::up("lacking", &[CONTROLLER, BROKER], &[("offsets.topic.replication.factor", "3")]);
+    eventually("it is said", || {
+        assert!(cluster.tool("console-consumer", "--topic t --group g --timeout-ms 200").is_ok());
+        cluster[2].log().contains("setting=offsets.topic.replication.factor").then_some(())
+    });
+}
+
+#[test]
+fn a_throttled_move_between_log_dirs_goes_on_when_the_throttle_is_lifted() {
+    const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
+    let folder = Folder::new("dirs");
+    let dirs = [folder.join("a"), folder.join("b")];
+    let node = Node::up("throttle", &[("log.dirs", &format!("{},{}", dirs[0].display(), dirs[1].display()))]);
+    let tool =
+        |line: &str| corelog(&format!("{line} --bootstrap-server {}", node.address())).expect("it succeeds");
+    tool("topics --create --topic t --partitions 1");
+    tool("producer-perf-test --topic t --num-records 200 --record-size 100000 --throughput -1");
+    tool(&format!("configs --alter --broker 1 --add-config {RATE}=1"));
+    let to = dirs.iter().find(|dir| !dir.join("t-0").exists()).expect("it lies in one");
+    let plan =
+        format!(r#"{{"partitions":[{{"topic":"t","partition":0,"replicas":[1],"log_dirs":[{to:?}]}}]}}"#);
+    let plan = folder.file("plan.json", &plan);
+    tool(&format!("reassign-partitions --execute --reassignment-json-file {}", plan.display()));
+    eventually("the first bytes are copied", || {
+        let said = tool("log-dirs --describe --topic-list t");
+        (said.contains(r#""isFuture":true"#) && !said.contains(r#""size":0"#)).then_some(())
+    });
+    tool(&format!("configs --alter --broker 1 --delete-config {RATE}"));
+    eventually("it has moved", || to.join("t-0").exists().then_some(()));
+}
