@@ -54,18 +54,23 @@ fn drain(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let led = loop {
         let moving = cluster.reassignments(None)?;
         let mut led = partitions(&mut cluster)?;
-        led.retain(|_, partition| partition.leader == broker || partition.replicas.first() == Some(&broker));
         let mut wanted = Assignment::new();
         for (name, partition) in led.iter().filter(|(name, _)| !moving.contains_key(name)) {
-            if let Some(replicas) = drained(partition, broker) {
+            // Where it only follows it goes to the end as well, or it would lead when the next broker stops.
+            let is_ahead = partition.replicas.iter().rev().skip(1).any(|id| *id == broker);
+            if let Some(replicas) =
+                drained(partition, broker).filter(|_| is_ahead || partition.leader == broker)
+            {
                 before.entry(name.clone()).or_insert_with(|| partition.replicas.clone());
                 wanted.insert(name.clone(), replicas);
             }
         }
+        led.retain(|_, partition| partition.leader == broker || partition.replicas.first() == Some(&broker));
         let text = plan::write(&before, &Dirs::new());
         let written = StdDisk.write_atomic(&Path::new(".").join(&file), text.as_bytes());
         written.map_err(|error| Exception::terse(format!("{file}: {error}")))?;
-        if led.values().all(|partition| partition.replicas.len() == 1) || Instant::now() > end {
+        let is_done = wanted.is_empty() && led.values().all(|partition| partition.replicas.len() == 1);
+        if is_done || Instant::now() > end {
             break led;
         }
         reorder(&mut cluster, &wanted)?;
@@ -86,7 +91,9 @@ fn drain(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 }
 
 fn restore(options: &Options, streams: &mut Streams<'_>) -> Outcome {
-    let (mut cluster, broker) = cluster_and_broker(options)?;
+    // The broker may still be starting.
+    options.require(&["bootstrap-server", "broker"])?;
+    let (mut cluster, broker) = (Cluster::of(options)?, options.number("broker")?.unwrap_or(-1));
     let (file, end) = (file(options, broker), deadline(options)?);
     let before = read(&file)?;
     loop {
@@ -96,6 +103,11 @@ fn restore(options: &Options, streams: &mut Streams<'_>) -> Outcome {
             now.get(name).is_some_and(|now| !moving.contains_key(name) && is_owed(now, replicas, broker))
         });
         if wanted.is_empty() {
+            for (name, replicas) in &before {
+                if now.get(name).is_some_and(|now| now.replicas != *replicas) {
+                    writeln!(streams.out, "{} was reassigned meanwhile, and stays as it is.", shown(name))?;
+                }
+            }
             std::fs::remove_file(&file).map_err(|error| Exception::terse(format!("{file}: {error}")))?;
             let count = now.values().filter(|partition| partition.leader == broker).count();
             writeln!(streams.out, "Broker {broker} leads {count} partitions.")?;

@@ -59,7 +59,7 @@ fn under_load_a_broker_is_drained_and_restored_and_a_new_one_is_filled() {
     assert!(
         cluster.tool("cluster drain", &args).expect("it is drained").ends_with("Broker 2 leads nothing.\n")
     );
-    cluster.wait_for("t", "others lead", |partition| partition.leader != 2 && partition.replicas[0] != 2);
+    cluster.wait_for("t", "others lead", |partition| partition.leader != 2 && partition.replicas[2] == 2);
     assert!(cluster[2].stop().success());
     cluster.start([2, 4]);
     cluster.tool("cluster restore", &args).expect("it is restored");
