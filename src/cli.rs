@@ -172,7 +172,7 @@ Reads every batch of the logs in DIR, a log directory or the directory of one pa
 With --takeover: whether a node may start on these log directories, which may be Kafka's, and what that would change. Name all directories of
 log.dirs and metadata.log.dir then. Changes nothing; the node must not run.
 
-Exit code: 0 when all is well, 1 when it cannot be read or a node would not start, 2 when something is damaged.
+Exit code: 0 when all is well, 1 when it cannot be read or a node would not start; without --takeover 2 when something is damaged.
 ";
 
 const STORAGE_USAGE: &str = "\

@@ -76,11 +76,29 @@ impl Settings {
             format!("log.dirs is not set, its default is {}. ", self.config.node.log_dirs.join(","))
         };
         let node = &self.config.node;
-        let quorum = if node.is_controller && node.voters.is_empty() { " --standalone" } else { "" };
-        format!(
-            "{default}Format once, with the log.dirs of the file: corelog storage format{quorum} -t $(corelog storage \
-             random-uuid) -c {file}"
-        )
+        let is_dynamic = node.is_controller && node.voters.is_empty();
+        let (first, later) =
+            if is_dynamic { (" --standalone", " --no-initial-controllers") } else { ("", "") };
+        let begin = format!("corelog storage format{first} -t $(corelog storage random-uuid) -c {file}");
+        let join = format!("corelog storage format{later} -t CLUSTER_ID -c {file}");
+        let is_own = |(host, port): &(String, u16)| {
+            let mut own = node.advertised_controller.iter().chain(&node.listeners);
+            own.any(|at| {
+                i32::from(at.port) == i32::from(*port) && at.host.as_deref().unwrap_or("localhost") == host
+            })
+        };
+        // With an id of its own, a node whose disk was replaced would serve a second, empty cluster.
+        let how = if node.is_controller && node.voters.len() <= 1 && node.bootstrap_servers.iter().all(is_own)
+        {
+            format!(": {begin}")
+        } else if node.is_controller {
+            format!(
+                " and the cluster.id in the other nodes' meta.properties: {join}. Only the first node of a new cluster: {begin}"
+            )
+        } else {
+            format!(" and the cluster.id in the controllers' meta.properties: {join}")
+        };
+        format!("{default}Format once, with the log.dirs of the file{how}")
     }
 
     /// The keys that keep this node from starting, by name and with the reason; the empty list is the good one.

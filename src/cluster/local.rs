@@ -149,6 +149,10 @@ impl Node {
     /// Says so if it has ended.
     fn is_running(&mut self) -> bool {
         let Ok(Some(status)) = self.process.try_wait() else { return true };
+        let log = std::fs::read_to_string(self.folder.join(LOG)).unwrap_or_default();
+        if let Some(line) = log.lines().next_back().filter(|_| status.code().is_some_and(|code| code != 0)) {
+            console::complain(line);
+        }
         let folder = self.folder.display();
         console::complain(&format!(
             "A node has ended ({status}); see {folder}/{LOG}. To start it again: corelog start {folder}/{FILE}"

@@ -49,6 +49,9 @@ fn report(dir: &Path) -> io::Result<(String, u8)> {
         && StdDisk.list(&dir)?.iter().any(|entry| entry.name.ends_with(names::LOG));
     let log_dir = if is_partition { dir.parent().unwrap_or(&dir) } else { &dir };
     let found = open_log_dir(&StdDisk, log_dir)?;
+    if found.partitions.is_empty() && matches!(MetaProperties::read(log_dir), Ok(None)) {
+        return Err(io::Error::other("neither meta.properties nor partitions: it is no log directory"));
+    }
     let image = shards::examine::image(&StdDisk, log_dir);
     let mut out = String::new();
     if LogDirs::is_in_use(log_dir) {
@@ -72,6 +75,8 @@ struct Look {
     /// What a start after a clean stop would find wrong beside the records; nothing where there was none, since indexes are made anew then.
     sidecars: OpenReport,
     whole: OpenReport,
+    /// See [`quorum_faults`].
+    of_quorum: Vec<String>,
 }
 
 impl Look {
@@ -96,12 +101,12 @@ impl Look {
             false => open_log(&Overlay::default(), &partition.path, &rules(true))?.1,
         };
         let (loaded, whole) = open_log(&Overlay::default(), &partition.path, &rules(false))?;
-        Ok(Self { loaded, sidecars, whole })
+        Ok(Self { loaded, sidecars, whole, of_quorum: quorum_faults(partition) })
     }
 
     /// What is wrong, a sentence for each.
     fn faults(&self) -> Vec<String> {
-        let mut faults: Vec<String> = Vec::new();
+        let mut faults = self.of_quorum.clone();
         for hole in &self.loaded.holes {
             let file = names::segment_file(hole.segment, names::LOG);
             faults.push(format!(
@@ -129,6 +134,23 @@ impl Look {
         }
         faults
     }
+}
+
+/// What is wrong with the files that only the metadata log has.
+fn quorum_faults(partition: &PartitionDir) -> Vec<String> {
+    if partition.name.topic != names::METADATA_TOPIC {
+        return Vec::new();
+    }
+    let mut faults = Vec::new();
+    for name in StdDisk.list(&partition.path).unwrap_or_default().into_iter().map(|entry| entry.name) {
+        let bytes = || std::fs::read(partition.path.join(&name)).unwrap_or_default();
+        if name == "quorum-state" && raft::quorum_state::read(&bytes()).is_err() {
+            faults.push(format!("{name} cannot be read"));
+        } else if name.ends_with(raft::snapshot::SUFFIX) && raft::snapshot::read(&bytes()).is_err() {
+            faults.push(format!("the snapshot {name} is damaged"));
+        }
+    }
+    faults
 }
 
 /// Whether compaction may have left offsets out: the cleaner has been there, or the topic's policy sends it there. What `server.properties`

@@ -4,7 +4,7 @@
 //! imply; `corelog config check` has its say on the others.
 
 use super::overlay::{Change, Overlay};
-use super::{may_have_gaps, of};
+use super::{may_have_gaps, of, quorum_faults};
 use crate::log_dirs::LogDirs;
 use crate::meta_properties::MetaProperties;
 use crate::settings;
@@ -192,6 +192,9 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
     let (mut whole, mut leftovers) = (0, 0);
     for partition in &found.partitions {
         let name = &partition.name;
+        for fault in quorum_faults(partition) {
+            say(partition, fault + "; a start does without it");
+        }
         match name.kind {
             DirKind::Delete => {
                 say(partition, "deleted by Kafka already, is removed".to_owned());
@@ -250,7 +253,7 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
         }
     }
     let how = match found.clean_shutdown {
-        Some(_) => "after a clean stop: only looked at",
+        Some(_) => "after a clean stop: only looked at; without --takeover every batch is read",
         None => "after a kill: read again from their recovery points on",
     };
     if whole > 0 {

@@ -247,6 +247,19 @@ fn inspect(args: &[&Path]) -> (i32, String) {
     (output.status.code().expect("no signal"), text)
 }
 
+#[test]
+fn inspect_names_damaged_files_of_the_quorum_and_refuses_what_is_no_log_dir() {
+    let node = unpacked("static-clean");
+    let data = node.folder().join("data");
+    let names = ["quorum-state", "00000000000000000001-0000000001.checkpoint"];
+    for name in names {
+        std::fs::write(data.join("__cluster_metadata-0").join(name), "garbage").expect("it can be written");
+    }
+    let (code, text) = inspect(&[&data]);
+    assert!(code == 2 && names.iter().all(|name| text.contains(name)), "{text}");
+    assert_eq!(inspect(&[node.folder().path()]).0, 1);
+}
+
 /// A start would end there too: it applies what lies behind the newest snapshot.
 #[test]
 fn a_metadata_log_with_a_record_that_does_not_fit_is_refused_before_a_start() {

@@ -79,6 +79,7 @@ fn what_is_not_formatted_is_named_with_the_command_that_formats_it() {
     for words in [
         "No readable meta.properties files found. empty is not formatted, missing does not exist.",
         "corelog storage format --standalone -t $(corelog storage random-uuid) -c f.properties",
+        "corelog storage format --no-initial-controllers -t CLUSTER_ID -c f.properties",
     ] {
         assert!(said.contains(words), "{said}");
     }
