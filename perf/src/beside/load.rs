@@ -226,7 +226,7 @@ pub fn run_between(load: &Beside, edge: &mut dyn FnMut(bool)) -> io::Result<Seen
     let begin = clock::now();
     let (from, end) = (begin + load.time.0, begin + load.time.0 + load.time.1);
     let read_pace = Pace { begin, rate: load.readers.as_ref().and_then(|readers| readers.pace) };
-    let fill_pace = Pace { begin, rate: load.filler.as_ref().and_then(|filler| filler.1) };
+    let fill_pace = Pace { begin: from, rate: load.filler.as_ref().and_then(|filler| filler.1) };
     let watch = Watch::start(&[SERVER_CPU, GENERATOR_CPU]);
     let mut small_times: Vec<Range<u64>> = Vec::new();
     let (mut due, mut sent) = (0_u64, 0_i32);
@@ -251,7 +251,7 @@ pub fn run_between(load: &Beside, edge: &mut dyn FnMut(bool)) -> io::Result<Seen
             due += 1;
             at = begin + (due as f64 * SECOND as f64 / load.rate) as u64;
         }
-        if let Some(pipe) = &mut filler {
+        if let Some(pipe) = filler.as_mut().filter(|_| is_counting) {
             while fill_pace.allows(now, filled)
                 && let Some(slot) = pipe.queue()
             {

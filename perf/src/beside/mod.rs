@@ -110,8 +110,8 @@ pub struct Pace {
 
 const RATE: f64 = 1000.0;
 const PARTITIONS: i32 = 4;
-/// So much of a segment is full when a producer begins to fill it: it rolls soon.
-const FILLED_SIZE: usize = 900 << 20;
+/// So much of a segment is full when a producer begins to fill it: it rolls early in the time that counts.
+const FILLED_SIZE: usize = 1020 << 20;
 /// What may be wanted of memory above idle.
 const MEMORY_KIB_MAX: u64 = 128 << 10;
 
@@ -247,6 +247,14 @@ fn one_case(
         time: (counted / 4, counted),
     };
     let outcome = measured(running, |edge| load::run_between(&load, edge));
+    if let Some((topic, _)) = &load.filler {
+        let files = fs::read_dir(dir.join("data").join(format!("{}-0", topic.name)))?.flatten();
+        let has_rolled =
+            files.filter(|file| file.file_name().to_string_lossy().ends_with(".log")).count() > 1;
+        if !has_rolled && outcome.is_ok() {
+            return Err(io::Error::other("no segment was rolled: take more --seconds"));
+        }
+    }
     // Or the next rounds find no room, and whoever is measured next removes this.
     for topic in [Some(&load.small.0), load.filler.as_ref().map(|(topic, _)| topic)].into_iter().flatten() {
         connection.delete_topic(&topic.name).map_err(io::Error::other)?;
@@ -382,7 +390,7 @@ impl report::Report for Report {
         writeln!(
             out,
             "{RATE:.0} produces a second over {PARTITIONS} connections, medians of {} rounds of {} s; four readers of cold segments in \
-             answers of 1 MiB. Server on CPU 0, generator on CPU 1. Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP}, \
+             answers of 1 MiB. A segment that rolls is of 1 GiB, of which all but 4 MiB are on the disk when the time begins. Server on CPU 0, generator on CPU 1. Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP}, \
              `{KAFKA_OPTIONS}`, warmed up) goes first in each case; Corelog's filler is held to Kafka's rate, and so are its readers \
              where latencies are taken; their speed is that when nobody holds them. Of both servers, produces that were under way while the host \
              had taken a CPU away for 3 ms and more are left out of this table; in the one below they are counted.\n",
