@@ -3,10 +3,14 @@
 //! `results/kafka-tests.txt` has the newest result of every test, one a line. A run puts what it has run in its place there, and
 //! writes `docs/compatibility.md` and its line in the README anew from all of them. What fails has to stand in `kafka-tests.txt`
 //! with the reason, or it fails the run.
+//!
+//! There one node stands for every cluster. With the word of a [`Shape`] in front, a test gets the nodes that it wants; those results have
+//! files of their own, and are summed up in `docs/compatibility-cluster.md`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::fs;
+use std::path::PathBuf;
 use std::process::Command;
 
 use it::binary;
@@ -30,9 +34,32 @@ const GROUPS: [&str; 11] = [
     "@tools",
 ];
 const PAGE: &str = "../../docs/compatibility.md";
+const CLUSTER_PAGE: &str = "../../docs/compatibility-cluster.md";
 const README: &str = "../../README.md";
 /// How the README's line begins.
 const SUMMARY: &str = "Of Kafka's own integration tests";
+
+/// Whose nodes a test gets, each a process.
+struct Shape {
+    word: &'static str,
+    title: &'static str,
+    /// Of brokers and of controllers, whether they are Kafka's. A node with both roles counts as a broker.
+    are_kafkas: [bool; 2],
+}
+
+const SHAPES: [Shape; 3] = [
+    Shape { word: "own", title: "Corelog's brokers and controllers", are_kafkas: [false, false] },
+    Shape {
+        word: "kafka-controllers",
+        title: "Corelog's brokers under Kafka's controllers",
+        are_kafkas: [false, true],
+    },
+    Shape {
+        word: "kafka-brokers",
+        title: "Kafka's brokers under Corelog's controllers",
+        are_kafkas: [true, false],
+    },
+];
 
 /// How one test went.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -52,14 +79,17 @@ type Results = BTreeMap<(String, String, String), Outcome>;
 /// reason that is known.
 pub fn run(only: &[&str]) -> u32 {
     let mut report = Report::new("kafka-tests");
-    let wanted = if only.is_empty() { &GROUPS[..] } else { only };
+    let shape = SHAPES.iter().find(|shape| only.first() == Some(&shape.word));
+    let all: Vec<&str> = GROUPS.into_iter().chain(shape.map(|_| "@cluster")).collect();
+    let only = &only[usize::from(shape.is_some())..];
+    let wanted = if only.is_empty() { &all[..] } else { only };
     report.check(&wanted.join(" "), || {
         let groups = groups()?;
-        let path = here().join("results/kafka-tests.txt");
+        let path = results_file(shape);
         let mut results = parse(&fs::read_to_string(&path).unwrap_or_default(), &groups);
         let printed = match wanted {
             ["of", file] => fs::read_to_string(file).map_err(|e| e.to_string())?,
-            _ => harness(wanted)?,
+            _ => harness(shape, wanted)?,
         };
         let fresh = parse(&printed, &groups);
         let known = known()?;
@@ -73,18 +103,33 @@ pub fn run(only: &[&str]) -> u32 {
         results.extend(fresh);
         let write = |path, text: String| fs::write(path, text).map_err(|e| e.to_string());
         write(path, list(&results))?;
-        write(here().join(PAGE), page(&results, &known))?;
-        let readme = fs::read_to_string(here().join(README)).map_err(|e| e.to_string())?;
-        write(here().join(README), with_summary(&readme, &summary(&results)))?;
+        if shape.is_some() {
+            write(here().join(CLUSTER_PAGE), cluster_page(&groups, &known))?;
+        } else {
+            write(here().join(PAGE), page(&results, &known))?;
+            let readme = fs::read_to_string(here().join(README)).map_err(|e| e.to_string())?;
+            write(here().join(README), with_summary(&readme, &summary(&results)))?;
+        }
         if unknown.is_empty() { Ok(remark) } else { Err(format!("{remark}\n{}", unknown.join("\n"))) }
     });
     report.close()
 }
 
+fn results_file(shape: Option<&Shape>) -> PathBuf {
+    here().join(format!(
+        "results/kafka-tests{}.txt",
+        shape.map_or(String::new(), |shape| format!("-{}", shape.word))
+    ))
+}
+
 /// What the harness prints of the tests.
-fn harness(wanted: &[&str]) -> Result<String, String> {
+fn harness(shape: Option<&Shape>, wanted: &[&str]) -> Result<String, String> {
+    let are_kafkas = shape.map_or([false; 2], |shape| shape.are_kafkas);
+    let [brokers, controllers] = are_kafkas.map(|is_kafka| if is_kafka { "kafka".into() } else { binary() });
     let output = Command::new(here().join("peer/kafka-tests/run"))
-        .arg(binary())
+        .arg(brokers)
+        .env("CONTROLLERS", controllers)
+        .env("SHAPE", if shape.is_some() { "own" } else { "one" })
         .args(wanted)
         .envs([("LIMIT", "90"), ("BRIEF", "1")])
         .output()
@@ -183,6 +228,36 @@ fn with_summary(readme: &str, summary: &str) -> String {
     readme.lines().map(|text| line(text) + "\n").collect()
 }
 
+fn cluster_page(groups: &BTreeMap<String, String>, known: &[(String, String)]) -> String {
+    let mut text = "# Kafka's own tests on clusters\n\nAs in [compatibility.md](compatibility.md), but each test has the nodes that it wants. \
+        Written by `compat kafka-tests SHAPE`. Only what was run is counted; every test is named in `tests/compat/results`. \
+        *Looks inside* includes what fails on one node of Kafka too: that was not tried on a cluster of Kafka's.\n"
+        .to_owned();
+    for shape in &SHAPES {
+        let results = parse(&fs::read_to_string(results_file(Some(shape))).unwrap_or_default(), groups);
+        text += &format!("\n## {} (`{}`)\n\n", shape.title, shape.word);
+        text +=
+            "| Group | classes run | passes | fails | looks inside | left out |\n|---|---|---|---|---|---|\n";
+        let results: Vec<_> = results.iter().collect();
+        for tests in results.chunk_by(|(a, _), (b, _)| a.0 == b.0) {
+            let group = &tests[0].0.0;
+            let run = tests.chunk_by(|(a, _), (b, _)| a.1 == b.1).count();
+            let all = groups.values().filter(|of| *of == group).count();
+            let [passed, failed, inside, skipped] = count(tests.iter().map(|(_, outcome)| *outcome));
+            text += &format!("| {group} | {run} of {all} | {passed} | {failed} | {inside} | {skipped} |\n");
+        }
+        let mut failures: BTreeMap<(&str, &str), usize> = BTreeMap::new();
+        for (place, outcome) in results.iter().filter(|(_, outcome)| outcome.word == "FAIL") {
+            *failures
+                .entry((short(&place.1), reason(known, place).unwrap_or(&outcome.reason)))
+                .or_default() += 1;
+        }
+        text += "\n";
+        text.extend(failures.iter().map(|((class, why), count)| format!("- {count} of `{class}`: {why}\n")));
+    }
+    text
+}
+
 fn page(results: &Results, known: &[(String, String)]) -> String {
     let mut text = format!("# Compatibility\n\n{}", programs::section());
     text.push_str(
@@ -193,6 +268,7 @@ fn page(results: &Results, known: &[(String, String)]) -> String {
          - **fails**: passes on Apache Kafka and not here, with the reason.\n\
          - **looks inside**: wants an object of Kafka's own JVM, or fails on an Apache Kafka that runs outside the test as well.\n\
          - **left out**: needs several nodes, or leaves itself out.\n\n\
+         One node stands for every cluster here. With several: [compatibility-cluster.md](compatibility-cluster.md).\n\n\
          | Group | passes | fails | looks inside | left out |\n|---|---|---|---|---|\n",
     );
     let mut by_group: BTreeMap<&str, Classes<'_>> = BTreeMap::new();

@@ -12,7 +12,7 @@
 //!   compat books    the same with books of every record, on either side killed in the middle of writing; part of `exchange`
 //!   compat rounds   the same under a workload by seed, stopped or killed, with Kafka 4.4, 4.0, 3.9 and 3.6; part of `exchange --full`
 //!   compat untouched ACLs, SCRAM credentials, tokens and share groups go back to Kafka as they were; part of `exchange --full`
-//!   compat kafka-tests Kafka's own integration tests; writes docs/compatibility.md
+//!   compat kafka-tests Kafka's own integration tests; writes docs/compatibility.md. With `own`, `kafka-controllers` or `kafka-brokers` on clusters
 //!   compat tools    Kafka's console tools, line by line what they print against Apache Kafka 4.4.0
 //!   compat transactions histories of transactions while the node is killed; `transactions kafka` tries it on Apache Kafka
 //!   compat programs programs that people run on Kafka, some while the node is killed; `programs kafka` tries them there
