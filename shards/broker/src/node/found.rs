@@ -32,7 +32,7 @@ pub struct FoundDir {
     /// The topic it says it is of; none if it says nothing that can be read.
     pub topic: Option<Uuid>,
     /// It says nothing and holds nothing, as a crash leaves one that was being made. Any other of its name goes before it.
-    is_blank: bool,
+    pub is_blank: bool,
 }
 
 impl FoundDir {

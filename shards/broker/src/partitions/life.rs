@@ -271,9 +271,14 @@ impl Partitions {
             }
             Life::Waiting | Life::Offline => {
                 // What an earlier run has left of it goes; this one has not begun it.
-                let own = entry.found.filter(|copy| copy.may_be_of(key.topic));
+                let own = entry.found.filter(|copy| copy.may_be_of(key.topic) && !copy.is_blank);
                 let Some(place) = own.map(|copy| copy.dir) else {
-                    self.entries.remove(&key);
+                    // It was to give way when the log is opened, and would keep the name from the next topic.
+                    if let Some(Entry { topic, found: Some(copy), life: Life::Waiting, .. }) =
+                        self.entries.remove(&key)
+                    {
+                        self.clear_stray(node, &topic, key.partition, copy, effects);
+                    }
                     return;
                 };
                 self.identity.dirs[usize::from(place)]

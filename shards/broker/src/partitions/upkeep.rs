@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use metadata::topics::Topic;
-use protocol::{Mono, Now};
+use protocol::{Mono, Now, PartitionIndex};
 use storage::jobs::{dir, perform};
 use storage::names::{self, DirKind, DirName};
 use storage::work::{DeleteSegments, Work};
@@ -22,6 +22,7 @@ use crate::done::Done;
 use crate::effect::{Effects, Lane, Level, io_result};
 use crate::event::{IoResult, Issuer};
 use crate::mesh::{Mesh, PartitionKey};
+use crate::node::found::FoundDir;
 use crate::node::{Identity, Node};
 use crate::timer::Due;
 
@@ -406,17 +407,7 @@ impl Partitions {
             if placed.is_some_and(is_opened) || topic == names::METADATA_TOPIC {
                 continue;
             }
-            let name = DirName::current(topic, index);
-            let what = "no metadata for this directory; set aside";
-            effects.log(Level::Warn, what, vec![("partition", name.clone())]);
-            let path = identity.dirs[usize::from(copy.dir)].path.join(name);
-            let stray = DirName::marked(topic, index, self.random(), DirKind::Stray);
-            self.strays_under_way += 1;
-            let set_aside = move |disk: &dyn Disk| dir::rename_partition(disk, &path, &stray).map(drop);
-            effects.job(Lane::File, move |disk| Done::SetAside(io_result(set_aside(disk))));
-            let mut entries = Entries::of(copy.dir);
-            entries.remove(&Arc::from(topic), index);
-            node.send(self.identity.dir_owner(copy.dir), Mesh::Checkpoint(Box::new(entries)));
+            self.clear_stray(node, topic, index, copy, effects);
         }
         for (topic, index, (place, name)) in identity.found.futures() {
             let is_placed = node.image.partition(topic, index);
@@ -431,6 +422,32 @@ impl Partitions {
                 effects.job(Lane::File, move |disk| Done::SetAside(io_result(set_aside(disk))));
             }
         }
+    }
+
+    /// Sets a directory aside that was there at the start.
+    pub(super) fn clear_stray(
+        &mut self,
+        node: &mut Node,
+        topic: &str,
+        index: PartitionIndex,
+        copy: FoundDir,
+        effects: &mut Effects,
+    ) {
+        let name = DirName::current(topic, index);
+        let what = "no metadata for this directory; set aside";
+        effects.log(Level::Warn, what, vec![("partition", name.clone())]);
+        let path = self.identity.dirs[usize::from(copy.dir)].path.join(name);
+        let stray = DirName::marked(topic, index, self.random(), DirKind::Stray);
+        self.strays_under_way += 1;
+        let set_aside = move |disk: &dyn Disk| match dir::topic_of(disk, &path) {
+            // It has given way already, and a newer topic has the name.
+            Ok(says) if copy.topic.is_some() && says != copy.topic => Ok(()),
+            _ => dir::rename_partition(disk, &path, &stray).map(drop),
+        };
+        effects.job(Lane::File, move |disk| Done::SetAside(io_result(set_aside(disk))));
+        let mut entries = Entries::of(copy.dir);
+        entries.remove(&Arc::from(topic), index);
+        node.send(self.identity.dir_owner(copy.dir), Mesh::Checkpoint(Box::new(entries)));
     }
 
     /// A directory without metadata has its stray name.

@@ -1,8 +1,11 @@
 //! A start on logs that an earlier run has left.
 
+use metadata::records::Record;
 use sim::faults::Kind;
 use sim::rig::Rig;
+use sim::rig::records::uuid;
 use storage::Disk;
+use storage::jobs::dir::write_partition_metadata;
 
 use crate::upkeep::{code, produce, produce_number};
 
@@ -38,6 +41,29 @@ fn a_directory_that_was_only_begun_is_no_second_copy() {
     rig.produce("t", 0, 1_700_000_000_000);
     assert_eq!(rig.read("t-0/00000000000000000000.log").map(|now| now.len()), Some(2 * records.len()));
     assert!(rig.names("/d1").iter().any(|name| name.starts_with("t-0.") && name.ends_with("-stray")));
+}
+
+/// More logs than are opened at once, whose directories are of an earlier topic or were only begun.
+#[test]
+fn a_topic_that_is_deleted_before_its_logs_are_opened_leaves_its_name_free() {
+    let mut rig = Rig::shards(&[]);
+    rig.topic("t", 1, 40);
+    rig.close();
+    for partition in 0..40 {
+        let dir = rig.path(&format!("t-{partition}"));
+        rig.disk().remove_dir_all(&dir).unwrap();
+        rig.disk().create_dir(&dir).unwrap();
+        if partition % 2 == 0 {
+            write_partition_metadata(rig.disk(), &dir, protocol::Uuid([0xee; 16])).unwrap();
+        }
+    }
+    rig.hold().jobs = true;
+    rig.restart();
+    rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
+    rig.run_jobs();
+    assert!(rig.lines("no metadata for this directory") > 1);
+    rig.topic("t", 2, 40);
+    (0..40).for_each(|partition| rig.produce("t", partition, 1_700_000_000_000));
 }
 
 #[test]
