@@ -25,6 +25,9 @@ use crate::effect::{Effects, Level};
 use crate::mesh::PartitionKey;
 use crate::node::Node;
 
+/// No log reaches it. A fetch from here acknowledges nothing, and is told where the epoch ends that it names.
+const BEYOND: Offset = Offset(1 << 62);
+
 /// What a follower knows within one leader epoch.
 #[derive(Default)]
 pub(super) struct Following {
@@ -39,8 +42,11 @@ pub(super) struct Following {
     pub may_have_joined: bool,
     /// It has fetched from this hole since it was out of sync: if it has joined by that, nothing behind is counted on.
     pub spare_from: Option<Offset>,
-    /// From that hole up to here the leader has shown its records. Below its high watermark, so that a fetch from here joins no ISR.
+    /// From that hole up to here the leader has shown its records. Below its high watermark or its epoch's start, so that a fetch from
+    /// here joins no ISR.
     pub shown_end: Option<Offset>,
+    /// Where the leader's epoch begins; asked only for a hole. All before may be committed, though a new leader does not know yet.
+    pub epoch_start: Option<Offset>,
 }
 
 /// What a fetch says of a follower's log.
@@ -104,7 +110,8 @@ impl Partitions {
         let is_in_sync = partition.isr.members.contains(&node.identity.id);
         if partition.is_throttled
             && !is_in_sync
-            && partition.log.end() < partition.following.leader_hw
+            && (partition.log.end() < partition.following.leader_hw
+                || partition.following.shown_end.is_some())
             && let wait_ms @ 1.. = self.throttles.wait_ms(now.mono, Side::Follower)
         {
             return Readiness::Throttled(wait_ms);
@@ -137,6 +144,11 @@ impl Partitions {
         effects: &mut Effects,
     ) -> Result<(), Setback> {
         let partition = self.still_at(node, key, asked)?;
+        if asked.offset == BEYOND {
+            partition.following.epoch_start = Some(Offset(row.diverging_epoch.end_offset));
+            self.stirred.push(key);
+            return Ok(());
+        }
         if row.diverging_epoch.epoch >= 0 {
             let theirs = Offset(row.diverging_epoch.end_offset);
             let own = partition.log.end_offset_for_epoch(LeaderEpoch(row.diverging_epoch.epoch));
@@ -206,7 +218,12 @@ impl Partitions {
         end: Offset,
         effects: &mut Effects,
     ) -> Result<(), Setback> {
-        self.still_at(node, key, asked)?;
+        let partition = self.still_at(node, key, asked)?;
+        if asked.offset == BEYOND {
+            // The leader knows no epochs.
+            partition.following.epoch_start = Some(Offset::NONE);
+            return Err(Setback::Retry);
+        }
         if end >= asked.offset {
             return Err(Setback::Retry);
         }
@@ -293,6 +310,16 @@ impl Partition {
         }
         let log_start = self.log.log_start();
         let hole = self.hole_to_fill(node);
+        if hole.is_some() && self.following.epoch_start.is_none() && leader_epoch.0 > 0 {
+            let (offset, last_epoch) = (BEYOND, LeaderEpoch(leader_epoch.0 - 1));
+            return Readiness::Ready(Position {
+                leader_epoch,
+                offset,
+                last_epoch,
+                log_start,
+                hw: Offset::NONE,
+            });
+        }
         // Who knows no high watermark is not parked.
         let (offset, hw) =
             hole.map_or((self.log.end(), self.hw()), |hole| (self.shown_end(hole), Offset::NONE));

@@ -54,11 +54,12 @@ impl Partitions {
         if partition.is_throttled {
             self.throttles.record(now.mono, Side::Follower, records.len() as u64);
         }
-        let (from, committed_end) =
-            (partition.shown_end(hole), partition.log.end().min(Offset(row.high_watermark)));
+        let leaders_end = Offset(row.high_watermark).max(partition.following.epoch_start.unwrap_or_default());
+        let (from, committed_end) = (partition.shown_end(hole), partition.log.end().min(leaders_end));
         match partition.compare(hole, records) {
             Shown::Lacks(offset) => {
-                partition.following.holes_from = hole.end.max(offset);
+                (partition.following.holes_from, partition.following.shown_end) =
+                    (hole.end.max(offset), None);
                 let mut fields = damaged(partition, &hole);
                 fields.push(("leader_lacks", offset.0.to_string()));
                 effects.log(Level::Error, "damage is not repaired: the leader's log is damaged too", fields);

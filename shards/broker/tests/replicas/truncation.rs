@@ -211,12 +211,15 @@ fn a_hole_is_fetched_again_only_if_the_leader_has_all_behind_it() {
         let mut pair = Pair::new(&[("replica.fetch.max.bytes", fetch_bytes)]);
         write(&mut pair.one, "a b c d e f");
         pair.pass(0);
+        // So a leader that was killed stays at the high watermark of its checkpoint.
+        pair.apply(&[set("min.insync.replicas", "2")]);
         pair.elect(1, 6);
         damage(&pair.two);
         if is_leader_damaged {
             damage_at(&pair.one, 4);
             pair.one.restart_after(Crash::Process);
             pair.one.join();
+            assert_eq!(row(&mut pair.one, &fetch(0)).high_watermark, 0);
         }
         let expected = log(if is_leader_damaged { &pair.two } else { &pair.one });
         pair.restart_two(Crash::Process);
