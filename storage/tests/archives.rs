@@ -513,3 +513,23 @@ fn a_log_dir_shows_its_identity_partitions_and_checkpoints() {
     read_full(&*file, &mut text, 0).unwrap();
     assert_eq!(meta.encode(Timestamp(1_795_967_973_000)), text);
 }
+
+#[test]
+fn a_read_from_a_gap_does_not_pass_the_damage_behind_it() {
+    let (disk, dir) = (MemDisk::default(), Path::new("/t-0"));
+    disk.create_dir(dir).unwrap();
+    for base in [0_i64, 10] {
+        let at = |offset: i64| [&offset.to_be_bytes()[..], &support::batch(1, 50, 1)[8..]].concat();
+        let mut bytes = [at(base), at(base + 1)].concat();
+        bytes[80] ^= u8::from(base == 10);
+        disk.write_atomic(&dir.join(format!("{base:020}.log")), &bytes).unwrap();
+    }
+    let config = storage::LogConfig { has_gaps: true, ..Default::default() };
+    let rules = OpenRules { holes_above_recovery_point: true, ..support::options(&config, false, Offset(0)) };
+    let mut log = log_of(open_log(&disk, dir, &rules).unwrap().0, &config);
+    let is_read =
+        [5, 2, 1, 10, 11].map(|offset| support::read(&mut log, &disk, Offset(offset), 1000, true).is_ok());
+    assert_eq!(is_read, [false, false, true, false, true]);
+    // Coordinators and followers go by these.
+    assert_eq!(log.holes().iter().map(|hole| (hole.from.0, hole.end.0)).collect::<Vec<_>>(), [(2, 11)]);
+}

@@ -113,6 +113,7 @@ impl Log {
                 Position::NextSegment if at + 1 < self.segments.len() => at += 1,
                 Position::NextSegment => return Ok(Located::Empty),
                 Position::Damaged => return Err(ReadError::Damaged),
+                Position::Unknown if self.widen_hole(at, offset) => return Err(ReadError::Damaged),
                 Position::Unknown => {
                     return Ok(self.look_up(at, offset));
                 }
@@ -316,6 +317,15 @@ impl Log {
         let in_segment = self.recent.partition_point(|batch| batch.base < range.segment.base);
         let behind = self.recent.iter().skip(in_segment).find(|batch| u64::from(batch.position) >= end);
         behind.map_or(bound, |batch| batch.base.min(bound))
+    }
+
+    /// A read has come from a gap, which compaction has left, to this segment. If that begins with a hole, the gap is part of it from now on:
+    /// nobody is led past it unawares. Answers whether it does.
+    #[cold]
+    fn widen_hole(&mut self, at: usize, offset: Offset) -> bool {
+        let base = self.segments[at].base;
+        let is_next = |hole: &&mut Hole| hole.segment == base && hole.position == 0 && offset < hole.from;
+        self.holes.iter_mut().find(is_next).map(|hole| hole.from = offset).is_some()
     }
 
     fn hole_at(&self, offset: Offset) -> Option<&Hole> {
