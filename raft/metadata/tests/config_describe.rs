@@ -246,6 +246,11 @@ fn what_is_stored_but_cannot_hold_is_left_out() {
     assert!(layers.ignored.is_some());
     assert_eq!(layers.settings.read::<i32>("num.io.threads"), 9);
     assert_eq!(layers.settings.read::<Option<i64>>("log.retention.ms"), None);
+    // Nor does it take the rest of its layer along.
+    let both = set("log.retention.ms", "-1").into_iter().chain(set("max.connections.per.ip", "0")).collect();
+    let layers = Layers::resolve(&file, &both, &Props::new());
+    assert!(layers.ignored.is_some());
+    assert_eq!(layers.settings.read::<Option<i64>>("log.retention.ms"), Some(-1));
 }
 
 #[test]

@@ -39,30 +39,28 @@ pub struct Layers {
     pub originals: Props,
     pub settings: Settings,
     pub node: NodeConfig,
-    /// Why what was set at run time was left out of `settings`, if it was.
+    /// Why something that was set at run time was left out of `settings`, if it was.
     pub ignored: Option<ConfigError>,
 }
 
 impl Layers {
-    /// Resolves the layers. What cannot be combined is left out: first this broker's own, then the cluster's default too.
+    /// Resolves the layers. Keys that cannot be combined with the rest are left out, and no others: retention must not fall back to the
+    /// file's because a limit of connections is wrong.
     pub fn resolve(file: &StaticConfig, cluster: &Props, broker: &Props) -> Layers {
         let cluster = applicable(cluster, Scope::Cluster);
         let broker = applicable(broker, Scope::Broker);
-        let none = Props::new();
+        let attempt = |cluster: &Props, broker: &Props| {
+            combine(file, cluster, broker)
+                .and_then(|combined| keeps_advertised(file, &combined.2).map(|()| combined))
+        };
         let mut ignored = None;
-        let mut resolved = None;
-        for (cluster, broker) in [(&cluster, &broker), (&cluster, &none), (&none, &none)] {
-            let combined = combine(file, cluster, broker);
-            match combined.and_then(|combined| keeps_advertised(file, &combined.2).map(|()| combined)) {
-                Ok(combined) => {
-                    resolved = Some(combined);
-                    break;
-                }
-                Err(error) => ignored = ignored.or(Some(error)),
-            }
-        }
+        let resolved = attempt(&cluster, &broker).or_else(|error| {
+            ignored = Some(error);
+            let cluster = fitting(&cluster, |part| attempt(part, &Props::new()).is_ok());
+            attempt(&cluster, &fitting(&broker, |part| attempt(&cluster, part).is_ok()))
+        });
         let (originals, settings, node) = resolved
-            .unwrap_or_else(|| (file.originals().clone(), file.settings().clone(), file.node.clone()));
+            .unwrap_or_else(|_| (file.originals().clone(), file.settings().clone(), file.node.clone()));
         Layers { cluster, broker, originals, settings, node, ignored }
     }
 }
@@ -87,6 +85,21 @@ impl Layers {
         }
         refused
     }
+}
+
+/// The whole layer if it fits, or else those of its keys that do. Only keys of the table are tried: of others there may be any number.
+fn fitting(layer: &Props, fits: impl Fn(&Props) -> bool) -> Props {
+    if fits(layer) {
+        return layer.clone();
+    }
+    let mut part = Props::new();
+    // Twice, since a key may need one that comes behind it.
+    for (name, text) in layer.iter().chain(layer).filter(|(name, _)| keys::BROKER.get(name).is_some()) {
+        if part.insert(name.clone(), text.clone()).is_none() && !fits(&part) {
+            part.remove(name);
+        }
+    }
+    part
 }
 
 /// A listener of which clients are told stays open. One that the file has since got would be missing among those that were set at run

@@ -24,6 +24,7 @@ use std::sync::Arc;
 
 /// The key whose changes end eligible leadership: replicas counted as eligible under another minimum.
 pub(super) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
+const CORDONED: &str = "cordoned.log.dirs";
 
 impl From<ConfigError> for Refusal {
     fn from(error: ConfigError) -> Self {
@@ -181,7 +182,7 @@ impl Turn<'_> {
             }
             ResourceKind::BROKER => {
                 allowed(cluster.0, cluster.1, cluster.2)?;
-                let writes = self.alter_broker(name, existing, changes)?;
+                let writes = self.alter_broker(caller, name, existing, changes)?;
                 self.check_cordoned(caller, existing, &writes)?;
                 writes
             }
@@ -210,6 +211,7 @@ impl Turn<'_> {
 
     fn alter_broker(
         &self,
+        caller: &Caller<'_>,
         name: &str,
         existing: &ConfigMap,
         changes: Changes<'_>,
@@ -217,7 +219,10 @@ impl Turn<'_> {
         let invalid = |text: &'static str| Refusal::new(ErrorCode::InvalidRequest, text);
         let (file, layers) = (&self.settings.file, &self.active.layers);
         let elr = self.state().features.elr_enabled();
-        let alter = |scope, has_file| match has_file {
+        // What no broker has judged is judged by this node's file, but for log dirs: those have a rule of their own.
+        let is_judged = caller.is_forwarded
+            || matches!(changes, Changes::Incremental([only]) if only.key == CORDONED && !name.is_empty());
+        let alter = |scope, has_file: bool| match has_file || !is_judged {
             true => alter::alter_broker(file, layers, elr, scope, existing, changes),
             false => alter::alter_other_broker(elr, scope, existing, changes),
         };
@@ -249,7 +254,7 @@ impl Turn<'_> {
         existing: &ConfigMap,
         writes: &Writes,
     ) -> Result<(), Refusal> {
-        let Some((key, value)) = writes.iter().find(|(key, _)| key == "cordoned.log.dirs") else {
+        let Some((key, value)) = writes.iter().find(|(key, _)| key == CORDONED) else {
             return Ok(());
         };
         let dirs = |text: Option<&String>| BTreeSet::from_iter(split_list(text.map_or("", String::as_str)));

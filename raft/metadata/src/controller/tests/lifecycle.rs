@@ -221,7 +221,7 @@ fn registrations_are_refused_with_kafkas_codes() {
         answer 7 119 - epoch -1
         answer 8 119 - epoch -1
         answer 9 102 - epoch -1
-        answer 10 35 - epoch -1
+        answer 10 119 - epoch -1
         answer 11 31 - epoch -1
     "#]]);
 }
