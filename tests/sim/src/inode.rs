@@ -130,8 +130,7 @@ impl FileNode {
 impl DirNode {
     /// Makes it durable.
     pub fn sync(&mut self) {
-        self.durable.clone_from(&self.names);
-        self.pending.clear();
+        self.keep(self.pending.len());
     }
 
     /// What is left of it when the power goes.
@@ -141,6 +140,12 @@ impl DirNode {
             3 => self.pending.len(),
             _ => rng.below(self.pending.len() as u64 + 1) as usize,
         };
+        self.keep(count);
+        self.names.clone_from(&self.durable);
+    }
+
+    /// So many of the pending changes become durable, and the others never will.
+    fn keep(&mut self, count: usize) {
         for change in self.pending.drain(..).take(count) {
             match change {
                 Change::Link(name, inode) => drop(self.durable.insert(name, inode)),
@@ -152,7 +157,6 @@ impl DirNode {
                 }
             }
         }
-        self.names.clone_from(&self.durable);
     }
 }
 

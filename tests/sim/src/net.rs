@@ -232,6 +232,7 @@ impl Net {
             let Some(piece) = conn.out.pop_front() else { break };
             share -= 1;
             match piece {
+                Piece::Memory(memory) if bytes.is_empty() => bytes = memory,
                 Piece::Memory(memory) => bytes.extend_from_slice(&memory),
                 Piece::Shared(shared) => bytes.extend_from_slice(&shared),
                 Piece::File(file, position, len) => {

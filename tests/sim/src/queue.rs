@@ -51,37 +51,19 @@ pub enum Thing {
     Drain,
 }
 
-struct Item {
-    at: u64,
-    sequence: u64,
-    run: u32,
-    /// Apart from the heap, which moves its items about.
-    thing: Box<Thing>,
-}
-
-impl PartialEq for Item {
-    fn eq(&self, other: &Self) -> bool {
-        (self.at, self.sequence) == (other.at, other.sequence)
-    }
-}
-
-impl Eq for Item {}
-
-impl PartialOrd for Item {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Item {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        (self.at, self.sequence).cmp(&(other.at, other.sequence))
-    }
-}
+/// A time, a sequence number and a slot in one number, which compares quickly.
+type Item = Reverse<u128>;
+const SLOT_BITS: u32 = 24;
+/// Most things happen within this time. They have a small heap of their own, apart from all the timers.
+const SOON: u64 = 50 * MS;
 
 /// The agenda, and the clock that follows from it.
 pub struct Queue {
-    heap: BinaryHeap<Reverse<Item>>,
+    soon: BinaryHeap<Item>,
+    later: BinaryHeap<Item>,
+    /// Each thing with its run.
+    slots: Vec<Option<(u32, Thing)>>,
+    free: Vec<usize>,
     sequence: u64,
     now: u64,
     wall_begin: i64,
@@ -89,7 +71,15 @@ pub struct Queue {
 
 impl Default for Queue {
     fn default() -> Self {
-        Self { heap: BinaryHeap::new(), sequence: 0, now: MONO_BEGIN, wall_begin: WALL_BEGIN }
+        Self {
+            soon: BinaryHeap::new(),
+            later: BinaryHeap::new(),
+            slots: Vec::new(),
+            free: Vec::new(),
+            sequence: 0,
+            now: MONO_BEGIN,
+            wall_begin: WALL_BEGIN,
+        }
     }
 }
 
@@ -109,7 +99,14 @@ impl Queue {
     pub fn push_of(&mut self, run: u32, at: u64, thing: Thing) {
         self.sequence += 1;
         let at = at.max(self.now);
-        self.heap.push(Reverse(Item { at, sequence: self.sequence, run, thing: Box::new(thing) }));
+        let slot = self.free.pop().unwrap_or_else(|| {
+            assert!(self.slots.len() < 1 << SLOT_BITS, "things pile up");
+            self.slots.push(None);
+            self.slots.len() - 1
+        });
+        self.slots[slot] = Some((run, thing));
+        let heap = if at - self.now < SOON { &mut self.soon } else { &mut self.later };
+        heap.push(Reverse(u128::from(at) << 64 | u128::from(self.sequence << SLOT_BITS | slot as u64)));
     }
 
     /// What is next; things of other runs than `run` are dropped.
@@ -124,14 +121,21 @@ impl Queue {
 
     /// What is next by `limit`, and of which run, where several nodes run.
     pub fn pop_of(&mut self, is_running: impl Fn(u32) -> bool, limit: u64) -> Option<(u32, Thing)> {
-        while self.heap.peek().is_some_and(|Reverse(item)| item.at <= limit) {
-            let Reverse(item) = self.heap.pop()?;
-            if item.run == 0 || is_running(item.run) {
-                self.now = item.at;
-                return Some((item.run, *item.thing));
+        loop {
+            let heap = if self.soon.peek() > self.later.peek() { &mut self.soon } else { &mut self.later };
+            let Reverse(item) = *heap.peek()?;
+            let (at, slot) = ((item >> 64) as u64, item as usize % (1 << SLOT_BITS));
+            if at > limit {
+                return None;
             }
+            heap.pop();
+            self.free.push(slot);
+            if self.slots[slot].as_ref().is_some_and(|(run, _)| *run == 0 || is_running(*run)) {
+                self.now = at;
+                return self.slots[slot].take();
+            }
+            self.slots[slot] = None;
         }
-        None
     }
 
     /// Nothing happens until then.

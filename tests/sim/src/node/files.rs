@@ -4,7 +4,7 @@
 //! writers back; then those behind them take it too. A script may hold any of it back and let it go later.
 
 use std::collections::VecDeque;
-use std::path::PathBuf;
+use std::ffi::OsString;
 use std::sync::Arc;
 
 use broker::effect::{Job, Lane, io_failure, sync_result};
@@ -50,7 +50,7 @@ pub struct Files {
     /// By [`Lane`]: each runs its jobs one after the other, beside the others.
     lanes: [JobLane; 3],
     /// Files whose appends take the detour: when the last of them is written and when it has arrived.
-    detours: Map<PathBuf, (u64, u64)>,
+    detours: Map<OsString, (u64, u64)>,
 }
 
 /// What a script holds back from now on.
@@ -96,14 +96,14 @@ impl RunningNode {
                 self.held.push((core, FileOp::Write(append, 0)));
                 continue;
             }
-            let path = append.file.path().to_path_buf();
-            let detour = self.cores[usize::from(core)].files.detours.get(&path).copied();
+            let path = append.file.path().as_os_str();
+            let detour = self.cores[usize::from(core)].files.detours.get(path).copied();
             let is_away = detour.is_some_and(|(_, arrived)| arrived >= queue.now());
             if is_away || (self.detour_one_in > 0 && self.dice.one_in(self.detour_one_in)) {
                 let (written, arrived) = detour.unwrap_or_default();
                 let at = written.max(queue.now() + self.file_delay());
                 let back = arrived.max(at + self.dice.below(MS));
-                self.cores[usize::from(core)].files.detours.insert(path, (at, back));
+                self.cores[usize::from(core)].files.detours.insert(path.to_owned(), (at, back));
                 queue.push_of(self.run, at, Thing::File(core, FileOp::Write(append, back)));
                 continue;
             }

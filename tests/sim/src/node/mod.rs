@@ -55,6 +55,8 @@ struct Core {
     seat: Seat,
     events: Vec<Event>,
     turn_at: Option<u64>,
+    /// Its deadline after the last turn, for which the queue has an entry. Most turns leave it as it is.
+    timer_at: u64,
     frozen_until: u64,
     stopped: bool,
     files: Files,
@@ -70,7 +72,7 @@ pub struct RunningNode {
     cores: Vec<Core>,
     lanes: Map<(u16, u16), u64>,
     /// Questions about partitions that are on their way to another core, or their answers back.
-    questions: Vec<Asker>,
+    pub questions: Vec<Asker>,
     /// Empty between turns; kept for its memory.
     effects: Effects,
     disk: SimDisk,
@@ -178,6 +180,7 @@ impl RunningNode {
                 seat,
                 events: Vec::new(),
                 turn_at: None,
+                timer_at: 0,
                 frozen_until: 0,
                 files: Files::default(),
             }
@@ -304,7 +307,9 @@ impl RunningNode {
         let at = at.max(entry.frozen_until).max(queue.now());
         if entry.turn_at.is_none_or(|other| other > at) {
             entry.turn_at = Some(at);
-            queue.push_of(self.run, at, Thing::Turn(core));
+            if at != entry.timer_at || at == queue.now() {
+                queue.push_of(self.run, at, Thing::Turn(core));
+            }
         }
     }
 
@@ -383,12 +388,14 @@ impl RunningNode {
             shard.check();
         }
         let deadline = self.cores[place].deadline();
-        if !events.is_empty() {
-            events.append(&mut self.cores[place].events);
-            self.cores[place].events = events;
+        let has_more = !events.is_empty();
+        events.append(&mut self.cores[place].events);
+        self.cores[place].events = events;
+        if has_more {
             self.wake(queue, number, queue.now() + 1);
         } else if deadline != Mono::NEVER {
             self.wake(queue, number, self.clock.when(deadline).max(queue.now() + STEP));
+            self.cores[place].timer_at = self.cores[place].turn_at.unwrap_or(0);
         }
     }
 
