@@ -3,7 +3,7 @@
 //! `BUGS=KAFKA-7128,KIP-966` takes only those.
 
 use crate::plan::{Plan, Weather};
-use crate::shrink::violation;
+use crate::shrink::{shrink, violation};
 
 /// Rough lives within which a bug has to be found: about a minute of a core in the profile `lives`.
 const LIVES_MAX: u64 = 300;
@@ -61,4 +61,24 @@ fn every_bug_is_found() {
         }
     }
     assert!(missed.is_empty(), "not found: {missed:?}");
+}
+
+#[test]
+fn a_life_that_fails_shrinks_to_a_few_clients_and_faults() {
+    for bug in ["KIP-101", "KIP-966"] {
+        raft::bugs::BACK.set(bug);
+        let mut plans = (0..LIVES_MAX).map(|seed| Plan::new(seed, Weather::Rough));
+        let plan =
+            plans.find(|plan| plan.parts_count() >= 20 && violation(plan).is_some()).expect("it is found");
+        let (out, timing) = shrink(&plan).expect("it fails");
+        let small = plan.without(&out, timing);
+        println!(
+            "{bug}: of {} parts are left {:?} and {:?}",
+            plan.parts_count(),
+            small.clients,
+            small.faults
+        );
+        assert_eq!(violation(&small), violation(&plan));
+        assert!(small.parts_count() <= plan.parts_count() / 2);
+    }
 }

@@ -59,6 +59,7 @@ pub fn run(plan: &Plan) -> Report {
         client.drain().await;
         client.check_group_offsets().await;
         client.check_transactional_offsets().await;
+        client.check_transaction_states().await;
     });
     life.settle();
     life.end()

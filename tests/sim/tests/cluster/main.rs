@@ -24,7 +24,7 @@ use plan::{Plan, Weather};
 const COUNT: usize = 6;
 
 /// What has to happen within so many lives, or they show too little.
-const MARKS: [(usize, &str); 14] = [
+const MARKS: [(usize, &str); 17] = [
     (COUNT, "a batch is acknowledged"),
     (COUNT, "an election from the ISR"),
     (100, "an election from the ELR"),
@@ -35,6 +35,9 @@ const MARKS: [(usize, &str); 14] = [
     (100, "a reassignment ends"),
     (100, "a transaction ends"),
     (100, "a member commits"),
+    (100, "a stale generation is refused"),
+    (100, "a fenced instance is refused"),
+    (100, "an offset outlives its retention"),
     (100, "the metadata log is truncated"),
     (100, "the voters change"),
     (500, "a snapshot is fetched"),
@@ -46,18 +49,17 @@ fn live(seed: u64, weather: Weather) -> Report {
     let plan = Plan::new(seed, weather);
     let without = std::env::var("SIM_WITHOUT").unwrap_or_default();
     let mut without: Vec<usize> = without.split(',').filter_map(|part| part.parse().ok()).collect();
-    if let Some(first) = std::env::var_os("SIM_SHRINK").and_then(|_| shrink::violation(&plan)) {
-        without = shrink::needless(plan.parts_count(), |out| {
-            shrink::violation(&plan.without(out)).as_ref() == Some(&first)
-        });
-        let Plan { clients, faults, .. } = plan.without(&without);
+    let mut timing = std::env::var("SIM_TIMING").map_or(0, |timing| timing.parse().expect("a number"));
+    if let Some(shrunk) = std::env::var_os("SIM_SHRINK").and_then(|_| shrink::shrink(&plan)) {
+        (without, timing) = shrunk;
+        let Plan { clients, faults, .. } = plan.without(&without, timing);
         let numbers: Vec<_> = without.iter().map(usize::to_string).collect();
         eprintln!(
-            "seed {seed} fails with SIM_WITHOUT={} too, which leaves {clients:?} and {faults:?}",
+            "seed {seed} fails with SIM_WITHOUT={} SIM_TIMING={timing} too, which leaves {clients:?} and {faults:?}",
             numbers.join(",")
         );
     }
-    life::run(&plan.without(&without))
+    life::run(&plan.without(&without, timing))
 }
 
 /// Tells what has happened in all lives together; none may have failed.

@@ -116,6 +116,7 @@ pub enum Work {
     /// Under the transactional id of that number.
     Transact(u64),
     Member,
+    Zombie,
     /// With these kinds of steps, a bit for each.
     Administer(u64),
 }
@@ -123,6 +124,7 @@ pub enum Work {
 /// See the module's comment.
 #[derive(Clone, Debug)]
 pub struct Plan {
+    /// Of all that the plan leaves open: latencies, what clients choose, what a disk loses.
     pub seed: u64,
     pub weather: Weather,
     /// By their ids, from 0 on.
@@ -200,12 +202,17 @@ impl Plan {
         self.clients.len() + self.faults.len()
     }
 
-    /// The same without some of them; the clients are counted first.
-    pub fn without(&self, parts: &[usize]) -> Self {
+    /// The same without some of them; the clients are counted first. With another `timing` than 0, all that the plan leaves open is
+    /// different, and the life ends soon after its last fault.
+    pub fn without(&self, parts: &[usize], timing: u64) -> Self {
         let (mut plan, mut numbers) = (self.clone(), 0..);
         let mut stays = || numbers.next().is_some_and(|number| !parts.contains(&number));
         plan.clients.retain(|_| stays());
         plan.faults.retain(|_| stays());
+        if timing > 0 {
+            let over_ms = plan.faults.iter().map(|fault| fault.at_ms + fault.for_ms).max().unwrap_or(0);
+            (plan.seed, plan.length_ms) = (self.seed ^ timing << 48, self.length_ms.min(over_ms + 10_000));
+        }
         plan
     }
 }
@@ -252,23 +259,34 @@ fn settings(rng: &mut Rng, weather: Weather) -> Vec<(&'static str, String)> {
         ("replica.high.watermark.checkpoint.interval.ms", &[1_000, 5_000]),
         ("leader.imbalance.check.interval.seconds", &[3, 300]),
         ("transaction.abort.timed.out.transaction.cleanup.interval.ms", &[1_000]),
+        ("offsets.retention.check.interval.ms", &[2_000]),
         ("log.initial.task.delay.ms", &[100]),
         ("log.retention.check.interval.ms", &[2_000]),
         ("log.cleaner.backoff.ms", &[2_000, 15_000]),
         ("log.segment.delete.delay.ms", &[100, 5_000]),
     ];
-    let all = always.iter().chain(if weather == Weather::Rough { rough } else { &[] });
+    // Most of a calm life would be empty fetches and records that say nothing. Long waits also hide no wake-up that is lost.
+    let quiet: &[(&str, &[u64])] = &[
+        ("metadata.max.idle.interval.ms", &[5_000, 20_000]),
+        ("replica.fetch.wait.max.ms", &[5_000, 10_000]),
+    ];
+    let all = always.iter().chain(match weather {
+        Weather::Rough => rough,
+        Weather::Calm if rng.one_in(10) => &[],
+        Weather::Calm => quiet,
+    });
     all.map(|(key, values)| (*key, pick(rng, values).to_string())).collect()
 }
 
 fn clients(rng: &mut Rng) -> Vec<Work> {
     use crate::clients::{KEPT, LOOSE, TRIMMED};
-    let kinds: [&[Work]; 7] = [
+    let kinds: [&[Work]; 8] = [
         &[Work::Produce(KEPT), Work::Read(KEPT)],
         &[Work::Produce(TRIMMED), Work::Read(TRIMMED)],
         &[Work::Produce(LOOSE)],
         &[Work::Transact(0), Work::Transact(rng.below(2)), Work::Read(KEPT)],
         &[Work::Member, Work::Member],
+        &[Work::Zombie],
         &[Work::Administer(rng.next_u64())],
         &[Work::Administer(rng.next_u64())],
     ];

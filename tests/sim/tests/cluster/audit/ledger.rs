@@ -73,9 +73,23 @@ impl Ledger {
 }
 
 /// The whole batches in the files of a log that end behind `from` and by `end`, as far as one segment leads to the next.
-pub fn read(disk: &SimDisk, dir: &Path, mut from: i64, end: i64, is_durable: bool) -> Vec<Entry> {
-    let mut entries: Vec<Entry> = Vec::new();
+pub fn read(disk: &SimDisk, dir: &Path, from: i64, end: i64, is_durable: bool) -> Vec<Entry> {
+    let mut entries = Vec::new();
+    visit(disk, dir, from, end, is_durable, |batch| entries.push(Entry::of(batch)));
+    entries
+}
+
+/// Shows those batches. The disk is held meanwhile.
+pub fn visit(
+    disk: &SimDisk,
+    dir: &Path,
+    mut from: i64,
+    end: i64,
+    is_durable: bool,
+    mut look: impl FnMut(&BatchView<'_>),
+) {
     while from < end {
+        let mut next = from;
         disk.peek(dir, &names::segment_file(Offset(from), names::LOG), is_durable, |bytes| {
             let begins_at = |at: &usize| {
                 let batch = BatchView::parse(&bytes[*at..]);
@@ -93,12 +107,14 @@ pub fn read(disk: &SimDisk, dir: &Path, mut from: i64, end: i64, is_durable: boo
             let batches = Batches::new(&bytes[at..]).map_while(Result::ok);
             let batches =
                 batches.take_while(|batch| batch.next_offset().0 <= end && batch.check_crc().is_ok());
-            entries.extend(batches.map(|batch| Entry::of(&batch)));
+            for batch in batches {
+                next = batch.next_offset().0;
+                look(&batch);
+            }
         });
-        match entries.last() {
-            Some(last) if last.end > from => from = last.end,
-            _ => break,
+        if next <= from {
+            break;
         }
+        from = next;
     }
-    entries
 }

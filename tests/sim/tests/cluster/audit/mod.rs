@@ -5,6 +5,7 @@
 mod ledger;
 mod quorum;
 mod replicas;
+mod transactions;
 
 use std::sync::Arc;
 
@@ -26,6 +27,7 @@ pub struct Audit {
     pub marks: Marks,
     /// Where nodes have just got.
     pub cues: Vec<(Cue, usize)>,
+    pub transactions: transactions::Transactions,
     quorum: quorum::Known,
     partitions: Map<PartitionKey, replicas::Known>,
     /// `SIM_LOG`: with 2, how far each replica is and what nodes ask one another is told too.
@@ -39,6 +41,7 @@ impl Audit {
             image: Arc::new(Image::empty()),
             marks: Marks::new(),
             cues: Vec::new(),
+            transactions: transactions::Transactions::default(),
             quorum: quorum::Known::new(plan),
             partitions: Map::default(),
             loudness: std::env::var("SIM_LOG").map_or(0, |level| level.parse().unwrap_or(1)),
@@ -111,6 +114,9 @@ impl Audit {
                 hosts[number].is_stopping
             ));
         }
-        self.quorum.unrest().or_else(|| self.unrest_of_partitions())
+        self.quorum.unrest().or_else(|| self.unrest_of_partitions()).or_else(|| {
+            let asker = hosts.iter().find_map(|host| host.node.as_ref()?.questions.first())?;
+            Some(format!("X4 a core waits for another: {asker:?}"))
+        })
     }
 }

@@ -1,9 +1,9 @@
 //! The invariants of partitions (P) and of what producers have written to them (T).
 //!
 //! Whenever a replica's high watermark moves, what it has passed is read from its files and held against the partition's ledger. The topic
-//! that allows unclean elections has none: its replicas only have to be equal in the end.
+//! that allows unclean elections has none: its replicas only have to be equal in the end, but for damage that a leader has kept.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use broker::Shard;
 use broker::mesh::PartitionKey;
@@ -11,6 +11,7 @@ use broker::partitions::partition::{Partition, Role};
 use metadata::delta::Delta;
 use metadata::topics::{self, is_internal};
 use protocol::{BrokerId, Offset};
+use storage::epochs::Epochs;
 
 use super::Audit;
 use super::ledger::{self, Entry, Ledger};
@@ -28,6 +29,7 @@ struct Replica {
     lso: i64,
     hw: i64,
     leo: i64,
+    holes_count: usize,
     /// Who is in sync, and who is proposed to be; a bit for each.
     isr: u8,
     proposed: u8,
@@ -44,6 +46,14 @@ pub struct Known {
     reached: [i64; NODES_MAX],
     /// By epoch.
     leaders: BTreeMap<i32, usize>,
+    /// The leader epochs in the log of each, after its last turn.
+    epochs: [Epochs; NODES_MAX],
+    /// Those in the log of each epoch's leader.
+    leaders_epochs: BTreeMap<i32, Epochs>,
+    /// From where to where replicas have had holes.
+    holes: BTreeSet<(i64, i64)>,
+    /// A replica has led with one, so that they may stay.
+    has_led_with_hole: bool,
     /// Of each producer in the ledger its epoch and its next sequence.
     producers: BTreeMap<i64, (i16, i32)>,
     /// Where the transactions begin that are open at the ledger's end, by producer.
@@ -55,6 +65,34 @@ pub struct Known {
 impl Known {
     pub fn forget(&mut self, number: usize) {
         (self.replicas[number], self.compared[number]) = (None, 0);
+    }
+
+    /// A replica's log has been cut back to `end`: the leader that it followed has another record there, or none.
+    fn check_truncation(&self, number: usize, before: Replica, end: i64, at: std::fmt::Arguments<'_>) {
+        let leaders = match before.role {
+            Role::Follower(_, epoch) => self.leaders_epochs.get(&epoch.0),
+            Role::Leader(_) | Role::Offline => None,
+        };
+        let Some(leaders) = leaders else { panic!("P9 a log is cut that follows nobody: {at}") };
+        let own = self.epochs[number].epoch_for(Offset(end));
+        let is_damaged =
+            before.holes_count > 0 && self.holes.iter().any(|hole| (hole.0..hole.1).contains(&end));
+        let agrees = end >= before.start && own.is_some() && own == leaders.epoch_for(Offset(end));
+        assert!(is_damaged || !agrees, "P9 a follower gives up what its leader has: {at}");
+    }
+
+    fn note_log(&mut self, number: usize, Partition { role, log, .. }: &Partition) {
+        let note = |known: &mut Epochs| {
+            if known.entries() != log.epochs().entries() {
+                known.clone_from(log.epochs());
+            }
+        };
+        note(&mut self.epochs[number]);
+        self.holes.extend(log.holes().iter().map(|hole| (hole.from.0, hole.end.0)));
+        if let Role::Leader(epoch) = role {
+            note(self.leaders_epochs.entry(epoch.0).or_default());
+            self.has_led_with_hole |= !log.holes().is_empty();
+        }
     }
 
     /// A batch of a client, or a marker, is committed.
@@ -87,6 +125,7 @@ impl Replica {
             lso: lso.0,
             hw: hw.0,
             leo: leo.0,
+            holes_count: log.holes().len(),
             isr: bits(&isr.members),
             proposed,
         }
@@ -144,9 +183,16 @@ impl Audit {
     }
 
     pub(super) fn shard_turn(&mut self, hosts: &[Host], number: usize, core: u16, shard: &Shard) {
-        for partition in shard.partitions().open().filter(|partition| partition.role != Role::Offline) {
+        for partition in shard.partitions().open() {
             let (now, key) = (Replica::of(partition), partition.key);
             let known = self.partitions.entry(key).or_default();
+            if now.role == Role::Offline {
+                // It may have committed something in the turn in which its log dir failed.
+                if &*partition.topic != LOOSE && now.hw > known.ledger.end() {
+                    self.compare(&hosts[number], number, partition, format_args!("{key:?} {now:?}"));
+                }
+                continue;
+            }
             let before = known.replicas[number].replace(now);
             if before == Some(now) {
                 continue;
@@ -158,6 +204,11 @@ impl Audit {
             assert!(now.hw <= now.leo, "P6 a high watermark is beyond the log: {at}");
             assert!(now.start <= now.hw, "P12 a log starts beyond its high watermark: {at}");
             known.reached[number] = known.reached[number].max(now.leo);
+            // An empty log may be that of a replica that was removed and is assigned again.
+            if let Some(before) = before.filter(|before| (1..before.leo).contains(&now.leo)) {
+                known.check_truncation(number, before, now.leo, at);
+            }
+            known.note_log(number, partition);
             if let Role::Leader(epoch) = now.role {
                 let first = *known.leaders.entry(epoch.0).or_insert(number);
                 assert_eq!(first, number, "P10 two leaders of an epoch: {at}");
@@ -228,7 +279,9 @@ impl Audit {
         let (now, is_compacted) = (Replica::of(partition), is_internal(&partition.topic));
         assert!(now.start <= known.deleted || is_compacted, "S9 records are deleted unasked: {at}");
         let (mut next, mut has_grown) = (known.compared[number].min(now.hw).max(now.start), false);
-        for entry in read(host, partition, next, now.hw) {
+        // A follower that knows of a hole fetches it again; the rest is compared then.
+        let hole = partition.log.holes().first().filter(|_| matches!(now.role, Role::Follower(..)));
+        for entry in read(host, partition, next, hole.map_or(now.hw, |hole| hole.from.0.min(now.hw))) {
             assert!(
                 entry.base <= next || is_compacted,
                 "S1 a log has a gap: from {next} to {}, {at}",
@@ -246,6 +299,9 @@ impl Audit {
             );
             if is_new && &*partition.topic == KEPT {
                 known.follow_producer(entry);
+            }
+            if is_new {
+                self.transactions.take(host, partition, entry);
             }
             has_grown |= is_new;
         }
@@ -362,8 +418,15 @@ impl Audit {
                 let Some(replica) = replica_on(host, key) else { continue };
                 let Replica { start, hw, .. } = Replica::of(replica);
                 let at = format_args!("{}-{partition} on node {id}", topic.name);
-                let entries = read(host, replica, start, hw);
                 if &*topic.name == LOOSE {
+                    let known = &self.partitions[&key];
+                    let (mut entries, mut next) = (Vec::new(), start);
+                    for &(from, end) in
+                        known.holes.iter().filter(|_| known.has_led_with_hole).chain(&[(hw, hw)])
+                    {
+                        entries.extend(read(host, replica, next, from.min(hw)));
+                        next = next.max(end);
+                    }
                     assert!(
                         *first.get_or_insert_with(|| entries.clone()) == entries,
                         "P2 replicas stay apart: {at}"
@@ -371,7 +434,10 @@ impl Audit {
                 } else if !is_internal(&topic.name) {
                     let next = |entry: &Entry| self.committed(key, entry.end);
                     let committed = std::iter::successors(self.committed(key, start), next);
-                    assert!(committed.eq(entries), "P1 the files have not what is committed: {at}");
+                    assert!(
+                        committed.eq(read(host, replica, start, hw)),
+                        "P1 the files have not what is committed: {at}"
+                    );
                 }
             }
         }

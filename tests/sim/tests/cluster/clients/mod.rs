@@ -8,6 +8,7 @@ mod member;
 mod producer;
 mod reader;
 mod transactions;
+mod zombie;
 
 use std::cell::{RefCell, RefMut};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -155,6 +156,7 @@ impl Client {
             Work::Read(topic) => self.read(topic).await,
             Work::Transact(id) => self.transact(id).await,
             Work::Member => self.take_part().await,
+            Work::Zombie => self.haunt().await,
             Work::Administer(kinds) => self.administer(kinds).await,
         }
     }

@@ -6,6 +6,7 @@
 use history::{Decision, Event};
 use protocol::client::add_offsets_to_txn::AddOffsetsToTxnRequest;
 use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic};
+use protocol::client::describe_transactions::DescribeTransactionsRequest;
 use protocol::client::end_txn::EndTxnRequest;
 use protocol::client::init_producer_id::InitProducerIdRequest;
 use protocol::client::txn_offset_commit::{
@@ -31,6 +32,7 @@ impl Client {
                 (it.error_code, (it.producer_id, it.producer_epoch))
             });
             if let Some(identity) = told.await {
+                self.check_committed(identity);
                 let (protocol, version) = pick(
                     &mut self.rng,
                     &[(Protocol::First, 11), (Protocol::Second, 12), (Protocol::Second, 13)],
@@ -81,6 +83,7 @@ impl Client {
         self.world().notes.events.push(Event::Ended { transaction, decision });
         self.mark("a transaction ends");
         if is_second {
+            self.check_committed(identity);
             *writer = Writer::new(KEPT, identity, writer.version);
         }
         Some(())
@@ -139,6 +142,41 @@ impl Client {
         .await?;
         self.world().notes.has_offset(self.me as u32, number);
         Some(())
+    }
+
+    fn check_committed(&self, producer: (i64, i16)) {
+        let is_committed = self.world().cluster.audit.transactions.producers.contains(&producer);
+        assert!(is_committed, "T7 an epoch is given out that is not committed: {producer:?}");
+    }
+
+    /// Coordinators have in memory what their logs say.
+    pub async fn check_transaction_states(&mut self) {
+        let ids: Vec<String> = self.world().cluster.audit.transactions.states.keys().cloned().collect();
+        for id in ids {
+            let logged = |client: &Self| client.world().cluster.audit.transactions.states[&id];
+            let request = DescribeTransactionsRequest { transactional_ids: vec![id.as_str().into()] };
+            self.coordinators = [None; 2];
+            // One that has written nothing may time out just now.
+            loop {
+                let before = logged(self);
+                let told = self.insist((1, &id), 0, &request, true, |answer| {
+                    let row = &answer.transaction_states[0];
+                    (
+                        row.error_code,
+                        (row.transaction_state.to_string(), (row.producer_id, row.producer_epoch)),
+                    )
+                });
+                let told = told.await;
+                if before == logged(self) {
+                    assert_eq!(
+                        told,
+                        Some((before.0.to_owned(), before.1)),
+                        "T7 a coordinator differs from its log: {id}"
+                    );
+                    break;
+                }
+            }
+        }
     }
 
     /// The group of each client has the offset of its last transaction that holds.
