@@ -1,7 +1,7 @@
 //! What clients cost who do next to nothing: silent connections, and groups of one member that only send heartbeats.
 //!
-//! All nodes run in the same seconds: without clients and with each protocol of groups, on one shard and on two. Heartbeats are spread
-//! evenly, so that each wakes its node.
+//! One node after the other, so that none finds the caches full of another: without clients and with each protocol of groups, on one shard
+//! and on two. Heartbeats are spread evenly, so that each wakes its node.
 
 use std::fmt::Write;
 use std::io;
@@ -56,37 +56,39 @@ const PERCENT_MAX: f64 = 0.5;
 /// Measures for so many seconds.
 pub fn measure(setup: &Setup, seconds: f64) -> io::Result<Report> {
     let frame = setup.begin()?;
-    let subjects = CASES.iter().map(|&(protocol, shards)| Subject::start(setup, protocol, shards));
-    let mut subjects = subjects.collect::<io::Result<Vec<_>>>()?;
+    let mut ran = Vec::new();
+    for (protocol, shards) in CASES {
+        let Subject { running, mut groups, mut silent } = Subject::start(setup, protocol, shards)?;
+        ran.push(cost(&running, seconds, |group| groups.get_mut(group).map_or(Ok(()), Members::heartbeat))?);
+        // They were connected all the time.
+        for connection in &mut silent {
+            connection.metadata(Some(&[])).map_err(io::Error::other)?;
+        }
+    }
     let bare = Server::Bare.start(&setup.plan("bare", None)?)?;
     let mut connection = connect(bare.at)?;
-    send_heartbeats(&mut subjects, &mut connection, WARM)?;
-    let bare_before = Ran::of(bare.pid, "");
-    let before: Vec<Ran> = subjects.iter().map(Subject::ran).collect();
-    let begin = clock::now();
-    send_heartbeats(&mut subjects, &mut connection, (seconds * SECOND as f64) as u64)?;
-    let ran = subjects.iter().zip(before).map(|(subject, before)| subject.ran().since(before)).collect();
-    let seconds = clock::seconds_since(begin);
-    let bare = Ran::of(bare.pid, "").since(bare_before);
-    // They were connected all the time.
-    for connection in subjects.iter_mut().flat_map(|subject| &mut subject.silent) {
-        connection.metadata(Some(&[])).map_err(io::Error::other)?;
-    }
+    let bare = cost(&bare, seconds, |_| connection.metadata(Some(&[])).map(drop).map_err(io::Error::other))?;
     Ok(Report { frame, seconds, ran, bare })
 }
 
-fn send_heartbeats(subjects: &mut [Subject], bare: &mut Connection, nanos: u64) -> io::Result<()> {
-    let step = HEARTBEAT_INTERVAL as usize / GROUPS_COUNT / subjects.len();
-    let begin = clock::now();
-    for (number, due) in (begin..begin + nanos).step_by(step).enumerate() {
-        std::thread::sleep(Duration::from_nanos(due.saturating_sub(clock::now())));
-        let (subject, group) = (number % subjects.len(), number / subjects.len() % GROUPS_COUNT);
-        subjects[subject].groups.get_mut(group).map_or(Ok(()), Members::heartbeat)?;
-        if subject == 0 {
-            bare.metadata(Some(&[])).map_err(io::Error::other)?;
+/// What a server runs for the heartbeats of so many seconds.
+fn cost(
+    server: &Running,
+    seconds: f64,
+    mut heartbeat: impl FnMut(usize) -> io::Result<()>,
+) -> io::Result<Ran> {
+    let mut send_for = |nanos: u64| {
+        let begin = clock::now();
+        for (number, due) in
+            (begin..begin + nanos).step_by(HEARTBEAT_INTERVAL as usize / GROUPS_COUNT).enumerate()
+        {
+            std::thread::sleep(Duration::from_nanos(due.saturating_sub(clock::now())));
+            heartbeat(number % GROUPS_COUNT)?;
         }
-    }
-    Ok(())
+        io::Result::Ok(Ran::of(server.pid, ""))
+    };
+    let before = send_for(WARM)?;
+    Ok(send_for((seconds * SECOND as f64) as u64)?.since(before))
 }
 
 fn name_of(protocol: Option<Protocol>) -> &'static str {
@@ -122,10 +124,6 @@ impl Subject {
         }
         Ok(subject)
     }
-
-    fn ran(&self) -> Ran {
-        Ran::of(self.running.pid, "")
-    }
 }
 
 impl report::Report for Report {
@@ -140,7 +138,7 @@ impl report::Report for Report {
         writeln!(
             out,
             "{SILENT_COUNT} silent connections and {GROUPS_COUNT} groups of one member with a heartbeat every {} s, evenly spread, \
-             beside a node without clients. Processor time of all threads over the same {:.0} s; each node has all CPUs.\n\n\
+             against a node without clients. Processor time of all threads over {:.0} s; one node at a time, with all CPUs.\n\n\
              | shards | groups | threads run a second | % of one CPU | above the idle node, at most {PERCENT_MAX} | met? |\n|---|---|---|---|---|---|",
             HEARTBEAT_INTERVAL / SECOND,
             self.seconds,
