@@ -61,6 +61,8 @@ pub struct Buffers {
     /// Somebody held a part when we last looked.
     lent: VecDeque<Buffer>,
     free_bytes: usize,
+    /// What the node held when this core last got the right to pass the budget.
+    used_before_pass: u64,
     budget: Arc<Budget>,
 }
 
@@ -68,13 +70,15 @@ pub struct Buffers {
 const KEPT_SIZE_MAX: usize = 1 << 20;
 /// Free bytes a core keeps for the next receive.
 const FREE_BYTES_MAX: usize = 4 << 20;
+/// With no more than this in whole frames, a core is not what keeps the node over its budget.
+const LENT_BYTES_SPARED: usize = 2 << 20;
 /// Lent buffers looked at per call, so that a turn never walks a long list.
 const LOOKED_AT_MAX: usize = 32;
 
 impl Buffers {
     /// No buffers yet.
     pub fn new(budget: Arc<Budget>) -> Self {
-        Self { free: Vec::new(), lent: VecDeque::new(), free_bytes: 0, budget }
+        Self { free: Vec::new(), lent: VecDeque::new(), free_bytes: 0, used_before_pass: 0, budget }
     }
 
     /// An empty buffer of at least `size` bytes, and of less than four times as much unless it is small.
@@ -138,8 +142,19 @@ impl Buffers {
     }
 
     /// Asks for the right to pass the budget, which one core has at a time.
-    pub fn may_pass(&self) -> bool {
-        !self.budget.is_passed.swap(true, Ordering::Relaxed)
+    pub fn may_pass(&mut self) -> bool {
+        let may = !self.budget.is_passed.swap(true, Ordering::Relaxed);
+        if may {
+            self.used_before_pass = self.budget.used();
+        }
+        may
+    }
+
+    /// Whether what was taken by that right is still held, by frames that are whole.
+    pub fn is_still_passed(&self) -> bool {
+        self.budget.is_over()
+            && self.budget.used() > self.used_before_pass
+            && self.lent.iter().map(|buffer| buffer.size).sum::<usize>() > LENT_BYTES_SPARED
     }
 
     /// Gives that right back.

@@ -6,8 +6,8 @@
 //! - a connection stands at most once in each list, and a list may name connections that are gone;
 //! - a turn receives and sends a bounded number of bytes, and what is small does not wait for what is large;
 //! - every connection that was announced by `Opened` or `Dialed` ends with exactly one `Closed`, and nothing follows it;
-//! - where there is no room in the budget for more of a frame, the node goes on with one such frame only, and then with the
-//!   next; whoever is between frames is read in small steps. So the budget is passed by at most one frame and one smallest
+//! - where there is no room in the budget for more of a frame, the node goes on with one such frame only, and when its memory is
+//!   back with the next; whoever is between frames is read in small steps. So the budget is passed by at most one frame and one smallest
 //!   buffer per connection, small requests are served all the same, and there is always progress.
 
 use std::cmp::Reverse;
@@ -102,6 +102,8 @@ pub struct Sockets {
     is_starving: bool,
     /// The one whose frame goes on all the same: the only one of the node.
     holder: Option<ConnId>,
+    /// Its frame is whole since then. No other goes on until the memory is back: the frame may lie behind a request that waits.
+    passed: Option<(ConnId, Mono)>,
     /// A frame was completed while others starve: look again at once who may read.
     look_again: bool,
     /// When each connection is to be looked at for idleness; one entry each.
@@ -149,7 +151,7 @@ const LINGER: Duration = Duration::from_secs(30);
 const STARVED_LOOK: Duration = Duration::from_millis(10);
 /// How often the one whose frame goes on over the budget is looked at, on behalf of other cores.
 const HOLDER_LOOK: Duration = Duration::from_secs(1);
-/// How long the one connection whose frame goes on over the budget may bring nothing while others wait.
+/// How long the one connection whose frame goes on over the budget may bring nothing, or keep the whole frame, while others wait.
 const HOLDER_PATIENCE: Duration = Duration::from_secs(5);
 
 impl Sockets {
@@ -170,6 +172,7 @@ impl Sockets {
             starved: Vec::new(),
             is_starving: false,
             holder: None,
+            passed: None,
             look_again: false,
             idle: BinaryHeap::new(),
             lingering: VecDeque::new(),
@@ -337,8 +340,7 @@ impl Sockets {
             }
             let is_done = has_asked || !conn.is_mid_frame() || outcome == Received::Over(Ended::ByPeer);
             if self.holder == Some(id) && is_done {
-                self.holder = None;
-                self.buffers.passes_no_more();
+                (self.holder, self.passed) = (None, Some((id, now)));
                 self.look_again = !self.starved.is_empty();
             }
             match outcome {
@@ -578,6 +580,16 @@ impl Sockets {
             self.close(id, backend, events);
         }
         self.end_idle(now, backend, events);
+        if let Some((id, since)) = self.passed {
+            if !self.buffers.is_still_passed() || self.table.get(id).is_none() {
+                self.passed = None;
+                self.buffers.passes_no_more();
+                self.look_again |= !self.starved.is_empty();
+            } else if self.buffers.is_waited_for() && now.since(since) > HOLDER_PATIENCE {
+                self.closed_stalled += 1;
+                self.close(id, backend, events);
+            }
+        }
         if let Some(id) = self.holder
             && self.buffers.is_waited_for()
             && let Some(conn) = self.table.get(id)
@@ -622,7 +634,7 @@ impl Sockets {
         if let Some(&(due, _)) = self.lingering.front() {
             next = next.min(due);
         }
-        if !self.starved.is_empty() {
+        if !self.starved.is_empty() || self.passed.is_some() {
             next = next.min(now.after(STARVED_LOOK));
         } else if self.holder.is_some() {
             next = next.min(now.after(HOLDER_LOOK));

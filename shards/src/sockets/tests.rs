@@ -18,6 +18,7 @@ struct Endless {
     calls: Calls,
     sent: Vec<(i32, usize)>,
     received: Map<i32, usize>,
+    frame_size: usize,
 }
 
 impl Endless {
@@ -60,9 +61,9 @@ impl Backend for Endless {
         Ok(())
     }
 
-    /// Frames of 10,000 bytes, without end.
+    /// Frames without end.
     fn recv(&mut self, socket: BorrowedFd<'_>, bytes: &mut BytesMut, max: usize) -> io::Result<usize> {
-        let frame = [10_000_u32.to_be_bytes().as_slice(), &[7; 10_000]].concat();
+        let frame = [(self.frame_size as u32).to_be_bytes().as_slice(), &vec![7; self.frame_size]].concat();
         let at = self.received.entry(std::os::fd::AsRawFd::as_raw_fd(&socket)).or_default();
         let mut left = max;
         while left > 0 {
@@ -87,7 +88,13 @@ impl Backend for Endless {
 /// So many connections, and their descriptors.
 fn connected(count: usize) -> (Sockets, Endless, Vec<(ConnId, i32)>, Vec<UnixStream>) {
     let bell = Arc::new(Bell::new().expect("a descriptor"));
-    let mut backend = Endless { bell, calls: Calls::default(), sent: Vec::new(), received: Map::default() };
+    let mut backend = Endless {
+        bell,
+        calls: Calls::default(),
+        sent: Vec::new(),
+        received: Map::default(),
+        frame_size: 10_000,
+    };
     let limits = SocketLimits { request_size_max: 1 << 20, idle: None, inter_broker: None };
     let buffers = Buffers::new(Budget::new(u64::MAX));
     let mut sockets = Sockets::new(buffers, Arc::new(limits), Arc::default(), Arc::default());
@@ -151,4 +158,32 @@ fn those_who_send_much_share_a_turn_out_and_hold_nobody_else_up() {
         assert!(turn != 300 || heard.contains_key(&ids[39].0), "a small one is heard at once");
     }
     assert_eq!(heard.len(), 40);
+}
+
+#[test]
+fn frames_that_wait_do_not_pass_the_budget_one_after_the_other() {
+    const BUDGET: u64 = 4 << 20;
+    let (mut sockets, mut backend, ids, _others) = connected(8);
+    sockets.buffers = Buffers::new(Budget::new(BUDGET));
+    backend.frame_size = 1_000_000;
+    let readable = Readiness { readable: true, writable: true, hung_up: false, ended: false };
+    for (conn, _) in &ids {
+        sockets.changed(WatchKey(conn.0), readable, &mut backend);
+    }
+    let mut turns = |now, events: &mut Vec<Event>| {
+        for _ in 0..200 {
+            sockets.read(now, &mut backend, events);
+            sockets.tick(now, &mut backend, events);
+        }
+        sockets.buffers.held_by_node()
+    };
+    // The events keep their frames, as a request that waits keeps those behind it.
+    let mut events = Vec::new();
+    let held = turns(Mono(0), &mut events);
+    assert!((BUDGET..2 * BUDGET).contains(&held), "{held}");
+    events.clear();
+    turns(Mono(0), &mut events);
+    assert!(!events.is_empty() && events.iter().all(|event| matches!(event, Event::Frame { .. })));
+    turns(Mono(1).after(HOLDER_PATIENCE), &mut events);
+    assert_eq!(events.iter().filter(|event| matches!(event, Event::Closed { .. })).count(), 1);
 }
