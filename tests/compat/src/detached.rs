@@ -59,8 +59,9 @@ pub fn end(folder: &Path, signal: &str) -> Result<(), String> {
     let pid = pid.trim();
     let _ = Command::new("kill").args(["-s", signal, pid]).stderr(Stdio::null()).status();
     let end = Instant::now() + Duration::from_secs(30);
-    // A process nobody has waited for keeps its entry, with an empty command line.
-    while std::fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| !line.is_empty()) {
+    // A process nobody has waited for keeps its entry. Its locks go with the last of its other threads.
+    let has_ended = |status: &str| status.contains("State:\tZ") && status.contains("Threads:\t1\n");
+    while std::fs::read_to_string(format!("/proc/{pid}/status")).is_ok_and(|status| !has_ended(&status)) {
         if Instant::now() > end {
             return Err(format!("process {pid} does not end"));
         }

@@ -27,7 +27,7 @@ fn the_log_names_the_setting_that_keeps_groups_waiting_for_more_brokers() {
     let cluster = Cluster::up("lacking", &[CONTROLLER, BROKER], &[("offsets.topic.replication.factor", "3")]);
     eventually("it is said", || {
         assert!(cluster.tool("console-consumer", "--topic t --group g --timeout-ms 200").is_ok());
-        cluster[2].log().contains("setting=offsets.topic.replication.factor").then_some(())
+        (cluster[2].times_logged("setting=offsets.topic.replication.factor") > 0).then_some(())
     });
 }
 
