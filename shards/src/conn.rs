@@ -264,7 +264,11 @@ impl Conn {
     fn receive_once<B: Backend>(&mut self, backend: &mut B, buffers: &mut Buffers) -> Received {
         self.make_room(buffers);
         let buffer = self.buffer.as_mut().expect("there is room now");
-        let room = (buffer.bytes.capacity() - buffer.bytes.len()).min(RECEIVE_SIZE_MAX);
+        let mut room = (buffer.bytes.capacity() - buffer.bytes.len()).min(RECEIVE_SIZE_MAX);
+        if self.needed > RECEIVE_SIZE_MAX.max(buffer.bytes.len()) {
+            // The first bytes of the next frame would keep a large one's buffer with the connection.
+            room = room.min(self.needed - buffer.bytes.len());
+        }
         match backend.recv(self.socket.as_fd(), &mut buffer.bytes, room) {
             Ok(0) => Received::Over(Ended::ByPeer),
             Ok(got) => {

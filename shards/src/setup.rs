@@ -113,7 +113,7 @@ pub struct Setup {
     pub receive_buffer: Option<i32>,
     /// `socket.listen.backlog.size`.
     pub backlog: i32,
-    /// `queued.max.request.bytes`; `None` takes a default of our own.
+    /// `queued.max.request.bytes` less the room for a frame that passes the budget; `None` takes a default of our own.
     pub queued_request_bytes_max: Option<u64>,
     /// The CPU of each shard, in their order; empty where the scheduler moves them.
     pub pinned: Vec<usize>,
