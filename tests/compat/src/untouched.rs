@@ -96,6 +96,8 @@ fn describe(node: &Node) -> Result<Vec<String>, String> {
         if !text.contains(expected) {
             return Err(format!("{words}: no {expected} in {text}"));
         }
+        // Kafka names a user's mechanisms in another order from run to run.
+        let text = text.replace(", SCRAM-", " SCRAM-").replace(" SCRAM-", "\nSCRAM-");
         lines.extend(text.lines().map(str::to_owned));
     }
     lines.sort();
