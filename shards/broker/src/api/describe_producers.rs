@@ -19,6 +19,9 @@ use crate::api::gather::{Gather, Row};
 use crate::api::groups::{REPEATS_COUNT_MAX, repeats_count};
 use crate::mesh::{Answer, Ask, PartitionKey};
 
+/// What the messages of one answer may take: each row repeats its topic's, which may hold a long name. Further rows have the code alone.
+const MESSAGES_SIZE_MAX: usize = 1 << 20;
+
 /// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DescribeProducersRequest::decode(&mut Reader::new(&body), cx.head.version) else {
@@ -32,6 +35,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::Close;
     }
     let mut gather = cx.waiting.gather(cx.head, finish);
+    let mut messages_size = 0;
     for topic in &request.topics {
         gather.topic(&topic.name, Uuid::ZERO);
         let found = find(cx, &topic.name);
@@ -43,7 +47,11 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                     cx.ask_owner(row, key, Ask::Producers)
                 }
                 Ok(_) => Some(Answer::Producers(Err((ErrorCode::UnknownTopicOrPartition, None)))),
-                Err((code, text)) => Some(Answer::Producers(Err((*code, Some(text.clone()))))),
+                Err((code, text)) => {
+                    messages_size += text.len();
+                    let text = (messages_size <= MESSAGES_SIZE_MAX).then(|| text.clone());
+                    Some(Answer::Producers(Err((*code, text))))
+                }
             };
             if let Some(answer) = answer {
                 gather.fill(row, answer);

@@ -246,6 +246,11 @@ fn producers_are_described_with_what_they_have_open() {
     let known = &producers[0];
     assert_eq!((known.producer_id, known.producer_epoch, known.last_sequence), (7, 2, 1));
     assert_eq!((known.coordinator_epoch, known.current_txn_start_offset), (0, 2));
+    let long = TopicRequest { name: "x".repeat(30_000).into(), partition_indexes: (0..200).collect() };
+    let answer = rig.ask(0, &DescribeProducersRequest { topics: vec![long] });
+    let rows = &answer.topics[0].partitions;
+    assert!(rows.iter().all(|row| row.error_code == 17));
+    assert!(rows[0].error_message.is_some() && rows[199].error_message.is_none());
     let again = TopicRequest { name: "t".into(), partition_indexes: vec![0; 12] };
     let sent = rig.send(0, &DescribeProducersRequest { topics: vec![again] });
     assert!(rig.is_closed(sent), "one answer must not take the memory of all");
