@@ -54,10 +54,7 @@ pub fn heartbeat(
 ) {
     let answer = check(world.settings, client, &request).and_then(|()| match request.member_epoch {
         LEAVE | AWAY => leave(groups, world, &request, out).map(Some),
-        _ => match renew_session(groups, world, client, &request) {
-            None => stay(groups, world, asker, client, &request, out),
-            renewed => Ok(renewed),
-        },
+        _ => stay(groups, world, asker, client, &request, out),
     });
     groups.write(Vec::new(), out);
     if let Some(answer) = answer.unwrap_or_else(|refusal| Some(refused(refusal))) {
@@ -161,46 +158,6 @@ fn leave(
     Ok(Answer {
         member_id: Some(Cow::Owned(id.to_owned())),
         member_epoch: request.member_epoch,
-        ..Answer::default()
-    })
-}
-
-/// Nearly every heartbeat says nothing new and has nothing to hear. Answers such a one as [`stay`] would, without taking its steps.
-fn renew_session(
-    groups: &mut Groups,
-    world: &World<'_>,
-    client: &Client,
-    request: &Request,
-) -> Option<Answer> {
-    let (name, id, epoch) = (&*request.group_id, &*request.member_id, request.member_epoch);
-    let Some(groups::Group::Consumer(group)) = groups.group_mut(name) else { return None };
-    let about = group.member(id)?;
-    let is_unchanged = request.rebalance_timeout_ms == -1
-        && request.subscribed_topic_names.is_none()
-        && request.subscribed_topic_regex.is_none()
-        && request.server_assignor.is_none()
-        && request.rack_id.is_none()
-        && request.instance_id.as_deref().is_none_or(|instance| group.static_member(instance) == Some(id))
-        && about.client_id == client.id
-        && about.client_host == client.host
-        && about.classic_member_metadata.is_none();
-    let is_stable = epoch != JOIN
-        && group.epoch() == epoch
-        && group.assignment_epoch() == epoch
-        && group.current(id).is_reconciled_to(epoch)
-        && group.seen_topics == Some(world.topics.version())
-        && group.expressions().len() == 0;
-    if !is_unchanged || !is_stable {
-        return None;
-    }
-    let settings = (world.group_settings)(name);
-    group
-        .timers
-        .set(Due::Session(id.to_owned()), world.now.mono.after_ms(settings.session_timeout_ms.into()));
-    Some(Answer {
-        member_id: Some(request.member_id.clone()),
-        member_epoch: epoch,
-        heartbeat_interval_ms: settings.heartbeat_interval_ms,
         ..Answer::default()
     })
 }
