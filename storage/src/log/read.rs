@@ -231,8 +231,22 @@ impl Log {
 
     /// A search for the first record at or after the log start whose timestamp is not below `target`.
     pub fn offset_for_timestamp(&mut self, target: Timestamp) -> TimeAnswer {
-        let Some(at) =
-            self.segments.iter().position(|s| s.written.size > 0 && s.largest_timestamp() >= target)
+        self.offset_for_timestamp_from(0, target)
+    }
+
+    /// Goes on where a segment has not had what its largest timestamp promised, if a hole may be the reason.
+    pub fn offset_for_timestamp_behind(&mut self, segment: SegmentId, target: Timestamp) -> TimeAnswer {
+        match self.index_of(segment) {
+            Some(at) if self.holes.iter().any(|hole| hole.segment == segment.base) => {
+                self.offset_for_timestamp_from(at + 1, target)
+            }
+            _ => TimeAnswer::None,
+        }
+    }
+
+    fn offset_for_timestamp_from(&mut self, first: usize, target: Timestamp) -> TimeAnswer {
+        let mut segments = self.segments.iter().enumerate().skip(first);
+        let Some((at, _)) = segments.find(|(_, s)| s.written.size > 0 && s.largest_timestamp() >= target)
         else {
             return TimeAnswer::None;
         };

@@ -248,6 +248,14 @@ impl Search {
                         }
                         None => Step::Done(nothing()),
                     },
+                    (Goal::Time(timestamp, _), Outcome::Past { segment, .. }) => {
+                        match partition.log.offset_for_timestamp_behind(segment, timestamp) {
+                            storage::log::TimeAnswer::None => Step::Done(nothing()),
+                            storage::log::TimeAnswer::Lookup(lookup) => {
+                                Self::read(self.goal, lookup, self.surveys)
+                            }
+                        }
+                    }
                     (_, Outcome::Past { .. }) => Step::Done(nothing()),
                     (goal, Outcome::Damaged { segment, .. }) => {
                         Stopped { goal, surveys: self.surveys }.unread(partition, segment)
