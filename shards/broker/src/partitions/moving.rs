@@ -245,7 +245,7 @@ impl Partitions {
         let Some(one) = self.moves.under_way.get_mut(&key) else { return };
         if is_stopping && !is_noted {
             // The directory stays, and the next run goes on with it.
-            return self.end_move(now, node, key, ErrorCode::NotLeaderOrFollower, effects);
+            return self.end_move(now, node, key, ErrorCode::ReplicaNotAvailable, effects);
         }
         let is_unheard = matches!(stage, Stage::Noted { by } if !is_known && (is_stopping || now.mono >= by));
         let is_unwanted = !is_noted && copy_at != one.to;
