@@ -164,7 +164,10 @@ impl Shape {
             if disk.open(&path.join(names::META_PROPERTIES), OpenMode::Read).is_ok() {
                 continue;
             }
-            disk.create_dir(&path)?;
+            // An earlier try may have been cut short.
+            if disk.list(&path).is_err() {
+                disk.create_dir(&path)?;
+            }
             let node = self.config().node;
             let mut id = Uuid::random(rng);
             if path == self.metadata_dir() && node.is_controller {
