@@ -24,7 +24,7 @@ pub struct LogDirs {
     pub cluster_id: String,
     pub dirs: Vec<HeldDir>,
     /// `.lock` of each, and what it says once the dir is whole. Closing one gives the lock up.
-    locks: Vec<(PathBuf, BootNote)>,
+    pub locks: Vec<BootNote>,
 }
 
 impl LogDirs {
@@ -91,7 +91,13 @@ impl LogDirs {
             let (_, lock) =
                 locks.swap_remove(at.expect("a directory with meta.properties was there to be locked"));
             let note = BootNote::new(path, lock, &boot);
-            notes.push((path.clone(), note.clone()));
+            notes.push(note.clone());
+            if note.has_failed_sync(&StdDisk).unwrap_or(false) {
+                log::warn(
+                    "a sync has failed here; what lies above the recovery points is written again",
+                    &[("dir", &path.display())],
+                );
+            }
             match boot::restarted(&StdDisk, note) {
                 Ok(restarted) => dirs.push(HeldDir { path: path.clone(), id, restarted }),
                 Err(error) if is_lost(path, &error) => {}
@@ -117,7 +123,8 @@ impl LogDirs {
     /// which has to know in which run of the system that was written. A dir of the metadata log alone bears no mark of a clean
     /// stop; `log_dirs` are the others.
     pub fn release(self, log_dirs: &[String]) {
-        for (dir, note) in &self.locks {
+        for note in &self.locks {
+            let dir = note.dir();
             let is_whole = if log_dirs.iter().any(|name| Path::new(name) == dir) {
                 dir.join(names::CLEAN_SHUTDOWN).exists()
             } else {

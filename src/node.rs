@@ -45,6 +45,7 @@ fn run(settings: &Settings) -> Result<(), String> {
         config: settings.config.clone(),
         cluster: dirs.cluster_id.clone(),
         dirs: dirs.dirs.clone(),
+        locks: dirs.locks.clone(),
         host: os::host_name(),
         runtime: settings.runtime,
         shards: settings.shards,

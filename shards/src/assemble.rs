@@ -19,6 +19,7 @@ use metadata::config::dynamic::Layers;
 use metadata::config::static_config::StaticConfig;
 use protocol::{Mono, Now, Rng};
 use storage::Disk;
+use storage::jobs::boot::BootNote;
 use storage::jobs::dir::HeldDir;
 
 use crate::cpus::Layout;
@@ -38,6 +39,8 @@ pub struct Parts {
     pub cluster: String,
     /// The locked log dirs; the metadata log's dir among them.
     pub dirs: Vec<HeldDir>,
+    /// Their locks.
+    pub locks: Vec<BootNote>,
     /// The name of this machine, for listeners without a host.
     pub host: String,
     /// `corelog.runtime`
@@ -133,7 +136,7 @@ impl Machine for Core {
 
 /// Starts a node of either role or both. Whoever wants to can look at it by the second.
 pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
-    let disk: Arc<dyn Disk> = Arc::new(RealDisk::with(parts.dirs.iter().map(|dir| &dir.path)));
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk::with(&parts.locks));
     let usable = sys::thread::usable();
     // Without a broker one shard is left, which sleeps until the stop.
     let wanted = if parts.config.node.is_broker { parts.shards } else { Some(1) };

@@ -6,9 +6,12 @@ use std::fs;
 use std::io::{self, IoSlice};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use storage::file::DirEntry;
+use storage::jobs::boot::BootNote;
 use storage::jobs::disk::{self, StdDisk};
 use storage::{Disk, File, OpenMode, Room};
 
@@ -17,70 +20,103 @@ use crate::sys;
 /// The filesystem of this machine.
 #[derive(Default, Debug)]
 pub struct RealDisk {
-    /// Log dirs, open since before anything was written there. What the kernel could not write it tells once to everybody who was
-    /// there before; who comes later may not hear of it. Two log dirs may lie on one filesystem.
-    log_dirs: Vec<(PathBuf, fs::File)>,
+    log_dirs: Vec<Arc<LogDir>>,
+}
+
+#[derive(Debug)]
+struct LogDir {
+    /// Open since before anything was written there. What the kernel could not write it tells once to everybody who was there
+    /// before; who comes later may not hear of it. Two log dirs may lie on one filesystem.
+    open: fs::File,
+    lock: BootNote,
+    is_marked: AtomicBool,
+}
+
+impl LogDir {
+    fn sync(&self) -> io::Result<()> {
+        sys::file::sync_filesystem(self.open.as_raw_fd()).inspect_err(|_| self.sync_failed())
+    }
+
+    /// Done by the thread that gets the error, before anybody can end the process over it: the kernel will not tell the next one.
+    fn sync_failed(&self) {
+        if !self.is_marked.load(Ordering::Relaxed) && self.lock.mark_failed_sync(&StdDisk).is_ok() {
+            self.is_marked.store(true, Ordering::Relaxed);
+        }
+    }
 }
 
 /// A file of it.
-struct RealFile(fs::File);
+struct RealFile {
+    file: fs::File,
+    log_dir: Option<Arc<LogDir>>,
+}
 
 impl File for RealFile {
     fn read_at(&self, buf: &mut [u8], position: u64) -> io::Result<usize> {
-        self.0.read_at(buf, position)
+        self.file.read_at(buf, position)
     }
 
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
-        self.0.write_all_at(bytes, position)
+        self.file.write_all_at(bytes, position)
     }
 
     fn write_vectored_at(&self, bytes: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
-        sys::file::pwritev(self.0.as_raw_fd(), bytes, position)
+        sys::file::pwritev(self.file.as_raw_fd(), bytes, position)
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
+        self.file.sync_data().inspect_err(|_| self.sync_failed())
     }
 
     fn sync_all(&self) -> io::Result<()> {
-        self.0.sync_all()
+        self.file.sync_all().inspect_err(|_| self.sync_failed())
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.0.set_len(len)
+        self.file.set_len(len)
     }
 
     fn len(&self) -> io::Result<u64> {
-        Ok(self.0.metadata()?.len())
+        Ok(self.file.metadata()?.len())
     }
 
     fn allocate(&self, from: u64, len: u64) -> io::Result<()> {
-        sys::file::allocate_keeping_size(self.0.as_raw_fd(), from, len)
+        sys::file::allocate_keeping_size(self.file.as_raw_fd(), from, len)
     }
 
     fn raw_fd(&self) -> Option<i32> {
-        Some(self.0.as_raw_fd())
+        Some(self.file.as_raw_fd())
+    }
+
+    fn sync_failed(&self) {
+        if let Some(log_dir) = &self.log_dir {
+            log_dir.sync_failed();
+        }
     }
 }
 
 impl RealDisk {
-    /// With these log dirs. Whoever uses one that cannot be opened finds out what is wrong with it.
-    pub fn with<'a>(log_dirs: impl Iterator<Item = &'a PathBuf>) -> Self {
-        let log_dirs = log_dirs.filter_map(|dir| Some((dir.clone(), fs::File::open(dir).ok()?)));
+    /// With the log dirs of these locks. Whoever uses one that cannot be opened finds out what is wrong with it.
+    #[must_use]
+    pub fn with(locks: &[BootNote]) -> Self {
+        let log_dirs = locks.iter().filter_map(|lock| {
+            let open = fs::File::open(lock.dir()).ok()?;
+            Some(Arc::new(LogDir { open, lock: lock.clone(), is_marked: AtomicBool::new(false) }))
+        });
         Self { log_dirs: log_dirs.collect() }
     }
 
-    /// The log dir that a path lies in, as it was opened at the start.
-    fn log_dir_of(&self, path: &Path) -> Option<&fs::File> {
+    /// The log dir that a path lies in.
+    fn log_dir_of(&self, path: &Path) -> Option<&Arc<LogDir>> {
         // One may be mounted inside another.
-        let around = self.log_dirs.iter().filter(|(log_dir, _)| path.starts_with(log_dir));
-        around.max_by_key(|(log_dir, _)| log_dir.as_os_str().len()).map(|(_, open)| open)
+        let around = self.log_dirs.iter().filter(|log_dir| path.starts_with(log_dir.lock.dir()));
+        around.max_by_key(|log_dir| log_dir.lock.dir().as_os_str().len())
     }
 }
 
 impl Disk for RealDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Box<dyn File>> {
-        Ok(Box::new(RealFile(disk::open(path, mode)?)))
+        Ok(Box::new(RealFile { file: disk::open(path, mode)?, log_dir: self.log_dir_of(path).cloned() }))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -110,8 +146,8 @@ impl Disk for RealDisk {
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         match (StdDisk.sync_dir(path), self.log_dir_of(path)) {
             // Without a descriptor for it, what is open already does as well, if for more.
-            (Err(error), Some(open)) if matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE)) => {
-                sys::file::sync_filesystem(open.as_raw_fd())
+            (Err(error), Some(dir)) if matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE)) => {
+                dir.sync()
             }
             (synced, _) => synced,
         }
@@ -119,7 +155,7 @@ impl Disk for RealDisk {
 
     fn sync_below(&self, path: &Path) -> io::Result<()> {
         match self.log_dir_of(path) {
-            Some(open) => sys::file::sync_filesystem(open.as_raw_fd()),
+            Some(dir) => dir.sync(),
             None => sys::file::sync_filesystem(fs::File::open(path)?.as_raw_fd()),
         }
     }

@@ -290,6 +290,9 @@ impl Files {
                 }
             }
             FileOp::Sync => {
+                if let (Err(_), Some(file)) = (outcome, task.file.get_if_open()) {
+                    file.sync_failed();
+                }
                 let result = outcome.map(drop).map_err(io::Error::from_raw_os_error);
                 events.push(Event::Synced { token: task.token, result: sync_result(result) });
             }

@@ -43,6 +43,8 @@ pub trait File: Send + Sync {
     fn raw_fd(&self) -> Option<i32> {
         None
     }
+    /// Hears that a sync by the descriptor has failed.
+    fn sync_failed(&self) {}
 }
 
 /// How a file is opened. All modes allow reading.

@@ -35,3 +35,16 @@ fn another_run_of_the_system_is_noted_only_when_the_logs_are_whole() {
     assert_eq!(says(&disk), "another");
     assert!(restarted(&disk, note("another")).unwrap().is_none());
 }
+
+#[test]
+fn a_failed_sync_is_remembered_for_one_start_in_the_same_run_of_the_system() {
+    let disk = MemDisk::default();
+    disk.create_dir(Path::new(DIR)).unwrap();
+    restarted(&disk, note("one")).unwrap();
+    note("one").mark_failed_sync(&disk).unwrap();
+    assert_eq!(says(&disk), format!("{:\0<64}", "one"));
+    assert!(note("one").has_failed_sync(&disk).unwrap());
+    assert!(!note("another").has_failed_sync(&disk).unwrap());
+    assert!(restarted(&disk, note("one")).unwrap().is_none());
+    assert!(!note("one").has_failed_sync(&disk).unwrap());
+}

@@ -5,6 +5,8 @@
 //! not make the next one take the one for the other, so the new run is noted only when the log is whole again. Kafka leaves the
 //! file empty, which says nothing: as if the system had run on.
 //!
+//! Zeros behind the name say that a sync has failed in that run (see [`unsynced`]). To make a file longer takes no room.
+//!
 //! The file is the one that is locked. Whoever opens it a second time and closes it gives the lock up, so it comes as a handle
 //! that stays open.
 
@@ -12,10 +14,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::perform::is_full;
+use super::unsynced;
 use crate::file::{Disk, FileRef, read_full};
 
-/// The name of a run of the system is a UUID.
-const NAME_BYTES_MAX: usize = 64;
+/// The length of `.lock` after a failed sync. The name of a run of the system, a UUID, is shorter.
+pub const FAILED_SYNC_LEN: usize = 64;
 
 /// What is to be written into `.lock` once the log is whole: the system was started anew.
 #[derive(Clone, Debug)]
@@ -32,6 +35,12 @@ impl BootNote {
         Self { dir: dir.to_owned(), lock, boot: boot.into() }
     }
 
+    /// The log dir.
+    #[must_use]
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
     /// Writes it, durable. Without room for it the next start takes this one for one that was cut short.
     pub fn write(&self, disk: &dyn Disk) -> io::Result<()> {
         let write = || {
@@ -46,17 +55,31 @@ impl BootNote {
 
     /// Whether `.lock` names another run of the system than this one.
     pub fn is_owed(&self, disk: &dyn Disk) -> io::Result<bool> {
-        let mut bytes = [0; NAME_BYTES_MAX];
+        let mut bytes = [0; FAILED_SYNC_LEN];
         let len = read_full(self.lock.get(disk)?, &mut bytes, 0)?;
-        Ok(len > 0 && bytes[..len] != *self.boot.as_bytes())
+        let name = bytes[..len].split(|byte| *byte == 0).next().unwrap_or_default();
+        Ok(!name.is_empty() && name != self.boot.as_bytes())
+    }
+
+    /// Tells the next start that a sync has failed. Not durable: it matters only as long as the page cache lasts.
+    pub fn mark_failed_sync(&self, disk: &dyn Disk) -> io::Result<()> {
+        self.lock.get(disk)?.set_len(FAILED_SYNC_LEN as u64)
+    }
+
+    /// Whether a sync has failed in this run of the system, and the logs were not written again since.
+    pub fn has_failed_sync(&self, disk: &dyn Disk) -> io::Result<bool> {
+        Ok(self.lock.get(disk)?.len()? == FAILED_SYNC_LEN as u64 && !self.is_owed(disk)?)
     }
 }
 
 /// Looks whether the system was started anew since the log was last whole; the note that is owed then. Otherwise the run of the
-/// system is noted at once: from here on the log is written in it.
+/// system is noted at once: from here on the log is written in it. Before that, what a failed sync has left in memory goes to the disk.
 pub fn restarted(disk: &dyn Disk, note: BootNote) -> io::Result<Option<BootNote>> {
     if note.is_owed(disk)? {
         return Ok(Some(note));
+    }
+    if note.has_failed_sync(disk)? {
+        unsynced::write_logs_again(disk, &note.dir)?;
     }
     note.write(disk).map(|()| None)
 }

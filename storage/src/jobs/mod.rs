@@ -18,4 +18,5 @@ mod refill;
 pub mod replace;
 mod replay;
 pub mod truncate;
+pub mod unsynced;
 pub mod walk;

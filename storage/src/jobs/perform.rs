@@ -7,14 +7,13 @@ use std::path::Path;
 
 use protocol::Offset;
 
+use super::unsynced::never_retried;
 use super::walk::{Step, Walk};
 use crate::file::{Disk, OpenMode, with_suffix};
 use crate::log::{Hole, TakeBack};
 use crate::lookup::{Lookup, Outcome};
 use crate::names;
 use crate::work::{DeleteSegments, Finish, Piece, SidecarWrite, Survey, SyncPlan, Work};
-
-const EIO: i32 = 5;
 
 /// Finishes a segment.
 pub fn finish(disk: &dyn Disk, work: &Finish) -> io::Result<()> {
@@ -23,8 +22,7 @@ pub fn finish(disk: &dyn Disk, work: &Finish) -> io::Result<()> {
     }
     let log = work.log.get(disk)?;
     log.set_len(work.log_len)?;
-    // For want of room too: a failed sync says nothing about what is on the disk, and the next one may succeed without it.
-    log.sync_all().map_err(|_| io::Error::from_raw_os_error(EIO))?;
+    log.sync_all().map_err(never_retried)?;
     write_sidecars(disk, &work.sidecars)?;
     if let Some(piece) = &work.snapshot {
         write_snapshot(disk, piece)?;
@@ -139,7 +137,7 @@ pub fn take_back(disk: &dyn Disk, back: &TakeBack) -> io::Result<()> {
     }
     let file = back.file.get(disk)?;
     file.set_len(back.cut_to)?;
-    if back.must_sync { file.sync_all() } else { Ok(()) }
+    if back.must_sync { file.sync_all().map_err(never_retried) } else { Ok(()) }
 }
 
 /// Runs a look-up to its end with blocking reads.

@@ -14,6 +14,7 @@ use protocol::Offset;
 
 use super::open::{Files, OpenRules, Opened};
 use super::perform::{ignore_missing, is_full};
+use super::unsynced::never_retried;
 use super::walk::{Step, Walk};
 use crate::batch::{BatchInfo, Header};
 use crate::epochs::Epochs;
@@ -151,7 +152,7 @@ pub(super) fn segment(
     let cut_bytes = len - valid;
     // Also gives back space that was kept beyond the end.
     file.set_len(valid)?;
-    file.sync_all()?;
+    file.sync_all().map_err(never_retried)?;
     rebuilt.tip.size = valid as u32;
     if valid > 0 {
         rebuilt.push_time();

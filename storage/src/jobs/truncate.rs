@@ -10,6 +10,7 @@ use protocol::Offset;
 
 use super::open::{OpenReport, OpenRules, open_log, remove_segment};
 use super::perform::ignore_missing;
+use super::unsynced::never_retried;
 use super::walk::{Step, Walk};
 use crate::file::{Disk, OpenMode};
 use crate::log::Loaded;
@@ -99,5 +100,5 @@ fn cut_segment(disk: &dyn Disk, dir: &Path, base: Offset, to: Offset) -> io::Res
         return disk.write_whole(&names::segment_path(dir, base, names::LOG), &[]);
     }
     file.set_len(cut)?;
-    file.sync_all()
+    file.sync_all().map_err(never_retried)
 }

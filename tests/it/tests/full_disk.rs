@@ -325,6 +325,9 @@ fn a_disk_that_fails_leaves_the_other_serving_over_a_restart_too_and_nothing_is_
             assert!(disks.node.stop().success());
             let log = disks.node.log();
             assert!(log.matches("out of service until restart").count() >= 2, "{failing:?}: {log}");
+            // The first of the two starts cannot do it either, and leaves it to the second.
+            let tries = log.matches("above the recovery points is written again").count();
+            assert_eq!(tries, if failing == Failing::Syncs { 2 } else { 0 }, "{failing:?}: {log}");
         }
     }
 }

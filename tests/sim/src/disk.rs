@@ -7,7 +7,8 @@
 //! Invariants:
 //! - Every operation that changes something may be the machine's last; it is carried out in part then.
 //! - Once stopped, every operation fails until the next start; handles of an earlier start fail for ever.
-//! - After a failed sync the pages count as clean without being durable, as with Linux.
+//! - After a failed sync the pages count as clean without being durable, as with Linux; and `.lock` says so, as with the
+//!   disk of the binary.
 //! - What changes at rest ([`SimDisk::rot`]) is told to nobody, and no crash brings the old bytes back.
 
 use std::collections::BTreeMap;
@@ -18,6 +19,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use protocol::{Rng, Timestamp};
 use storage::file::{DirEntry, Disk, File, OpenMode, Room};
+use storage::jobs::boot::FAILED_SYNC_LEN;
+use storage::names;
 
 use crate::faults::{Faults, Kind, Reason};
 use crate::inode::{Change, DirNode, FileNode, Inode, logs_of, name_of, parent_of, resize};
@@ -371,6 +374,9 @@ impl State {
         if let Err(error) = self.whole_operation(SYNC, path) {
             if !self.stopped {
                 self.file(inode).written.clear();
+                if let Some(lock) = path.ancestors().find_map(|dir| self.find(&dir.join(names::LOCK)).ok()) {
+                    resize(&mut self.file(lock).bytes, FAILED_SYNC_LEN);
+                }
             }
             return Err(error);
         }

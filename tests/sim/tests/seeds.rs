@@ -5,8 +5,9 @@ use sim::{seeds, world};
 /// Seeds of the default run.
 const COUNT: u64 = 200;
 /// Lives beyond those in which something was found: a gap behind a failed deletion, metadata that a failed sync had left on no
-/// disk, and two mistakes of the model. They change with the simulator; they are kept while they cost so little.
-const FOUND: [u64; 4] = [1295, 1670, 1704, 4761];
+/// disk, the same of a partition, a search by time that ended at a hole, a move at a stop, and mistakes of the model.
+/// They change with the simulator; they are kept while they cost so little.
+const FOUND: [u64; 8] = [232, 360, 729, 1295, 1324, 1670, 1704, 4761];
 
 #[test]
 fn every_seed_keeps_every_promise() {

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use protocol::{ErrorCode, Offset, PartitionIndex};
 use storage::Disk;
 use storage::jobs::dir::{self, Checkpoint};
+use storage::jobs::unsynced::never_retried;
 
 use crate::done::Done;
 use crate::effect::{Effects, Lane, Level, io_result};
@@ -268,7 +269,7 @@ impl Dirs {
                     return dir::write_clean_shutdown(disk, &path, epoch.0);
                 }
                 if unsynced {
-                    disk.sync_below(&path)?;
+                    disk.sync_below(&path).map_err(never_retried)?;
                 }
                 table.write(disk, &path, Checkpoint::RecoveryPoint, |offsets| offsets.recovery_point)?;
                 table.write(disk, &path, Checkpoint::LogStart, |offsets| offsets.log_start)?;

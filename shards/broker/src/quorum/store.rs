@@ -11,7 +11,7 @@ use protocol::{Now, Offset, Timestamp, Uuid};
 use raft::SnapshotId;
 use raft::control::{self, Control};
 use raft::snapshot::{self, FileKind, SnapshotFile};
-use storage::jobs::{dir, open};
+use storage::jobs::{dir, open, unsynced};
 use storage::{Disk, Loaded, LogConfig, OpenMode, names};
 
 /// The file with the quorum's vote and epoch.
@@ -193,14 +193,7 @@ fn write_again(disk: &dyn Disk, path: &Path, loaded: &Loaded) -> io::Result<()> 
     for segment in loaded.segments.iter().rev() {
         let size = u64::from(segment.tip.size);
         let from = size.saturating_sub(left);
-        let file = disk.open(&names::segment_path(path, segment.base, names::LOG), OpenMode::Write)?;
-        let mut bytes = vec![0; (size - from) as usize];
-        let len = storage::file::read_full(&*file, &mut bytes, from)?;
-        match file.write_at(&bytes[..len], from) {
-            Err(error) if error.kind() == io::ErrorKind::StorageFull => return Ok(()),
-            written => written?,
-        }
-        file.sync_all()?;
+        unsynced::write_again(disk, &names::segment_path(path, segment.base, names::LOG), from..size)?;
         left -= size - from;
         if left == 0 {
             break;

@@ -180,6 +180,19 @@ fn recovery_points(rig: &Rig) -> String {
 }
 
 #[test]
+fn what_a_failed_sync_has_left_in_memory_reaches_the_disk_at_the_next_start() {
+    let mut rig = with_topic(&[("log.flush.interval.messages", "4")]);
+    let sent = produce(&mut rig, 1, 0);
+    assert_eq!(answer(&mut rig, sent), "0@0");
+    rig.fail_next(Kind::Sync, LOG, Reason::Broken);
+    produce(&mut rig, 1, 2);
+    assert_eq!(rig.disk().faults_met(), 1);
+    rig.restart();
+    rig.restart_after(sim::disk::Crash::Machine);
+    assert_eq!(fetch(&mut rig, 0, 1 << 20), "0: 0 2");
+}
+
+#[test]
 fn a_start_cut_short_after_a_loss_of_power_gives_nothing_up() {
     let mut rig = damaged();
     rig.is_rebooted = true;
