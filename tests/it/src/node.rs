@@ -1,5 +1,6 @@
 //! One node of the built binary: formatted, started, killed, stopped, started again on the same directory.
 
+use crate::cluster::corelog;
 use crate::folder::Folder;
 use crate::process::Process;
 use crate::{binary, probe};
@@ -140,12 +141,10 @@ impl Node {
         (Node::up(word, &[&[("corelog.admin.listener", &*admin.to_string())], settings].concat()), admin)
     }
 
-    /// Runs one of the binary's tools against it; `words` are the tool and its options.
-    pub fn tool(&self, words: &str) {
-        let mut command = Command::new(binary());
-        command.args(words.split(' ')).args(["--bootstrap-server", &self.address().to_string()]);
-        let done = command.output().expect("the binary runs");
-        assert!(done.status.success(), "{words}: {done:?}");
+    /// Runs one of the binary's tools against it; `words` are the tool and its options. Its output.
+    pub fn tool(&self, words: &str) -> String {
+        corelog(&format!("{words} --bootstrap-server {}", self.address()))
+            .unwrap_or_else(|said| panic!("{words}: {said}"))
     }
 
     /// Starts the process; its output goes on in `server.log`.

@@ -37,20 +37,18 @@ fn a_throttled_move_between_log_dirs_goes_on_when_the_throttle_is_lifted() {
     let folder = Folder::new("dirs");
     let dirs = [folder.join("a"), folder.join("b")];
     let node = Node::up("throttle", &[("log.dirs", &format!("{},{}", dirs[0].display(), dirs[1].display()))]);
-    let tool =
-        |line: &str| corelog(&format!("{line} --bootstrap-server {}", node.address())).expect("it succeeds");
-    tool("topics --create --topic t --partitions 1");
-    tool("producer-perf-test --topic t --num-records 200 --record-size 100000 --throughput -1");
-    tool(&format!("configs --alter --broker 1 --add-config {RATE}=1"));
+    node.tool("topics --create --topic t --partitions 1");
+    node.tool("producer-perf-test --topic t --num-records 200 --record-size 100000 --throughput -1");
+    node.tool(&format!("configs --alter --broker 1 --add-config {RATE}=1"));
     let to = dirs.iter().find(|dir| !dir.join("t-0").exists()).expect("it lies in one");
     let plan =
         format!(r#"{{"partitions":[{{"topic":"t","partition":0,"replicas":[1],"log_dirs":[{to:?}]}}]}}"#);
     let plan = folder.file("plan.json", &plan);
-    tool(&format!("reassign-partitions --execute --reassignment-json-file {}", plan.display()));
+    node.tool(&format!("reassign-partitions --execute --reassignment-json-file {}", plan.display()));
     eventually("the first bytes are copied", || {
-        let said = tool("log-dirs --describe --topic-list t");
+        let said = node.tool("log-dirs --describe --topic-list t");
         (said.contains(r#""isFuture":true"#) && !said.contains(r#""size":0"#)).then_some(())
     });
-    tool(&format!("configs --alter --broker 1 --delete-config {RATE}"));
+    node.tool(&format!("configs --alter --broker 1 --delete-config {RATE}"));
     eventually("it has moved", || to.join("t-0").exists().then_some(()));
 }
