@@ -258,7 +258,7 @@ impl Directory {
             broker.wait_until_loaded();
         }
         if number > 0 {
-            self.rows += compare(&self.before.1, &seen::tables(broker, &self.before.0))?;
+            self.rows += compare(&self.before.1, &seen::tables(broker, &self.before.0, &[]))?;
             broker.wait_for_markers();
             if self.end == End::Kill && hand.has_skipped_markers() {
                 println!(
@@ -274,7 +274,7 @@ impl Directory {
         self.workload.run(broker, keeps_log_starts);
         broker.wait_for_markers();
         let everything = everything(broker);
-        self.before = (everything.clone(), seen::tables(broker, &everything));
+        self.before = (everything.clone(), seen::tables(broker, &everything, &[]));
         end_under_traffic(&mut hand, self.end, traffic, broker, &mut self.rng);
         if keeps_log_starts {
             traffic.log_start_is_durable();

@@ -19,18 +19,18 @@ type Except = (&'static str, &'static str);
 
 fn check(name: &str, exceptions: &[Except]) {
     let expected = packed::of(name);
-    let differ = differences(&node::files(name), &expected, exceptions);
+    let differ = differences(&node::files(name), &expected, exceptions, &[]);
     assert!(differ.is_empty(), "{name}, - Kafka's, + ours:\n{}", differ.join("\n"));
 }
 
 /// Starts a node on these files; the rows that differ, Kafka's with a minus.
-fn differences(files: &node::Files, expected: &Tables, exceptions: &[Except]) -> Vec<String> {
+fn differences(files: &node::Files, expected: &Tables, exceptions: &[Except], holes: &[&str]) -> Vec<String> {
     let mut rig = node::on(files, expected);
     // Kafka was described when it had waited out the session of its killed run, and its cleaner had worked meanwhile.
     if !files.keys().any(|path| path.ends_with(".kafka_cleanshutdown")) {
         rig.pass(18_000);
     }
-    let found = seen::tables(&mut rig, expected);
+    let found = seen::tables(&mut rig, expected, holes);
     let is_known = |table: &str, row: &str| {
         exceptions.iter().any(|(of, begin)| *of == table && row.starts_with(begin))
             || table == "producers" && is_forgotten(row, rig.now().wall, expected)
@@ -150,6 +150,14 @@ const OTHERWISE: [&str; 15] = [
     "damaged-old-magic times: t.plain\t0\t750000000010\t9\t1500000000009",
 ];
 
+/// The partitions with a broken batch or a lost segment before sound ones.
+const HOLES: [(&str, &[&str]); 4] = [
+    ("damaged-files-marked", &["t.plain-11"]),
+    ("damaged-flip-active-marked", &["t.plain-0"]),
+    ("damaged-logs-unmarked", &["t.plain-2", "t.plain-3", "t.plain-4", "t.plain-5"]),
+    ("damaged-logs-unmarked-recovery-point-kept", &["t.plain-1"]),
+];
+
 /// Those of which Kafka says least: it does not start on them.
 const SHORT: [&str; 3] =
     ["damaged-dir-future", "damaged-partition-metadata-garbage", "damaged-quorum-state-garbage"];
@@ -168,7 +176,8 @@ fn what_was_damaged_is_what_kafka_made_of_it_or_what_was_there_before() {
         let has_started = kafkas.is_some();
         let mut expected = kafkas.unwrap_or_else(|| base.clone());
         expected.take_settings(&base);
-        for row in differences(&own.collect(), &expected, &[]) {
+        let holes = HOLES.iter().find(|(of, _)| of == name).map_or(&[][..], |(_, holes)| holes);
+        for row in differences(&own.collect(), &expected, &[], holes) {
             let (sign, row) = row.split_at(2);
             let (table, columns) = row.split_once(": ").expect("a table and its row");
             let was_there = base.get(table).is_some_and(|rows| rows.iter().any(|row| row == columns));

@@ -30,12 +30,12 @@ fn ask<'m, Q: Request<'m>>(peer: &mut impl Peer, version: i16, request: &Q) -> Q
     peer.question(version, request)
 }
 
-/// Everything there are rows of.
-pub fn tables(peer: &mut impl Peer, expected: &Tables) -> Tables {
+/// Everything there are rows of. Only the partitions named in `holes`, as `topic-0`, may have offsets that cannot be read.
+pub fn tables(peer: &mut impl Peer, expected: &Tables, holes: &[&str]) -> Tables {
     let mut seen = Tables::default();
     metadata(peer, &mut seen);
     offsets(peer, expected, &mut seen);
-    records(peer, expected, &mut seen);
+    records(peer, expected, holes, &mut seen);
     producers(peer, expected, &mut seen);
     transactions(peer, &mut seen);
     groups(peer, &mut seen);
@@ -206,11 +206,13 @@ fn read(
     index: i32,
     from: i64,
     committed: bool,
+    holes: &[&str],
 ) -> (Vec<FetchedRecord>, Vec<u8>) {
     let (mut records, mut all, mut at) = (Vec::new(), Vec::new(), Offset(from));
     loop {
         let row = fetch(peer, topic, index, at.0, committed);
         if row.error_code == KAFKA_STORAGE_ERROR {
+            assert!(holes.contains(&&*format!("{topic}-{index}")), "{topic}-{index} has a hole at {at}");
             // A hole, which shows in the digest.
             assert!(at.0 < list_offset(peer, topic, index, -1, false).0, "{topic}-{index} cannot be read");
             at.0 += 1;
@@ -231,13 +233,13 @@ fn read(
     }
 }
 
-fn records(peer: &mut impl Peer, expected: &Tables, seen: &mut Tables) {
+fn records(peer: &mut impl Peer, expected: &Tables, holes: &[&str], seen: &mut Tables) {
     for row in expected.rows("records") {
         let (topic, index) = (row[0], row[1].parse().expect("a number"));
         let end: i64 = row[2].parse().expect("an offset");
         let (start, _) = list_offset(peer, topic, index, -2, false);
-        let (records, bytes) = read(peer, topic, index, start, false);
-        let (committed, _) = read(peer, topic, index, start, true);
+        let (records, bytes) = read(peer, topic, index, start, false, holes);
+        let (committed, _) = read(peer, topic, index, start, true, holes);
         let mut committed = committed.iter().map(|record| record.offset).peekable();
         let mut digest = Digest::default();
         for record in records.iter().filter(|record| record.offset.0 < end) {
