@@ -130,6 +130,7 @@ mod tests {
             follower_fetches: Default::default(),
             closed_unanswered: 0,
             faults: Default::default(),
+            refused: Default::default(),
             failed_dirs: Vec::new(),
             cordoned_dirs: Vec::new(),
             image: Arc::clone(&image),

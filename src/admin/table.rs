@@ -277,6 +277,13 @@ pub static TABLE: &[Metric] = table! {
         out(&["connection", "stalled"], sum(v, |core| core.loop_.closed_stalled).into());
         out(&["connection", "no-answer"], sum(v, |core| core.report.closed_unanswered).into());
         out(&["write", "no-room"], sum(v, |core| core.report.faults.without_room).into());
+        out(&["peer-request", "queue-full"], sum(v, |core| core.report.refused.peer_requests).into());
+        out(&["peer-connection", "no-room"], sum(v, |core| core.report.refused.peer_connections).into());
+        out(&["controller-request", "queue-full"], sum(v, |core| core.report.refused.controller_requests).into());
+        out(&["transaction-request", "queue-full"], sum(v, |core| core.report.refused.transaction_requests).into());
+        out(&["listing", "queue-full"], sum(v, |core| core.report.refused.listings).into());
+        out(&["topic-creation", "queue-full"], sum(v, |core| core.report.refused.topic_creations).into());
+        out(&["controller-request", "backlog"], sum(v, |core| core.report.quorum.as_ref().map_or(0, |q| q.backlog_refusals)).into());
         out(&["fetch-session", "no-room"], of_shards(v, |s| s.fetch_session_evictions).into());
         out(&["client-series", "no-room"], of_shards(v, |s| s.telemetry_without_room).into());
         out(&["client-series", "left-out"], of_shards(v, |s| s.telemetry_left_out).into());

@@ -58,6 +58,8 @@ pub struct Metrics {
     pub follower_fetches: Box<ApiCounts>,
     /// Of bad batches, logs and disks.
     pub faults: FaultCounts,
+    /// Of queues that were full.
+    pub refused: RefusedCounts,
     /// Of the coordinators of transactions, and of groups.
     pub loads: [LoadTimes; 2],
 }
@@ -83,6 +85,23 @@ pub struct FaultCounts {
     pub unclean_elections: u64,
     /// Leaders from the eligible leader replicas (KIP-966).
     pub elr_elections: u64,
+}
+
+/// What has found its queue full. Whoever has asked gets an error that it may retry.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct RefusedCounts {
+    /// Requests to another node.
+    pub peer_requests: u64,
+    /// Connections to other nodes.
+    pub peer_connections: u64,
+    /// Requests for the controller while none was known.
+    pub controller_requests: u64,
+    /// Markers, and partitions to be added to a transaction, for another broker.
+    pub transaction_requests: u64,
+    /// Questions of ListGroups and ListTransactions, one for each coordinator.
+    pub listings: u64,
+    /// Topics that were to be created for who asked for them.
+    pub topic_creations: u64,
 }
 
 /// How long coordinators took to read their partitions.

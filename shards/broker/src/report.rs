@@ -14,7 +14,9 @@ use crate::api::telemetry::series::Series;
 use crate::coordinators::Coordinators;
 use crate::event::{ConnId, CoreId};
 use crate::mesh::PartitionKey;
-use crate::metrics::{ApiCounts, FaultCounts, Histogram, LoadTimes, Metrics, ReplicationCounts, TopicCounts};
+use crate::metrics::{
+    ApiCounts, FaultCounts, Histogram, LoadTimes, Metrics, RefusedCounts, ReplicationCounts, TopicCounts,
+};
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
 
@@ -75,6 +77,8 @@ pub struct CoreReport {
     pub closed_unanswered: u64,
     /// See [`Metrics`].
     pub faults: FaultCounts,
+    /// See [`Metrics`].
+    pub refused: RefusedCounts,
     /// The log dirs that are out of service, by their places in `log.dirs`.
     pub failed_dirs: Vec<u16>,
     /// Those in which nothing new is to lie.
@@ -170,6 +174,8 @@ pub struct QuorumReport {
     pub snapshots_read: u64,
     /// How often the quorum has got a leader in this run, as far as this node has seen.
     pub leaders_seen: u64,
+    /// Requests that the controller has refused since too much was uncommitted.
+    pub backlog_refusals: u64,
     /// Whether the controller leads here.
     pub is_active: bool,
 }
@@ -247,6 +253,7 @@ impl CoreReport {
             follower_fetches: node.metrics.whole(ApiKey::Fetch, &node.metrics.follower_fetches),
             closed_unanswered: *closed_unanswered,
             faults: node.metrics.faults,
+            refused: node.metrics.refused,
             failed_dirs: dirs.clone().filter(|dir| node.dirs.is_failed(*dir)).collect(),
             cordoned_dirs: dirs.filter(|dir| node.is_cordoned(*dir)).collect(),
             image: Arc::clone(&node.image),

@@ -219,6 +219,7 @@ pub struct Controller {
     settings: Settings,
     rng: Rng,
     active: Option<Active>,
+    backlog_refusals: u64,
 }
 
 /// What the controller knows while it leads.
@@ -299,7 +300,7 @@ impl Controller {
     /// A controller that does not lead yet.
     #[must_use]
     pub fn new(settings: Settings, rng: Rng) -> Self {
-        Self { settings, rng, active: None }
+        Self { settings, rng, active: None, backlog_refusals: 0 }
     }
 
     /// Takes over who the voters are now; see [`Settings`].
@@ -313,6 +314,12 @@ impl Controller {
     #[must_use]
     pub fn is_active(&self) -> bool {
         self.active.is_some()
+    }
+
+    /// How many requests were refused since too much was uncommitted.
+    #[must_use]
+    pub fn backlog_refusals(&self) -> u64 {
+        self.backlog_refusals
     }
 
     /// The state with everything proposed, while this node leads. Read only for what may show uncommitted things.
@@ -351,6 +358,7 @@ impl Controller {
                     {
                         session.extend(now.mono);
                     }
+                    self.backlog_refusals += 1;
                     let why = "The metadata log takes no changes at the moment.";
                     let response = request.refuse(&Refusal::new(ErrorCode::RequestTimedOut, why));
                     effects.push(Effect::Answer { token, response });

@@ -31,6 +31,7 @@ impl Coordinators {
     pub(super) fn list(&mut self, turn: &mut Turn<'_>, asker: Asker, key: PartitionKey, question: Question) {
         let waiting = &mut self.listings.waiting;
         if waiting.len() >= WAITING_COUNT_MAX {
+            turn.node.metrics.refused.listings += 1;
             return Self::refuse(turn, asker, &question, ErrorCode::CoordinatorLoadInProgress);
         }
         waiting.push_back((asker, key, question));

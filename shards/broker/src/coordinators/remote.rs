@@ -135,6 +135,7 @@ impl<T: Row> Queues<T> {
         if queue.len() < QUEUED_COUNT_MAX {
             queue.push_back((asker, row));
         } else {
+            node.metrics.refused.transaction_requests += 1;
             node.send(asker.core, Mesh::Answer { asker, answer: row.answer(None) });
         }
     }

@@ -72,7 +72,9 @@ impl AutoCreate {
     ) {
         let mut names: Vec<Box<str>> = Vec::new();
         for name in missing.iter().filter(|name| topics::name_error(name).is_none()) {
-            if self.names.len() < ASKED_MAX && self.names.insert((*name).into()) {
+            if self.names.len() >= ASKED_MAX {
+                node.metrics.refused.topic_creations += u64::from(!self.names.contains(*name));
+            } else if self.names.insert((*name).into()) {
                 names.push((*name).into());
             }
         }

@@ -119,10 +119,11 @@ impl Link {
             && matches!(self.state, State::Down { retry_at } if retry_at.after_ms(UNUSED_MS) <= now)
     }
 
-    pub fn push(&mut self, call: Call, effects: &mut Effects) {
+    pub fn push(&mut self, call: Call, node: &mut Node, effects: &mut Effects) {
         if self.queue.len() < QUEUED_COUNT_MAX {
             self.queue.push_back(call);
         } else {
+            node.metrics.refused.peer_requests += 1;
             call.answer(Err(PeerError::Unreachable), effects);
         }
     }

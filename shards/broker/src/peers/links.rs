@@ -189,14 +189,15 @@ impl Links {
             Err(_) => return call.answer(Err(PeerError::Unsupported), effects),
         };
         let route = to.map(|(remote, address)| Route { remote, api: api.code(), address });
-        let has_room = |route: &Route| self.links.len() < LINKS_COUNT_MAX || self.links.contains_key(route);
-        let Some(route) = route.filter(has_room) else {
+        let Some(route) = route else { return call.answer(Err(PeerError::Unreachable), effects) };
+        if self.links.len() >= LINKS_COUNT_MAX && !self.links.contains_key(&route) {
+            node.metrics.refused.peer_connections += 1;
             return call.answer(Err(PeerError::Unreachable), effects);
-        };
+        }
         let link = self.links.entry(route).or_insert_with_key(|route| {
             Link::new(node.identity.id, Arc::clone(&route.address), api, limits(node, route.remote, api))
         });
-        link.push(call, effects);
+        link.push(call, node, effects);
         self.deadline = self.deadline.min(link.advance(now, node, effects));
     }
 

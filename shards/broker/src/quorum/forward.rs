@@ -58,6 +58,7 @@ impl Quorum {
         effects: &mut Effects,
     ) {
         if self.forwarding.deferred.len() == DEFERRED_COUNT_MAX {
+            self.node.metrics.refused.controller_requests += 1;
             return effects.push(Effect::Answer { to: core, token, result: Err(PeerError::Unreachable) });
         }
         let until = now.mono.after_ms(DEFERRED_MS_MAX);

@@ -482,4 +482,11 @@ fn many_groups_are_listed_over_several_turns() {
     assert_eq!(committed(&mut rig, &["g7"]), "g7=1,-1", "others are served meanwhile");
     rig.pass(10);
     assert_eq!(lists.map(|sent| rig.answer(sent).map(|answer| answer.groups.len())), [Some(1_500); 2]);
+
+    assert_eq!(crate::bounds::refused(&rig, 0).listings, 0);
+    let lists = [(); 2_502].map(|()| rig.send(5, &ListGroupsRequest::default()));
+    let last = rig.answer(lists[2_501]).expect("it finds no room to wait");
+    assert_eq!(last.error_code, ErrorCode::CoordinatorLoadInProgress.code());
+    // Four questions each, of which three are answered and 10,000 wait.
+    assert_eq!(crate::bounds::refused(&rig, 0).listings, 5);
 }

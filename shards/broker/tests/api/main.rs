@@ -1,6 +1,7 @@
 //! The APIs of a broker, frame by frame: what a client sends, what it gets, what the controller is asked.
 
 mod administration;
+mod bounds;
 mod cleaning;
 mod cluster;
 mod cold;

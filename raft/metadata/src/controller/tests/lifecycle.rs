@@ -477,6 +477,7 @@ fn what_waits_to_be_committed_has_a_bound() {
     assert_eq!(create(&mut s, "own".to_owned(), true), 0, "it waits like the others");
     s.committed();
     assert_eq!(create(&mut s, "again".to_owned(), false), 0);
+    assert_eq!(s.controller.backlog_refusals(), 1);
 }
 
 impl Script {

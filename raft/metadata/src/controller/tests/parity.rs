@@ -40,7 +40,7 @@ fn ours(state: &Image, id: BrokerId, what: impl FnOnce(&mut Turn<'_>, &Broker) -
         Event::Elected { epoch: LeaderEpoch(1), end, state, in_transaction: false },
         &mut Vec::new(),
     );
-    let Controller { settings, rng, active } = &mut s.controller;
+    let Controller { settings, rng, active, backlog_refusals: _ } = &mut s.controller;
     let active = active.as_mut().unwrap();
     let broker = Arc::clone(active.broker(id).unwrap());
     let mut turn = Turn::new(settings, rng, active, s.now);

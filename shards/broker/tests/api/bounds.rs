@@ -1,0 +1,99 @@
+//! Queues that are full: what comes then is refused, and counted.
+
+use std::sync::Arc;
+
+use broker::coordinators::remote::{Errand, Mark, Remote};
+use broker::effect::{Effect, Effects};
+use broker::event::{CoreId, Issuer};
+use broker::mesh::{Answer, Asker, Mesh, Who};
+use broker::metrics::RefusedCounts;
+use broker::node::Node;
+use broker::peers::links::Links;
+use broker::peers::{self, Address, Peer, PeerError};
+use broker::report::{Question, Report};
+use coordinator::ask::Marker;
+use protocol::client::api_versions::ApiVersionsRequest;
+use protocol::client::create_topics::CreateTopicsRequest;
+use protocol::client::metadata::{MetadataRequest, MetadataRequestTopic};
+use protocol::{BrokerId, ErrorCode, Mono, ProducerEpoch, ProducerId, Rng};
+use sim::assemble::Shape;
+use sim::rig::Rig;
+
+pub fn refused(rig: &Rig, core: u16) -> RefusedCounts {
+    let Some(Report::Core(report)) = rig.running().look(core, &Question::Core) else {
+        panic!("it has a core")
+    };
+    report.refused
+}
+
+fn node() -> Node {
+    Node::new(CoreId(0), Arc::clone(&Rig::shards(&[]).running().identity), Rng::new(1))
+}
+
+#[test]
+fn requests_beyond_what_links_hold_are_refused_and_counted() {
+    for (ports_count, expected) in [(1, (4, 0)), (4_099, (0, 3))] {
+        let (mut node, mut effects) = (node(), Effects::default());
+        for number in 0..4_100 {
+            let peer = Peer::Voter(Arc::new(Address { host: "h".to_owned(), port: number % ports_count }));
+            peers::ask(&mut node, Issuer::Quorum, peer, &ApiVersionsRequest::default(), None, &mut effects)
+                .unwrap();
+        }
+        Links::default().finish(Mono(0), &mut node, &mut effects);
+        assert_eq!((node.metrics.refused.peer_requests, node.metrics.refused.peer_connections), expected);
+        effects
+            .list
+            .retain(|effect| matches!(effect, Effect::Answer { result: Err(PeerError::Unreachable), .. }));
+        assert_eq!(effects.list.len() as u64, expected.0 + expected.1);
+    }
+}
+
+#[test]
+fn a_marker_behind_too_many_for_one_broker_is_refused_and_counted() {
+    let (mut node, mut remote) = (node(), Remote::default());
+    let asker = Asker { who: Who::Guest(node.token(Issuer::Coordinator)), row: 0, core: CoreId(0) };
+    let marker = Marker {
+        producer_id: ProducerId(1),
+        producer_epoch: ProducerEpoch(0),
+        coordinator_epoch: 0,
+        is_committed: true,
+        transaction_version: 2,
+    };
+    for partition in 0..=65_536 {
+        remote.push(
+            &mut node,
+            asker,
+            BrokerId(2),
+            Errand::Mark(Mark { topic: "t".to_owned(), partition, marker }),
+        );
+    }
+    assert_eq!(node.metrics.refused.transaction_requests, 1);
+    let sent = node.outbox.make_contiguous();
+    assert!(matches!(sent, [(_, Mesh::Answer { answer: Answer::Marked(ErrorCode::NetworkException), .. })]));
+}
+
+#[test]
+fn topics_beyond_those_being_created_are_counted() {
+    let mut rig = Rig::shards(&[]);
+    for (numbers, expected) in [(0..10_000, (1, 0)), (9_990..10_002, (0, 2))] {
+        let topic =
+            |number| MetadataRequestTopic { name: Some(format!("t{number}").into()), ..Default::default() };
+        let topics = Some(numbers.map(topic).collect());
+        rig.ask_and_wait(
+            12,
+            &MetadataRequest { topics, allow_auto_topic_creation: true, ..Default::default() },
+        );
+        assert_eq!((rig.asked().len(), refused(&rig, 0).topic_creations), expected);
+    }
+}
+
+#[test]
+fn requests_beyond_those_that_wait_for_a_controller_are_counted() {
+    let mut rig = Rig::quorum(Shape::default());
+    rig.hold().jobs = true;
+    rig.restart();
+    for _ in 0..1_026 {
+        rig.forward(7, &CreateTopicsRequest::default());
+    }
+    assert_eq!(refused(&rig, 1).controller_requests, 2);
+}
