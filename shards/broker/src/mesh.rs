@@ -9,6 +9,7 @@ use std::sync::Arc;
 use bytes::BytesMut;
 use coordinator::Response;
 use coordinator::ask::Marker;
+use metadata::controller::Refusal;
 use metadata::delta::Delta;
 use metadata::image::Image;
 use protocol::client::describe_producers::ProducerState;
@@ -275,7 +276,7 @@ pub enum Answer {
     /// To `Ask::EpochEnd`.
     EpochEnd { error: ErrorCode, leader_epoch: LeaderEpoch, end_offset: Offset },
     /// To `Ask::Producers`. What Kafka says beside the code comes with it.
-    Producers(Result<Vec<ProducerState>, (ErrorCode, Option<String>)>),
+    Producers(Result<Vec<ProducerState>, Refusal>),
 }
 
 /// What becomes of a partition, in the order in which it happens.

@@ -556,24 +556,22 @@ pub(super) fn message(refusal: &Refusal) -> Option<Cow<'static, str>> {
 
 /// The sentences beside the codes of one answer's rows. A request may have rows of a few bytes and each of them a sentence
 /// with a long name in it: when there are more sentences than anybody reads, the codes speak alone.
-pub(super) struct Texts {
-    left: usize,
+#[derive(Default)]
+pub struct Texts {
+    size: usize,
 }
 
 /// How long the sentences of an answer are together.
 const TEXTS_SIZE_MAX: usize = 1 << 20;
 
 impl Texts {
-    pub(super) fn new() -> Self {
-        Self { left: TEXTS_SIZE_MAX }
-    }
-
-    pub(super) fn of(&mut self, refusal: Option<&Refusal>) -> Option<Cow<'static, str>> {
+    /// The sentence of the next row, if it has one and there is room for it.
+    pub fn of(&mut self, refusal: Option<&Refusal>) -> Option<Cow<'static, str>> {
         let text = refusal?.message.as_ref()?;
-        if text.len() > self.left.min(i16::MAX as usize) {
+        if text.len() > (TEXTS_SIZE_MAX - self.size).min(i16::MAX as usize) {
             return None;
         }
-        self.left -= text.len();
+        self.size += text.len();
         Some(text.clone())
     }
 }

@@ -63,7 +63,7 @@ impl Turn<'_> {
         let mut records = Vec::new();
         let repeated = repeated(request.resources.iter().map(|r| (r.resource_type, &*r.resource_name)));
         let mut answered = BTreeSet::new();
-        let mut texts = Texts::new();
+        let mut texts = Texts::default();
         let mut responses = Vec::with_capacity(request.resources.len());
         for asked in &request.resources {
             let resource = resource(asked.resource_type, &asked.resource_name);
@@ -99,7 +99,7 @@ impl Turn<'_> {
         let mut records = Vec::new();
         let repeated = repeated(request.resources.iter().map(|r| (r.resource_type, &*r.resource_name)));
         let mut answered = BTreeSet::new();
-        let mut texts = Texts::new();
+        let mut texts = Texts::default();
         let mut responses = Vec::with_capacity(request.resources.len());
         for asked in &request.resources {
             let resource = resource(asked.resource_type, &asked.resource_name);

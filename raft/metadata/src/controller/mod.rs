@@ -38,7 +38,7 @@ mod security;
 mod topics;
 pub mod undelete;
 
-pub use api::{Caller, Request, Response};
+pub use api::{Caller, Request, Response, Texts};
 
 use crate::cluster::Broker;
 use crate::config::dynamic::Layers;

@@ -120,7 +120,7 @@ impl Turn<'_> {
         }
         let mut records = Vec::new();
         let mut results = Vec::new();
-        let mut texts = Texts::new();
+        let mut texts = Texts::default();
         let mut row = |index: PartitionIndex, refusal: Option<&Refusal>| PartitionResult {
             partition_id: index.0,
             error_code: refusal.map_or(0, |r| r.code.code()),
@@ -363,7 +363,7 @@ impl Turn<'_> {
             let text = "Excessively large number of additional partitions per request.";
             return Err(Refusal::new(ErrorCode::PolicyViolation, text));
         }
-        let mut texts = Texts::new();
+        let mut texts = Texts::default();
         let mut row = |name: &str, refusal: Option<&Refusal>| CreatePartitionsTopicResult {
             name: own(name),
             error_code: refusal.map_or(0, |r| r.code.code()),

@@ -63,7 +63,7 @@ impl Turn<'_> {
             let outcome = self.alter_quotas(&entity, entry).map(|new| records.extend(new));
             rows.push((entity, outcome));
         }
-        let mut texts = Texts::new();
+        let mut texts = Texts::default();
         let entries = rows.into_iter().map(|(entity, outcome)| ResponseEntryData {
             error_code: outcome.as_ref().err().map_or(0, |r| r.code.code()),
             error_message: texts.of(outcome.as_ref().err()),

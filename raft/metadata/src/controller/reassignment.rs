@@ -32,7 +32,7 @@ impl Turn<'_> {
         check_timeout(request.timeout_ms)?;
         let mut records = Vec::new();
         let mut responses = Vec::with_capacity(request.topics.len());
-        let mut texts = Texts::new();
+        let mut texts = Texts::default();
         let mut row = |index: i32, refusal: Option<&Refusal>| ReassignablePartitionResponse {
             partition_index: index,
             error_code: refusal.map_or(0, |r| r.code.code()),

@@ -38,7 +38,7 @@ impl Turn<'_> {
             return Err(Refusal::bare(ErrorCode::UnknownServerError));
         }
         let mut records: Vec<Record> = Vec::new();
-        let mut texts = Texts::new();
+        let mut texts = Texts::default();
         let mut results = Vec::with_capacity(request.creations.len());
         for creation in &request.creations {
             if let Err(refusal) = check_creation(creation) {
@@ -137,7 +137,7 @@ impl Turn<'_> {
                 .or_insert(change);
         }
         let mut records = Vec::new();
-        let mut texts = Texts::new();
+        let mut texts = Texts::default();
         let results = changes.into_iter().map(|(user, change)| scram::AlterUserScramCredentialsResult {
             user: own(user),
             error_code: change.as_ref().err().map_or(0, |r| r.code.code()),

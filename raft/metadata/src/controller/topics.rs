@@ -61,7 +61,7 @@ impl Turn<'_> {
         }
         self.check_totals(&wanted)?;
         let colliding = self.colliding_topics(&wanted);
-        let mut texts = Texts::new();
+        let mut texts = Texts::default();
         let mut refused_topic = |name: &str, refusal: &Refusal| CreatableTopicResult {
             name: own(name),
             error_code: refusal.code.code(),
@@ -456,7 +456,7 @@ impl Turn<'_> {
         if doomed.len() > RECORDS_PER_REQUEST_MAX {
             return Err(too_large());
         }
-        let mut texts = Texts::new();
+        let mut texts = Texts::default();
         let mut responses: Vec<_> = rows
             .into_iter()
             .map(|(name, topic_id, refusal)| DeletableTopicResult {

@@ -6,6 +6,7 @@
 use std::borrow::Cow;
 
 use bytes::BytesMut;
+use metadata::controller::{Refusal, Texts};
 use metadata::topics;
 use protocol::client::describe_producers::{
     DescribeProducersRequest, DescribeProducersResponse, PartitionResponse, TopicResponse,
@@ -18,9 +19,6 @@ use super::{Cx, Outcome};
 use crate::api::gather::{Gather, Row};
 use crate::api::groups::{REPEATS_COUNT_MAX, repeats_count};
 use crate::mesh::{Answer, Ask, PartitionKey};
-
-/// What the messages of one answer may take: each row repeats its topic's, which may hold a long name. Further rows have the code alone.
-const MESSAGES_SIZE_MAX: usize = 1 << 20;
 
 /// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
@@ -35,7 +33,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::Close;
     }
     let mut gather = cx.waiting.gather(cx.head, finish);
-    let mut messages_size = 0;
+    let mut texts = Texts::default();
     for topic in &request.topics {
         gather.topic(&topic.name, Uuid::ZERO);
         let found = find(cx, &topic.name);
@@ -46,12 +44,11 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                     let key = PartitionKey { topic: *topic, partition: PartitionIndex(partition) };
                     cx.ask_owner(row, key, Ask::Producers)
                 }
-                Ok(_) => Some(Answer::Producers(Err((ErrorCode::UnknownTopicOrPartition, None)))),
-                Err((code, text)) => {
-                    messages_size += text.len();
-                    let text = (messages_size <= MESSAGES_SIZE_MAX).then(|| text.clone());
-                    Some(Answer::Producers(Err((*code, text))))
-                }
+                Ok(_) => Some(Answer::Producers(Err(Refusal::bare(ErrorCode::UnknownTopicOrPartition)))),
+                Err(refusal) => Some(Answer::Producers(Err(Refusal {
+                    code: refusal.code,
+                    message: texts.of(Some(refusal)),
+                }))),
             };
             if let Some(answer) = answer {
                 gather.fill(row, answer);
@@ -62,16 +59,16 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 }
 
 /// The id of a topic and how many partitions it has, or why nothing is told of it.
-fn find(cx: &Cx<'_>, name: &str) -> Result<(Uuid, i32), (ErrorCode, String)> {
+fn find(cx: &Cx<'_>, name: &str) -> Result<(Uuid, i32), Refusal> {
     if let Some(why) = topics::name_error(name) {
-        return Err((ErrorCode::InvalidTopicException, format!("Topic name is invalid: {why}")));
+        return Err(Refusal::new(ErrorCode::InvalidTopicException, format!("Topic name is invalid: {why}")));
     }
     if !cx.client.allows(cx.node, AclOperation::Read, ResourceType::Topic, name) {
-        return Err((ErrorCode::TopicAuthorizationFailed, "Topic authorization failed.".to_owned()));
+        return Err(Refusal::new(ErrorCode::TopicAuthorizationFailed, "Topic authorization failed."));
     }
     let Some(topic) = cx.node.topic_named(name) else {
-        let text = "This server does not host this topic-partition.".to_owned();
-        return Err((ErrorCode::UnknownTopicOrPartition, text));
+        let text = "This server does not host this topic-partition.";
+        return Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, text));
     };
     Ok((topic.id, topic.partitions))
 }
@@ -90,9 +87,9 @@ fn partition(row: &Row) -> Option<PartitionResponse<'_>> {
     let partition = PartitionResponse { partition_index: row.partition, ..Default::default() };
     Some(match told {
         Ok(producers) => PartitionResponse { active_producers: producers.clone(), ..partition },
-        Err((code, text)) => PartitionResponse {
+        Err(Refusal { code, message }) => PartitionResponse {
             error_code: code.code(),
-            error_message: text.as_deref().map(Cow::Borrowed),
+            error_message: message.as_deref().map(Cow::Borrowed),
             ..partition
         },
     })

@@ -638,7 +638,7 @@ fn absent(ask: &Ask, error: ErrorCode) -> Answer {
             other => other,
         }),
         Ask::EpochEnd { .. } => partition::no_epoch_end(error),
-        Ask::Producers => Answer::Producers(Err((error, None))),
+        Ask::Producers => Answer::Producers(Err(metadata::controller::Refusal::bare(error))),
         Ask::Mark { .. } => Answer::Marked(error),
         Ask::Append { .. } | Ask::Follow => Answer::Planned(Err(error)),
     }
