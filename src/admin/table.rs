@@ -284,6 +284,7 @@ pub static TABLE: &[Metric] = table! {
         out(&["listing", "queue-full"], sum(v, |core| core.report.refused.listings).into());
         out(&["topic-creation", "queue-full"], sum(v, |core| core.report.refused.topic_creations).into());
         out(&["controller-request", "backlog"], sum(v, |core| core.report.quorum.as_ref().map_or(0, |q| q.backlog_refusals)).into());
+        out(&["quota-usage", "no-room"], of_shards(v, |s| s.quotas_uncounted).into());
         out(&["fetch-session", "no-room"], of_shards(v, |s| s.fetch_session_evictions).into());
         out(&["client-series", "no-room"], of_shards(v, |s| s.telemetry_without_room).into());
         out(&["client-series", "left-out"], of_shards(v, |s| s.telemetry_left_out).into());

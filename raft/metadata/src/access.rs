@@ -5,6 +5,7 @@
 
 use crate::image::Image;
 use protocol::Timestamp;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 /// One access control entry; enums are their numbers on the wire.
@@ -186,13 +187,21 @@ pub fn quota_of(image: &Image, key: &str, user: &str, client_id: &str) -> Option
     let places = places.into_iter().filter(|(_, of_client)| of_client.is_none() || !client_id.is_empty());
     places.into_iter().find_map(|(of_user, of_client)| {
         let payer = Payer {
-            user: if of_user.is_some() { user } else { "" }.into(),
-            client_id: if of_client.is_some() { client_id } else { "" }.into(),
+            user: shortened(if of_user.is_some() { user } else { "" }),
+            client_id: shortened(if of_client.is_some() { client_id } else { "" }),
         };
         let parts = [("user", of_user), ("client-id", of_client)];
         let parts = parts.into_iter().filter_map(|(part, name)| Some((part.to_owned(), name?)));
         Some((payer, *image.quotas.get(&QuotaEntity::new(parts))?.get(key)?))
     })
+}
+
+/// A client chooses its id, of up to 32 KiB: a long name is remembered by its hash.
+fn shortened(name: &str) -> Arc<str> {
+    match name.len() {
+        ..=128 => name.into(),
+        _ => format!("\0{:x}", BuildHasherDefault::<DefaultHasher>::new().hash_one(name)).into(),
+    }
 }
 
 #[cfg(test)]

@@ -108,6 +108,8 @@ pub struct ShardReport {
     pub telemetry_left_out: u64,
     /// Others that were not kept, for want of room.
     pub telemetry_without_room: u64,
+    /// Uses of a quota that were not counted, for want of room.
+    pub quotas_uncounted: u64,
     /// What it has compacted.
     pub cleaner: CleanerReport,
     /// See [`Metrics`].
@@ -279,6 +281,7 @@ impl Report {
                 let mut report = CoreReport::of(node);
                 report.shard = Some(ShardReport {
                     cleaner: partitions.cleaner(),
+                    quotas_uncounted: node.quotas.uncounted,
                     loads: node.metrics.loads,
                     throttled_bytes: partitions.throttles.total_bytes,
                     transaction_timeout_ms_max: node.identity.config.fixed.transaction_max_timeout_ms as u64,

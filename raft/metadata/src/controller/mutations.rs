@@ -11,7 +11,7 @@ use protocol::{ErrorCode, Mono};
 use std::collections::BTreeMap;
 
 const KEY: &str = "controller_mutation_rate";
-/// Buckets before those that are full are forgotten.
+/// Buckets before those that are full are forgotten. While none is, further clients are not limited.
 const BUCKETS_COUNT_MAX: usize = 10_000;
 
 /// What is left for those who share a quota.
@@ -46,6 +46,9 @@ impl Turn<'_> {
             buckets.retain(|_, bucket| {
                 now.since(bucket.filled_at).as_secs_f64() < self.settings.mutation_window_seconds
             });
+            if buckets.len() >= BUCKETS_COUNT_MAX {
+                return Ok(());
+            }
         }
         let bucket = buckets.entry(payer).or_insert(full);
         let grown = bucket.tokens + rate * now.since(bucket.filled_at).as_secs_f64();

@@ -21,8 +21,11 @@ use storage::Room;
 
 /// How exact what the cores know of one another is.
 const TOLD_PART: f64 = 64.0;
-/// Clients whose quotas are remembered, and usages that are counted, before those that are over are forgotten.
-const KNOWN_COUNT_MAX: usize = 10_000;
+/// About how many bytes the quotas of clients may take before they are looked up anew, and what one takes besides its names.
+const LIMITS_SIZE_MAX: usize = 4 << 20;
+const LIMITS_ENTRY_SIZE: usize = 400;
+/// Usages that are counted. Further ones are not until some are over: whoever makes up client ids escapes their quotas anyway.
+const USAGES_COUNT_MAX: usize = 100_000;
 
 /// What there are quotas for.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -99,10 +102,12 @@ pub struct Quotas {
     have_been: bool,
     /// By user and client id.
     limits: Map<Arc<str>, Map<Arc<str>, Limits>>,
-    limits_count: usize,
+    limits_size: usize,
     usages: Map<(Kind, Payer), Usage>,
-    /// Those that are over are looked for when there are so many.
-    usages_count_max: usize,
+    /// When those that are over are looked for next.
+    forget_at: Mono,
+    /// How often something was used on this core and not counted, for want of room.
+    pub uncounted: u64,
     /// What the other cores are to hear.
     told: Vec<Used>,
 }
@@ -168,7 +173,7 @@ impl Quotas {
             return;
         }
         self.limits.clear();
-        self.limits_count = 0;
+        self.limits_size = 0;
         self.have_been |= !image.quotas.is_empty();
         self.are_set =
             Kind::ALL.map(|kind| image.quotas.values().any(|quotas| quotas.contains_key(kind.key())));
@@ -189,9 +194,13 @@ impl Quotas {
     /// A client uses so much. How many milliseconds it has to wait before it goes on.
     pub fn charge(&mut self, image: &Image, kind: Kind, client: (&str, &str), now: Mono, amount: f64) -> i32 {
         let Some(Limit { payer, per_second }) = self.limit(image, kind, client) else { return 0 };
-        self.maybe_forget(now);
+        let key = (kind, payer.clone());
+        if !self.has_room(now, &key) {
+            self.uncounted += 1;
+            return 0;
+        }
         let allowed = per_second * self.window.seconds();
-        let usage = self.usages.entry((kind, payer.clone())).or_default();
+        let usage = self.usages.entry(key).or_default();
         let sample = usage.rate.sample_begin_ms();
         usage.rate.add(self.window, now, amount);
         usage.untold += amount;
@@ -205,14 +214,13 @@ impl Quotas {
         wait_ms.min(longest) as i32
     }
 
-    /// Forgets usages that are over, where there are many.
-    fn maybe_forget(&mut self, now: Mono) {
-        if self.usages.len() >= self.usages_count_max.max(KNOWN_COUNT_MAX) {
-            let window = self.window;
-            self.usages.retain(|_, usage| usage.rate.is_used(window, now));
-            // Where all are in use, the next look comes when there are twice as many, not with each request.
-            self.usages_count_max = 2 * self.usages.len();
+    /// Whether a usage can be counted. Once in a window those that are over are forgotten.
+    fn has_room(&mut self, now: Mono, key: &(Kind, Payer)) -> bool {
+        if self.forget_at <= now {
+            self.usages.retain(|_, usage| usage.rate.is_used(self.window, now));
+            self.forget_at = now.after_ms(self.window.longest_ms() as i64);
         }
+        self.usages.len() < USAGES_COUNT_MAX || self.usages.contains_key(key)
     }
 
     /// More than this at once is more than the client's quota allows whatever it does.
@@ -224,9 +232,11 @@ impl Quotas {
 
     /// Clients of another core have used something.
     pub fn heard(&mut self, now: Mono, used: Vec<Used>) {
-        self.maybe_forget(now);
         for Used { kind, payer, amount } in used {
-            self.usages.entry((kind, payer)).or_default().rate.add(self.window, now, amount);
+            let key = (kind, payer);
+            if self.has_room(now, &key) {
+                self.usages.entry(key).or_default().rate.add(self.window, now, amount);
+            }
         }
     }
 
@@ -248,9 +258,9 @@ impl Quotas {
         if let Some(limits) = self.limits.get(user).and_then(|clients| clients.get(client_id)) {
             return limits[kind as usize].clone();
         }
-        if self.limits_count >= KNOWN_COUNT_MAX {
+        if self.limits_size >= LIMITS_SIZE_MAX {
             self.limits.clear();
-            self.limits_count = 0;
+            self.limits_size = 0;
         }
         let limits = Kind::ALL.map(|kind| {
             let (payer, per_second) = access::quota_of(image, kind.key(), user, client_id)?;
@@ -258,7 +268,7 @@ impl Quotas {
         });
         let limit = limits[kind as usize].clone();
         self.limits.entry(user.into()).or_default().insert(client_id.into(), limits);
-        self.limits_count += 1;
+        self.limits_size += LIMITS_ENTRY_SIZE + user.len() + client_id.len();
         limit
     }
 }
@@ -407,6 +417,26 @@ mod tests {
             0,
             "all that is forgotten"
         );
+    }
+
+    #[test]
+    fn made_up_client_ids_take_bounded_room() {
+        let image = image(&[(&[("client-id", None)], 100.0)]);
+        let mut quotas = Quotas::new(1, Window::default(), None);
+        quotas.changed(&image);
+        let charge = |quotas: &mut Quotas, number: usize, ms| {
+            quotas.charge(&image, Kind::Produce, ("u", &format!("{number:32000}")), at(ms), 1100.0)
+        };
+        assert!((0..200).all(|number| charge(&mut quotas, number, 0) == 1000), "each has its own quota");
+        assert!(quotas.limits["u"].len() * 32_000 <= LIMITS_SIZE_MAX);
+        assert!(quotas.usages.keys().all(|(_, payer)| payer.client_id.len() <= 128));
+
+        let payers = (0..USAGES_COUNT_MAX)
+            .map(|number| Payer { user: "".into(), client_id: number.to_string().into() });
+        quotas.heard(at(0), payers.map(|payer| Used { kind: Kind::Produce, payer, amount: 1.0 }).collect());
+        assert_eq!([charge(&mut quotas, 0, 0), charge(&mut quotas, 200, 0)], [12_000, 0]);
+        assert_eq!((quotas.usages.len(), quotas.uncounted), (USAGES_COUNT_MAX, 1));
+        assert_eq!((charge(&mut quotas, 200, 11_000), quotas.usages.len()), (1000, 1));
     }
 
     #[test]
