@@ -391,3 +391,12 @@ fn a_listener_that_the_file_has_got_since_is_not_closed_by_what_was_set_before()
     assert!(layers.ignored.is_some());
     assert!(layers.node.listeners.iter().any(|listener| listener.name == "E2"));
 }
+
+#[test]
+fn a_key_that_does_not_fit_leaves_those_of_listeners_in_force() {
+    const LIMIT: &str = "listener.name.plaintext.max.connections";
+    let layers =
+        Layers::resolve(&load("-"), &Props::new(), &props(&format!("{LIMIT}=5|cordoned.log.dirs=/gone")));
+    assert!(!layers.originals.contains_key("cordoned.log.dirs"));
+    assert_eq!(layers.originals[LIMIT], "5");
+}

@@ -168,7 +168,7 @@ pub fn alter_broker(
             check_broker_op(change)?;
         }
     }
-    // What is stored but does not hold is not judged again.
+    // What is stored and wrong by itself is not judged again. What only does not fit the rest is: a change could bring it into force.
     let new = match changes {
         Changes::Incremental(_) => after(current, &writes(&keys::BROKER, current, changes)?),
         Changes::Replace(values) => values

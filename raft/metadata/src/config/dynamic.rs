@@ -87,7 +87,8 @@ impl Layers {
     }
 }
 
-/// The whole layer if it fits, or else those of its keys that do. Only keys of the table are tried: of others there may be any number.
+/// The whole layer if it fits, or else those of its keys that do. Keys outside the table, as those of listeners, are tried all at once:
+/// there may be any number.
 fn fitting(layer: &Props, fits: impl Fn(&Props) -> bool) -> Props {
     if fits(layer) {
         return layer.clone();
@@ -99,7 +100,9 @@ fn fitting(layer: &Props, fits: impl Fn(&Props) -> bool) -> Props {
             part.remove(name);
         }
     }
-    part
+    let mut with_others = layer.clone();
+    with_others.retain(|name, _| part.contains_key(name) || keys::BROKER.get(name).is_none());
+    if fits(&with_others) { with_others } else { part }
 }
 
 /// A listener of which clients are told stays open. One that the file has since got would be missing among those that were set at run
