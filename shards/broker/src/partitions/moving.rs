@@ -62,6 +62,16 @@ pub(super) struct Moves {
     preferred: Map<(Arc<str>, i32), u16>,
     /// DeleteRecords of logs that are held: the other log dir's checkpoints are to know of them.
     deletes: Vec<(PartitionKey, Asker, Ask)>,
+    /// The last step of any move. The next one waits until the rate has allowed it.
+    last_step: Step,
+}
+
+#[derive(Default)]
+struct Step {
+    ended_at: Mono,
+    size_bytes: u64,
+    /// At the rate of that time, which may be raised meanwhile.
+    throttle_ms: i64,
 }
 
 struct Move {
@@ -80,8 +90,6 @@ struct Move {
     told: Option<u16>,
     /// How long its copy rests before it is made: none unless the controller took no note of the one before.
     rest_ms: i64,
-    /// Since when it rests for its rate, and for how many bytes. The rate may be raised meanwhile.
-    throttled: Option<(Mono, f64)>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -287,6 +295,10 @@ impl Partitions {
             return;
         }
         match one.stage {
+            Stage::Copying if let Some(until) = self.moves.last_step.throttles_until(now.mono, node) => {
+                one.stage = Stage::Resting;
+                node.timers.insert(until.min(now.mono.after_ms(RETRY_MS)), Due::Move(key));
+            }
             Stage::Copying => self.copy_log(node, key, effects),
             Stage::Noted { .. } if is_known => self.promote_copy(node, key, effects),
             Stage::Held => self.settle_copy(node, key, effects),
@@ -306,12 +318,7 @@ impl Partitions {
         if let Some(one) = self.moves.under_way.get_mut(&key)
             && one.stage == Stage::Resting
         {
-            let until =
-                one.throttled.map_or(now.mono, |(since, bytes)| since.after_ms(throttle_ms(node, bytes)));
-            if now.mono < until {
-                return node.timers.insert(until.min(now.mono.after_ms(RETRY_MS)), Due::Move(key));
-            }
-            (one.stage, one.throttled) = (Stage::Copying, None);
+            one.stage = Stage::Copying;
         }
         self.step_move(now, node, key, effects);
     }
@@ -532,7 +539,7 @@ impl Partitions {
             (one.size_bytes, one.end) = (replica.size_bytes(), replica.end());
         }
         one.replica = replica.map(|replica| (to, replica));
-        (one.stage, one.throttled) = (Stage::Copying, None);
+        one.stage = Stage::Copying;
         match came_to {
             Ok(CameTo::Begun) if one.rest_ms > 0 => {
                 one.stage = Stage::Resting;
@@ -591,16 +598,17 @@ impl Partitions {
         self.page_cache.pass(2 * copied);
         // Nobody can write meanwhile, so it must not be held for what takes long.
         let is_busy = is_near && (self.cleaner.at == Some(key) || self.has_trouble(key));
-        let rest_ms = if is_stuck || is_busy { RETRY_MS } else { throttle_ms(node, copied as f64) };
+        self.moves.last_step =
+            Step { ended_at: now.mono, size_bytes: copied, throttle_ms: throttle_ms(node, copied) };
         let Some(one) = self.moves.under_way.get_mut(&key) else { return };
         if is_near && is_wanted && !is_busy {
             one.stage = Stage::Held;
             if let Some(partition) = self.get(key) {
                 partition.log.hold();
             }
-        } else if rest_ms > 0 {
-            (one.stage, one.throttled) = (Stage::Resting, Some((now.mono, copied as f64)));
-            node.timers.insert(now.mono.after_ms(rest_ms.min(RETRY_MS)), Due::Move(key));
+        } else if is_stuck || is_busy {
+            one.stage = Stage::Resting;
+            node.timers.insert(now.mono.after_ms(RETRY_MS), Due::Move(key));
         }
     }
 
@@ -746,7 +754,6 @@ impl Move {
             has_warned: false,
             told: None,
             rest_ms: 0,
-            throttled: None,
         }
     }
 
@@ -756,10 +763,17 @@ impl Move {
     }
 }
 
+impl Step {
+    fn throttles_until(&self, now: Mono, node: &Node) -> Option<Mono> {
+        let until = self.ended_at.after_ms(self.throttle_ms.min(throttle_ms(node, self.size_bytes)));
+        (now < until).then_some(until)
+    }
+}
+
 /// How long so many bytes take at this core's share of `replica.alter.log.dirs.io.max.bytes.per.second`.
-fn throttle_ms(node: &Node, bytes: f64) -> i64 {
+fn throttle_ms(node: &Node, bytes: u64) -> i64 {
     let rate = BrokerConfig::read(&node.layers).replica_alter_log_dirs_rate_max;
-    (bytes * 1000.0 * f64::from(node.identity.shards.max(1)) / rate.max(1) as f64) as i64
+    (bytes as f64 * 1000.0 * f64::from(node.identity.shards.max(1)) / rate.max(1) as f64) as i64
 }
 
 fn done(

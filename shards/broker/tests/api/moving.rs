@@ -63,6 +63,14 @@ fn alter(rig: &mut Rig, dir: &str, topic: &'static str) -> i16 {
     rig.ask(2, &to(dir, topic)).results[0].partitions[0].error_code
 }
 
+fn set(rig: &mut Rig, key: &'static str, value: &'static str) -> i16 {
+    let configs = vec![AlterableConfig { name: key.into(), config_operation: 0, value: Some(value.into()) }];
+    let resources = vec![AlterConfigsResource { resource_type: 4, resource_name: "1".into(), configs }];
+    let answer = rig.ask(1, &IncrementalAlterConfigsRequest { resources, validate_only: false });
+    rig.pass(10);
+    answer.responses[0].error_code
+}
+
 /// Where `t-0` lies; `+` stands behind a copy that is on its way.
 fn places(rig: &mut Rig) -> Vec<String> {
     let answer = rig.ask(4, &DescribeLogDirsRequest { topics: None });
@@ -357,17 +365,7 @@ fn nothing_new_comes_into_a_cordoned_log_dir() {
     create(&mut rig, "t");
     assert_eq!(places(&mut rig), ["/d0"]);
     assert_eq!(alter(&mut rig, "/d1", "t"), 39);
-    let cordon = |rig: &mut Rig, dirs: &'static str| {
-        let configs = vec![AlterableConfig {
-            name: "cordoned.log.dirs".into(),
-            config_operation: 0,
-            value: Some(dirs.into()),
-        }];
-        let resources = vec![AlterConfigsResource { resource_type: 4, resource_name: "1".into(), configs }];
-        let answer = rig.ask(1, &IncrementalAlterConfigsRequest { resources, validate_only: false });
-        rig.pass(10);
-        answer.responses[0].error_code
-    };
+    let cordon = |rig: &mut Rig, dirs| set(rig, "cordoned.log.dirs", dirs);
     assert_eq!(cordon(&mut rig, "*"), 0);
     let dirs = rig.ask(5, &DescribeLogDirsRequest { topics: None });
     assert!(dirs.results.iter().all(|dir| dir.is_cordoned));
@@ -395,4 +393,20 @@ fn a_log_is_taken_back_after_both_disks_of_its_move_have_failed() {
         rig.pass(61_000);
         assert_eq!(offsets_from(&mut rig, 0), [0, 1, 2]);
     }
+}
+
+#[test]
+fn small_partitions_move_no_faster_than_the_rate() {
+    const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
+    let mut rig = Rig::node(Shape { dirs: vec![0, 1], ..Shape::default() });
+    rig.ask(2, &all_to("/d0", &[("t", 6)]));
+    create_with(&mut rig, "t", 6);
+    (0..6).for_each(|index| rig.produce_sized("t", index, 100_000));
+    assert_eq!(set(&mut rig, RATE, "10000"), 0);
+    rig.ask_and_wait(2, &all_to("/d1", &[("t", 6)]));
+    rig.pass(25_000);
+    assert_eq!(places(&mut rig).iter().filter(|place| *place == "/d1").count(), 3);
+    assert_eq!(set(&mut rig, RATE, "1000000000"), 0);
+    rig.pass(4_000);
+    assert_eq!(places(&mut rig), ["/d1"; 6]);
 }
