@@ -3,6 +3,7 @@
 //! A [`Question`] is answered at once and changes nothing. What there may be much of is told in slices, each of which says where the
 //! next one begins; so no look holds a core up, however many partitions, topics and groups it has.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use metadata::image::Image;
@@ -304,6 +305,13 @@ impl Report {
         let next = from + SLICE_COUNT;
         Self::Topics { rows, next: (next < topics.places_count()).then_some(next) }
     }
+}
+
+/// A log dir as Kafka names it to clients and in metrics: absolute, and without a slash at its end.
+#[must_use]
+pub fn log_dir_name(path: &Path) -> String {
+    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_path_buf());
+    path.components().as_path().display().to_string()
 }
 
 /// The questions after all partitions of a broker, each for the core that owns them and with no more than a slice of them.

@@ -7,7 +7,6 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::Arc;
 
 use bytes::BytesMut;
@@ -26,6 +25,7 @@ use crate::event::CoreId;
 use crate::mesh::{Answer, Ask, Mesh, PartitionKey};
 use crate::node::Node;
 use crate::partitions::moving::PREFERRED_MAX;
+use crate::report::log_dir_name;
 
 /// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
@@ -54,18 +54,22 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 true => check(cx.node, name, partition, dir),
                 false => Err(ErrorCode::ClusterAuthorizationFailed),
             };
+            let state =
+                known.and_then(|(topic, _)| cx.node.image.partition(topic, PartitionIndex(partition)));
+            let is_here = state.is_some_and(|state| state.replicas.contains(&cx.node.identity.id));
+            if let Ok(dir) = place
+                && !is_here
+                && preferred.len() < PREFERRED_MAX
+            {
+                preferred.push((Arc::clone(&topic), partition, dir));
+            }
             let answer = match (place, known) {
                 (Err(code), _) => Some(Answer::Moved(code)),
                 (Ok(to), Some((topic, _))) => {
                     let key = PartitionKey { topic, partition: PartitionIndex(partition) };
                     cx.ask_owner(row, key, Ask::Move { to })
                 }
-                (Ok(dir), None) => {
-                    if preferred.len() < PREFERRED_MAX {
-                        preferred.push((Arc::clone(&topic), partition, dir));
-                    }
-                    Some(Answer::Moved(ErrorCode::UnknownTopicOrPartition))
-                }
+                (Ok(_), None) => Some(Answer::Moved(ErrorCode::UnknownTopicOrPartition)),
             };
             if let Some(answer) = answer {
                 gather.fill(row, answer);
@@ -89,8 +93,10 @@ fn check(node: &Node, topic: &str, partition: i32, path: &str) -> Result<u16, Er
         return Err(ErrorCode::InvalidTopicException);
     }
     // Clients name it as DescribeLogDirs does, to the letter.
-    let is_named = |dir: &Path| std::path::absolute(dir).is_ok_and(|dir| dir.as_os_str() == path);
-    let place = (0..).zip(&node.identity.dirs).find(|(_, dir)| is_named(&dir.path)).map(|(place, _)| place);
+    let place = (0..)
+        .zip(&node.identity.dirs)
+        .find(|(_, dir)| log_dir_name(&dir.path) == path)
+        .map(|(place, _)| place);
     match place {
         None => Err(ErrorCode::LogDirNotFound),
         Some(place) if node.dirs.is_failed(place) => Err(ErrorCode::KafkaStorageError),

@@ -26,6 +26,7 @@ use crate::effect::Lane;
 use crate::event::CoreId;
 use crate::mesh::{Answer, PartitionKey};
 use crate::partitions::sizes::LogSize;
+use crate::report::log_dir_name;
 
 /// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
@@ -92,8 +93,7 @@ fn results<'a>(disk: &dyn Disk, dirs: &[Dir], logs: &'a mut [LogSize]) -> Vec<De
     let mut of_dirs = logs.chunk_by(|a, b| a.dir == b.dir).peekable();
     let rows = (0u16..).zip(dirs).map(|(place, dir)| {
         let logs = of_dirs.next_if(|logs| logs[0].dir == place).unwrap_or_default();
-        let log_dir = std::path::absolute(&dir.path).unwrap_or_else(|_| dir.path.clone());
-        let log_dir = Cow::Owned(log_dir.display().to_string());
+        let log_dir = Cow::Owned(log_dir_name(&dir.path));
         let Some(room) = dir.is_online.then(|| disk.room(&dir.path).ok()).flatten() else {
             let error_code = ErrorCode::KafkaStorageError.code();
             return DescribeLogDirsResult { error_code, log_dir, ..Default::default() };

@@ -33,7 +33,9 @@ impl Partitions {
         new: &mut New,
         effects: &mut Effects,
     ) {
-        let wanted = self.take_preferred(&topic.name, key).filter(|place| !node.dirs.is_failed(*place));
+        let wanted = self
+            .take_preferred(&topic.name, key)
+            .filter(|place| !node.dirs.is_failed(*place) && !node.is_cordoned(*place));
         let place = wanted.unwrap_or_else(|| self.choose_dir(node, key, &mut new.counts));
         let leads = node.image.partition(key.topic, key.partition).filter(|it| it.leader == self.identity.id);
         let log_dir = &self.identity.dirs[usize::from(place)].path;

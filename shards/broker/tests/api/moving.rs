@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use metadata::records::Record;
 use protocol::client::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
@@ -15,6 +16,7 @@ use sim::assemble::Shape;
 use sim::disk::Crash;
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
+use sim::rig::records::{broker, partition, partition_in, uuid};
 use storage::Disk;
 
 use crate::delete_records;
@@ -409,4 +411,27 @@ fn small_partitions_move_no_faster_than_the_rate() {
     assert_eq!(set(&mut rig, RATE, "1000000000"), 0);
     rig.pass(4_000);
     assert_eq!(places(&mut rig), ["/d1"; 6]);
+}
+
+#[test]
+fn a_replica_that_a_reassignment_brings_begins_where_it_was_wanted() {
+    for dir in ["/d0", "/d1"] {
+        let mut rig = Rig::shards_of(Shape { dirs: vec![0, 1], ..Shape::default() });
+        rig.apply(&[
+            broker(2, false),
+            Record::Topic { name: "t".into(), id: uuid(1) },
+            partition(1, 0, &[2], &[2], 2),
+        ]);
+        assert_eq!(alter(&mut rig, dir, "t"), 9);
+        rig.apply(&[partition_in(6, 1, 0, &[2, 1], &[2], 2)]);
+        assert_eq!(places(&mut rig), [dir]);
+    }
+}
+
+#[test]
+fn a_wish_for_a_log_dir_that_was_cordoned_since_is_not_followed() {
+    let mut rig = node(&[]);
+    assert_eq!((alter(&mut rig, "/d1", "t"), set(&mut rig, "cordoned.log.dirs", "/d1")), (3, 0));
+    create(&mut rig, "t");
+    assert_eq!(places(&mut rig), ["/d0"]);
 }

@@ -36,7 +36,9 @@ fn a_throttled_move_between_log_dirs_goes_on_when_the_throttle_is_lifted() {
     const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
     let folder = Folder::new("dirs");
     let dirs = [folder.join("a"), folder.join("b")];
-    let node = Node::up("throttle", &[("log.dirs", &format!("{},{}", dirs[0].display(), dirs[1].display()))]);
+    // Clients name a dir without the slash at its end.
+    let node =
+        Node::up("throttle", &[("log.dirs", &format!("{}/,{}/", dirs[0].display(), dirs[1].display()))]);
     node.tool("topics --create --topic t --partitions 1");
     node.tool("producer-perf-test --topic t --num-records 200 --record-size 100000 --throughput -1");
     node.tool(&format!("configs --alter --broker 1 --add-config {RATE}=1"));
