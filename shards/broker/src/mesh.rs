@@ -126,8 +126,8 @@ pub enum Mesh {
     Prefer(Arc<[(Arc<str>, i32, u16)]>),
     /// What clients of a core have used of their quotas.
     Used(Vec<Used>),
-    /// What throttled replicas of a core have sent as leaders, and received as followers.
-    Throttled([u64; 2]),
+    /// What throttled replicas of a core have sent as leaders, received as followers, and copied between log dirs.
+    Throttled([u64; 3]),
     /// A logger has another level, or the root's.
     LogLevel { logger: u8, level: Option<u8> },
     /// A log dir is out of service; nothing from it is acknowledged any more.

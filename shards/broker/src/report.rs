@@ -115,8 +115,8 @@ pub struct ShardReport {
     pub cleaner: CleanerReport,
     /// See [`Metrics`].
     pub loads: [LoadTimes; 2],
-    /// Bytes of throttled replicas: sent, and received.
-    pub throttled_bytes: [u64; 2],
+    /// Bytes of throttled replicas: sent, received, and copied between log dirs.
+    pub throttled_bytes: [u64; 3],
     /// `transaction.max.timeout.ms`
     pub transaction_timeout_ms_max: u64,
 }

@@ -22,7 +22,6 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use metadata::config::broker_config::BrokerConfig;
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Now, Offset};
 use storage::Disk;
 use storage::jobs::dir;
@@ -32,6 +31,7 @@ use storage::names::{DirKind, DirName};
 use super::checkpoints::Entries;
 use super::life::{Entry, Life, Stage as NodeStage};
 use super::partition::{Role, not_deleted};
+use super::throttle::Side;
 use super::upkeep::Removal;
 use super::{Again, Operation, Partitions};
 use crate::done::Done;
@@ -62,16 +62,6 @@ pub(super) struct Moves {
     preferred: Map<(Arc<str>, i32), u16>,
     /// DeleteRecords of logs that are held: the other log dir's checkpoints are to know of them.
     deletes: Vec<(PartitionKey, Asker, Ask)>,
-    /// The last step of any move. The next one waits until the rate has allowed it.
-    last_step: Step,
-}
-
-#[derive(Default)]
-struct Step {
-    ended_at: Mono,
-    size_bytes: u64,
-    /// At the rate of that time, which may be raised meanwhile.
-    throttle_ms: i64,
 }
 
 struct Move {
@@ -295,9 +285,10 @@ impl Partitions {
             return;
         }
         match one.stage {
-            Stage::Copying if let Some(until) = self.moves.last_step.throttles_until(now.mono, node) => {
+            Stage::Copying if let wait_ms @ 1.. = self.throttles.wait_ms(now.mono, Side::Move) => {
                 one.stage = Stage::Resting;
-                node.timers.insert(until.min(now.mono.after_ms(RETRY_MS)), Due::Move(key));
+                // The rate may be raised meanwhile.
+                node.timers.insert(now.mono.after_ms(wait_ms.min(RETRY_MS)), Due::Move(key));
             }
             Stage::Copying => self.copy_log(node, key, effects),
             Stage::Noted { .. } if is_known => self.promote_copy(node, key, effects),
@@ -598,8 +589,7 @@ impl Partitions {
         self.page_cache.pass(2 * copied);
         // Nobody can write meanwhile, so it must not be held for what takes long.
         let is_busy = is_near && (self.cleaner.at == Some(key) || self.has_trouble(key));
-        self.moves.last_step =
-            Step { ended_at: now.mono, size_bytes: copied, throttle_ms: throttle_ms(node, copied) };
+        self.throttles.record(now.mono, Side::Move, copied);
         let Some(one) = self.moves.under_way.get_mut(&key) else { return };
         if is_near && is_wanted && !is_busy {
             one.stage = Stage::Held;
@@ -761,19 +751,6 @@ impl Move {
     fn place(&self) -> u16 {
         self.replica.as_ref().map_or(self.to, |(dir, _)| *dir)
     }
-}
-
-impl Step {
-    fn throttles_until(&self, now: Mono, node: &Node) -> Option<Mono> {
-        let until = self.ended_at.after_ms(self.throttle_ms.min(throttle_ms(node, self.size_bytes)));
-        (now < until).then_some(until)
-    }
-}
-
-/// How long so many bytes take at this core's share of `replica.alter.log.dirs.io.max.bytes.per.second`.
-fn throttle_ms(node: &Node, bytes: u64) -> i64 {
-    let rate = BrokerConfig::read(&node.layers).replica_alter_log_dirs_rate_max;
-    (bytes as f64 * 1000.0 * f64::from(node.identity.shards.max(1)) / rate.max(1) as f64) as i64
 }
 
 fn done(

@@ -2,6 +2,8 @@
 //!
 //! All bytes of such replicas count, and only those that are not in sync wait. The rates are the broker's: every core counts all
 //! bytes, and hears of the others' once a pass. What is not used is kept for one of Kafka's windows, and a debt for all of them.
+//!
+//! Moves between log dirs have a rate of their own. Their debt is never forgiven: one step may be more than all windows allow.
 
 use metadata::config::broker_config::BrokerConfig;
 use protocol::Mono;
@@ -11,24 +13,26 @@ use crate::event::CoreId;
 use crate::mesh::Mesh;
 use crate::node::Node;
 
-/// Which of the two rates.
+/// Which of the rates.
 #[derive(Clone, Copy)]
 pub enum Side {
     /// What is sent.
     Leader,
     /// What is received.
     Follower,
+    /// What is copied between log dirs.
+    Move,
 }
 
 /// See the module's comment.
 #[derive(Default)]
 pub struct Throttles {
     /// By side; none where there is no limit.
-    buckets: [Option<Bucket>; 2],
+    buckets: [Option<Bucket>; 3],
     /// Bytes that the other cores have not heard of.
-    untold: [u64; 2],
+    untold: [u64; 3],
     /// By side: all that this core has sent or received under a limit.
-    pub total_bytes: [u64; 2],
+    pub total_bytes: [u64; 3],
 }
 
 struct Bucket {
@@ -47,9 +51,13 @@ impl Throttles {
         let config = BrokerConfig::read(&node.layers);
         let read = |name| f64::from(node.layers.settings.read::<i32>(name));
         let credit_seconds_max = read("replication.quota.window.size.seconds");
-        let debt_seconds_max = credit_seconds_max * read("replication.quota.window.num");
-        let rates = [config.leader_replication_throttled_rate, config.follower_replication_throttled_rate];
-        for (bucket, rate) in self.buckets.iter_mut().zip(rates) {
+        let window_seconds = credit_seconds_max * read("replication.quota.window.num");
+        let rates = [
+            (config.leader_replication_throttled_rate, window_seconds),
+            (config.follower_replication_throttled_rate, window_seconds),
+            (config.replica_alter_log_dirs_rate_max, f64::INFINITY),
+        ];
+        for (bucket, (rate, debt_seconds_max)) in self.buckets.iter_mut().zip(rates) {
             let debt = bucket.as_ref().map_or(0.0, |bucket| bucket.debt_at(now));
             let new =
                 Bucket { rate: rate.max(1) as f64, credit_seconds_max, debt_seconds_max, debt, at: now };
@@ -73,7 +81,7 @@ impl Throttles {
     }
 
     /// Another core has.
-    pub fn heard(&mut self, now: Mono, bytes: [u64; 2]) {
+    pub fn heard(&mut self, now: Mono, bytes: [u64; 3]) {
         for (bucket, bytes) in self.buckets.iter_mut().zip(bytes) {
             bucket.iter_mut().for_each(|bucket| bucket.add(now, bytes));
         }
@@ -81,7 +89,7 @@ impl Throttles {
 
     /// Ends a pass.
     pub(super) fn tell(&mut self, node: &Node, effects: &mut Effects) {
-        if self.untold == [0; 2] {
+        if self.untold == [0; 3] {
             return;
         }
         let bytes = std::mem::take(&mut self.untold);

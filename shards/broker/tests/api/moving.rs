@@ -23,6 +23,8 @@ use crate::delete_records;
 use crate::trouble::offsets_from;
 use crate::upkeep::produce;
 
+const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
+
 fn node(props: &[(&'static str, &str)]) -> Rig {
     Rig::node(Shape { shards: 2, dirs: vec![0, 1], ..Shape::with(props) })
 }
@@ -399,7 +401,6 @@ fn a_log_is_taken_back_after_both_disks_of_its_move_have_failed() {
 
 #[test]
 fn small_partitions_move_no_faster_than_the_rate() {
-    const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
     let mut rig = Rig::node(Shape { dirs: vec![0, 1], ..Shape::default() });
     rig.ask(2, &all_to("/d0", &[("t", 6)]));
     create_with(&mut rig, "t", 6);
@@ -434,4 +435,17 @@ fn a_wish_for_a_log_dir_that_was_cordoned_since_is_not_followed() {
     assert_eq!((alter(&mut rig, "/d1", "t"), set(&mut rig, "cordoned.log.dirs", "/d1")), (3, 0));
     create(&mut rig, "t");
     assert_eq!(places(&mut rig), ["/d0"]);
+}
+
+#[test]
+fn one_move_has_the_whole_rate_however_many_cores_there_are() {
+    let mut rig = node(&[]);
+    create(&mut rig, "t");
+    let [_, there] = there_and_back(&mut rig);
+    (0..10).for_each(|_| rig.produce_sized("t", 0, 1_000_000));
+    assert_eq!((set(&mut rig, RATE, "1000000"), alter(&mut rig, there, "t")), (0, 0));
+    rig.pass(6_000);
+    assert_eq!(places(&mut rig).len(), 2);
+    rig.pass(6_000);
+    assert_eq!(places(&mut rig), [there]);
 }
