@@ -70,7 +70,7 @@ impl History {
         let since = old.map_or(view.facts.started, |old| old.at);
         let mut before = Before { spreads: HashMap::new(), counts: HashMap::new(), since };
         if let Some(old) = old {
-            (metric.fill)(old, &mut |keys, value| {
+            metric.values(old, &mut |keys, value| {
                 if let Value::Spread(spread, _) = value {
                     before.spreads.insert(keys.join("\0"), spread.clone());
                 }
@@ -167,8 +167,13 @@ mod tests {
 
     #[test]
     fn what_partitions_have_dropped_before_is_no_part_of_a_rate() {
-        let facts =
-            Facts { cluster: String::new(), log_dirs: Vec::new(), started: Instant::now(), started_ms: 0 };
+        let facts = Facts {
+            cluster: String::new(),
+            is_controller: true,
+            log_dirs: Vec::new(),
+            started: Instant::now(),
+            started_ms: 0,
+        };
         let (facts, minute) = (Arc::new(facts), Duration::from_secs(60));
         let mut history = History::default();
         history.keep(view(&facts, minute, 1_000));

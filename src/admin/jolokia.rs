@@ -280,7 +280,7 @@ fn beans(pattern: &str, view: &View, history: &History) -> BTreeMap<String, Map<
             (*name, history.values_before(metric, view, Duration::from_secs(60 * minutes)))
         });
         let rates: Vec<(&str, Before)> = rates.collect();
-        (metric.fill)(view, &mut |stars, value| {
+        metric.values(view, &mut |stars, value| {
             let (domain, keys) = parts_of(metric.bean);
             let mut stars_left = stars.iter().copied();
             let keys: Vec<(&str, &str)> = keys

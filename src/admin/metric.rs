@@ -19,7 +19,7 @@ pub struct Metric {
     pub names: &'static [&'static str],
     /// A label of it there, which is no key of the bean.
     pub label: Option<(&'static str, &'static str)>,
-    pub fill: Fill,
+    fill: Fill,
 }
 
 /// Hands every value on, with what stands for the stars.
@@ -91,6 +91,13 @@ const PLAIN: Parts = Parts { topics: false, partitions: false, groups: false, cl
 impl Metric {
     const fn new(bean: &'static str, attribute: &'static str, kind: Kind, fill: Fill) -> Self {
         Self { bean, attribute, kind, parts: PLAIN, names: &[], label: None, fill }
+    }
+
+    /// Hands every value on. Only controllers have the controller's, or sums over a cluster would grow with each broker.
+    pub fn values(&self, view: &View, out: &mut Out<'_>) {
+        if view.facts.is_controller || !self.bean.starts_with("kafka.controller:") {
+            (self.fill)(view, out);
+        }
     }
 
     /// Whether its values are distributions.

@@ -62,6 +62,7 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> Life {
     let node = &settings.config.node;
     let facts = Facts {
         cluster: cluster.to_owned(),
+        is_controller: node.is_controller,
         log_dirs: node.log_dirs.iter().map(|dir| shards::report::log_dir_name(dir.as_ref())).collect(),
         started: Instant::now(),
         started_ms: crate::settings::wall_clock().0,

@@ -35,7 +35,7 @@ pub fn text(view: &View, history: &History) -> String {
         let places: Vec<usize> =
             names.into_iter().map(|name| families.place(name, kind_of(metric))).collect();
         let window = history.window_of(metric, view);
-        (metric.fill)(view, &mut |keys, value| {
+        metric.values(view, &mut |keys, value| {
             let mut said = String::new();
             let all = labels.iter().map(String::as_str).zip(keys.iter().copied()).chain(metric.label);
             all.for_each(|(name, value)| label(&mut said, name, value));

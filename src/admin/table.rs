@@ -119,8 +119,8 @@ pub static TABLE: &[Metric] = table! {
     meter("kafka.server:type=ReplicaManager,name=IsrExpandsPerSec", "expands", |v, out| one(out, sum(v, |core| core.report.replication.isr_expands)));
     meter("kafka.server:type=ReplicaManager,name=IsrShrinksPerSec", "shrinks", |v, out| one(out, sum(v, |core| core.report.replication.isr_shrinks)));
     meter("kafka.server:type=ReplicaManager,name=FailedIsrUpdatesPerSec", "failedUpdates", |v, out| one(out, sum(v, |core| core.report.replication.failed_isr_updates)));
-    gauge("kafka.cluster:type=Partition,name=ReplicasCount,topic=*,partition=*", |v, out| partitions(v, out, |p| Value::Int(p.replicas.into()))).of_partitions();
-    gauge("kafka.cluster:type=Partition,name=InSyncReplicasCount,topic=*,partition=*", |v, out| partitions(v, out, |p| Value::Int(p.isr.into()))).of_partitions();
+    gauge("kafka.cluster:type=Partition,name=ReplicasCount,topic=*,partition=*", |v, out| partitions(v, out, |p| Value::Int(if p.is_led { p.replicas.into() } else { 0 }))).of_partitions();
+    gauge("kafka.cluster:type=Partition,name=InSyncReplicasCount,topic=*,partition=*", |v, out| partitions(v, out, |p| Value::Int(if p.is_led { p.isr.into() } else { 0 }))).of_partitions();
     gauge("kafka.cluster:type=Partition,name=UnderReplicated,topic=*,partition=*", |v, out| partitions(v, out, |p| is_under_replicated(p).into())).of_partitions();
     gauge("kafka.cluster:type=Partition,name=UnderMinIsr,topic=*,partition=*", |v, out| partitions(v, out, |p| is_under_min_isr(p).into())).of_partitions();
     gauge("kafka.cluster:type=Partition,name=AtMinIsr,topic=*,partition=*", |v, out| partitions(v, out, |p| is_at_min_isr(p).into())).of_partitions();

@@ -22,6 +22,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// What does not change while the node runs.
 pub struct Facts {
     pub cluster: String,
+    pub is_controller: bool,
     pub log_dirs: Vec<String>,
     pub started: Instant,
     /// The same by the wall clock, in milliseconds since 1970.

@@ -210,7 +210,7 @@ pub struct PartitionReport {
     pub is_led: bool,
     /// Whether its log dir is out of service. Of a log that could not even be opened nothing else is known.
     pub is_offline: bool,
-    /// How many replicas there are to be.
+    /// How many replicas there are to be, without those that a reassignment is adding.
     pub replicas: i32,
     /// How many are in sync.
     pub isr: i32,

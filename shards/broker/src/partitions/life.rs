@@ -204,6 +204,7 @@ impl Partitions {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         let Some(image) = node.image.partition(key.topic, key.partition).cloned() else { return };
         partition.replica_count = image.replicas.len() as i32;
+        partition.adding_count = image.adding.len() as i32;
         partition.is_reassigned = !image.adding.is_empty() || !image.removing.is_empty();
         let role = if node.dirs.is_failed(partition.dir) {
             Role::Offline

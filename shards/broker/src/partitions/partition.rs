@@ -105,6 +105,8 @@ pub struct Partition {
     pub isr: Isr,
     /// Whether replicas are being added or removed.
     pub is_reassigned: bool,
+    /// How many of its replicas a reassignment is adding.
+    pub adding_count: i32,
     /// Whether its topic names this replica as throttled, in the role that it has.
     pub is_throttled: bool,
     pub(super) following: Following,
@@ -169,6 +171,7 @@ impl Partition {
             role: Role::Follower(BrokerId::NONE, LeaderEpoch::NONE),
             isr: Isr::default(),
             is_reassigned: false,
+            adding_count: 0,
             is_throttled: false,
             following: Following::default(),
             deletions: Vec::new(),

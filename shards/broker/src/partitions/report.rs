@@ -52,7 +52,7 @@ fn of(partition: &Partition) -> PartitionReport {
         retention_bytes: log.config().retention_bytes,
         is_led: matches!(partition.role, Role::Leader(_)),
         is_offline: partition.role == Role::Offline,
-        replicas,
+        replicas: replicas - partition.adding_count,
         isr: partition.isr.members.len() as i32,
         is_reassigned: partition.is_reassigned,
         lag: partition.followed().map(|(leader, _)| {

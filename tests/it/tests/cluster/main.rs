@@ -3,6 +3,7 @@
 mod configs;
 mod faults;
 mod load;
+mod metrics;
 mod network;
 mod operator;
 mod quorum;
