@@ -14,11 +14,13 @@ use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use serde_json::Value;
 use shards::Observer;
+use std::cell::Cell;
 use std::convert::Infallible;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
+use tokio::task::JoinHandle;
 
 const CONNECTIONS_MAX: usize = 64;
 /// Answers that may be as large as the node has partitions, while their readers take them. Whoever comes then waits.
@@ -28,6 +30,8 @@ const BODY_SIZE_MAX: usize = 1 << 20;
 const ANSWERS_SIZE_MAX: usize = 200_000;
 /// How long a connection may take for its one request and the answer.
 const PATIENCE: Duration = Duration::from_secs(60);
+/// How long a connection may stay without a request while another waits for its place.
+const SILENCE: Duration = Duration::from_millis(250);
 /// How long nobody is let in after that was not possible.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -84,15 +88,27 @@ impl Plane {
     async fn accept(self, listener: std::net::TcpListener) {
         let Ok(listener) = tokio::net::TcpListener::from_std(listener) else { return };
         let (plane, room) = (Rc::new(self), Arc::new(Semaphore::new(CONNECTIONS_MAX)));
+        let mut silent: Vec<(JoinHandle<()>, Rc<Cell<bool>>)> = Vec::new();
         loop {
-            let permit = room.clone().acquire_owned().await;
             let Ok((socket, _)) = listener.accept().await else {
                 tokio::time::sleep(PAUSE).await;
                 continue;
             };
-            let plane = plane.clone();
-            tokio::task::spawn_local(async move {
+            // Those who have asked nothing give way to one who waits: it may be the probe that decides on a restart.
+            let permit = tokio::time::timeout(SILENCE, room.clone().acquire_owned()).await;
+            silent.retain(|(task, has_asked)| !task.is_finished() && !has_asked.get());
+            let permit = match permit {
+                Ok(permit) => permit,
+                Err(_) => {
+                    silent.drain(..).for_each(|(task, _)| task.abort());
+                    room.clone().acquire_owned().await
+                }
+            };
+            let has_asked = Rc::new(Cell::new(false));
+            let (plane, asks) = (plane.clone(), has_asked.clone());
+            let task = tokio::task::spawn_local(async move {
                 let serve = service_fn(|request| {
+                    asks.set(true);
                     let plane = plane.clone();
                     async move { Ok::<_, Infallible>(plane.answer(request).await) }
                 });
@@ -104,6 +120,7 @@ impl Plane {
                 let _ = tokio::time::timeout(PATIENCE, served).await;
                 drop(permit);
             });
+            silent.push((task, has_asked));
         }
     }
 

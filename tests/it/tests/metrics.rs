@@ -278,3 +278,11 @@ fn a_taken_port_is_a_line_in_the_log_and_nothing_more() {
     assert!(second.stop().success());
     assert_eq!(second.log().matches("no metrics are served").count(), 1, "{}", second.log());
 }
+
+#[test]
+fn silent_connections_give_way_to_a_probe() {
+    let (_node, admin) = Node::with_admin("silent", &[]);
+    get(admin, "/live");
+    let _silent = [(); 192].map(|()| std::net::TcpStream::connect(admin).expect("it listens"));
+    assert_eq!(get(admin, "/live").trim(), "live");
+}
