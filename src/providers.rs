@@ -148,12 +148,10 @@ impl AllowedPaths {
     fn read(param: Option<(String, &str)>) -> Result<Self, ConfigError> {
         let Some((key, paths)) = param else { return Ok(Self(None)) };
         let check = |path: &str| {
-            let path = normal(Path::new(path));
-            match &path {
-                path if !path.is_absolute() => Err(format!("Path {} is not absolute", path.display())),
-                path if !path.exists() => Err(format!("Path {} does not exist", path.display())),
-                _ => Ok(path),
+            if !Path::new(path).is_absolute() {
+                return Err(format!("Path {path} is not absolute"));
             }
+            std::fs::canonicalize(path).map_err(|_| format!("Path {path} does not exist"))
         };
         let allowed: Result<_, String> = paths.split(',').map(check).collect();
         allowed
@@ -161,25 +159,12 @@ impl AllowedPaths {
             .map_err(|why| ConfigError::invalid_value(&key, paths, &why))
     }
 
+    /// Links are followed. What is not there counts as the folder it would lie in, so that it is told as missing.
     fn has(&self, path: &Path) -> bool {
-        let path = normal(path);
-        self.0.as_ref().is_none_or(|allowed| allowed.iter().any(|allowed| path.starts_with(allowed)))
+        let Some(allowed) = &self.0 else { return true };
+        let real = path.ancestors().find_map(|path| path.canonicalize().ok());
+        real.is_some_and(|real| allowed.iter().any(|allowed| real.starts_with(allowed)))
     }
-}
-
-/// The path without `.` and `..`, which are taken by their names alone.
-fn normal(path: &Path) -> PathBuf {
-    let mut normal = PathBuf::new();
-    for part in path.components() {
-        match part {
-            Component::CurDir => {}
-            Component::ParentDir if matches!(normal.components().next_back(), Some(Component::Normal(_))) => {
-                normal.pop();
-            }
-            part => normal.push(part),
-        }
-    }
-    normal
 }
 
 /// The text as a file of Java's that holds Latin-1: these files are UTF-8.
@@ -241,6 +226,16 @@ mod tests {
         let within = [&CLASSES[..], &[("config.providers.file.param.allowed.paths", "/proc")]].concat();
         let outside = format!("${{file:/proc/../{at}/a.properties:port}}");
         assert_eq!(resolved(&within, &outside), Ok(outside.clone()));
+        let inner = format!("{at}/inner");
+        std::fs::create_dir(&inner).expect("writable");
+        std::fs::write(folder.join("inner/b"), "port=1").expect("writable");
+        for (link, to) in [("inner/out", "a.properties"), ("in", "inner/b")] {
+            std::os::unix::fs::symlink(folder.join(to), folder.join(link)).expect("writable");
+        }
+        let within = [&CLASSES[..], &[("config.providers.file.param.allowed.paths", &inner)]].concat();
+        let outside = format!("${{file:{inner}/out:port}}");
+        assert_eq!(resolved(&within, &outside), Ok(outside.clone()));
+        assert_eq!(resolved(&within, &format!("${{file:{at}/in:port}}")), Ok("1".into()));
         let some = [&CLASSES[..], &[("config.providers.env.param.allowlist.pattern", "CARGO_PKG")]].concat();
         assert_eq!(resolved(&some, "${env:CARGO_PKG_NAME}"), Ok("${env:CARGO_PKG_NAME}".into()));
         std::fs::remove_dir_all(&folder).expect("it is there");
