@@ -95,7 +95,9 @@ impl Bucket {
 
     fn fill(&mut self, now: Mono) {
         let seconds = now.since(self.filled_at).as_secs_f64();
-        self.tokens = (self.tokens + seconds * f64::from(self.rate)).min(f64::from(self.rate.max(1)));
+        // Kafka lets nobody wait longer than a second, whatever the rate.
+        let rate = f64::from(self.rate.max(1));
+        self.tokens = (self.tokens + seconds * rate).min(rate);
         self.filled_at = now;
     }
 
@@ -353,6 +355,16 @@ mod tests {
         assert_eq!(quotas.accepted(CLIENTS, other), Verdict::TooManyOfAddress);
         quotas.released(CLIENTS, other);
         assert_eq!(quotas.accepted(CLIENTS, other), Verdict::Admit);
+    }
+
+    #[test]
+    fn a_creation_rate_of_zero_lets_one_in_each_second() {
+        let mut quotas = quotas(&ConnectionLimits { creation_rate_max: 0, ..ConnectionLimits::default() });
+        for ms in [1000, 2001] {
+            assert_eq!(quotas.gate(CLIENTS, at(ms)), Gate::Open);
+            quotas.accepted(CLIENTS, HERE);
+            assert_ne!(quotas.gate(CLIENTS, at(ms + 500)), Gate::Open);
+        }
     }
 
     #[test]
