@@ -61,7 +61,7 @@ fn a_stop_calls_no_dir_clean_in_which_a_log_was_never_recovered() {
     let mut rig = with_records();
     rig.hold().jobs = true;
     rig.restart();
-    rig.refuse(Kind::Sync, "t-0");
+    rig.refuse(Kind::Change, "t-0");
     rig.run_jobs();
     assert_eq!(rig.lines("no room to open logs"), 1);
     rig.close();

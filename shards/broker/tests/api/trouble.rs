@@ -188,8 +188,18 @@ fn what_a_failed_sync_has_left_in_memory_reaches_the_disk_at_the_next_start() {
     produce(&mut rig, 1, 2);
     assert_eq!(rig.disk().faults_met(), 1);
     rig.restart();
-    rig.restart_after(sim::disk::Crash::Machine);
     assert_eq!(fetch(&mut rig, 0, 1 << 20), "0: 0 2");
+    assert_eq!(rig.disk().durable_files().remove(&rig.path(LOG)), rig.read(LOG));
+}
+
+#[test]
+fn a_sync_of_a_recovery_that_finds_no_room_is_not_tried_again() {
+    let mut rig = damaged();
+    rig.hold().jobs = true;
+    rig.restart();
+    rig.fail_next(Kind::Sync, LOG, Reason::NoRoom);
+    rig.run_jobs();
+    assert!(rig.seen().errors.iter().any(|line| line.ends_with("out of service until restart")));
 }
 
 #[test]
