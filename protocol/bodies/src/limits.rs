@@ -45,6 +45,8 @@ pub enum Text {
     Wide,
     /// As long as can be and no UTF-8: U+FFFD takes the place of each byte and is three times as long.
     Broken,
+    /// Ids of groups and of transactions as long as can be, all else known.
+    LongIds,
     /// Each in a way of its own, most of them known.
     Any,
 }
@@ -79,6 +81,7 @@ pub fn shapes(message: &Message, version: i16) -> Vec<Shape<'_>> {
     let strings = [Text::Any, Text::Letters, Text::Wide, Text::Broken];
     let mut all = strings.map(|text| Shape { long: None, outside: text, inside: text }).to_vec();
     let fields = message.structs.iter().flat_map(|one| &one.fields);
+    let has_ids = fields.clone().any(is_id);
     for field in fields.filter(|field| field.versions.contains(version)) {
         let has_strings = matches!(element(&field.ty), Type::String | Type::Struct(_));
         let texts: &[(Text, Text)] = match field.ty {
@@ -96,8 +99,15 @@ pub fn shapes(message: &Message, version: i16) -> Vec<Shape<'_>> {
             _ => &[],
         };
         all.extend(texts.iter().map(|&(outside, inside)| Shape { long: Some(field), outside, inside }));
+        if has_ids && matches!(field.ty, Type::Array(_)) {
+            all.push(Shape { long: Some(field), outside: Text::LongIds, inside: Text::Known });
+        }
     }
     all
+}
+
+fn is_id(field: &Field) -> bool {
+    matches!(field.entity.as_deref(), Some("groupId" | "transactionalId"))
 }
 
 /// A body of that shape, its long array of at most `size_max` bytes.
@@ -166,7 +176,8 @@ impl Fill for Limits<'_> {
         match self.text_at(at) {
             // A node may dial it: it is this machine, or too long for any name.
             text if at.field().name == "Host" && !matches!(text, Text::Letters) => b"127.0.0.1".to_vec(),
-            Text::Known => self.word(at.field()),
+            Text::LongIds if is_id(at.field()) => vec![b'x'; STRING_SIZE_MAX],
+            Text::Known | Text::LongIds => self.word(at.field()),
             Text::Numbered => {
                 self.number += 1;
                 [self.word(at.field()), format!("#{}", self.number).into_bytes()].concat()

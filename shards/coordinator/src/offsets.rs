@@ -23,6 +23,11 @@ use crate::groups::{Group, Groups, World};
 use crate::open_offsets::{Open, OpenOffsets};
 use crate::record::Record;
 
+/// What the names in the records of one request may take: eight times Kafka's largest batch by default.
+const KEYS_SIZE_MAX: usize = 8 << 20;
+/// No application gives its group a longer id.
+const LONG_ID_LEN: usize = 1024;
+
 /// What somebody wants to do with a group's offsets. Each kind of group says whether he may.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Access<'a> {
@@ -274,6 +279,14 @@ pub(crate) fn plan_commit(
         None if knows_missing_groups => return Err(ErrorCode::GroupIdNotFound),
         None => return Err(ErrorCode::IllegalGeneration),
     }
+    let rows = request.topics.iter().map(|topic| (&*topic.name, topic.partitions.len()));
+    check_keys_size(&request.group_id, rows)?;
+    // One day all of them are deleted together.
+    if request.group_id.len() > LONG_ID_LEN
+        && let Some(held) = &held
+    {
+        check_keys_size(&request.group_id, [("", held.offsets.len())].into_iter())?;
+    }
     let mut consumers = None;
     match held.and_then(|held| held.group.as_mut()) {
         Some(Group::Classic(_)) if is_transactional => {}
@@ -325,6 +338,12 @@ pub(crate) fn plan_commit(
         });
     }
     Ok((offsets, answers))
+}
+
+/// Every record repeats the names of group and topic. What no batch could hold is refused as the log would, before it is made.
+fn check_keys_size<'a>(group: &str, rows: impl Iterator<Item = (&'a str, usize)>) -> Result<(), ErrorCode> {
+    let size: usize = rows.map(|(topic, count)| (group.len() + topic.len()) * count).sum();
+    if size > KEYS_SIZE_MAX { Err(ErrorCode::UnknownServerError) } else { Ok(()) }
 }
 
 /// Java counts the characters of a string in units of UTF-16.
@@ -405,7 +424,9 @@ pub fn delete(
     let mut response = OffsetDeleteResponse::default();
     let mut records = Vec::new();
     let held = groups.held.get(&*request.group_id).ok_or(ErrorCode::GroupIdNotFound);
-    match held.and_then(|held| held.check_offsets(&Access::Delete).map(|()| held)) {
+    let rows = request.topics.iter().map(|topic| (&*topic.name, topic.partitions.len()));
+    let fits = check_keys_size(&request.group_id, rows);
+    match held.and_then(|held| held.check_offsets(&Access::Delete).and(fits).map(|()| held)) {
         Err(error) => response.error_code = error.code(),
         Ok(held) => {
             for topic in &request.topics {

@@ -369,7 +369,7 @@ impl Siege<'_> {
             Text::Letters => vec![b'x'; i16::MAX as usize],
             Text::Wide => "\u{20ac}".repeat(i16::MAX as usize / 3).into_bytes(),
             Text::Broken => vec![0xff; i16::MAX as usize],
-            Text::Known | Text::Numbered | Text::Any => b"c".to_vec(),
+            Text::Known | Text::Numbered | Text::LongIds | Text::Any => b"c".to_vec(),
         };
         let head = [key.code().to_be_bytes(), version.to_be_bytes(), [0; 2], [0; 2]].concat();
         let size = (client_id.len() as u16).to_be_bytes();
