@@ -88,8 +88,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 
 /// The log dir of that path, if a partition may be moved there.
 fn check(node: &Node, topic: &str, partition: i32, path: &str) -> Result<u16, ErrorCode> {
-    let name = DirName::marked(topic, PartitionIndex(partition), 0, DirKind::Future);
-    if name.len() > 255 {
+    let name = || DirName::marked(topic, PartitionIndex(partition), 0, DirKind::Future);
+    if topic.len() > 255 || name().len() > 255 {
         return Err(ErrorCode::InvalidTopicException);
     }
     // Clients name it as DescribeLogDirs does, to the letter.

@@ -17,7 +17,7 @@ use protocol::{ErrorCode, PartitionIndex, Uuid};
 
 use super::{Cx, Outcome};
 use crate::api::gather::{Gather, Row};
-use crate::api::groups::{REPEATS_COUNT_MAX, repeats_count};
+use crate::api::groups::{REPEATS_COUNT_MAX, repeated_partitions_count};
 use crate::mesh::{Answer, Ask, PartitionKey};
 
 /// Starts a request.
@@ -25,11 +25,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DescribeProducersRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
     };
-    let partitions = request
-        .topics
-        .iter()
-        .flat_map(|topic| topic.partition_indexes.iter().map(|partition| (&*topic.name, *partition)));
-    if repeats_count(partitions) > REPEATS_COUNT_MAX {
+    let topics = request.topics.iter().map(|topic| (&*topic.name, &topic.partition_indexes[..]));
+    if repeated_partitions_count(topics) > REPEATS_COUNT_MAX {
         return Outcome::Close;
     }
     let mut gather = cx.waiting.gather(cx.head, finish);

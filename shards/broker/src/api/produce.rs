@@ -351,14 +351,12 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
 #[cold]
 fn count(node: &mut Node, gather: &Gather) {
     for (name, id, rows) in gather.topics() {
+        let entry = node.topic_named(name).or_else(|| node.topic(id));
+        let place = entry.map_or_else(TopicPlace::default, |entry| entry.place);
         for row in rows {
             match row.answer {
                 Some(Answer::Produced { error: ErrorCode::None, .. }) => node.metrics.produce_rows += 1,
-                Some(Answer::Produced { error, .. }) => {
-                    let entry = node.topic_named(name).or_else(|| node.topic(id));
-                    let place = entry.map_or_else(TopicPlace::default, |entry| entry.place);
-                    node.metrics.produce_failed(place, error);
-                }
+                Some(Answer::Produced { error, .. }) => node.metrics.produce_failed(place, error),
                 _ => {}
             }
         }
@@ -376,15 +374,15 @@ fn put_merged(
     let mut merged: Vec<(&str, Uuid, Vec<&Row>)> = Vec::new();
     let mut said: Set<(usize, i32)> = Set::default();
     for (name, id, rows) in gather.topics() {
-        for row in rows.iter().filter(|row| !matches!(row.answer, Some(Answer::Replaced))) {
-            let place = *places.entry((name, id)).or_insert_with(|| {
-                merged.push((name, id, Vec::new()));
-                merged.len() - 1
-            });
-            if said.insert((place, row.partition)) {
-                merged[place].2.push(row);
-            }
+        let mut rows = rows.iter().filter(|row| !matches!(row.answer, Some(Answer::Replaced))).peekable();
+        if rows.peek().is_none() {
+            continue;
         }
+        let place = *places.entry((name, id)).or_insert_with(|| {
+            merged.push((name, id, Vec::new()));
+            merged.len() - 1
+        });
+        merged[place].2.extend(rows.filter(|row| said.insert((place, row.partition))));
     }
     let mut writer = ProduceResponseWriter::begin(out, version, merged.len())?;
     for (name, id, rows) in merged {

@@ -19,12 +19,15 @@ use protocol::client::write_txn_markers::{
 };
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
-use protocol::{ErrorCode, Map, PartitionIndex, ProducerEpoch, ProducerId, Uuid};
+use protocol::{ErrorCode, PartitionIndex, ProducerEpoch, ProducerId, Set, Uuid};
 
 use super::{Cx, Outcome, list_offsets};
 use crate::api::gather::Gather;
 use crate::coordinators::{self, Question};
 use crate::mesh::{Answer, Ask, Asker, Mesh, PartitionKey};
+
+/// Of one producer, by topic and partition.
+type Results<'a> = BTreeMap<&'a str, BTreeMap<i32, ErrorCode>>;
 
 /// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
@@ -42,12 +45,16 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             is_committed: of_producer.transaction_result,
             transaction_version: of_producer.transaction_version,
         };
+        let mut marked = Set::default();
         for topic in &of_producer.topics {
             gather.topic(&topic.name, named(marker.producer_id));
             let entry = cx.node.topic_named(&topic.name).map(|entry| (entry.id, entry.partitions));
             for &partition in &topic.partition_indexes {
-                let row = gather.row(partition);
                 let known = entry.filter(|(_, count)| (0..*count).contains(&partition));
+                if known.is_some_and(|(id, _)| !marked.insert((id, partition))) {
+                    continue;
+                }
+                let row = gather.row(partition);
                 let answer = match known {
                     _ if !is_allowed => Some(Answer::Marked(ErrorCode::ClusterAuthorizationFailed)),
                     None => Some(Answer::Marked(ErrorCode::UnknownTopicOrPartition)),
@@ -87,10 +94,13 @@ fn named(producer: ProducerId) -> Uuid {
 
 /// Puts the answer together once every row is filled.
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let mut markers: BTreeMap<i64, BTreeMap<(&str, i32), ErrorCode>> = BTreeMap::new();
+    let mut markers: BTreeMap<i64, Results<'_>> = BTreeMap::new();
     for (name, producer, rows) in gather.topics().filter(|(_, _, rows)| !rows.is_empty()) {
         let results = markers.entry(i128::from_be_bytes(producer.0) as i64).or_default();
-        results.extend(rows.iter().map(|row| ((name, row.partition), result(row.answer.as_ref()))));
+        results
+            .entry(name)
+            .or_default()
+            .extend(rows.iter().map(|row| (row.partition, result(row.answer.as_ref()))));
     }
     let markers = markers
         .into_iter()
@@ -99,23 +109,24 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
 }
 
 /// The results of a producer, in the order in which Kafka walks its maps: one of partitions first, from which it makes one of topics.
-fn by_topic(results: BTreeMap<(&str, i32), ErrorCode>) -> Vec<WritableTxnMarkerTopicResult<'static>> {
-    let buckets = list_offsets::buckets(results.len());
-    let mut results: Vec<_> = results.into_iter().collect();
-    results.sort_by_cached_key(|((topic, partition), _)| {
-        list_offsets::place(java::hash_code(topic), *partition, buckets).0
-    });
-    let mut topics: Vec<WritableTxnMarkerTopicResult<'static>> = Vec::new();
-    let mut places: Map<&str, usize> = Map::default();
-    for ((topic, partition_index), code) in results {
-        let place = *places.entry(topic).or_insert_with(|| {
-            let name = Cow::Owned(topic.to_owned());
-            topics.push(WritableTxnMarkerTopicResult { name, partitions: Vec::new() });
-            topics.len() - 1
-        });
-        let row = WritableTxnMarkerPartitionResult { partition_index, error_code: code.code() };
-        topics[place].partitions.push(row);
+fn by_topic(results: Results<'_>) -> Vec<WritableTxnMarkerTopicResult<'static>> {
+    let buckets = list_offsets::buckets(results.values().map(BTreeMap::len).sum());
+    let place = |hash, row: &WritableTxnMarkerPartitionResult| {
+        list_offsets::place(hash, row.partition_index, buckets).0
+    };
+    let mut topics = Vec::new();
+    for (name, codes) in results {
+        let row = |(partition_index, code): (i32, ErrorCode)| WritableTxnMarkerPartitionResult {
+            partition_index,
+            error_code: code.code(),
+        };
+        let (hash, mut partitions) = (java::hash_code(name), codes.into_iter().map(row).collect::<Vec<_>>());
+        partitions.sort_by_key(|row| place(hash, row));
+        topics.push(WritableTxnMarkerTopicResult { name: Cow::Owned(name.to_owned()), partitions });
     }
+    topics.sort_by_cached_key(|topic| {
+        topic.partitions.first().map(|row| place(java::hash_code(&topic.name), row))
+    });
     let buckets = java::buckets_grown_to(topics.len());
     java::sort_as_hash_map(&mut topics, buckets, |topic| &topic.name);
     topics

@@ -31,6 +31,24 @@ pub fn repeats_count<T: Hash + Eq>(named: impl Iterator<Item = T>) -> usize {
     named.map(|name| usize::from(!seen.insert(name))).sum()
 }
 
+/// The same for partitions below their topics. Names may be long and partitions many, so that a name is looked at once.
+pub fn repeated_partitions_count<'a, T: Hash + Eq>(topics: impl Iterator<Item = (T, &'a [i32])>) -> usize {
+    let mut number_of = numbering();
+    repeats_count(topics.flat_map(|(topic, partitions)| {
+        let number = number_of(topic);
+        partitions.iter().map(move |partition| (number, *partition))
+    }))
+}
+
+/// Gives equal names equal numbers.
+fn numbering<T: Hash + Eq>() -> impl FnMut(T) -> usize {
+    let mut numbers = protocol::Map::default();
+    move |name| {
+        let next = numbers.len();
+        *numbers.entry(name).or_insert(next)
+    }
+}
+
 /// What becomes of a part of a request.
 pub enum Part {
     /// The group's coordinator answers it.

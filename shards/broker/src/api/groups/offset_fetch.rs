@@ -17,7 +17,7 @@ use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 use protocol::{ErrorCode, Uuid};
 
-use super::{Part, REPEATS_COUNT_MAX, allows, ask_all, repeats_count};
+use super::{Part, REPEATS_COUNT_MAX, allows, ask_all, numbering, repeated_partitions_count, repeats_count};
 use crate::api::gather::Gather;
 use crate::api::{Cx, Outcome};
 use crate::coordinators::refusal::{self, unfetched};
@@ -28,13 +28,12 @@ const PARTITIONS_REPEATED_MAX: usize = 10_000;
 /// Whether a request asks for the same so often that the answer could take all memory.
 fn repeats_too_much(groups: &[OffsetFetchRequestGroup<'_>]) -> bool {
     let whole = groups.iter().filter(|group| group.topics.is_none()).map(|group| &*group.group_id);
-    let topics = groups
-        .iter()
-        .flat_map(|group| group.topics.iter().flatten().map(move |topic| (&*group.group_id, topic)));
-    let partitions = topics.flat_map(|(group, topic)| {
-        topic.partition_indexes.iter().map(move |index| (group, &*topic.name, topic.topic_id, *index))
+    let mut number_of = numbering();
+    let topics = groups.iter().flat_map(|group| {
+        let (number, topics) = (number_of(&*group.group_id), group.topics.iter().flatten());
+        topics.map(move |topic| ((number, &*topic.name, topic.topic_id), &topic.partition_indexes[..]))
     });
-    repeats_count(whole) > REPEATS_COUNT_MAX || repeats_count(partitions) > PARTITIONS_REPEATED_MAX
+    repeats_count(whole) > REPEATS_COUNT_MAX || repeated_partitions_count(topics) > PARTITIONS_REPEATED_MAX
 }
 
 /// Starts a request. Each group has two rows: what is refused of it here, and what its coordinator says.

@@ -60,11 +60,8 @@ fn part(cx: &Cx<'_>, transaction: AddPartitionsToTxnTransaction<'static>) -> Par
     let codes: Vec<ErrorCode> = match is_denied {
         true => Vec::new(),
         false => {
-            let rows = transaction
-                .topics
-                .iter()
-                .flat_map(|topic| topic.partitions.iter().map(|index| (&*topic.name, *index)));
-            rows.map(|(topic, index)| check(cx, is_client, topic, index)).collect()
+            let topics = transaction.topics.iter();
+            topics.flat_map(|topic| check(cx, is_client, &topic.name, &topic.partitions)).collect()
         }
     };
     let request = Request::AddPartitions(transaction);
@@ -85,15 +82,17 @@ fn part(cx: &Cx<'_>, transaction: AddPartitionsToTxnTransaction<'static>) -> Par
     Part::Told(response)
 }
 
-/// Whether a partition can be added.
-fn check(cx: &Cx<'_>, is_client: bool, topic: &str, index: i32) -> ErrorCode {
+/// Whether these partitions can be added.
+fn check(cx: &Cx<'_>, is_client: bool, topic: &str, indexes: &[i32]) -> Vec<ErrorCode> {
     let may_write =
         || !is_internal(topic) && cx.client.allows(cx.node, AclOperation::Write, ResourceType::Topic, topic);
     if is_client && !may_write() {
-        return ErrorCode::TopicAuthorizationFailed;
+        return vec![ErrorCode::TopicAuthorizationFailed; indexes.len()];
     }
     let count = cx.node.topic_named(topic).map_or(0, |topic| topic.partitions);
-    if (0..count).contains(&index) { ErrorCode::None } else { ErrorCode::UnknownTopicOrPartition }
+    let code =
+        |index| if (0..count).contains(index) { ErrorCode::None } else { ErrorCode::UnknownTopicOrPartition };
+    indexes.iter().map(code).collect()
 }
 
 fn added(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
