@@ -4,12 +4,13 @@
 //! A core keeps a handle on every buffer it has ever given slices of, and tries again and again whether it has become
 //! the only one. So memory is accounted for as long as anybody holds a part of it, and nothing is allocated in steady state.
 //!
-//! Knows nothing of connections. The budget is shared by all cores of the node.
+//! Knows of connections only whose frames are in a buffer. The budget is shared by all cores of the node.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
+use broker::event::ConnId;
 use bytes::BytesMut;
 
 /// Bytes that all cores together may hold in received and unanswered requests.
@@ -20,6 +21,9 @@ pub struct Budget {
     is_passed: AtomicBool,
     /// Cores with connections that wait for room.
     waiting: AtomicU32,
+    cores: AtomicU64,
+    /// Bytes in large answers that clients have not taken.
+    unsent: AtomicU64,
 }
 
 impl Budget {
@@ -31,6 +35,8 @@ impl Budget {
             limit: AtomicU64::new(limit),
             is_passed: AtomicBool::new(false),
             waiting: AtomicU32::new(0),
+            cores: AtomicU64::new(0),
+            unsent: AtomicU64::new(0),
         })
     }
 
@@ -51,7 +57,16 @@ impl Budget {
 pub struct Buffer {
     /// What has been put in and not been split off, and the room behind it.
     pub bytes: BytesMut,
+    /// Whose frames it holds.
+    pub owner: Option<ConnId>,
     size: usize,
+}
+
+impl Buffer {
+    /// The memory behind it.
+    pub fn size(&self) -> usize {
+        self.size
+    }
 }
 
 /// The buffers of one core.
@@ -61,8 +76,9 @@ pub struct Buffers {
     /// Somebody held a part when we last looked.
     lent: VecDeque<Buffer>,
     free_bytes: usize,
-    /// What the node held when this core last got the right to pass the budget.
-    used_before_pass: u64,
+    /// This core's parts of what the budget counts.
+    used: usize,
+    unsent: usize,
     budget: Arc<Budget>,
 }
 
@@ -70,15 +86,16 @@ pub struct Buffers {
 const KEPT_SIZE_MAX: usize = 1 << 20;
 /// Free bytes a core keeps for the next receive.
 const FREE_BYTES_MAX: usize = 4 << 20;
-/// With no more than this in whole frames, a core is not what keeps the node over its budget.
-const LENT_BYTES_SPARED: usize = 2 << 20;
+/// Unsent answers may take this, and what requests leave of the budget.
+const UNSENT_BYTES_SPARED: u64 = 32 << 20;
 /// Lent buffers looked at per call, so that a turn never walks a long list.
 const LOOKED_AT_MAX: usize = 32;
 
 impl Buffers {
     /// No buffers yet.
     pub fn new(budget: Arc<Budget>) -> Self {
-        Self { free: Vec::new(), lent: VecDeque::new(), free_bytes: 0, used_before_pass: 0, budget }
+        budget.cores.fetch_add(1, Ordering::Relaxed);
+        Self { free: Vec::new(), lent: VecDeque::new(), free_bytes: 0, used: 0, unsent: 0, budget }
     }
 
     /// An empty buffer of at least `size` bytes, and of less than four times as much unless it is small.
@@ -89,14 +106,14 @@ impl Buffers {
             self.free_bytes -= buffer.size;
             return buffer;
         }
-        self.budget.used.fetch_add(size as u64, Ordering::Relaxed);
-        Buffer { bytes: BytesMut::with_capacity(size), size }
+        self.charge(size);
+        Buffer { bytes: BytesMut::with_capacity(size), owner: None, size }
     }
 
     /// Makes a buffer larger of which nobody else holds a part. One that is large keeps its memory and gets more, without a
     /// copy.
-    pub fn grow(&self, buffer: &mut Buffer, size: usize) {
-        self.budget.used.fetch_add(size.saturating_sub(buffer.size) as u64, Ordering::Relaxed);
+    pub fn grow(&mut self, buffer: &mut Buffer, size: usize) {
+        self.charge(size.saturating_sub(buffer.size));
         buffer.size = buffer.size.max(size);
         buffer.bytes.reserve(size.saturating_sub(buffer.bytes.len()));
     }
@@ -141,20 +158,34 @@ impl Buffers {
         self.budget.used() + size as u64 <= self.budget.limit.load(Ordering::Relaxed)
     }
 
-    /// Asks for the right to pass the budget, which one core has at a time.
-    pub fn may_pass(&mut self) -> bool {
-        let may = !self.budget.is_passed.swap(true, Ordering::Relaxed);
-        if may {
-            self.used_before_pass = self.budget.used();
-        }
-        may
+    /// Buffers that whole frames keep from coming home: whose they are, and their sizes.
+    pub fn lent(&self) -> impl Iterator<Item = (ConnId, usize)> {
+        self.lent.iter().filter_map(|buffer| Some((buffer.owner?, buffer.size)))
     }
 
-    /// Whether what was taken by that right is still held, by frames that are whole.
-    pub fn is_still_passed(&self) -> bool {
-        self.budget.is_over()
-            && self.budget.used() > self.used_before_pass
-            && self.lent.iter().map(|buffer| buffer.size).sum::<usize>() > LENT_BYTES_SPARED
+    /// Bytes of this core that hold frames, or parts of some.
+    pub fn in_use(&self) -> usize {
+        self.used - self.free_bytes
+    }
+
+    /// This core's share of the budget.
+    pub fn share(&self) -> usize {
+        (self.budget.limit.load(Ordering::Relaxed) / self.budget.cores.load(Ordering::Relaxed)) as usize
+    }
+
+    /// Notes what this core holds in large unsent answers. Whether the node has too much of them, and this core more than its share.
+    pub fn note_unsent(&mut self, size: usize) -> bool {
+        let Budget { unsent, limit, cores, .. } = &*self.budget;
+        unsent.fetch_sub(std::mem::replace(&mut self.unsent, size) as u64, Ordering::Relaxed);
+        let of_node = unsent.fetch_add(size as u64, Ordering::Relaxed) + size as u64;
+        let left = limit.load(Ordering::Relaxed).saturating_sub(self.budget.used());
+        let allowed = left.saturating_add(UNSENT_BYTES_SPARED);
+        of_node > allowed && size as u64 > allowed / cores.load(Ordering::Relaxed)
+    }
+
+    /// Asks for the right to pass the budget, which one core has at a time.
+    pub fn may_pass(&self) -> bool {
+        !self.budget.is_passed.swap(true, Ordering::Relaxed)
     }
 
     /// Gives that right back.
@@ -196,7 +227,13 @@ impl Buffers {
         }
     }
 
-    fn release(&self, buffer: Buffer) {
+    fn charge(&mut self, size: usize) {
+        self.used += size;
+        self.budget.used.fetch_add(size as u64, Ordering::Relaxed);
+    }
+
+    fn release(&mut self, buffer: Buffer) {
+        self.used -= buffer.size;
         self.budget.used.fetch_sub(buffer.size as u64, Ordering::Relaxed);
     }
 }

@@ -140,6 +140,12 @@ pub struct Conn {
     pub asked_at: Mono,
     /// See `asked_at`.
     pub answered_at: Mono,
+    /// When its frame under way began, or last had to wait for room.
+    pub frame_began_at: Mono,
+    /// Whether its frame goes on although the budget has no room for it.
+    pub is_passing: bool,
+    /// Whether it stands in the list of those with large unsent answers.
+    pub is_bulky: bool,
     /// Bytes that were received or handed over when it was last read from, whichever were more.
     pub moved: usize,
     buffer: Option<Buffer>,
@@ -188,6 +194,9 @@ impl Conn {
             active_at: now,
             asked_at: now,
             answered_at: now,
+            frame_began_at: now,
+            is_passing: false,
+            is_bulky: false,
             moved: 0,
             buffer: None,
             receive_size: RECEIVE_SIZE_MIN,
@@ -214,6 +223,16 @@ impl Conn {
     /// Whether it holds a part of a frame, and no whole one.
     pub fn is_mid_frame(&self) -> bool {
         self.buffer.is_some() && !self.has_frame
+    }
+
+    /// The memory of what has arrived and was not handed over.
+    pub fn input_size(&self) -> usize {
+        self.buffer.as_ref().map_or(0, Buffer::size)
+    }
+
+    /// The memory that answers were copied into. It is free again when all are sent.
+    pub fn output_size(&self) -> usize {
+        self.output.bytes.len()
     }
 
     /// Whether it is likely to bring more than a small request.
@@ -265,7 +284,7 @@ impl Conn {
         self.make_room(buffers);
         let buffer = self.buffer.as_mut().expect("there is room now");
         let mut room = (buffer.bytes.capacity() - buffer.bytes.len()).min(RECEIVE_SIZE_MAX);
-        if self.needed > RECEIVE_SIZE_MAX.max(buffer.bytes.len()) {
+        if (self.needed > RECEIVE_SIZE_MAX || self.is_passing) && self.needed > buffer.bytes.len() {
             // The first bytes of the next frame would keep a large one's buffer with the connection.
             room = room.min(self.needed - buffer.bytes.len());
         }
@@ -314,6 +333,7 @@ impl Conn {
                 Some(buffer) if self.is_whole => buffers.grow(buffer, size),
                 old => {
                     let mut larger = buffers.take(size);
+                    larger.owner = Some(self.id);
                     if let Some(old) = old.take() {
                         larger.bytes.extend_from_slice(&old.bytes);
                         buffers.give(old);

@@ -6,9 +6,9 @@
 //! - a connection stands at most once in each list, and a list may name connections that are gone;
 //! - a turn receives and sends a bounded number of bytes, and what is small does not wait for what is large;
 //! - every connection that was announced by `Opened` or `Dialed` ends with exactly one `Closed`, and nothing follows it;
-//! - where there is no room in the budget for more of a frame, the node goes on with one such frame only, and when its memory is
-//!   back with the next; whoever is between frames is read in small steps. So the budget is passed by at most one frame and one smallest
-//!   buffer per connection, small requests are served all the same, and there is always progress.
+//! - requests and unsent answers take a bounded amount of memory ([`pressure`]).
+
+mod pressure;
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
@@ -28,6 +28,7 @@ use crate::backend::{Backend, Bell, Readiness, WatchKey};
 use crate::buffers::Buffers;
 use crate::conn::{Conn, Ended, Flushed, Received};
 use crate::table::Table;
+use pressure::Pressure;
 
 /// What holds for every connection of a node.
 #[derive(Clone, Debug)]
@@ -96,16 +97,7 @@ pub struct Sockets {
     /// Connections whose turn comes later; empty but within a call.
     put_off: Vec<ConnId>,
     to_flush: Vec<ConnId>,
-    /// Readable and in the middle of a frame, but there is no room for more of it.
-    starved: Vec<ConnId>,
-    /// Whether the other cores know that there are some.
-    is_starving: bool,
-    /// The one whose frame goes on all the same: the only one of the node.
-    holder: Option<ConnId>,
-    /// Its frame is whole since then. No other goes on until the memory is back: the frame may lie behind a request that waits.
-    passed: Option<(ConnId, Mono)>,
-    /// A frame was completed while others starve: look again at once who may read.
-    look_again: bool,
+    pressure: Pressure,
     /// When each connection is to be looked at for idleness; one entry each.
     idle: BinaryHeap<Reverse<(Mono, ConnId)>>,
     /// Connections that are to be closed once flushed, and when that has taken too long.
@@ -124,7 +116,7 @@ pub struct Sockets {
     pub closed_bad_length: u64,
     /// See `closed_idle`.
     pub closed_short_file: u64,
-    /// Connections that did not take their last bytes, or kept memory from others and sent nothing.
+    /// Connections that did not take their last bytes, or kept memory from others.
     pub closed_stalled: u64,
 }
 
@@ -147,12 +139,6 @@ const UNSENT_BLOCKED_SIZE_MAX: usize = 32 << 10;
 const UNSENT_PIECES_MAX: usize = 256;
 /// How long a connection that is to be closed may take to send its last bytes.
 const LINGER: Duration = Duration::from_secs(30);
-/// How often starved connections are looked at.
-const STARVED_LOOK: Duration = Duration::from_millis(10);
-/// How often the one whose frame goes on over the budget is looked at, on behalf of other cores.
-const HOLDER_LOOK: Duration = Duration::from_secs(1);
-/// How long the one connection whose frame goes on over the budget may bring nothing, or keep the whole frame, while others wait.
-const HOLDER_PATIENCE: Duration = Duration::from_secs(5);
 
 impl Sockets {
     /// No connections yet.
@@ -169,11 +155,7 @@ impl Sockets {
             to_read: VecDeque::new(),
             put_off: Vec::new(),
             to_flush: Vec::new(),
-            starved: Vec::new(),
-            is_starving: false,
-            holder: None,
-            passed: None,
-            look_again: false,
+            pressure: Pressure::default(),
             idle: BinaryHeap::new(),
             lingering: VecDeque::new(),
             leaving: Vec::new(),
@@ -292,8 +274,7 @@ impl Sockets {
             self.buffers.shrink();
             over = self.buffers.is_over_budget();
         }
-        self.look_again = false;
-        self.feed_starved(over);
+        self.feed_starved(over, now);
         // The more there are, the less each hands over before the next has its turn.
         let frames_max = (FRAMES_PER_ROUND / self.to_read.len().max(1)).max(1);
         let (mut reads, mut moved) = (0, 0);
@@ -313,19 +294,12 @@ impl Sockets {
             }
             reads += 1;
             over = over || self.buffers.is_over_budget();
+            if !conn.is_mid_frame() {
+                conn.frame_began_at = now;
+            }
             let has_room = !over && self.buffers.has_room(conn.memory_wanted());
-            // What this node has asked for is read whatever clients hold: one answer a connection, and they may wait for it.
-            let is_dialed = conn.listener.is_none();
-            if !has_room && !is_dialed && self.holder != Some(id) {
-                if !conn.is_mid_frame() {
-                    conn.be_modest();
-                } else if self.holder.is_none() && self.buffers.may_pass() {
-                    self.holder = Some(id);
-                } else {
-                    conn.to_read = true;
-                    self.starved.push(id);
-                    continue;
-                }
+            if !has_room && !self.pressure.lets_go_on(conn, &self.buffers, now) {
+                continue;
             }
             let frames_before = events.len();
             let outcome = conn.receive(backend, &mut self.buffers, frames_max, events);
@@ -336,12 +310,11 @@ impl Sockets {
             }
             let has_asked = events.len() > frames_before;
             if has_asked {
-                conn.asked_at = now;
+                (conn.asked_at, conn.frame_began_at) = (now, now);
             }
-            let is_done = has_asked || !conn.is_mid_frame() || outcome == Received::Over(Ended::ByPeer);
-            if self.holder == Some(id) && is_done {
-                (self.holder, self.passed) = (None, Some((id, now)));
-                self.look_again = !self.starved.is_empty();
+            if conn.is_passing {
+                let is_done = has_asked || !conn.is_mid_frame() || outcome == Received::Over(Ended::ByPeer);
+                self.pressure.note_passing(conn, is_done, now);
             }
             match outcome {
                 Received::Drained => {}
@@ -360,23 +333,7 @@ impl Sockets {
         for id in self.put_off.drain(..).rev() {
             self.to_read.push_front(id);
         }
-        if self.is_starving == self.starved.is_empty() {
-            self.is_starving = !self.is_starving;
-            self.buffers.note_waiting(self.is_starving);
-        }
-    }
-
-    /// Lets starved connections try again, or the first of them go on although there is no room.
-    fn feed_starved(&mut self, over: bool) {
-        let table = &mut self.table;
-        self.starved.retain(|&id| table.get(id).is_some());
-        if !over {
-            self.to_read.extend(self.starved.drain(..));
-        } else if !self.starved.is_empty() && self.holder.is_none() && self.buffers.may_pass() {
-            let id = self.starved.remove(0);
-            self.holder = Some(id);
-            self.to_read.push_front(id);
-        }
+        self.pressure.tell_other_cores(&self.buffers);
     }
 
     /// Queues a copy of bytes to be sent.
@@ -384,6 +341,7 @@ impl Sockets {
         if let Some(conn) = self.table.get(id) {
             conn.lend(&mut self.spare);
             conn.queue_copy(bytes);
+            self.pressure.note_queued(conn);
             queued(conn, now, &mut self.to_flush);
         }
     }
@@ -459,6 +417,11 @@ impl Sockets {
         let mut list = std::mem::take(&mut self.to_flush);
         self.flush_some(&mut list, 0, now, backend, events);
         self.flush_some(&mut list, SENT_PER_TURN_MAX, now, backend, events);
+        if std::mem::take(&mut self.pressure.has_more_unsent) && self.has_too_much_unsent() {
+            // Whoever takes his answer is not to be closed for the sake of a short turn.
+            self.flush_some(&mut list, usize::MAX, now, backend, events);
+            self.end_unread(backend, events);
+        }
         self.to_flush = list;
     }
 
@@ -539,11 +502,6 @@ impl Sockets {
             self.release(listener, conn.address.ip());
         }
         drop(conn.dismantle(&mut self.buffers));
-        if self.holder == Some(id) {
-            self.holder = None;
-            self.buffers.passes_no_more();
-            self.look_again = !self.starved.is_empty();
-        }
         events.push(Event::Closed { conn: id });
     }
 
@@ -580,29 +538,7 @@ impl Sockets {
             self.close(id, backend, events);
         }
         self.end_idle(now, backend, events);
-        if let Some((id, since)) = self.passed {
-            if !self.buffers.is_still_passed() || self.table.get(id).is_none() {
-                self.passed = None;
-                self.buffers.passes_no_more();
-                self.look_again |= !self.starved.is_empty();
-            } else if self.buffers.is_waited_for() && now.since(since) > HOLDER_PATIENCE {
-                self.closed_stalled += 1;
-                self.close(id, backend, events);
-            }
-        }
-        if let Some(id) = self.holder
-            && self.buffers.is_waited_for()
-            && let Some(conn) = self.table.get(id)
-        {
-            if conn.is_held_up() {
-                // That it brings nothing is our doing.
-                self.holder = None;
-                self.buffers.passes_no_more();
-            } else if now.since(conn.active_at) > HOLDER_PATIENCE {
-                self.closed_stalled += 1;
-                self.close(id, backend, events);
-            }
-        }
+        self.relieve(now, backend, events);
     }
 
     fn end_idle<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
@@ -634,12 +570,7 @@ impl Sockets {
         if let Some(&(due, _)) = self.lingering.front() {
             next = next.min(due);
         }
-        if !self.starved.is_empty() || self.passed.is_some() {
-            next = next.min(now.after(STARVED_LOOK));
-        } else if self.holder.is_some() {
-            next = next.min(now.after(HOLDER_LOOK));
-        }
-        next
+        next.min(self.pressure.deadline(&self.buffers, now))
     }
 
     /// Whether there is more to do in the next turn without waiting for anything. `may_read` says whether that turn may
@@ -647,7 +578,7 @@ impl Sockets {
     pub fn has_work(&self, may_read: bool) -> bool {
         !self.to_flush.is_empty()
             || !self.leaving.is_empty()
-            || (may_read && (!self.to_read.is_empty() || self.look_again))
+            || (may_read && (!self.to_read.is_empty() || self.pressure.look_again))
     }
 
     /// Open connections.

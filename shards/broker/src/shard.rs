@@ -190,15 +190,9 @@ impl Machine for Shard {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.arrived(&mut turn, conn, frame);
             }
-            Event::Finished { conn } => self.requests.finished(conn, effects),
-            Event::Closed { conn } => {
-                let (requests, mut turn) = self.requests(now, effects);
-                requests.closed(&mut turn, conn);
-            }
-            Event::Drained { conn } => {
-                let (requests, mut turn) = self.requests(now, effects);
-                requests.drained(&mut turn, conn);
-            }
+            Event::Finished { conn } => self.tell_requests(now, effects, conn, Requests::finished),
+            Event::Closed { conn } => self.tell_requests(now, effects, conn, Requests::closed),
+            Event::Drained { conn } => self.tell_requests(now, effects, conn, Requests::drained),
             Event::Appended { token, result, buffers } => {
                 self.partitions.appended(now, &mut self.node, token, result, buffers, effects);
             }

@@ -184,6 +184,6 @@ fn frames_that_wait_do_not_pass_the_budget_one_after_the_other() {
     events.clear();
     turns(Mono(0), &mut events);
     assert!(!events.is_empty() && events.iter().all(|event| matches!(event, Event::Frame { .. })));
-    turns(Mono(1).after(HOLDER_PATIENCE), &mut events);
+    turns(Mono(1).after(pressure::PATIENCE), &mut events);
     assert_eq!(events.iter().filter(|event| matches!(event, Event::Closed { .. })).count(), 1);
 }

@@ -21,7 +21,7 @@ use super::{Cx, Outcome, Scratch, fetch};
 use crate::connections::client::Client;
 use crate::connections::reply::RequestHead;
 use crate::connections::{Connections, Reply};
-use crate::effect::{Effects, Level};
+use crate::effect::Level;
 use crate::event::{ConnId, CoreId, IoResult, Issuer, ListenerId, Token};
 use crate::life::auto_create::AutoCreate;
 use crate::mesh::{Asker, Mesh, RequestRef, Who};
@@ -142,9 +142,14 @@ impl Requests {
         self.pump(turn, conn);
     }
 
-    /// A client sends no more.
-    pub fn finished(&mut self, conn: ConnId, effects: &mut Effects) {
-        self.connections.finished(conn, effects);
+    /// A client sends no more. Most likely it has left, so its fetch waits no longer.
+    pub fn finished(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
+        self.connections.finished(conn, turn.effects);
+        let is_fetch =
+            |request: &RequestRef| matches!(self.shared.waiting.get(*request), Some(Wait::Fetch(_)));
+        if let Some(request) = self.connections.current(conn).filter(is_fetch) {
+            self.wake(turn, request, Wake::Hurry);
+        }
     }
 
     /// A client has taken most of what it was answered.

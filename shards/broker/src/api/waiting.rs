@@ -49,7 +49,7 @@ pub enum Wake {
     Fired(u32),
     /// The same for the member in this place of a follower's session, which has no row.
     Roused(u64),
-    /// A follower may have more to ask for.
+    /// A follower may have more to ask for, or the client has left.
     Hurry,
     /// A job has validated a batch.
     Validated(Box<Validated>),
@@ -163,11 +163,14 @@ impl Wait {
 
 /// How many spare gathers, and how many fetches, are kept: of those that are small, so that it comes to a few megabytes.
 const SPARE_MAX: usize = 256;
+/// What the fetches that wait on a core may hold for partitions that are not there: some 40,000 rows.
+const ABSENT_SIZE_MAX: usize = 8 << 20;
 
 /// The waiting requests of a core.
 pub struct Waiting {
     /// What answers to fetches hold of cold bytes.
     pub cold: ColdMemory,
+    absent_size: usize,
     requests: Map<RequestRef, Wait>,
     tokens: Map<Token, RequestRef>,
     // Boxed as they stand in `Wait`, so that handing one out moves a pointer.
@@ -183,6 +186,7 @@ impl Waiting {
     pub fn new(cold: ColdMemory) -> Self {
         Self {
             cold,
+            absent_size: 0,
             requests: Map::default(),
             tokens: Map::default(),
             spare_gathers: Vec::new(),
@@ -268,9 +272,20 @@ impl Waiting {
         }
     }
 
+    /// Whether there is room for a fetch to wait. It is counted until its end.
+    pub fn admit(&mut self, fetch: &mut FetchWait) -> bool {
+        if fetch.is_small() {
+            return true;
+        }
+        fetch.measure_absent();
+        self.absent_size += fetch.absent_size;
+        fetch.absent_size == 0 || self.absent_size <= ABSENT_SIZE_MAX
+    }
+
     /// A fetch is over. It leaves no timer, however long it was ready to wait. Whether it was small.
     pub fn end_fetch(&mut self, timers: &mut Wheel<Due>, request: RequestRef, fetch: Box<FetchWait>) -> bool {
         self.cold.give(fetch.held);
+        self.absent_size -= fetch.absent_size;
         if fetch.timed {
             timers.remove(fetch.deadline, &Due::Request(request));
         }

@@ -9,11 +9,12 @@
 //! - Nothing is read while the client is to wait for what it has used. What has arrived by then starts all the same, and makes it
 //!   wait the longer: kept here, it would take up memory that others' requests need.
 //! - Nothing starts while more than a bound is answered and may not be sent yet, so that many small requests cannot have
-//!   many large answers made at once. One answer may pass the bound.
+//!   many large answers made at once. One answer may pass the bound. The same holds for the answers of a pass to all connections.
 //! - A request that closes its connection does so in its turn: what was asked before it is answered, nothing behind it.
 //! - A client that has sent its last byte still gets what it is owed; then the connection closes.
 //! - Produces that arrived before a client left are still done, and answered to nobody.
-//! - Frames that may not start yet wait here; past a bound the connection is no longer read.
+//! - Frames that may not start yet wait here, each with the whole buffer that it came in. So the connection is no longer read when one
+//!   waits for an answer, or, among Produces, when many do.
 //!
 //! It knows no API beyond "is it a Produce". Bytes of an answer that is not next are kept until it is. A connection is
 //! forgotten when the loop has closed it and everything that was started on it has ended.
@@ -41,6 +42,7 @@ const WAITING_RESUME_COUNT: usize = 16;
 
 /// Bytes of answers that may be unsent when another request starts.
 const UNSENT_SIZE_MAX: usize = 256 << 10;
+const PASS_SIZE_MAX: usize = 4 << 20;
 
 /// Buffers of answers that had to wait are used again, up to this size and number.
 const SPARE_SIZE_MAX: usize = 4 << 10;
@@ -171,11 +173,10 @@ impl Connections {
     /// A frame arrived: it waits until [`Self::start_next`] hands it out; past a bound nothing more is read.
     pub fn arrived(&mut self, conn: ConnId, frame: BytesMut, effects: &mut Effects) {
         let Some(connection) = self.connections.get_mut(&conn) else { return };
-        let State::Open { is_read } = &mut connection.state else { return };
+        let State::Open { .. } = connection.state else { return };
         connection.waiting.push_back(frame);
-        if *is_read && connection.waiting.len() >= WAITING_PAUSE_COUNT {
-            *is_read = false;
-            effects.push(Effect::Reading { conn, on: false });
+        if connection.waiting.len() >= WAITING_PAUSE_COUNT {
+            connection.pause(conn, effects);
         }
     }
 
@@ -236,11 +237,7 @@ impl Connections {
             return None;
         }
         connection.muted_until = until;
-        if let State::Open { is_read } = &mut connection.state
-            && std::mem::take(is_read)
-        {
-            effects.push(Effect::Reading { conn, on: false });
-        }
+        connection.pause(conn, effects);
         Some(until)
     }
 
@@ -274,9 +271,12 @@ impl Connections {
         if let Some(last) = connection.started.back()
             && !(is_produce && last.is_produce && connection.started.len() < PRODUCES_IN_FLIGHT_MAX)
         {
+            if !(is_produce && last.is_produce) {
+                connection.pause(conn, effects);
+            }
             return None;
         }
-        if connection.unsent > UNSENT_SIZE_MAX {
+        if connection.unsent > UNSENT_SIZE_MAX || (!is_produce && effects.bytes.len() > PASS_SIZE_MAX) {
             connection.gate = Gate::Draining;
             effects.push(Effect::Drain { conn });
             return None;
@@ -384,6 +384,13 @@ impl Connection {
             // Sequences go round.
             State::Failed { sequence } => (request.wrapping_sub(sequence) as i32) < 0,
             State::Closing | State::Closed => false,
+        }
+    }
+
+    fn pause(&mut self, conn: ConnId, effects: &mut Effects) {
+        if self.state == (State::Open { is_read: true }) {
+            self.state = State::Open { is_read: false };
+            effects.push(Effect::Reading { conn, on: false });
         }
     }
 

@@ -10,16 +10,30 @@ use std::sync::Arc;
 use protocol::Now;
 
 use super::Shard;
+use crate::api::requests::Requests;
 use crate::api::waiting::Wake;
 use crate::coordinators;
 use crate::effect::{Effect, Effects};
-use crate::event::{CoreId, Issuer};
+use crate::event::{ConnId, CoreId, Issuer};
 use crate::mesh::{Answer, Asker, Mesh, RequestRef, Who};
+use crate::turn::Turn;
 
 /// For so many messages the outbox keeps its memory.
 const OUTBOX_KEPT_MAX: usize = 64;
 
 impl Shard {
+    /// Something has happened to a client's connection.
+    pub(super) fn tell_requests(
+        &mut self,
+        now: Now,
+        effects: &mut Effects,
+        conn: ConnId,
+        what: fn(&mut Requests, &mut Turn<'_>, ConnId),
+    ) {
+        let (requests, mut turn) = self.requests(now, effects);
+        what(requests, &mut turn, conn);
+    }
+
     /// Takes away what the partitions have to say until they have nothing more to say.
     pub(super) fn deliver(&mut self, now: Now, effects: &mut Effects) {
         while !self.partitions.answers.is_empty()

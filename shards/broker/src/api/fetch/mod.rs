@@ -116,6 +116,9 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
         // Kafka takes it for what is left for the first partition, and for the others it is nothing then.
         row.wanted.max_bytes = -1;
     }
+    if !cx.waiting.admit(&mut fetch) {
+        fetch.deadline = cx.now.mono;
+    }
     let watch = request.max_wait_ms > 0 && fetch.min_bytes > 0;
     fetch.watch_below = if watch { fetch.min_bytes.clamp(0, i64::from(i32::MAX)) as i32 } else { 0 };
     ask_all(cx, &mut fetch);

@@ -7,6 +7,7 @@
 //! has anything gives its first batch whole even beyond both.
 
 use bytes::Bytes;
+use metadata::topics::NAME_LENGTH_MAX;
 use protocol::{ErrorCode, Mono, Uuid};
 
 use crate::api::fetch::cold::ColdRange;
@@ -113,6 +114,8 @@ pub struct FetchWait {
     pub reading: u32,
     /// Cold bytes that were asked for.
     pub held: u32,
+    /// Its memory for topics and partitions that are not there; 0 in a small one.
+    pub absent_size: usize,
     topics: Vec<FetchTopic>,
     names: String,
 }
@@ -138,6 +141,7 @@ impl FetchWait {
             missing: 0,
             reading: 0,
             held: 0,
+            absent_size: 0,
             topics: Vec::new(),
             names: String::new(),
         })
@@ -163,6 +167,14 @@ impl FetchWait {
     #[must_use]
     pub fn is_small(&self) -> bool {
         is_small(&self.rows, &self.topics, &self.names)
+    }
+
+    /// Sets `absent_size`.
+    pub fn measure_absent(&mut self) {
+        let present = self.rows.iter().filter(|row| row.key.is_some()).count();
+        self.absent_size = (self.rows.len() - present) * size_of::<FetchRow>()
+            + self.topics.len().saturating_sub(present) * size_of::<FetchTopic>()
+            + self.names.len().saturating_sub(present * NAME_LENGTH_MAX);
     }
 
     /// Adds a topic unless it is the last one added; returns its number.

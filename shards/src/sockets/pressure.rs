@@ -1,0 +1,218 @@
+//! When memory is short: who is read from all the same, who waits, and who is closed for keeping memory from the others.
+//!
+//! - Whoever is between frames is read in small steps, so small requests are always served.
+//! - Of the frames that need more, the node goes on with one, and when its memory is back with the next. So the budget is passed by
+//!   one frame and the smallest buffers, and there is always progress.
+//! - While others wait, connections that do not get on with their frames may hold half of the budget. The largest are closed.
+//! - Unsent answers may take what requests leave. Beyond that, those who have taken nothing for longest are closed.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use broker::event::{ConnId, Event};
+use protocol::{Map, Mono};
+
+use super::Sockets;
+use crate::backend::Backend;
+use crate::buffers::Buffers;
+use crate::conn::{Conn, RECEIVE_SIZE_MAX, RECEIVE_SIZE_MIN};
+
+/// How often starved connections are looked at.
+const STARVED_LOOK: Duration = Duration::from_millis(10);
+/// How often a core that holds much looks whether other cores need it.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a connection may keep memory without progress while others wait.
+pub(super) const PATIENCE: Duration = Duration::from_secs(5);
+/// What counts as progress of the frame that passes the budget.
+const PROGRESS_BYTES: usize = 1 << 20;
+/// Above this, the unsent answers of a connection are counted.
+const BULKY_SIZE: usize = 64 << 10;
+
+#[derive(Default)]
+pub(super) struct Pressure {
+    /// Readable and in the middle of a frame, but there is no room for more of it.
+    starved: Vec<ConnId>,
+    /// Whether the other cores know that there are some.
+    is_starving: bool,
+    pass: Option<Pass>,
+    /// The right to pass is free while some starve: look again at once who may read.
+    pub look_again: bool,
+    /// Connections with large unsent answers.
+    bulky: Vec<ConnId>,
+    /// Whether these have grown in this turn.
+    pub has_more_unsent: bool,
+    sweep_at: Mono,
+}
+
+/// The node's one right to pass the budget. It is held until the memory is back: the frame may lie behind a request that waits.
+struct Pass {
+    conn: ConnId,
+    progress_at: Mono,
+    /// Bytes since then.
+    received: usize,
+}
+
+impl Pressure {
+    /// Whether a connection is read from although there is no room. If not, it waits for its turn.
+    pub fn lets_go_on(&mut self, conn: &mut Conn, buffers: &Buffers, now: Mono) -> bool {
+        // What this node has asked for is read whatever clients hold: one answer a connection, and they may wait for it.
+        if conn.listener.is_none() || conn.is_passing {
+            return true;
+        }
+        if !conn.is_mid_frame() {
+            conn.be_modest();
+        } else if conn.memory_wanted() > 0 && !self.try_pass(conn, buffers, now) {
+            conn.to_read = true;
+            self.starved.push(conn.id);
+            return false;
+        }
+        true
+    }
+
+    fn try_pass(&mut self, conn: &mut Conn, buffers: &Buffers, now: Mono) -> bool {
+        conn.is_passing = buffers.may_pass();
+        if conn.is_passing {
+            self.pass = Some(Pass { conn: conn.id, progress_at: now, received: 0 });
+        }
+        conn.is_passing
+    }
+
+    /// The connection that passes the budget was read from.
+    pub fn note_passing(&mut self, conn: &mut Conn, is_done: bool, now: Mono) {
+        let Some(pass) = &mut self.pass else { return };
+        pass.received += conn.moved;
+        if is_done || pass.received >= PROGRESS_BYTES {
+            (pass.progress_at, pass.received) = (now, 0);
+        }
+        conn.is_passing = !is_done;
+        self.look_again |= is_done;
+    }
+
+    /// An answer was copied into a connection.
+    pub fn note_queued(&mut self, conn: &mut Conn) {
+        if conn.output_size() > BULKY_SIZE && conn.listener.is_some() {
+            self.has_more_unsent = true;
+            if !std::mem::replace(&mut conn.is_bulky, true) {
+                self.bulky.push(conn.id);
+            }
+        }
+    }
+
+    pub fn tell_other_cores(&mut self, buffers: &Buffers) {
+        if self.is_starving == self.starved.is_empty() {
+            self.is_starving = !self.is_starving;
+            buffers.note_waiting(self.is_starving);
+        }
+    }
+
+    pub fn deadline(&self, buffers: &Buffers, now: Mono) -> Mono {
+        if !self.starved.is_empty() || self.pass.is_some() {
+            now.after(STARVED_LOOK)
+        } else if !self.bulky.is_empty() || buffers.in_use() > buffers.share() / 2 {
+            self.sweep_at
+        } else {
+            Mono::NEVER
+        }
+    }
+}
+
+impl Sockets {
+    /// Lets starved connections try again, or the first of them go on although there is no room.
+    pub(super) fn feed_starved(&mut self, is_over: bool, now: Mono) {
+        let Self { table, pressure, buffers, to_read, .. } = self;
+        pressure.look_again = false;
+        // That they do not get on is our doing.
+        pressure.starved.retain(|&id| table.get(id).map(|conn| conn.frame_began_at = now).is_some());
+        if !is_over {
+            to_read.extend(pressure.starved.drain(..));
+        } else if let Some(first) = pressure.starved.first().and_then(|&id| table.get(id))
+            && pressure.try_pass(first, buffers, now)
+        {
+            to_read.push_front(pressure.starved.remove(0));
+        }
+    }
+
+    /// Takes back the right to pass, and memory that is kept from others.
+    pub(super) fn relieve<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
+        self.watch_pass(now, backend, events);
+        if now >= self.pressure.sweep_at {
+            self.pressure.sweep_at = now.after(SWEEP_INTERVAL);
+            self.has_too_much_unsent();
+            if self.buffers.is_waited_for() {
+                self.end_stuck(now, backend, events);
+            }
+        }
+    }
+
+    fn watch_pass<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
+        let Some(Pass { conn: id, progress_at, .. }) = self.pressure.pass else { return };
+        let is_kept = match self.table.get(id) {
+            None => false,
+            Some(conn) if conn.is_passing => {
+                // One that we do not read from has done nothing wrong, and may keep a little.
+                conn.is_passing = !conn.is_held_up() || conn.input_size() > RECEIVE_SIZE_MAX;
+                conn.is_passing
+            }
+            Some(_) => {
+                self.buffers.is_over_budget()
+                    && self.buffers.lent().any(|(owner, size)| owner == id && size > RECEIVE_SIZE_MIN)
+            }
+        };
+        if !is_kept {
+            self.pressure.pass = None;
+            self.buffers.passes_no_more();
+            self.pressure.look_again |= !self.pressure.starved.is_empty();
+        } else if self.buffers.is_waited_for() && now.since(progress_at) > PATIENCE {
+            self.closed_stalled += 1;
+            self.close(id, backend, events);
+        }
+    }
+
+    /// Stuck is who has sent a part of a frame and no more, or has frames behind a request that waits. Frames that wait for the
+    /// disk are nobody's fault.
+    fn end_stuck<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
+        self.buffers.shrink();
+        let is_stuck = |conn: &&mut Conn| {
+            let is_waiting = conn.is_held_up() || (conn.is_mid_frame() && !conn.to_read && !conn.is_passing);
+            is_waiting && conn.listener.is_some() && now.since(conn.frame_began_at) > PATIENCE
+        };
+        let mut sizes: Map<ConnId, usize> =
+            self.table.iter().filter(is_stuck).map(|conn| (conn.id, conn.input_size())).collect();
+        for (owner, size) in self.buffers.lent() {
+            sizes.entry(owner).and_modify(|sum| *sum += size);
+        }
+        let mut sizes: Vec<(ConnId, usize)> = sizes.into_iter().collect();
+        sizes.sort_unstable_by_key(|&(id, size)| (size, id));
+        let mut held = 0;
+        for (id, size) in sizes {
+            held += size;
+            if held > self.buffers.share() / 2 {
+                self.closed_stalled += 1;
+                self.close(id, backend, events);
+            }
+        }
+    }
+
+    /// Counts the large unsent answers anew.
+    pub(super) fn has_too_much_unsent(&mut self) -> bool {
+        let mut size = 0;
+        self.pressure.bulky.retain(|&id| {
+            let Some(conn) = self.table.get(id) else { return false };
+            conn.is_bulky = conn.output_size() > BULKY_SIZE;
+            size += if conn.is_bulky { conn.output_size() } else { 0 };
+            conn.is_bulky
+        });
+        self.buffers.note_unsent(size)
+    }
+
+    /// One answer is sent however large it is.
+    pub(super) fn end_unread<B: Backend>(&mut self, backend: &mut B, events: &mut Vec<Event>) {
+        self.pressure.bulky.sort_by_cached_key(|&id| Reverse(self.table.get(id).map(|conn| conn.active_at)));
+        while self.has_too_much_unsent()
+            && let [_, .., silent_longest] = self.pressure.bulky[..]
+        {
+            self.closed_stalled += 1;
+            self.close(silent_longest, backend, events);
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! Clients that send little and make the node keep much, or keep it for long: on many connections, or by one name in many rows.
+
+use it::ask::{produce, produced, versions};
+use it::hostile::{BACKLOG, make_topic};
+use it::node::Node;
+use it::wire::{self, Outcome, PATIENCE, frame, outcome};
+use protocol::ApiKey;
+use std::io::Write;
+use std::net::{Shutdown, TcpStream};
+use std::time::{Duration, Instant};
+
+const MIB: usize = 1 << 20;
+const BUDGET: usize = 32 * MIB;
+
+/// Runs an attack on a node of one core. The connections that it gives back are open while another client is served.
+fn withstands(word: &str, attack: impl FnOnce(&mut Node) -> Vec<TcpStream>) {
+    let budget = BUDGET.to_string();
+    let mut node = Node::up(
+        word,
+        &[
+            ("corelog.shards", "1"),
+            ("queued.max.request.bytes", &budget),
+            ("socket.request.max.bytes", &budget),
+            BACKLOG,
+        ],
+    );
+    make_topic(node.address());
+    let idle = node.resident_bytes();
+    let _open = attack(&mut node);
+    assert_eq!(produced(&wire::ask(node.address(), &produce(1, 100_000))), 0);
+    let peak = node.resident_bytes_peak().saturating_sub(idle) as usize;
+    assert!(peak <= BUDGET + 128 * MIB, "{} MiB above idle", peak / MIB);
+}
+
+fn request(key: ApiKey, version: i16, fields: &[&[u8]]) -> Vec<u8> {
+    frame(&[&key.code().to_be_bytes()[..], &version.to_be_bytes(), &[0; 6], &fields.concat()].concat())
+}
+
+fn int(value: usize) -> [u8; 4] {
+    (value as u32).to_be_bytes()
+}
+
+fn text(value: &str) -> Vec<u8> {
+    [&int(value.len())[2..], value.as_bytes()].concat()
+}
+
+/// Waits for ever on so many partitions of `t`, which has one.
+fn endless_fetch(partitions: usize) -> Vec<u8> {
+    let rows: Vec<u8> =
+        (0..partitions).flat_map(|index| [int(index), int(0), int(0), int(MIB)].concat()).collect();
+    let head = [[0xff; 4], i32::MAX.to_be_bytes(), int(MIB), int(MIB)].concat();
+    request(ApiKey::Fetch, 4, &[&head, &[0], &int(1), &text("t"), &int(partitions), &rows])
+}
+
+/// The core has had a turn since whatever was sent before.
+fn settle(node: &Node) {
+    assert_eq!(wire::ask(node.address(), &versions(1)).letter(), 'a');
+}
+
+/// The code of the last row.
+fn last_code(answer: &Outcome) -> i16 {
+    let Outcome::Answered(body) = answer else { panic!("not answered: {answer:?}") };
+    i16::from_be_bytes(*body.last_chunk().expect("a code"))
+}
+
+#[test]
+fn a_long_group_id_is_not_copied_for_every_row() {
+    withstands("long-group", |node| {
+        let group = text(&"g".repeat(32_000));
+        let rows =
+            |count, size: usize| [&int(1)[..], &text("t"), &int(count), &vec![0; count * size]].concat();
+        let commit = |count| {
+            request(ApiKey::OffsetCommit, 2, &[&group, &[0xff; 4], &text(""), &[0xff; 8], &rows(count, 14)])
+        };
+        wire::ask(node.address(), &request(ApiKey::FindCoordinator, 0, &[&group]));
+        node.wait_until("one is committed", |node| last_code(&wire::ask(node.address(), &commit(1))) == 0);
+        assert_eq!(last_code(&wire::ask(node.address(), &commit(10_000))), -1);
+        let delete = request(ApiKey::OffsetDelete, 0, &[&group, &rows(10_000, 4)]);
+        assert_eq!(wire::ask(node.address(), &delete).letter(), 'a');
+        Vec::new()
+    });
+}
+
+#[test]
+fn a_partition_that_a_marker_names_again_and_again_gets_it_once() {
+    withstands("markers", |node| {
+        let topic: &[u8] = &[&[2, 2, b't', 101][..], &[0; 400], &[0]].concat();
+        let markers =
+            request(ApiKey::WriteTxnMarkers, 1, &[&[0, 2], &7_i64.to_be_bytes(), &[0, 0, 1], topic, &[0; 6]]);
+        assert_eq!(wire::ask(node.address(), &markers).letter(), 'a');
+        assert_eq!(it::probe::end_offset(node.address(), "t"), Some(1));
+        Vec::new()
+    });
+}
+
+#[test]
+fn frames_that_come_one_by_one_behind_a_fetch_stay_in_the_socket() {
+    withstands("one-by-one", |node| {
+        let mut streams: Vec<_> = (0..300).map(|_| wire::send(node.address(), &endless_fetch(1))).collect();
+        streams.iter().for_each(|stream| stream.set_nonblocking(true).expect("a socket option"));
+        let filler = request(ApiKey::ApiVersions, 0, &[&[0; 16_000]]);
+        for _ in 0..60 {
+            streams.iter_mut().for_each(|stream| drop(stream.write(&filler)));
+            settle(node);
+        }
+        streams
+    });
+}
+
+#[test]
+fn large_answers_that_nobody_reads_are_bounded_over_all_connections() {
+    withstands("unread-large", |node| {
+        let broker = [&[4][..], &text("1"), &[0xff; 4]].concat();
+        let describe = request(ApiKey::DescribeConfigs, 1, &[&int(100), &broker.repeat(100), &[1]]);
+        let streams: Vec<_> = (0..80).map(|_| wire::send(node.address(), &describe)).collect();
+        // Each has the beginning of its answer, or its end.
+        streams.iter().for_each(|stream| drop(stream.peek(&mut [0])));
+        assert_eq!(wire::ask(node.address(), &describe).letter(), 'a', "who reads is answered");
+        streams
+    });
+}
+
+#[test]
+fn fetches_of_many_partitions_that_are_not_there_do_not_wait() {
+    withstands("absent", |node| {
+        assert_eq!(wire::ask(node.address(), &endless_fetch(100_000)).letter(), 'a');
+        Vec::new()
+    });
+}
+
+#[test]
+fn a_fetch_does_not_wait_for_a_client_that_has_left() {
+    withstands("left", |node| {
+        let mut stream = wire::send(node.address(), &endless_fetch(1));
+        stream.shutdown(Shutdown::Write).expect("it is open");
+        assert_eq!(outcome(&mut stream, Instant::now() + PATIENCE).letter(), 'a');
+        assert_eq!(outcome(&mut stream, Instant::now() + PATIENCE), Outcome::Closed);
+        Vec::new()
+    });
+}
+
+#[test]
+fn frames_that_come_drop_by_drop_do_not_keep_the_budget_from_others() {
+    withstands("drops", |node| {
+        let beginning = [&int(MIB)[..], &[0; 600_000]].concat();
+        for _ in 0..24 {
+            let (mut stream, beginning) = (wire::connect(node.address()), beginning.clone());
+            std::thread::spawn(move || {
+                let mut sent = stream.write_all(&beginning);
+                while sent.is_ok() {
+                    std::thread::sleep(Duration::from_millis(200));
+                    sent = stream.write_all(&[0]);
+                }
+            });
+            (0..20).for_each(|_| settle(node));
+        }
+        Vec::new()
+    });
+}
