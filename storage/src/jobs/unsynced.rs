@@ -31,34 +31,37 @@ pub(super) fn write_logs_again(disk: &dyn Disk, log_dir: &Path) -> io::Result<()
     // The metadata log has no recovery point, and its end is written again after any unclean stop.
     for partition in found.partitions.iter().filter(|found| found.name.topic != names::METADATA_TOPIC) {
         let name = &partition.name;
-        let point = match name.kind {
-            DirKind::Current => points.get(&(name.topic.as_str(), name.partition)).copied(),
-            // Nothing says how far these are durable, and each can become a log again.
-            DirKind::Future | DirKind::Delete | DirKind::Stray => None,
-        };
-        for entry in disk.list(&partition.path)?.iter().rev() {
-            let Some(base) = names::offset_of(&entry.name, names::LOG) else { continue };
-            write_again(disk, &partition.path.join(&entry.name), 0..entry.len)?;
-            if base <= point.unwrap_or(Offset::ZERO) {
-                break;
-            }
+        let again = |point| write_log_again(disk, &partition.path, point).map_err(never_retried);
+        match name.kind {
+            DirKind::Current => again(points.get(&(name.topic.as_str(), name.partition)).copied())?,
+            // It is durable before it takes the place of a log, and begun anew otherwise.
+            DirKind::Future => {}
+            // These can become logs again, but are not worth the log dir.
+            DirKind::Delete | DirKind::Stray => _ = again(None),
         }
     }
     Ok(())
 }
 
-/// Writes a part of a file over itself and syncs it. A file system that has no room even for that is left as it is: nothing could
-/// be deleted there if the node did not start.
+fn write_log_again(disk: &dyn Disk, dir: &Path, recovery_point: Option<Offset>) -> io::Result<()> {
+    for entry in disk.list(dir)?.iter().rev() {
+        let Some(base) = names::offset_of(&entry.name, names::LOG) else { continue };
+        write_again(disk, &dir.join(&entry.name), 0..entry.len)?;
+        if Some(base) <= recovery_point {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Writes a part of a file over itself and syncs it. A file system that copies on write needs room for that.
 pub fn write_again(disk: &dyn Disk, path: &Path, range: Range<u64>) -> io::Result<()> {
     let file = disk.open(path, OpenMode::Write)?;
     let mut piece = Vec::new();
     for position in range.clone().step_by(PIECE_BYTES as usize) {
         piece.resize(PIECE_BYTES.min(range.end - position) as usize, 0);
         let len = read_full(&*file, &mut piece, position)?;
-        match file.write_at(&piece[..len], position) {
-            Err(error) if is_full(&error) => return Ok(()),
-            written => written?,
-        }
+        file.write_at(&piece[..len], position)?;
     }
     file.sync_all().map_err(never_retried)
 }

@@ -193,7 +193,10 @@ fn write_again(disk: &dyn Disk, path: &Path, loaded: &Loaded) -> io::Result<()> 
     for segment in loaded.segments.iter().rev() {
         let size = u64::from(segment.tip.size);
         let from = size.saturating_sub(left);
-        unsynced::write_again(disk, &names::segment_path(path, segment.base, names::LOG), from..size)?;
+        match unsynced::write_again(disk, &names::segment_path(path, segment.base, names::LOG), from..size) {
+            Err(error) if error.kind() == io::ErrorKind::StorageFull => return Ok(()),
+            written => written?,
+        }
         left -= size - from;
         if left == 0 {
             break;
