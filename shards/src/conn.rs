@@ -28,7 +28,7 @@ pub const RECEIVE_SIZE_MIN: usize = 16 << 10;
 /// the last frame.
 pub const RECEIVE_SIZE_MAX: usize = 256 << 10;
 /// Most room that is made at once for a frame of which little has arrived.
-const FRAME_ROOM_MAX: usize = 1 << 20;
+pub const FRAME_ROOM_MAX: usize = 1 << 20;
 /// What is sent in one call at most, from memory or from a file.
 const SENT_SIZE_MAX: usize = 256 << 10;
 /// Above this much to be sent, or received at once, a connection lets those with less go first.
@@ -140,8 +140,10 @@ pub struct Conn {
     pub asked_at: Mono,
     /// See `asked_at`.
     pub answered_at: Mono,
-    /// When its frame under way began, or last had to wait for room.
-    pub frame_began_at: Mono,
+    /// When a frame last began, ended, grew by much, or had to wait for room.
+    pub progress_at: Mono,
+    /// Bytes since then.
+    pub received_since: usize,
     /// Whether its frame goes on although the budget has no room for it.
     pub is_passing: bool,
     /// Whether it stands in the list of those with large unsent answers.
@@ -194,7 +196,8 @@ impl Conn {
             active_at: now,
             asked_at: now,
             answered_at: now,
-            frame_began_at: now,
+            progress_at: now,
+            received_since: 0,
             is_passing: false,
             is_bulky: false,
             moved: 0,

@@ -295,7 +295,7 @@ impl Sockets {
             reads += 1;
             over = over || self.buffers.is_over_budget();
             if !conn.is_mid_frame() {
-                conn.frame_began_at = now;
+                conn.progress_at = now;
             }
             let has_room = !over && self.buffers.has_room(conn.memory_wanted());
             if !has_room && !self.pressure.lets_go_on(conn, &self.buffers, now) {
@@ -310,12 +310,10 @@ impl Sockets {
             }
             let has_asked = events.len() > frames_before;
             if has_asked {
-                (conn.asked_at, conn.frame_began_at) = (now, now);
+                conn.asked_at = now;
             }
-            if conn.is_passing {
-                let is_done = has_asked || !conn.is_mid_frame() || outcome == Received::Over(Ended::ByPeer);
-                self.pressure.note_passing(conn, is_done, now);
-            }
+            let is_done = has_asked || !conn.is_mid_frame() || outcome == Received::Over(Ended::ByPeer);
+            self.pressure.note_received(conn, is_done, now);
             match outcome {
                 Received::Drained => {}
                 Received::More => {
@@ -417,7 +415,7 @@ impl Sockets {
         let mut list = std::mem::take(&mut self.to_flush);
         self.flush_some(&mut list, 0, now, backend, events);
         self.flush_some(&mut list, SENT_PER_TURN_MAX, now, backend, events);
-        if std::mem::take(&mut self.pressure.has_more_unsent) && self.has_too_much_unsent() {
+        if std::mem::take(&mut self.pressure.has_more_unsent) && self.recount_unsent() {
             // Whoever takes his answer is not to be closed for the sake of a short turn.
             self.flush_some(&mut list, usize::MAX, now, backend, events);
             self.end_unread(backend, events);

@@ -15,7 +15,7 @@ use protocol::{Map, Mono};
 use super::Sockets;
 use crate::backend::Backend;
 use crate::buffers::Buffers;
-use crate::conn::{Conn, RECEIVE_SIZE_MAX, RECEIVE_SIZE_MIN};
+use crate::conn::{Conn, FRAME_ROOM_MAX, RECEIVE_SIZE_MIN};
 
 /// How often starved connections are looked at.
 const STARVED_LOOK: Duration = Duration::from_millis(10);
@@ -23,18 +23,21 @@ const STARVED_LOOK: Duration = Duration::from_millis(10);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a connection may keep memory without progress while others wait.
 pub(super) const PATIENCE: Duration = Duration::from_secs(5);
-/// What counts as progress of the frame that passes the budget.
+/// The same where the node itself is slow.
+const DISK_PATIENCE: Duration = Duration::from_secs(60);
+/// What counts as progress within a frame.
 const PROGRESS_BYTES: usize = 1 << 20;
 /// Above this, the unsent answers of a connection are counted.
 const BULKY_SIZE: usize = 64 << 10;
 
 #[derive(Default)]
 pub(super) struct Pressure {
-    /// Readable and in the middle of a frame, but there is no room for more of it.
+    /// Readable and in the middle of a frame, but there is no room for more of it. `Conn::to_read` is set for them.
     starved: Vec<ConnId>,
     /// Whether the other cores know that there are some.
     is_starving: bool,
-    pass: Option<Pass>,
+    /// Has the node's one right to pass the budget: while its frame comes (`Conn::is_passing`), and until that memory is back.
+    holder: Option<ConnId>,
     /// The right to pass is free while some starve: look again at once who may read.
     pub look_again: bool,
     /// Connections with large unsent answers.
@@ -42,14 +45,6 @@ pub(super) struct Pressure {
     /// Whether these have grown in this turn.
     pub has_more_unsent: bool,
     sweep_at: Mono,
-}
-
-/// The node's one right to pass the budget. It is held until the memory is back: the frame may lie behind a request that waits.
-struct Pass {
-    conn: ConnId,
-    progress_at: Mono,
-    /// Bytes since then.
-    received: usize,
 }
 
 impl Pressure {
@@ -72,20 +67,20 @@ impl Pressure {
     fn try_pass(&mut self, conn: &mut Conn, buffers: &Buffers, now: Mono) -> bool {
         conn.is_passing = buffers.may_pass();
         if conn.is_passing {
-            self.pass = Some(Pass { conn: conn.id, progress_at: now, received: 0 });
+            (self.holder, conn.progress_at) = (Some(conn.id), now);
         }
         conn.is_passing
     }
 
-    /// The connection that passes the budget was read from.
-    pub fn note_passing(&mut self, conn: &mut Conn, is_done: bool, now: Mono) {
-        let Some(pass) = &mut self.pass else { return };
-        pass.received += conn.moved;
-        if is_done || pass.received >= PROGRESS_BYTES {
-            (pass.progress_at, pass.received) = (now, 0);
+    /// A connection was read from; `is_done` if that has ended a frame.
+    pub fn note_received(&mut self, conn: &mut Conn, is_done: bool, now: Mono) {
+        conn.received_since += conn.moved;
+        if is_done || conn.received_since >= PROGRESS_BYTES {
+            (conn.progress_at, conn.received_since) = (now, 0);
         }
-        conn.is_passing = !is_done;
-        self.look_again |= is_done;
+        if is_done && std::mem::take(&mut conn.is_passing) {
+            self.look_again = true;
+        }
     }
 
     /// An answer was copied into a connection.
@@ -106,7 +101,7 @@ impl Pressure {
     }
 
     pub fn deadline(&self, buffers: &Buffers, now: Mono) -> Mono {
-        if !self.starved.is_empty() || self.pass.is_some() {
+        if !self.starved.is_empty() || self.holder.is_some() {
             now.after(STARVED_LOOK)
         } else if !self.bulky.is_empty() || buffers.in_use() > buffers.share() / 2 {
             self.sweep_at
@@ -121,8 +116,13 @@ impl Sockets {
     pub(super) fn feed_starved(&mut self, is_over: bool, now: Mono) {
         let Self { table, pressure, buffers, to_read, .. } = self;
         pressure.look_again = false;
-        // That they do not get on is our doing.
-        pressure.starved.retain(|&id| table.get(id).map(|conn| conn.frame_began_at = now).is_some());
+        pressure.starved.retain(|&id| {
+            let Some(conn) = table.get(id) else { return false };
+            // That it does not get on is our doing.
+            conn.progress_at = now;
+            conn.to_read = conn.wants_read();
+            conn.to_read
+        });
         if !is_over {
             to_read.extend(pressure.starved.drain(..));
         } else if let Some(first) = pressure.starved.first().and_then(|&id| table.get(id))
@@ -137,7 +137,7 @@ impl Sockets {
         self.watch_pass(now, backend, events);
         if now >= self.pressure.sweep_at {
             self.pressure.sweep_at = now.after(SWEEP_INTERVAL);
-            self.has_too_much_unsent();
+            self.recount_unsent();
             if self.buffers.is_waited_for() {
                 self.end_stuck(now, backend, events);
             }
@@ -145,26 +145,30 @@ impl Sockets {
     }
 
     fn watch_pass<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
-        let Some(Pass { conn: id, progress_at, .. }) = self.pressure.pass else { return };
-        let is_kept = match self.table.get(id) {
-            None => false,
-            Some(conn) if conn.is_passing => {
+        let Some(id) = self.pressure.holder else { return };
+        let is_out = |(owner, size)| owner == id && size > RECEIVE_SIZE_MIN;
+        let kept_until = self.table.get(id).and_then(|conn| {
+            if conn.is_passing {
                 // One that we do not read from has done nothing wrong, and may keep a little.
-                conn.is_passing = !conn.is_held_up() || conn.input_size() > RECEIVE_SIZE_MAX;
-                conn.is_passing
+                conn.is_passing = !conn.is_held_up() || conn.input_size() > FRAME_ROOM_MAX;
+                return conn.is_passing.then_some(conn.progress_at.after(PATIENCE));
             }
-            Some(_) => {
-                self.buffers.is_over_budget()
-                    && self.buffers.lent().any(|(owner, size)| owner == id && size > RECEIVE_SIZE_MIN)
+            // The frame is whole. It waits behind another request of its client, or for the disk.
+            let patience = if conn.is_held_up() { PATIENCE } else { DISK_PATIENCE };
+            let is_kept = self.buffers.is_over_budget() && self.buffers.lent().any(is_out);
+            is_kept.then_some(conn.progress_at.after(patience))
+        });
+        match kept_until {
+            None => {
+                self.pressure.holder = None;
+                self.buffers.passes_no_more();
+                self.pressure.look_again |= !self.pressure.starved.is_empty();
             }
-        };
-        if !is_kept {
-            self.pressure.pass = None;
-            self.buffers.passes_no_more();
-            self.pressure.look_again |= !self.pressure.starved.is_empty();
-        } else if self.buffers.is_waited_for() && now.since(progress_at) > PATIENCE {
-            self.closed_stalled += 1;
-            self.close(id, backend, events);
+            Some(until) if now > until && self.buffers.is_waited_for() => {
+                self.closed_stalled += 1;
+                self.close(id, backend, events);
+            }
+            Some(_) => {}
         }
     }
 
@@ -174,7 +178,7 @@ impl Sockets {
         self.buffers.shrink();
         let is_stuck = |conn: &&mut Conn| {
             let is_waiting = conn.is_held_up() || (conn.is_mid_frame() && !conn.to_read && !conn.is_passing);
-            is_waiting && conn.listener.is_some() && now.since(conn.frame_began_at) > PATIENCE
+            is_waiting && conn.listener.is_some() && now.since(conn.progress_at) > PATIENCE
         };
         let mut sizes: Map<ConnId, usize> =
             self.table.iter().filter(is_stuck).map(|conn| (conn.id, conn.input_size())).collect();
@@ -193,8 +197,8 @@ impl Sockets {
         }
     }
 
-    /// Counts the large unsent answers anew.
-    pub(super) fn has_too_much_unsent(&mut self) -> bool {
+    /// Counts the large unsent answers anew, for the other cores too. Whether they are too much.
+    pub(super) fn recount_unsent(&mut self) -> bool {
         let mut size = 0;
         self.pressure.bulky.retain(|&id| {
             let Some(conn) = self.table.get(id) else { return false };
@@ -208,7 +212,7 @@ impl Sockets {
     /// One answer is sent however large it is.
     pub(super) fn end_unread<B: Backend>(&mut self, backend: &mut B, events: &mut Vec<Event>) {
         self.pressure.bulky.sort_by_cached_key(|&id| Reverse(self.table.get(id).map(|conn| conn.active_at)));
-        while self.has_too_much_unsent()
+        while self.recount_unsent()
             && let [_, .., silent_longest] = self.pressure.bulky[..]
         {
             self.closed_stalled += 1;

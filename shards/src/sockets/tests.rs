@@ -184,6 +184,12 @@ fn frames_that_wait_do_not_pass_the_budget_one_after_the_other() {
     events.clear();
     turns(Mono(0), &mut events);
     assert!(!events.is_empty() && events.iter().all(|event| matches!(event, Event::Frame { .. })));
-    turns(Mono(1).after(pressure::PATIENCE), &mut events);
-    assert_eq!(events.iter().filter(|event| matches!(event, Event::Closed { .. })).count(), 1);
+    let late = Mono(1).after(pressure::PATIENCE);
+    let closed =
+        |events: &[Event]| events.iter().filter(|event| matches!(event, Event::Closed { .. })).count();
+    turns(late, &mut events);
+    assert_eq!(closed(&events), 0, "they may wait for the disk");
+    ids.iter().for_each(|(conn, _)| sockets.set_reading(*conn, false));
+    sockets.tick(Mono(late.0 * 2), &mut backend, &mut events);
+    assert!((1..ids.len()).contains(&closed(&events)), "they wait behind their clients' requests");
 }

@@ -14,7 +14,7 @@
 //! - A client that has sent its last byte still gets what it is owed; then the connection closes.
 //! - Produces that arrived before a client left are still done, and answered to nobody.
 //! - Frames that may not start yet wait here, each with the whole buffer that it came in. So the connection is no longer read when one
-//!   waits for an answer, or, among Produces, when many do.
+//!   waits for an answer, or, behind Produces, when many do.
 //!
 //! It knows no API beyond "is it a Produce". Bytes of an answer that is not next are kept until it is. A connection is
 //! forgotten when the loop has closed it and everything that was started on it has ended.
@@ -42,6 +42,7 @@ const WAITING_RESUME_COUNT: usize = 16;
 
 /// Bytes of answers that may be unsent when another request starts.
 const UNSENT_SIZE_MAX: usize = 256 << 10;
+/// Bytes of answers to all connections after which only Produces start in the same pass of the turn.
 const PASS_SIZE_MAX: usize = 4 << 20;
 
 /// Buffers of answers that had to wait are used again, up to this size and number.
@@ -271,13 +272,14 @@ impl Connections {
         if let Some(last) = connection.started.back()
             && !(is_produce && last.is_produce && connection.started.len() < PRODUCES_IN_FLIGHT_MAX)
         {
-            if !(is_produce && last.is_produce) {
+            if !last.is_produce {
                 connection.pause(conn, effects);
             }
             return None;
         }
         if connection.unsent > UNSENT_SIZE_MAX || (!is_produce && effects.bytes.len() > PASS_SIZE_MAX) {
             connection.gate = Gate::Draining;
+            connection.pause(conn, effects);
             effects.push(Effect::Drain { conn });
             return None;
         }
@@ -396,7 +398,7 @@ impl Connection {
 
     /// Goes on reading where few frames wait, and the client need not.
     fn maybe_read(&mut self, conn: ConnId, effects: &mut Effects) {
-        let has_few = self.waiting.len() <= WAITING_RESUME_COUNT;
+        let has_few = self.waiting.len() <= WAITING_RESUME_COUNT && self.gate != Gate::Draining;
         if self.state == (State::Open { is_read: false }) && has_few && self.muted_until == Mono(0) {
             self.state = State::Open { is_read: true };
             effects.push(Effect::Reading { conn, on: true });

@@ -159,6 +159,7 @@ impl FetchWait {
         self.missing = 0;
         self.reading = 0;
         self.held = 0;
+        self.absent_size = 0;
         self.topics.clear();
         self.names.clear();
     }
