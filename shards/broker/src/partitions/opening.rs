@@ -10,7 +10,7 @@ use metadata::topics::directory;
 use protocol::{ErrorCode, Now, Offset, Rng, Uuid};
 use storage::jobs::make::{self, NewPartition, make_partitions};
 use storage::jobs::open::{self, OpenReport, OpenRules};
-use storage::jobs::{dir, log_start};
+use storage::jobs::{dir, log_start, truncate};
 use storage::names::{DirKind, DirName};
 use storage::{Disk, Loaded, Log};
 
@@ -73,6 +73,8 @@ struct Unknown {
     own_stray: Option<String>,
     /// What another topic's directory is called from now on.
     stray: String,
+    /// A hole that begins here or later is a torn write, whatever lies behind it.
+    torn_from: Option<Offset>,
 }
 
 impl Partitions {
@@ -139,6 +141,13 @@ impl Partitions {
             let path = log_dir.path.join(DirName::current(&topic.name, key.partition));
             let is_own = found.is_some_and(|copy| copy.topic == Some(key.topic));
             let is_sound = is_clean && is_own && !is_suspect;
+            let torn_from =
+                (is_told_of && known.is_none() && self.may_be_torn(node, key, &rules)).then(|| {
+                    log_dir
+                        .high_watermark(&topic.name, key.partition)
+                        .unwrap_or_default()
+                        .max(rules.recovery_point)
+                });
             let directory = match is_sound {
                 true => Directory::Own,
                 false => Directory::Unknown(Unknown {
@@ -146,6 +155,7 @@ impl Partitions {
                     was_found: found.is_some(),
                     own_stray: own_stray.map(|(_, name)| name),
                     stray: DirName::marked(&topic.name, key.partition, self.random(), DirKind::Stray),
+                    torn_from,
                 }),
             };
             let token = self.begin(node, key, Operation::Open(place));
@@ -158,6 +168,19 @@ impl Partitions {
         }
         sound.hand_over(&mut self.queue, effects, open_all, Done::Opened);
         self.make_rest(now, new, effects);
+    }
+
+    /// Whether damage among a log's last records is taken for a write that nobody was promised. With `flush.messages=1` a loss of
+    /// power tears only such writes, but may spare a later one. To keep that would stop consumers at a hole, and refuse the producer
+    /// who sends the torn batch again.
+    ///
+    /// A start that is cut short forgets the loss of power. So only a log that has no other replica asks for that proof.
+    fn may_be_torn(&self, node: &Node, key: PartitionKey, rules: &OpenRules) -> bool {
+        let has_others =
+            || node.image.partition(key.topic, key.partition).is_some_and(|it| it.replicas.len() > 1);
+        !rules.clean
+            && rules.config.flush_messages == 1
+            && (self.identity.metadata_restarted.is_some() || has_others())
     }
 
     /// The copy that was to take the place of a partition's log, where that has lost its name and the copy has not got it yet. The
@@ -380,12 +403,25 @@ impl Opening {
 }
 
 impl Unknown {
+    fn recover(&self, disk: &dyn Disk, path: &Path, rules: &OpenRules) -> io::Result<(Loaded, OpenReport)> {
+        let (loaded, mut report) = open::open_log(disk, path, rules)?;
+        let is_torn = |at: &Offset| self.torn_from.is_some_and(|from| *at >= from.max(loaded.log_start));
+        let Some(end) = loaded.holes.iter().map(|hole| hole.from).find(is_torn) else {
+            return Ok((loaded, report));
+        };
+        let (left, _) = truncate::truncate_log(disk, path, end, rules)?;
+        let size = |log: &Loaded| log.segments.iter().map(|it| u64::from(it.tip.size)).sum::<u64>();
+        let cut_bytes = report.cut.map_or(0, |(_, bytes)| bytes) + size(&loaded).saturating_sub(size(&left));
+        report.cut = Some((left.end, cut_bytes));
+        Ok((left, report))
+    }
+
     fn open(self, disk: &dyn Disk, path: PathBuf, rules: &OpenRules) -> io::Result<Opened> {
         let is_there = exists(disk, &path)?;
         let says = if is_there { dir::topic_of(disk, &path)? } else { None };
         let says = says.filter(|id| !is_damaged(*id, self.topic_id));
         if is_there && (says == Some(self.topic_id) || (says.is_none() && self.was_found)) {
-            let (loaded, report) = open::open_log(disk, &path, rules)?;
+            let (loaded, report) = self.recover(disk, &path, rules)?;
             let adopted = says.is_none().then_some(Resolved::Adopted);
             if adopted.is_some()
                 && let Err(error) = dir::write_partition_metadata(disk, &path, self.topic_id)

@@ -154,7 +154,10 @@ fn a_sync_that_finds_no_descriptor_comes_later_and_is_no_fault_of_the_disk() {
 
 /// Four batches of two records; the second one is broken. Returns where it begins.
 fn damaged() -> Rig {
-    let mut rig = with_topic(&[]);
+    damage(with_topic(&[]))
+}
+
+fn damage(mut rig: Rig) -> Rig {
     for sequence in [0, 2, 4, 6] {
         let sent = produce(&mut rig, 1, sequence);
         assert_eq!(answer(&mut rig, sent), format!("0@{sequence}"));
@@ -229,6 +232,20 @@ fn what_lies_behind_damage_is_kept_whether_the_system_was_restarted_or_not() {
         let sent = produce(&mut rig, 1, 10);
         assert_eq!(answer(&mut rig, sent), "0@10");
         assert_eq!(fetch(&mut rig, 4, 1 << 20), "0: 4 6 8 10");
+    }
+}
+
+#[test]
+fn where_every_write_is_synced_a_loss_of_power_leaves_no_hole_above_the_high_watermark() {
+    for (is_rebooted, hw, end) in [(true, 2, 2), (true, 4, 8), (false, 2, 8)] {
+        let mut rig = damage(with_topic(&[("log.flush.interval.messages", "1")]));
+        rig.write("replication-offset-checkpoint", format!("0\n1\nt 0 {hw}\n").as_bytes());
+        rig.is_rebooted = is_rebooted;
+        rig.restart();
+        assert_eq!(rig.lines("records are damaged"), usize::from(end == 8), "{:?}", rig.seen().lines);
+        let sent = produce(&mut rig, 1, end);
+        assert_eq!(answer(&mut rig, sent), format!("0@{end}"));
+        assert_eq!(fetch(&mut rig, end.into(), 1 << 20), format!("0: {end}"));
     }
 }
 
