@@ -25,7 +25,7 @@ pub struct Isr {
     /// Where the log ended when this leader epoch began.
     pub epoch_start: Offset,
     /// That of `members`. The controller's response may bring it before the metadata does.
-    partition_epoch: i32,
+    pub partition_epoch: i32,
     pending: Option<Box<Proposal>>,
     quiet_until: Mono,
     /// Eligible leader replicas.

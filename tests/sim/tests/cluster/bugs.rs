@@ -1,6 +1,6 @@
 //! The tester is tested: bugs that Apache Kafka has had are put back one at a time (`raft::bugs`), and lives have to find each.
 //!
-//! `BUGS=KAFKA-7128,KIP-966` takes only those.
+//! `BUGS=KAFKA-7128,KIP-966` takes only those. With `BUGS_FINDS=5` each has to be found by five lives, which shows its margin.
 
 use crate::plan::{Plan, Weather};
 use crate::shrink::{shrink, violation};
@@ -42,22 +42,21 @@ const NOT_FOUND: [&str; 3] = ["KAFKA-14704", "KAFKA-7395", "KAFKA-14617"];
 #[test]
 fn every_bug_is_found() {
     let only = std::env::var("BUGS").ok();
+    let finds_count = std::env::var("BUGS_FINDS").map_or(1, |count| count.parse().expect("a number"));
     let mut missed = Vec::new();
     println!("not tried unless named, since no life has shown them yet: {NOT_FOUND:?}");
     let is_tried = |bug: &str| only.as_ref().map_or(!NOT_FOUND.contains(&bug), |only| only.contains(bug));
     for (bug, what) in BUGS.iter().filter(|(bug, _)| is_tried(bug)) {
-        // Only calm lives cut a node off for long enough; one costs as much as eight rough ones.
-        let (weather, count) =
-            if *bug == "KAFKA-15489" { (Weather::Calm, LIVES_MAX / 8) } else { (Weather::Rough, LIVES_MAX) };
         let with = |bug, seed| {
             raft::bugs::BACK.set(bug);
-            violation(&Plan::new(seed, weather))
+            violation(&Plan::new(seed, Weather::Rough))
         };
         // A life that fails without the bug shows nothing.
         let shows = |seed| Some((seed, with(bug, seed).filter(|_| with("", seed).is_none())?));
-        match (0..count).find_map(shows) {
-            Some((seed, violation)) => println!("{bug}, {what}: found by life {seed}, {violation}"),
-            None => missed.push(bug),
+        let finds: Vec<_> = (0..LIVES_MAX).filter_map(shows).take(finds_count).collect();
+        println!("{bug}, {what}: found by the lives {finds:?}");
+        if finds.len() < finds_count {
+            missed.push(bug);
         }
     }
     assert!(missed.is_empty(), "not found: {missed:?}");

@@ -28,6 +28,7 @@ impl Cluster {
             Target::Node(number) => one(Some(number)),
             Target::Controller => one(self.audit.controller()),
             Target::Leader(place) => one(self.audit.leader(place)),
+            Target::LeaderOf(topic) => one(self.audit.leader_of(topic)),
             Target::Next(cue) => return self.armed.push((cue, fault)),
             Target::All => 0..self.hosts.len(),
         };
@@ -114,6 +115,7 @@ impl Cluster {
                     self.wires.obstacles.push((until, Obstacle::Stall(conn, way)));
                 }
             }
+            Harm::Late(key) => self.wires.obstacles.push((until, Obstacle::Late(number, key))),
             Harm::Reset => {
                 for conn in self.some_connections(number) {
                     self.net.cut(&mut self.queue, conn);

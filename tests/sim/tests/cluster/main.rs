@@ -10,6 +10,7 @@ mod clients;
 mod cluster;
 mod faults;
 mod life;
+mod openings;
 mod plan;
 mod shrink;
 mod wires;

@@ -2,7 +2,7 @@
 //!
 //! Each life has only some kinds of faults and of clients, so that those meet one another often.
 
-use protocol::{BrokerId, Rng, Uuid};
+use protocol::{ApiKey, BrokerId, Rng, Uuid};
 use raft::{Endpoint, Endpoints, ReplicaKey, Voter};
 use sim::assemble::Shape;
 use sim::disk::Crash;
@@ -29,6 +29,8 @@ pub enum Target {
     Controller,
     /// The leader of a partition, by its place among all of them.
     Leader(usize),
+    /// The leader of a topic's first partition.
+    LeaderOf(&'static str),
     All,
     /// The next node that gets there, at that moment or just behind it.
     Next(Cue),
@@ -89,6 +91,8 @@ pub enum Harm {
     Loss,
     /// Some connections carry nothing, while new ones do.
     Stall,
+    /// Its requests of one kind arrive, and their responses are held up.
+    Late(ApiKey),
     /// Some connections break.
     Reset,
     /// The wall clock is set by so many milliseconds.
@@ -194,7 +198,11 @@ impl Plan {
         };
         let (clients, faults) = (clients(rng), faults(rng, nodes.len(), length_ms, apart_ms));
         let brokers = (first_broker..count).collect();
-        Self { seed, weather, nodes, brokers, voters, is_synced, clients, faults, length_ms }
+        let mut plan = Self { seed, weather, nodes, brokers, voters, is_synced, clients, faults, length_ms };
+        if weather == Weather::Rough {
+            plan.maybe_add_opening(rng);
+        }
+        plan
     }
 
     /// How many clients and faults there are.

@@ -11,7 +11,7 @@ use broker::event::{ConnId, Event, Token};
 use broker::node::ListenerKind;
 use broker::peers::DialError;
 use bytes::{Buf, BytesMut};
-use protocol::Map;
+use protocol::{ApiKey, Map};
 use sim::net::SLOTS_COUNT;
 use sim::operator::Heard;
 use sim::queue::{MS, Thing};
@@ -59,6 +59,8 @@ pub enum Obstacle {
     /// Of a machine's packets.
     Loss(usize),
     Stall(usize, Way),
+    /// Stalls the way back of each connection on which a machine sends such a request.
+    Late(usize, ApiKey),
 }
 
 /// See the module's comment.
@@ -85,6 +87,16 @@ fn next_frame(bytes: &mut BytesMut) -> Option<BytesMut> {
     })
 }
 
+/// Until when the response to a machine's request is held up.
+fn late_until(obstacles: &[(u64, Obstacle)], from: usize, request: &[u8]) -> Option<u64> {
+    obstacles.iter().find_map(|(until, obstacle)| match *obstacle {
+        Obstacle::Late(host, key) if host == from && request.starts_with(&(key as i16).to_be_bytes()) => {
+            Some(*until)
+        }
+        _ => None,
+    })
+}
+
 impl Cluster {
     /// The machines that have made and accepted a connection.
     pub fn ends_of(&self, conn: usize) -> [usize; 2] {
@@ -104,6 +116,7 @@ impl Cluster {
             }
             Obstacle::Loss(host) => (from == host || to == host) && self.rng.one_in(5),
             Obstacle::Stall(conn, way) => on == Some((conn, way)),
+            Obstacle::Late(..) => false,
         };
         let is_dark = |host: usize| self.hosts.get(host).is_some_and(|host| host.is_dark);
         is_dark(from) || is_dark(to) || self.wires.obstacles.iter().any(is_in_the_way)
@@ -194,6 +207,8 @@ impl Cluster {
                 dialer.sent.extend_from_slice(&bytes);
                 while let Some(frame) = next_frame(&mut dialer.sent) {
                     self.audit.request(&self.hosts, conn, ends, &frame);
+                    let until = late_until(&self.wires.obstacles, ends[0], &frame);
+                    self.wires.obstacles.extend(until.map(|until| (until, Obstacle::Stall(conn, Way::Down))));
                     self.net.send(&mut self.queue, conn, &frame);
                 }
             }

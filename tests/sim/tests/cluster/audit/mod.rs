@@ -89,6 +89,11 @@ impl Audit {
         usize::try_from(partition.leader.0).ok()
     }
 
+    /// Who leads the first partition of a topic.
+    pub fn leader_of(&self, name: &str) -> Option<usize> {
+        self.leader(self.image.partitions().position(|(topic, ..)| &*topic.name == name)?)
+    }
+
     /// Whether the run that goes on is the one that the metadata knows.
     fn is_registered(&self, host: &Host) -> bool {
         host.node.as_ref().is_some_and(|node| {

@@ -33,6 +33,7 @@ struct Replica {
     /// Who is in sync, and who is proposed to be; a bit for each.
     isr: u8,
     proposed: u8,
+    partition_epoch: i32,
 }
 
 /// All that was seen of a partition.
@@ -128,6 +129,7 @@ impl Replica {
             holes_count: log.holes().len(),
             isr: bits(&isr.members),
             proposed,
+            partition_epoch: isr.partition_epoch,
         }
     }
 }
@@ -255,6 +257,7 @@ impl Audit {
         assert!(now.hw >= before.hw, "P6 a leader's high watermark goes back: {at}");
         assert!(now.lso >= before.lso, "T4 a leader's last stable offset goes back: {at}");
         assert!(now.start >= before.start, "P12 a leader's log start goes back: {at}");
+        assert!(now.partition_epoch >= before.partition_epoch, "P4 a leader goes back to an older ISR: {at}");
         let noted = log.epochs().latest().map(|latest| Role::Leader(latest.epoch));
         assert_eq!(noted, Some(now.role), "P8 a leader has not noted where its epoch begins: {at}");
         let own = if log.config().flush_messages == 1 { log.synced_end() } else { log.end() };

@@ -1,0 +1,56 @@
+//! How some rough lives begin: with faults in an order that chance seldom finds. Their times, and all else, follow from the seed.
+
+use protocol::{ApiKey, Rng};
+
+use crate::clients::LOOSE;
+use crate::plan::{BROKER_PORT, Fault, Harm, Plan, Reach, Target, Work, pick};
+
+impl Plan {
+    /// The other faults come behind it.
+    pub fn maybe_add_opening(&mut self, rng: &mut Rng) {
+        let opening = match rng.below(16) {
+            0..4 => {
+                self.clients.push(Work::Produce(LOOSE));
+                leaders_take_turns(rng)
+            }
+            4 | 5 => responses_come_late(rng, &self.brokers),
+            6 => controller_is_cut_off(rng),
+            _ => return,
+        };
+        let length_ms = opening.iter().map(|fault| fault.at_ms + fault.for_ms).max().unwrap_or(0) + 1_000;
+        self.faults.iter_mut().for_each(|fault| fault.at_ms += length_ms);
+        self.faults.splice(..0, opening);
+        self.length_ms += length_ms;
+    }
+}
+
+/// No follower reaches a leader, and one leader after the other stops. So each has epochs that the others know nothing of, and the first
+/// one, who may lead again in the end, has the longest log.
+fn leaders_take_turns(rng: &mut Rng) -> Vec<Fault> {
+    let (mut faults, mut at_ms) = (Vec::new(), 2_000 + rng.below(3_000));
+    for _ in 0..2 + rng.below(2) {
+        faults.push(restart(rng, at_ms, Target::LeaderOf(LOOSE)));
+        at_ms += 1_000 + rng.below(1_500);
+    }
+    let reach = Reach { others: 0x7f, is_deaf: true, is_mute: true, port: Some(BROKER_PORT) };
+    faults.insert(0, Fault { at_ms: 500, for_ms: at_ms, target: Target::All, harm: Harm::Partition(reach) });
+    faults
+}
+
+/// A broker leaves its ISRs, joins them and leaves again, while leaders learn of that from the metadata alone.
+fn responses_come_late(rng: &mut Rng, brokers: &[i32]) -> Vec<Fault> {
+    let (target, again_ms) = (Target::Node(pick(rng, brokers) as usize), 1_500 + rng.below(2_000));
+    let for_ms = again_ms + 200 + rng.below(1_000);
+    let late = Fault { at_ms: 0, for_ms, target: Target::All, harm: Harm::Late(ApiKey::AlterPartition) };
+    vec![late, restart(rng, 200, target), restart(rng, again_ms, target)]
+}
+
+/// For long after the others have elected another one.
+fn controller_is_cut_off(rng: &mut Rng) -> Vec<Fault> {
+    let harm = Harm::Partition(Reach { others: 0x7f, is_deaf: true, is_mute: true, port: None });
+    vec![Fault { at_ms: 200, for_ms: 15_000 + rng.below(3_000), target: Target::Controller, harm }]
+}
+
+fn restart(rng: &mut Rng, at_ms: u64, target: Target) -> Fault {
+    Fault { at_ms, for_ms: rng.below(200), target, harm: Harm::Stop }
+}
