@@ -233,6 +233,13 @@ impl Header {
             && self.crc_append(0, &batch[self.checked_from()..]) == self.stored_crc(batch)
     }
 
+    /// Whether its base offset, which no checksum covers, is too high: it overlaps the `next` batch, and would fit between
+    /// `expected`, where the batch before it ends, and that one. A true gap has no overlap behind it.
+    #[must_use]
+    pub fn is_raised(&self, expected: Offset, next: &Self) -> bool {
+        next.base <= self.last && expected.0.saturating_add(self.last.0 - self.base.0) < next.base.0
+    }
+
     /// From which of the batch's bytes on the checksum counts.
     #[must_use]
     pub fn checked_from(&self) -> usize {

@@ -1,7 +1,8 @@
 //! Whether batches are sound, told while their bytes come piece by piece: headers, rising offsets, checksums.
 //!
 //! For whoever hands on more than it wants to hold. Knows nothing of where the bytes come from or go to. A batch is judged when
-//! its last byte is there: whoever holds that byte back until then never hands on a whole batch that is broken.
+//! its last byte is there: whoever holds that byte back until then never hands on a whole batch that is broken. One that leaves
+//! offsets out is judged by the header behind it too, since no checksum covers a base offset: see [`Checker::confirm`].
 
 use protocol::Offset;
 
@@ -26,6 +27,17 @@ pub struct Checker {
     /// How many are wanted to say more.
     wanted: usize,
     body: Option<Body>,
+    /// The batch before, until the next header is whole.
+    jump: Option<Jump>,
+}
+
+/// A batch that begins above the offset that was expected.
+#[derive(Clone, Copy, Debug)]
+struct Jump {
+    header: Header,
+    at: Unsound,
+    /// The batch before it ends here, or later.
+    floor: Offset,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -58,6 +70,7 @@ impl Checker {
             filled: 0,
             wanted: FORMAT_BYTES,
             body: None,
+            jump: None,
         }
     }
 
@@ -83,6 +96,14 @@ impl Checker {
         Ok(())
     }
 
+    /// Judges the last whole batch by the bytes `behind` those taken, a header's worth if the file has them. They are not taken.
+    pub fn confirm(&self, behind: &[u8]) -> Result<(), Unsound> {
+        match self.jump {
+            Some(jump) if self.clone().take(behind) == Err(jump.at) => Err(jump.at),
+            _ => Ok(()),
+        }
+    }
+
     fn on_head(&mut self) -> Result<(), Unsound> {
         let head = &self.head[..self.filled];
         let header = match Header::parse(head) {
@@ -93,6 +114,11 @@ impl Checker {
             }
             Err(_) => return Err(self.here()),
         };
+        if let Some(jump) = self.jump.take()
+            && jump.header.is_raised(jump.floor, &header)
+        {
+            return Err(jump.at);
+        }
         // In formats 0 and 1 the offset in front is the last one.
         let rises = self.is_first || header.magic < 2 || header.base >= self.next;
         if !rises || header.last < self.next || header.last >= self.end {
@@ -108,6 +134,10 @@ impl Checker {
         let Some(Body { header, crc, left: 0 }) = self.body else { return Ok(()) };
         if crc != header.stored_crc(&self.head) {
             return Err(self.here());
+        }
+        if header.base > self.next {
+            let floor = if self.is_first { Offset::ZERO } else { self.next };
+            self.jump = Some(Jump { header, at: self.here(), floor });
         }
         self.position += u64::from(header.size);
         self.next = header.last.plus(1);
@@ -227,6 +257,18 @@ mod tests {
                     Ok(checker) => assert_eq!(checker.position(), 1000 + starts[batch] as u64, "byte {at}"),
                 }
             }
+        }
+    }
+
+    #[test]
+    fn a_raised_base_offset_is_found_before_its_batch_is_handed_on_and_a_gap_passes() {
+        let (mut bytes, starts) = batches();
+        let with_gap = [&bytes[..starts[1]], &bytes[starts[2]..]].concat();
+        bytes[starts[1] + 7] += 4;
+        for cut in starts[2]..with_gap.len() {
+            let judge = |bytes: &[u8]| check(&bytes[..cut], 7)?.confirm(&bytes[cut..]);
+            assert_eq!(judge(&bytes), Err(Unsound { position: 1000 + starts[1] as u64, from: Offset(11) }));
+            assert_eq!(judge(&with_gap), Ok(()));
         }
     }
 

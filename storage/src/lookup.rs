@@ -53,6 +53,8 @@ pub enum Outcome {
         segment: SegmentId,
         /// The offset asked for.
         target: Offset,
+        /// The size that the segment had. Of what is appended later nothing is said.
+        upto: u32,
     },
     /// What lies in the way is no batch.
     Damaged {
@@ -249,7 +251,11 @@ impl Lookup {
                 self.position = end;
             }
             if self.position >= self.upto {
-                return Some(Outcome::Past { segment: self.segment, target: self.target_offset() });
+                return Some(Outcome::Past {
+                    segment: self.segment,
+                    target: self.target_offset(),
+                    upto: self.upto,
+                });
             }
             let rest = bytes.get(at..).unwrap_or(&[]);
             let left = self.upto - self.position;
@@ -260,6 +266,9 @@ impl Lookup {
                 {
                     self.trusted = true;
                     if self.answers(&header) {
+                        if let Some(damaged) = self.overlap_behind(&header, rest) {
+                            return Some(damaged);
+                        }
                         let from = match self.target {
                             Target::Offset(target) => target.min(header.base),
                             Target::Time(..) => header.base,
@@ -299,6 +308,19 @@ impl Lookup {
                 }
             }
         }
+    }
+
+    /// Damage, where the header behind the batch at the start of `bytes` is at hand and overlaps it. A survey tells which one is wrong.
+    fn overlap_behind(&self, header: &Header, bytes: &[u8]) -> Option<Outcome> {
+        let position = self.position + header.size;
+        let next = Header::parse(bytes.get(header.size as usize..)?).ok()?;
+        let is_known = self.holes.iter().any(|hole| hole.0 == position);
+        (position < self.upto && !is_known && header.is_raised(self.next, &next)).then(|| Outcome::Damaged {
+            segment: self.segment,
+            position,
+            from: header.last.plus(1),
+            target: self.target_offset(),
+        })
     }
 
     fn jumped_over(&self, header: &Header) -> bool {

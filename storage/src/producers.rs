@@ -439,6 +439,14 @@ impl Producers {
         aborted
     }
 
+    /// Ends a transaction whose abort marker cannot be read.
+    pub(crate) fn apply_lost_abort(&mut self, txn: &AbortedTxn) {
+        let entry = self.entries.get_mut(&txn.producer_id);
+        if let Some(first) = entry.and_then(|entry| entry.txn_first.take_if(|first| *first < txn.last)) {
+            self.complete(first, txn.last);
+        }
+    }
+
     /// Everything below `end` is written and is never taken back.
     pub fn confirm(&mut self, end: Offset) {
         while self.undo.front().is_some_and(|undo| undo.base < end) {

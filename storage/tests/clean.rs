@@ -442,6 +442,19 @@ fn a_read_that_was_planned_before_goes_on_in_the_old_file() {
 }
 
 #[test]
+fn a_record_with_a_raised_offset_displaces_no_newer_one() {
+    for script in ["a=1 a=2 b=1 / c=1", "a=1 / a=2 b=1 / c=1"] {
+        let mut world = World::of(script);
+        let path = Path::new(DIR).join("00000000000000000000.log");
+        let mut bytes = world.disk.files()[&path].clone();
+        bytes[7] = 2;
+        world.disk.put(&path, bytes);
+        let step = world.begin(&RULES, BUDGET).unwrap().step(&world.disk);
+        assert!(matches!(step, Err(CleanError::Unreadable(_, 0))), "{script}");
+    }
+}
+
+#[test]
 fn retention_goes_on_and_is_not_undone() {
     let mut world = World::of("a=1 / a=2 / b=1 / c=1");
     let mut cleaning = world.begin(&RULES, BUDGET).unwrap();

@@ -56,6 +56,50 @@ fn aborted(log: &Log) -> Vec<(i64, i64, i64)> {
     log.aborted(Offset(0), log.end()).map(|txn| (txn.producer_id.0, txn.first.0, txn.last.0)).collect()
 }
 
+/// A producer's transactions of one record each, closed; then the format byte of the batch at `damaged` changes.
+fn damaged_transactions(commits: &[bool], damaged: usize) -> MemDisk {
+    let disk = MemDisk::default();
+    let mut log = fresh(&disk, &LogConfig::default());
+    let mut starts = Vec::new();
+    for (sequence, &commit) in (0..).zip(commits) {
+        starts.push(log.size_bytes() as usize);
+        append(&mut log, &disk, Origin::Client, data(1, 0, sequence, 1, true)).unwrap();
+        starts.push(log.size_bytes() as usize);
+        append(&mut log, &disk, Origin::Coordinator, marker(1, 0, commit)).unwrap();
+    }
+    close(&mut log, &disk).unwrap();
+    let path = storage::names::segment_path(Path::new(DIR), Offset(0), storage::names::LOG);
+    let mut bytes = disk.files()[&path].clone();
+    bytes[starts[damaged] + 16] ^= 64;
+    disk.put(&path, bytes);
+    disk
+}
+
+#[test]
+fn a_hole_below_the_log_start_hides_no_abort() {
+    let (disk, config) = (damaged_transactions(&[true, false, true], 0), LogConfig::default());
+    let mut rules = options(&config, false, Offset(6));
+    rules.log_start = Some(Offset(2));
+    let mut log = log_of(open_log(&disk, Path::new(DIR), &rules).unwrap().0, &config);
+    assert_eq!(aborted(&log), [(1, 2, 3)]);
+    assert_eq!(support::read_all(&mut log, &disk, Offset(2), 1000).len(), 4);
+    assert_eq!(log.holes(), []);
+}
+
+#[test]
+fn a_damaged_marker_changes_no_outcome_that_the_index_knows() {
+    let (dir, config) = (Path::new(DIR), LogConfig::default());
+    for damaged in [1, 3, 5] {
+        let disk = damaged_transactions(&[false, true, false, true, false], damaged);
+        let rules = options(&config, false, Offset(10));
+        let log = log_of(open_log(&disk, dir, &rules).unwrap().0, &config);
+        assert_eq!(aborted(&log), [(1, 0, 1), (1, 4, 5), (1, 8, 9)], "{damaged}");
+        let (cut, _) = storage::jobs::truncate::truncate_log(&disk, dir, Offset(7), &rules).unwrap();
+        assert_eq!(cut.producers.ongoing().map(|txn| txn.first.0).collect::<Vec<_>>(), [6], "{damaged}");
+        assert_eq!(aborted(&log_of(cut, &config)), [(1, 0, 1), (1, 4, 5)], "{damaged}");
+    }
+}
+
 #[test]
 fn committed_readers_stop_at_the_oldest_open_transaction_also_after_a_kill() {
     let disk = MemDisk::default();

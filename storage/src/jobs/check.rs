@@ -196,7 +196,8 @@ fn first_timestamp(walk: &mut Walk<'_>) -> io::Result<Option<Timestamp>> {
     })
 }
 
-fn read_txnindex(
+/// The entries of a segment's `.txnindex`; `None` if it is damaged.
+pub(super) fn read_txnindex(
     disk: &dyn Disk,
     files: &Files,
     base: Offset,

@@ -265,7 +265,6 @@ fn open(
         report.restarted = true;
     }
     log_start = log_start.min(end);
-    segments.holes.retain(|hole| hole.end > log_start);
 
     let (mut epochs, mut epochs_written) = match epochs {
         Some(epochs) => (epochs, true),
@@ -292,6 +291,8 @@ fn open(
     let replayed = replay::bring_producers_to_end(disk, &mut files, &mut segments, options, effort, range)?;
     let Some(replayed) = replayed else { return Ok(None) };
     report.producers_from = replayed.from;
+    // Only now: the walks above begin at a segment's first byte, and have to pass holes below the log start too.
+    segments.holes.retain(|hole| hole.end > log_start);
     for opened in segments.loaded.iter_mut().filter(|opened| opened.rebuilt) {
         recover::write_txnindex(disk, dir, &mut opened.segment)?;
     }

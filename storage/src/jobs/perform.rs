@@ -160,38 +160,49 @@ pub fn run_lookup(disk: &dyn Disk, lookup: &mut Lookup) -> io::Result<Outcome> {
 
 /// Measures damage: from the bad batch to the next good one, or to the segment's end. `None` if the batch is good after all.
 /// The offset that is missing first is what the headers before it lead to, since whoever met the damage may have come with an
-/// offset far behind it; where they lead elsewhere, the offset given is taken.
+/// offset far behind it; where they lead elsewhere, the offset given is taken. A wrong offset or length may be noticed
+/// only behind its batch: the hole is then the batch before the position given.
 pub fn survey(disk: &dyn Disk, work: &Survey) -> io::Result<Option<Hole>> {
     let file = work.file.get(disk)?;
-    let (position, upto) = (u64::from(work.position), u64::from(work.upto));
+    let (mut position, upto) = (u64::from(work.position), u64::from(work.upto));
     let mut walk = Walk::new(file, 0, upto);
     let mut expected = work.segment.base;
+    // Where the last batch that was passed lies, and what was expected of it.
+    let (mut last_at, mut last_from) = (0, expected);
+    let mut last_magic = 0;
     while walk.position() < position
-        && let Step::Batch { header, .. } = walk.next_header()?
+        && let Step::Batch { position: at, header, .. } = walk.next_header()?
     {
-        expected = expected.max(Offset(header.last.0 + 1));
-    }
-    let from = if walk.position() == position { expected } else { work.from };
-    walk.seek(position);
-    if let Step::Batch { header, bytes, .. } = walk.next_whole()?
-        && header.crc_fits(bytes)
-        && header.last >= from
-        && header.last < work.end
-        && (header.magic < 2 || header.base >= from)
-    {
-        // The checksum does not cover the base offset: the batch behind it must lie above.
-        let last = header.last;
-        let overlaps = matches!(walk.next_header()?, Step::Batch { header, .. } if header.magic == 2 && header.base <= last);
-        if !overlaps {
-            return Ok(None);
+        if header.base > last_from {
+            // The batch before may have claimed too much.
+            expected = expected.min(header.base);
         }
+        // A wrong length leads into records, which easily look like headers of an older format.
+        if header.magic >= last_magic {
+            (last_at, last_from, last_magic) = (at, expected, header.magic);
+        }
+        expected = expected.max(header.last.plus(1));
     }
-    let next = walk.find_next(position + 1, Offset(from.0 + 1), work.end, work.gaps)?;
+    let is_reached = walk.position() == position;
+    let mut from = if is_reached { expected } else { work.from };
+    walk.seek(position);
+    // The checksum does not cover the base offset: the batch behind it must lie above.
+    if let Some(header) = walk.next_sound(from)?
+        && header.last < work.end
+        && walk.header_at(walk.position())?.is_none_or(|next| next.base > header.last)
+    {
+        return Ok(None);
+    }
+    walk.seek(last_at);
+    if is_reached && walk.next_sound(last_from)?.is_none() {
+        (position, from) = (last_at, last_from);
+    }
+    let next = walk.find_behind(position, from, work.end, work.gaps)?;
     Ok(Some(Hole {
         from,
         end: next.map_or(work.end, |(_, header)| header.base),
         segment: work.segment.base,
-        position: work.position,
+        position: position as u32,
         position_end: next.map_or(work.upto, |(at, _)| at as u32),
     }))
 }

@@ -88,7 +88,7 @@ pub(super) fn segment(
     let mut noted = (task.later.len() < NOTED_SEGMENTS_MAX).then(Vec::new);
     loop {
         let at = walk.position();
-        let good = match walk.next_whole()? {
+        let good = match walk.next_whole_from(end)? {
             Step::End => break,
             // A follower has given it up, and gone on in the next segment (`Log::maybe_rewind`).
             Step::Batch { header, .. } if next_base == Some(end) && header.base >= end => break,
@@ -117,8 +117,7 @@ pub(super) fn segment(
         }
         let hole_allowed = task.holes_allowed || end < options.recovery_point;
         if hole_allowed
-            && let Some((next, header)) =
-                walk.find_next(at + 1, Offset(end.0 + 1), limit, options.config.has_gaps)?
+            && let Some((next, header)) = walk.find_behind(at, end, limit, options.config.has_gaps)?
         {
             holes.push(Hole {
                 from: end,
@@ -176,7 +175,13 @@ pub(super) fn write_txnindex(disk: &dyn Disk, dir: &Path, segment: &mut LoadedSe
     for txn in &segment.aborted {
         bytes.extend_from_slice(&txn.encode());
     }
-    match write_whole(disk, &path, &bytes) {
+    // Not emptied first: of a marker in a hole nothing else is left, should the node be killed now.
+    let written = disk.open(&path, OpenMode::Create).and_then(|file| {
+        file.write_at(&bytes, 0)?;
+        file.set_len(bytes.len() as u64)?;
+        file.sync_all()
+    });
+    match written {
         Err(error) if is_full(&error) => {
             // Without the others too, or the segment would look like one in which nothing was aborted.
             segment.aborted_persisted = 0;

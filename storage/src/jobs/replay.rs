@@ -14,6 +14,7 @@ use std::ops::Range;
 
 use protocol::Offset;
 
+use super::check::read_txnindex;
 use super::open::{Effort, Files, OpenRules, Segments};
 use super::perform::ignore_missing;
 use super::recover::{Noted, walk_headers};
@@ -112,10 +113,26 @@ fn replay(
     find_aborted: bool,
 ) -> io::Result<Option<Edge>> {
     let mut edge = None;
-    for (number, opened) in segments.loaded.iter_mut().enumerate().filter(|(_, opened)| opened.end > start) {
+    let holes = &segments.holes;
+    for (number, opened) in segments.loaded.iter_mut().enumerate() {
         let base = opened.segment.base;
+        let own_holes = || holes.iter().filter(|hole| hole.segment == base && hole.end > start);
+        if opened.end <= start && own_holes().next().is_none() {
+            continue;
+        }
+        // Only the old `.txnindex` still says what the markers in holes have decided.
+        let old = match holes.is_empty() {
+            true => Vec::new(),
+            false => read_txnindex(disk, files, base, Offset(i64::MAX))?.unwrap_or_default(),
+        };
+        let is_lost = |marker| own_holes().any(|hole| (hole.from..hole.end).contains(&marker));
+        let mut lost = old.iter().filter(|txn| is_lost(txn.last)).peekable();
         let mut aborted = Vec::new();
         let mut apply = |batch: &Noted| {
+            while let Some(txn) = lost.next_if(|txn| txn.last < batch.base) {
+                producers.apply_lost_abort(txn);
+                aborted.push(*txn);
+            }
             if batch.last >= start {
                 edge.get_or_insert((number, u64::from(batch.position)));
                 aborted.extend(producers.apply(&batch.info, batch.base, Some((base, batch.position)), false));
@@ -123,15 +140,21 @@ fn replay(
         };
         match &opened.noted {
             Some(noted) => noted.iter().for_each(apply),
-            None => walk_headers(
-                disk,
-                &files.dir,
-                &opened.segment,
-                &segments.holes,
-                |position, header, bytes| {
-                    Noted::of(position, header, bytes).iter().for_each(&mut apply);
-                },
-            )?,
+            None => walk_headers(disk, &files.dir, &opened.segment, holes, |position, header, bytes| {
+                Noted::of(position, header, bytes).iter().for_each(&mut apply);
+            })?,
+        }
+        for txn in lost {
+            producers.apply_lost_abort(txn);
+            aborted.push(*txn);
+        }
+        for txn in &mut aborted {
+            // Behind a lost commit marker the producer's next abort would take the committed records with it.
+            if let Ok(at) = old.binary_search_by_key(&txn.last, |old| old.last)
+                && holes.iter().any(|hole| txn.first < hole.from && hole.from < old[at].first)
+            {
+                txn.first = old[at].first;
+            }
         }
         if find_aborted && opened.rebuilt {
             opened.segment.aborted = aborted;

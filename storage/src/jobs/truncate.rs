@@ -1,6 +1,6 @@
 //! Cutting a log back, as a follower does to agree with its leader.
 //!
-//! Later segments go first, newest first, so that a crash in between leaves a log without a gap. The sidecars of the segment that
+//! Later segments go first, newest first, so that a crash in between leaves a log without a gap. The offset and time indexes of the segment that
 //! is cut are removed before it is, which makes the open job read it whole.
 
 use std::io;
@@ -11,7 +11,7 @@ use protocol::Offset;
 use super::open::{OpenReport, OpenRules, open_log, remove_segment};
 use super::perform::ignore_missing;
 use super::unsynced::never_retried;
-use super::walk::{Step, Walk};
+use super::walk::Walk;
 use crate::file::{Disk, OpenMode};
 use crate::log::Loaded;
 use crate::names;
@@ -79,19 +79,23 @@ fn cut_segment(disk: &dyn Disk, dir: &Path, base: Offset, to: Offset) -> io::Res
     let file = disk.open(&names::segment_path(dir, base, names::LOG), OpenMode::Write)?;
     let len = file.len()?;
     let mut walk = Walk::new(&*file, 0, len);
+    let mut end = base;
+    // Whole batches are read: a damaged header would move the cut.
     let cut = loop {
         let at = walk.position();
-        match walk.next_header()? {
-            Step::Batch { position, header, .. } if header.last >= to => break position,
-            Step::Batch { .. } => {}
-            Step::End => return Ok(()),
-            Step::Bad => match walk.find_next(at + 1, base, Offset(i64::MAX), true)? {
-                Some((next, _)) => walk.seek(next),
-                None => break at,
-            },
+        if at == len {
+            return Ok(());
         }
+        let sound = match walk.next_sound(end)? {
+            Some(header) => Some((at, header)),
+            None => walk.find_behind(at, end, Offset(i64::MAX), true)?,
+        };
+        let Some((position, kept)) = sound.filter(|(_, header)| header.last < to) else { break at };
+        walk.seek(position + u64::from(kept.size));
+        end = kept.last.plus(1);
     };
-    for suffix in [names::INDEX, names::TIMEINDEX, names::TXNINDEX] {
+    // The open job writes `.txnindex` anew, and needs the old one for markers in holes.
+    for suffix in [names::INDEX, names::TIMEINDEX].into_iter().chain((cut == 0).then_some(names::TXNINDEX)) {
         ignore_missing(disk.remove_file(&names::segment_path(dir, base, suffix)))?;
     }
     disk.sync_dir(dir)?;

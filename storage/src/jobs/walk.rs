@@ -65,19 +65,34 @@ impl<'f> Walk<'f> {
 
     /// The next batch, whole, and moves behind it.
     pub fn next_whole(&mut self) -> io::Result<Step<'_>> {
-        self.next(usize::MAX, READ_BYTES)
+        self.next(usize::MAX, READ_BYTES, None)
+    }
+
+    /// The same where the batch before ends at `expected`. One whose base offset is too high ([`Header::is_raised`]) is bad.
+    pub fn next_whole_from(&mut self, expected: Offset) -> io::Result<Step<'_>> {
+        self.next(usize::MAX, READ_BYTES, Some(expected))
+    }
+
+    /// The header of that batch, if its checksum is right and it does not begin below `expected`.
+    pub fn next_sound(&mut self, expected: Offset) -> io::Result<Option<Header>> {
+        Ok(match self.next_whole_from(expected)? {
+            Step::Batch { header, bytes, .. } if header.base >= expected && header.crc_fits(bytes) => {
+                Some(header)
+            }
+            Step::Batch { .. } | Step::End | Step::Bad => None,
+        })
     }
 
     /// The next batch's first bytes: its header, and for a control batch all that a marker needs.
     pub fn next_header(&mut self) -> io::Result<Step<'_>> {
-        self.next(FIRST_BYTES, HEADER_READ_BYTES)
+        self.next(FIRST_BYTES, HEADER_READ_BYTES, None)
     }
 
     /// The same for a walk over a whole segment, where the batch before had this size. Among large batches nothing but their first
     /// bytes is read; among small ones a read for each would cost more than copying them all.
     pub fn next_header_behind(&mut self, size: u32) -> io::Result<Step<'_>> {
         let is_large = size as usize >= HEADER_READ_BYTES;
-        self.next(FIRST_BYTES, if is_large { FIRST_BYTES } else { 4 * HEADER_READ_BYTES })
+        self.next(FIRST_BYTES, if is_large { FIRST_BYTES } else { 4 * HEADER_READ_BYTES }, None)
     }
 
     /// Goes to another position.
@@ -85,7 +100,12 @@ impl<'f> Walk<'f> {
         self.position = position;
     }
 
-    fn next(&mut self, wanted_max: usize, read_bytes: usize) -> io::Result<Step<'_>> {
+    fn next(
+        &mut self,
+        wanted_max: usize,
+        read_bytes: usize,
+        expected: Option<Offset>,
+    ) -> io::Result<Step<'_>> {
         let position = self.position;
         if position >= self.len {
             return Ok(Step::End);
@@ -102,7 +122,13 @@ impl<'f> Walk<'f> {
         if have < wanted {
             return Ok(Step::Bad);
         }
-        self.position = position + u64::from(header.size);
+        let behind = position + u64::from(header.size);
+        if let Some(expected) = expected.filter(|expected| header.base > *expected)
+            && self.header_at(behind)?.is_some_and(|next| header.is_raised(expected, &next))
+        {
+            return Ok(Step::Bad);
+        }
+        self.position = behind;
         Ok(Step::Batch { position, header, bytes: &self.bytes_at(position)[..wanted] })
     }
 
@@ -159,6 +185,68 @@ impl<'f> Walk<'f> {
             }
         }
         Ok(None)
+    }
+
+    /// As [`Walk::find_next`], behind the bad batch at `position`, which was to begin at `expected`.
+    ///
+    /// A record's value may hold batches. So what lies within the length that the bad batch claims counts only where that length is
+    /// seen to be wrong: the checksum fits up to there, or sound batches lead from there to the end of the length or of the file.
+    pub fn find_behind(
+        &mut self,
+        position: u64,
+        expected: Offset,
+        offset_end: Offset,
+        gaps: bool,
+    ) -> io::Result<Option<(u64, Header)>> {
+        let offset_min = Offset(expected.0.saturating_add(1));
+        if self.sound_at(position)?.is_some() {
+            return self.find_next(self.position, offset_min, offset_end, gaps);
+        }
+        let mut found = self.find_next(position + 1, offset_min, offset_end, gaps)?;
+        let near = expected.0..=expected.0.saturating_add(if gaps { i32::MAX.into() } else { 0 });
+        self.fill(position.min(self.len), HEADER_BYTES, HEADER_BYTES)?;
+        let head = self.bytes_at(position);
+        let Some(bad) = Header::parse(head).ok().filter(|bad| bad.magic == 2 && near.contains(&bad.base.0))
+        else {
+            return Ok(found);
+        };
+        let (stored, claimed_end) = (bad.stored_crc(head), self.len.min(position + u64::from(bad.size)));
+        let (mut crc, mut checked) = (0, position + bad.checked_from() as u64);
+        while let Some((start, _)) = found.filter(|(start, _)| *start < claimed_end) {
+            while checked < start {
+                self.fill(checked, 1, READ_BYTES)?;
+                let bytes = self.bytes_at(checked);
+                let count = bytes.len().min((start - checked) as usize);
+                if count == 0 {
+                    return Ok(None);
+                }
+                crc = bad.crc_append(crc, &bytes[..count]);
+                checked += count as u64;
+            }
+            if crc == stored {
+                break;
+            }
+            let mut reached = start;
+            while reached < claimed_end && self.sound_at(reached)?.is_some() {
+                reached = self.position;
+            }
+            if reached >= claimed_end {
+                break;
+            }
+            found = self.find_next(reached + 1, offset_min, offset_end, gaps)?;
+        }
+        Ok(found)
+    }
+
+    /// The header at `position`, unchecked. Leaves the buffer as it is.
+    pub(super) fn header_at(&self, position: u64) -> io::Result<Option<Header>> {
+        let wanted = self.len.saturating_sub(position).min(HEADER_BYTES as u64) as usize;
+        if let Some(bytes) = self.bytes_at(position).get(..wanted) {
+            return Ok(Header::parse(bytes).ok());
+        }
+        let mut bytes = [0; HEADER_BYTES];
+        let read = read_full(self.file, &mut bytes[..wanted], position)?;
+        Ok(Header::parse(&bytes[..read]).ok())
     }
 
     /// The header of the batch at `position`, if one is there whole with a right checksum.

@@ -103,6 +103,7 @@ impl Log {
         self.ends = None;
         self.spots.clear();
         self.holes.clear();
+        self.cleared_holes.clear();
         self.cleaned = None;
         self.snapshots.clear();
         self.epochs.clear();
@@ -187,6 +188,7 @@ impl Log {
         let kept_from = self.recent.partition_point(|batch| batch.base < first);
         self.recent.drain(..kept_from);
         self.spots.retain(|spot| spot.segment.base >= first);
+        self.cleared_holes.retain(|(file, _)| file.base >= first);
         count
     }
 

@@ -179,6 +179,8 @@ pub struct Log {
     /// The file may still have the line of an epoch without records that the opening has dropped.
     may_have_stale_epoch: bool,
     holes: Vec<Hole>,
+    /// Damage below the log start. Nothing is missing there, but look-ups have to pass it.
+    cleared_holes: Vec<(crate::SegmentId, Hole)>,
     /// Up to where the cleaner has come; none where it has never been here.
     cleaned: Option<Offset>,
     /// A copy is about to take the place of some segments, which must stay until it has.
@@ -226,6 +228,7 @@ impl Log {
             epochs_owed,
             may_have_stale_epoch: true,
             holes,
+            cleared_holes: Vec::new(),
             cleaned: None,
             is_replacing: false,
             is_held: false,
@@ -431,6 +434,11 @@ impl Log {
 
     /// Marks damage that was met while reading.
     pub fn mark_hole(&mut self, hole: Hole) {
+        if hole.end <= self.log_start {
+            let cleared = self.segment_index(hole.segment).map(|at| (self.segments[at].id(), hole));
+            self.cleared_holes.extend(cleared.filter(|cleared| !self.cleared_holes.contains(cleared)));
+            return self.spots.clear();
+        }
         if self.holes.iter().any(|known| known.from <= hole.from && hole.end <= known.end) {
             return;
         }

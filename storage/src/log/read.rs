@@ -29,6 +29,8 @@ pub struct ReadRange {
     pub len: u32,
     /// How much of it is the first batch; all of it where that is not known.
     pub first_len: u32,
+    /// How far the next segment's base lies above that of this one; the largest number if there is none.
+    pub segment_span: u32,
     /// Whether all of it was appended recently enough to lie in the page cache: at or above the resident floor.
     pub resident: bool,
     /// Whether the limit lies in a later segment. This one will never hold more, so there is nothing to wait for.
@@ -167,6 +169,7 @@ impl Log {
             position: u64::from(start),
             len: available.min(enough),
             first_len: size.unwrap_or(u32::MAX).min(available.min(enough)),
+            segment_span: self.span_of(at),
             resident: segment.origin + i64::from(start) >= floor,
             on_older_segment: limit >= segment_end && at + 1 < self.segments.len(),
         })
@@ -176,14 +179,18 @@ impl Log {
     pub fn learn(&mut self, outcome: &Outcome) {
         let spot = match *outcome {
             Outcome::Found(spot) => spot,
-            Outcome::Past { segment, target } => {
-                Spot { segment, from: target, last: Offset(i64::MAX), position: PAST, size: 0 }
+            Outcome::Past { segment, target, upto } => {
+                Spot { segment, from: target, last: Offset(i64::MAX), position: PAST, size: upto }
             }
             Outcome::Damaged { segment, from, target, .. } => {
                 Spot { segment, from, last: target, position: DAMAGED, size: 0 }
             }
         };
-        if !self.has_file(spot.segment) || self.spots.contains(&spot) {
+        // A reader that stops in front of a hole has seen the damaged header there.
+        let is_at = |hole: &Hole| {
+            hole.segment == spot.segment.base && (hole.position..hole.position_end).contains(&spot.position)
+        };
+        if self.holes.iter().any(is_at) || !self.has_file(spot.segment) || self.spots.contains(&spot) {
             return;
         }
         if self.spots.len() >= SPOTS_MAX {
@@ -297,6 +304,7 @@ impl Log {
             position: u64::from(spot.position),
             len: spot.size,
             first_len: spot.size,
+            segment_span: self.span_of(at),
             resident: segment.origin + i64::from(spot.position) >= floor,
             on_older_segment: at + 1 < self.segments.len(),
         })
@@ -342,6 +350,11 @@ impl Log {
         self.holes.iter_mut().find(is_next).map(|hole| hole.from = offset).is_some()
     }
 
+    fn span_of(&self, at: usize) -> u32 {
+        let span = self.segments.get(at + 1).map(|next| next.base.0 - self.segments[at].base.0);
+        span.and_then(|span| u32::try_from(span).ok()).unwrap_or(u32::MAX)
+    }
+
     fn hole_at(&self, offset: Offset) -> Option<&Hole> {
         self.holes.iter().find(|hole| hole.from <= offset && offset < hole.end)
     }
@@ -359,6 +372,8 @@ impl Log {
         for spot in self.spots.iter().rev() {
             if spot.segment == segment.id() && spot.from <= offset && offset <= spot.last {
                 return match spot.position {
+                    // The segment has grown since.
+                    PAST if spot.size != segment.written.size => continue,
                     PAST => Position::NextSegment,
                     DAMAGED => Position::Damaged,
                     at => Position::Known { at, size: Some(spot.size) },
@@ -413,7 +428,9 @@ impl Log {
 
     fn ground(&mut self, at: usize, target: Offset) -> Ground {
         let base = self.segments[at].base;
-        let here = self.holes.iter().filter(|hole| hole.segment == base);
+        let id = self.segments[at].id();
+        let cleared = self.cleared_holes.iter().filter(|(file, _)| *file == id).map(|(_, hole)| hole);
+        let here = self.holes.iter().filter(|hole| hole.segment == base).chain(cleared);
         let floor = here.clone().filter(|hole| hole.end <= target).map(|hole| hole.position_end).max();
         let holes = here.map(|hole| (hole.position, hole.position_end)).collect();
         let segment = &mut self.segments[at];

@@ -189,7 +189,7 @@ impl Cleaning {
             let file = open(disk, plan, source)?;
             let mut walk = Walk::new(&*file, self.position, u64::from(source.size));
             let begun = self.moved;
-            while let Some((position, header, bytes)) = next_batch(&mut walk, source)? {
+            while let Some((position, header, bytes)) = next_batch(&mut walk, plan, self.at)? {
                 let standing = transactions.take(&header, header.info(bytes).marker);
                 if header.last >= plan.dirty_from {
                     if standing == Standing::Counts {
@@ -293,7 +293,7 @@ impl Cleaning {
             let file = open(disk, plan, source)?;
             let mut walk = Walk::new(&*file, self.position, u64::from(source.size));
             let (begun, size) = (self.moved, copy.size());
-            while let Some((position, header, bytes)) = next_batch(&mut walk, source)? {
+            while let Some((position, header, bytes)) = next_batch(&mut walk, plan, self.at)? {
                 let standing = transactions.take(&header, header.info(bytes).marker);
                 if let Standing::Ends(Some(txn)) = standing {
                     copy.put_aborted(txn);
@@ -339,12 +339,20 @@ fn open(disk: &dyn Disk, plan: &CleanPlan, source: &Source) -> io::Result<Box<dy
 /// A batch: where it begins, its header, all its bytes.
 type Batch<'w> = (u32, Header, &'w [u8]);
 
-/// The next batch, with a right checksum; `None` at the segment's end.
-fn next_batch<'w>(walk: &'w mut Walk<'_>, source: &Source) -> Result<Option<Batch<'w>>, CleanError> {
-    let at = walk.position() as u32;
-    match walk.next_whole()? {
+/// The next batch of a source, with a right checksum and offsets that fit; `None` at the segment's end.
+fn next_batch<'w>(
+    walk: &'w mut Walk<'_>,
+    plan: &CleanPlan,
+    number: usize,
+) -> Result<Option<Batch<'w>>, CleanError> {
+    let (source, at) = (&plan.sources[number], walk.position() as u32);
+    let offsets = source.id.base..plan.sources.get(number + 1).map_or(plan.end, |next| next.id.base);
+    // Any overlap counts, whichever batch is damaged: by a wrong offset an old record would take the place of a newer one.
+    match walk.next_whole_from(Offset(i64::MIN))? {
         Step::End => Ok(None),
-        Step::Batch { header, bytes, .. } if header.crc_fits(bytes) => Ok(Some((at, header, bytes))),
+        Step::Batch { header, bytes, .. } if offsets.contains(&header.last) && header.crc_fits(bytes) => {
+            Ok(Some((at, header, bytes)))
+        }
         Step::Batch { .. } | Step::Bad => Err(unreadable(source, at)),
     }
 }

@@ -1,0 +1,137 @@
+//! Damage to the bytes that say where a batch lies: it costs that batch and no other, whoever meets it.
+
+mod support;
+
+use std::path::Path;
+
+use protocol::records::BatchBuilder;
+use protocol::{Offset, Timestamp};
+use storage::checker::Checker;
+use storage::jobs::dir::create_partition;
+use storage::jobs::open::open_log;
+use storage::jobs::perform::{run_lookup, survey};
+use storage::jobs::truncate::truncate_log;
+use storage::log::Hole;
+use storage::{Located, Log, LogConfig};
+use support::mem::MemDisk;
+use support::{append, batch, log_of, options, read_all, read_range};
+
+const DIR: &str = "/data/t-0";
+const FILE: &str = "/data/t-0/00000000000000000000.log";
+
+/// Batches of three records each.
+fn batches(bases: impl IntoIterator<Item = i64>) -> Vec<u8> {
+    bases.into_iter().flat_map(|base| [&base.to_be_bytes(), &batch(3, 10, 1000)[8..]].concat()).collect()
+}
+
+fn recovered(bytes: Vec<u8>) -> (MemDisk, Log) {
+    let (disk, config) = (MemDisk::default(), LogConfig { recent_batches_max: 1, ..LogConfig::default() });
+    create_partition(&disk, Path::new(DIR), None, Offset(0)).unwrap();
+    disk.put(Path::new(FILE), bytes);
+    let (loaded, _) = open_log(&disk, Path::new(DIR), &options(&config, false, Offset(90))).unwrap();
+    (disk, log_of(loaded, &config))
+}
+
+fn holes(holes: &[Hole]) -> Vec<(i64, i64)> {
+    holes.iter().map(|hole| (hole.from.0, hole.end.0)).collect()
+}
+
+fn sound() -> Vec<u8> {
+    batches((0..90).step_by(3))
+}
+
+/// `sound` with each bit flipped in turn of the base offset, length, format and last offset of the batch 9 to 11.
+fn flips() -> impl Iterator<Item = (String, Vec<u8>)> {
+    let sound = sound();
+    (0..12).chain([16]).chain(23..27).flat_map(|at| (0..8).map(move |bit| (at, bit))).map(move |(at, bit)| {
+        let mut bytes = sound.clone();
+        bytes[sound.len() / 10 + at] ^= 1 << bit;
+        (format!("byte {at} bit {bit}"), bytes)
+    })
+}
+
+#[test]
+fn a_flipped_header_costs_recovery_one_batch_and_does_not_move_a_truncation() {
+    for (what, bytes) in flips() {
+        let (disk, log) = recovered(bytes);
+        assert_eq!((holes(log.holes()), log.end().0), (vec![(9, 12)], 90), "{what}");
+        for (to, end) in [(60, 60), (16, 15), (13, 9)] {
+            let rules = options(log.config(), true, Offset(90));
+            let (cut, _) = truncate_log(&disk, Path::new(DIR), Offset(to), &rules).unwrap();
+            assert_eq!(cut.end.0, end, "{what}");
+        }
+    }
+}
+
+#[test]
+fn a_flipped_header_does_not_mislead_a_reader_behind_it() {
+    let sound = sound();
+    for (what, bytes) in flips() {
+        for from in [12, 26, 80] {
+            let (disk, mut log) = recovered(sound.clone());
+            disk.put(Path::new(FILE), bytes.clone());
+            log.close_files(true);
+            let fetch = |log: &mut Log| read_range(log, &disk, Offset(from), 1 << 20, true).expect(&what);
+            let (mut got, _, (segment, position)) = fetch(&mut log);
+            if let Err(unsound) = Checker::new(position.into(), Offset(from), log.end()).take(&got) {
+                let work = log.survey(segment, unsound.position as u32, unsound.from).unwrap();
+                log.mark_hole(survey(&disk, &work).unwrap().expect(&what));
+                got = fetch(&mut log).0;
+            }
+            assert!(got == sound[from as usize / 3 * sound.len() / 30..], "{what} from {from}");
+            assert!(holes(log.holes()).iter().all(|hole| *hole == (9, 12)), "{what}: {:?}", log.holes());
+        }
+    }
+}
+
+#[test]
+fn a_gap_is_no_damage() {
+    let (disk, mut log) = recovered(batches([4, 7, 50, 60]));
+    assert_eq!(read_all(&mut log, &disk, Offset(0), 1), [(4, 6), (7, 9), (50, 52), (60, 62)]);
+    assert_eq!(log.holes(), []);
+}
+
+#[test]
+fn batches_in_the_value_of_a_torn_record_are_no_part_of_the_log() {
+    let mut outer = BatchBuilder::new(Offset(3));
+    outer.append(Timestamp(1000), None, Some(&[batches([5000, 5003]), vec![7; 100]].concat()), []);
+    let mut bytes = [batches([0]), outer.finish()].concat();
+    bytes.truncate(bytes.len() - 50);
+    let (_, log) = recovered(bytes.clone());
+    assert_eq!((holes(log.holes()), log.end().0), (vec![], 3));
+    let (_, log) = recovered([bytes, vec![0; 50], batches([4])].concat());
+    assert_eq!((holes(log.holes()), log.end().0), (vec![(3, 4)], 7));
+}
+
+#[test]
+fn a_wrong_length_hides_nothing_though_the_records_or_the_tail_are_damaged_too() {
+    for (other, end) in [(70, 90), (sound().len() - 1, 87)] {
+        let mut bytes = sound();
+        bytes[9] ^= 1;
+        bytes[other] ^= 1;
+        let (_, log) = recovered(bytes);
+        assert_eq!((holes(log.holes()), log.end().0), (vec![(0, 3)], end));
+    }
+}
+
+#[test]
+fn what_is_appended_behind_a_hole_at_the_end_is_found() {
+    let (disk, mut log) = recovered(batches([0, 3]));
+    let size = batches([0]).len() as u32;
+    log.mark_hole(Hole {
+        from: Offset(3),
+        end: Offset(6),
+        segment: Offset(0),
+        position: size,
+        position_end: 2 * size,
+    });
+    // The limit lies in the hole, and no batch behind it.
+    let Ok(Located::Lookup(mut lookup)) = log.locate(Offset(0), 1000, Offset(3), true) else {
+        panic!("nothing is known of the limit");
+    };
+    log.learn(&run_lookup(&disk, &mut lookup).unwrap());
+    for _ in 0..20 {
+        append(&mut log, &disk, 1000, &mut batch(1, 10, 1000)).unwrap();
+    }
+    assert_eq!(read_all(&mut log, &disk, Offset(6), 1000).len(), 20);
+}
