@@ -30,12 +30,14 @@ pub(super) struct Known {
     pub log_start: Offset,
     pub recovery_point: Offset,
     pub has_gaps: bool,
+    pub cleaned: Option<Offset>,
 }
 
 impl Deleted {
     pub fn of(log: &Log) -> Self {
         let (log_start, recovery_point) = (log.log_start(), log.recovery_point());
-        Self { path: None, known: Some(Known { log_start, recovery_point, has_gaps: log.config().has_gaps }) }
+        let (has_gaps, cleaned) = (log.config().has_gaps, log.cleaned());
+        Self { path: None, known: Some(Known { log_start, recovery_point, has_gaps, cleaned }) }
     }
 }
 

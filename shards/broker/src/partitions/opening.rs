@@ -316,9 +316,9 @@ impl Partitions {
                 let known = self.deleted.remove(&key).and_then(|deleted| deleted.known);
                 config.has_gaps |= !is_new && known.is_some_and(|known| known.has_gaps);
                 let mut log = Log::new(loaded, config, now, Rng::new(self.rng.next_u64()));
-                if let Some(cleaned) =
-                    log_dir.cleaned(&topic.name, key.partition).filter(|_| !is_new && !is_resolved)
-                {
+                // Its row is all that tells the next start of gaps in a topic that is compacted no more.
+                let cleaned = log_dir.cleaned(&topic.name, key.partition).filter(|_| !is_resolved);
+                if let Some(cleaned) = known.and_then(|known| known.cleaned).or(cleaned).filter(|_| !is_new) {
                     log.restore_cleaned(cleaned);
                 }
                 let hw = log_dir.high_watermark(&topic.name, key.partition).filter(|_| entry.found.is_some());

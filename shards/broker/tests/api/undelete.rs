@@ -71,6 +71,21 @@ fn a_topic_comes_back_with_its_id_configs_records_and_log_start() {
 }
 
 #[test]
+fn a_topic_that_was_once_compacted_is_still_known_to_have_gaps() {
+    let (mut rig, id) = filled(vec![0]);
+    let (file, text) = ("cleaner-offset-checkpoint", "0\n1\nt 0 3\n");
+    rig.stop();
+    rig.write(file, text.as_bytes());
+    rig.restart();
+    rig.pass(100);
+    delete(&mut rig);
+    rig.pass(100);
+    assert_ne!(rig.text(file), text);
+    assert_eq!(create(&mut rig, UNDELETE, ""), Ok(id));
+    assert_eq!(rig.text(file), text);
+}
+
+#[test]
 fn a_topic_that_is_there_or_whose_time_is_over_is_not_undeleted() {
     let (mut rig, _) = filled(vec![0]);
     assert_eq!(create(&mut rig, UNDELETE, ""), Err(36));
