@@ -9,6 +9,7 @@ use std::io;
 use broker::effect::io_failure;
 use broker::event::{Event, Token};
 use protocol::Mono;
+use storage::batch::HEADER_BYTES;
 use storage::{Disk, FileRef};
 
 use crate::backend::{Backend, FileOp, FileTask};
@@ -40,11 +41,11 @@ pub struct Reads {
 /// Reads in flight at once; the rest waits its turn.
 const READS_MAX: usize = 64;
 /// Up to here a read is small and goes before the others.
-const SMALL_SIZE_MAX: usize = 16 << 10;
+const SMALL_SIZE_MAX: usize = (16 << 10) + HEADER_BYTES;
 /// Large reads that begin in one turn. Bytes that lie in the page cache are copied as the kernel is entered.
 const LARGE_PER_TURN_MAX: usize = 4;
 /// Room a read begins with; what is asked for beyond it is made room for as bytes come.
-const ROOM_MAX: usize = 256 << 10;
+const ROOM_MAX: usize = (256 << 10) + HEADER_BYTES;
 
 impl Default for Reads {
     fn default() -> Self {
@@ -109,7 +110,9 @@ impl Reads {
 
     fn start_buffered<B: Backend>(&mut self, read: Read, fd: i32, is_cached: bool, backend: &mut B) {
         let Read { token, file, position, len } = read;
-        let room = len.next_power_of_two().clamp(SMALL_SIZE_MAX, ROOM_MAX);
+        // A piece of a log is read with the header behind it.
+        let room = len.saturating_sub(HEADER_BYTES).next_power_of_two() + HEADER_BYTES;
+        let room = room.clamp(SMALL_SIZE_MAX, ROOM_MAX);
         let op = FileOp::Read { buffer: self.buffers.take(room), position, len, is_cached };
         backend.start(FileTask { token, file, fd, op });
     }

@@ -9,6 +9,7 @@ use coordinator::topics::Topic;
 use protocol::compress::{Codec, Scratch, decompress};
 use protocol::records::{BatchView, EndTxnMarker, MixedBatch, MixedBatches, Records};
 use protocol::{LeaderEpoch, Mono, Offset, ProducerId};
+use storage::batch::{HEADER_BYTES, Header};
 use storage::file::read_full;
 use storage::{Disk, ReadRange, SegmentId};
 
@@ -120,12 +121,18 @@ impl Piece {
     /// Reads it and takes it apart.
     pub fn run(self, disk: &dyn Disk) -> io::Result<Read> {
         let Self { range, from, decode } = self;
-        let mut bytes = vec![0; range.len as usize];
+        // The header behind a batch confirms its offsets.
+        let mut bytes = vec![0; range.len as usize + HEADER_BYTES];
         let len = read_full(range.file.get(disk)?, &mut bytes, range.position)?;
         let mut read = Read { entries: Vec::new(), next: from, unread: 0, damage: None, decode };
         let mut position = range.position;
-        for batch in MixedBatches::new(&bytes[..len]) {
-            let Some(batch) = batch.ok().filter(|batch| batch.check_crc().is_ok()) else {
+        let header_at = |at: usize| Header::parse(bytes.get(at..len)?).ok();
+        for batch in MixedBatches::new(&bytes[..len.min(range.len as usize)]) {
+            let at = (position - range.position) as usize;
+            let is_raised = header_at(at).is_some_and(|header| {
+                header_at(at + header.size as usize).is_some_and(|next| header.is_raised(read.next, &next))
+            });
+            let Some(batch) = batch.ok().filter(|batch| !is_raised && batch.check_crc().is_ok()) else {
                 // A later one may only be cut short: the next piece begins with it.
                 read.damage = (position == range.position).then_some((range.segment, range.position as u32));
                 break;

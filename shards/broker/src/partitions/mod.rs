@@ -400,11 +400,10 @@ impl Partitions {
         match measured {
             Ok(hole) => {
                 if let Some(hole) = hole.filter(|_| partition.log.has_file(file)) {
-                    effects.log(
-                        Level::Error,
-                        "records are damaged and cannot be read",
-                        damaged(partition, &hole),
-                    );
+                    if hole.end > partition.log.log_start() {
+                        let what = "records are damaged and cannot be read";
+                        effects.log(Level::Error, what, damaged(partition, &hole));
+                    }
                     partition.log.mark_hole(hole);
                 }
                 let step = stopped.again(partition);

@@ -68,7 +68,7 @@ fn clients_that_take_nothing_hold_a_bounded_part_of_their_answers_and_nobody_els
     rig.seen().reads.clear();
     let sent = send(&mut rig);
     assert!(records(&mut rig, sent).is_some());
-    assert!(rig.seen().reads.contains(&(READ_SIZE_MAX - 61)), "there is room for whole pieces again");
+    assert!(rig.seen().reads.contains(&READ_SIZE_MAX), "there is room for whole pieces again");
 }
 
 #[test]

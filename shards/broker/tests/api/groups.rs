@@ -226,6 +226,11 @@ fn a_coordinator_is_read_from_a_log_that_was_compacted() {
 
 #[test]
 fn a_damaged_batch_takes_nobody_elses_offsets_along() {
+    // In a record, and in the base offset.
+    [70, 6].into_iter().for_each(load_with_damage_at);
+}
+
+fn load_with_damage_at(byte: usize) {
     let mut rig = two_cores();
     let groups = ["b", "d", "f"];
     for group in groups {
@@ -237,7 +242,7 @@ fn a_damaged_batch_takes_nobody_elses_offsets_along() {
     let log = "__consumer_offsets-0/00000000000000000000.log";
     let mut bytes = rig.read(log).expect("it is there");
     let first = Batches::new(&bytes).next().expect("a batch").expect("a sound one").total_len();
-    bytes[first + 70] ^= 1;
+    bytes[first + byte] ^= 1;
     rig.write(log, &bytes);
     lead(&mut rig, 1, 7);
     rig.pass(500);

@@ -1,4 +1,5 @@
-//! One file of a node's directories changes at rest: a bit flips, a page is lost, or the end is gone.
+//! One file of a node's directories changes at rest: a bit flips, a page is lost, or the end is gone. Chance seldom hits the
+//! few bytes that say where a batch lies, so more damages are aimed at those.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -24,10 +25,10 @@ pub fn damage_often(seed: u64) -> Counts {
     let stopped =
         Moment { operation: u64::MAX, path: PathBuf::new(), wall: life.wall, disk: life.disk.fork(seed) };
     let mut counts = Counts::new();
-    for _ in 0..EACH {
+    for number in 0..EACH + EACH / 2 {
         let place = life.moments.len() - 1 - rng.below(life.moments.len() as u64 / 4) as usize;
         let moment = if rng.one_in(2) { &stopped } else { &life.moments[place] };
-        *counts.entry(damage(&life, moment, &mut rng)).or_default() += 1;
+        *counts.entry(damage(&life, moment, number >= EACH, &mut rng)).or_default() += 1;
     }
     counts
 }
@@ -74,6 +75,32 @@ fn change(disk: &SimDisk, path: &Path, rng: &mut Rng) -> (&'static str, Range<us
     changed
 }
 
+/// Flips a bit in the base offset, length, format or last offset of a batch that has no gap on either side, if there is one.
+/// Elsewhere a wrong base offset may look like a right one.
+fn change_header(
+    disk: &SimDisk,
+    path: &Path,
+    bytes: &[u8],
+    rng: &mut Rng,
+) -> Option<(&'static str, Range<usize>)> {
+    const PLACES: [usize; 10] = [5, 6, 7, 7, 7, 9, 10, 11, 16, 26];
+    let batches: Vec<_> = Batches::new(bytes).map_while(Result::ok).collect();
+    let mut end = names::offset_of(path.file_name()?.to_str()?, names::LOG)?;
+    let (mut starts, mut start, mut is_dense) = (Vec::new(), 0, true);
+    for pair in batches.windows(2) {
+        let follows = pair[0].base_offset() == end;
+        end = pair[0].next_offset();
+        if is_dense && follows && pair[1].base_offset() == end {
+            starts.push(start);
+        }
+        (start, is_dense) = (start + pair[0].total_len(), follows);
+    }
+    let start = starts.get(rng.below(starts.len().max(1) as u64) as usize)?;
+    let at = start + PLACES[rng.below(PLACES.len() as u64) as usize];
+    disk.rot(path, |bytes| bytes[at] ^= 1 << rng.below(8));
+    Some(("a header", at..at + 1))
+}
+
 /// Offsets of the batches of a log file that a change has touched.
 fn touched(bytes: &[u8], changed: &Range<usize>) -> BTreeSet<i64> {
     let mut at = 0;
@@ -88,15 +115,27 @@ fn touched(bytes: &[u8], changed: &Range<usize>) -> BTreeSet<i64> {
     offsets
 }
 
-fn damage(life: &Life, moment: &Moment, rng: &mut Rng) -> &'static str {
+/// The offsets that a log's last batch claims, if its base offset was raised. Nothing tells that from a gap (`storage/FORMAT.md`),
+/// so its records are served there.
+fn moved_last(before: &[u8], after: &[u8]) -> Range<i64> {
+    let [old, new] = [before, after].map(|bytes| Batches::new(bytes).map_while(Result::ok).last());
+    let raised =
+        old.zip(new).filter(|(old, new)| old.base_offset() < new.base_offset() && new.check_crc().is_ok());
+    raised.map_or(0..0, |(_, new)| new.base_offset().0..new.next_offset().0)
+}
+
+fn damage(life: &Life, moment: &Moment, is_aimed: bool, rng: &mut Rng) -> &'static str {
     let disk = moment.disk.fork(rng.next_u64());
     disk.crash(Crash::Process);
     let mut kinds = BTreeMap::new();
     files(&disk, Path::new("/"), &mut kinds);
     let kind = kinds.values().nth(rng.below(kinds.len() as u64) as usize).expect("there are some");
+    let kind = if is_aimed { &kinds["log false"] } else { kind };
     let path = kind[rng.below(kind.len() as u64) as usize].clone();
     let before = disk.read_all(&path, u64::MAX).expect("it is there");
-    let (what, changed) = change(&disk, &path, rng);
+    let aimed = if is_aimed { change_header(&disk, &path, &before, rng) } else { None };
+    let (what, changed) = aimed.unwrap_or_else(|| change(&disk, &path, rng));
+    let after = disk.read_all(&path, u64::MAX).expect("it is there");
     let shown = format!("{what} of {} at {changed:?}, {} operations", path.display(), moment.operation);
     if std::env::var_os("SIM_LOG").is_some() {
         eprintln!("{shown}");
@@ -111,11 +150,14 @@ fn damage(life: &Life, moment: &Moment, rng: &mut Rng) -> &'static str {
         }
     };
     // A compacted copy is the log from the moment at which it is named `.swap`.
-    let touched = if [".log", ".log.swap"].iter().any(|end| path.to_string_lossy().ends_with(end)) {
+    let mut touched = if [".log", ".log.swap"].iter().any(|end| path.to_string_lossy().ends_with(end)) {
         touched(&before, &changed)
     } else {
         BTreeSet::new()
     };
+    if !touched.is_empty() && kind.iter().all(|other| other.parent() != path.parent() || *other <= path) {
+        touched.extend(moved_last(&before, &after));
+    }
     for topic in life.topics.iter().filter(|topic| topic.name != BRIEF) {
         if !reader::is_there(&mut rig, topic.name) {
             let is_told = rig.lines("no metadata for this directory; set aside") > 0;

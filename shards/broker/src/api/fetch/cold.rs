@@ -2,7 +2,8 @@
 //!
 //! Knows no connection. Invariants:
 //! - `sent <= asked <= end`; the pieces hold exactly what lies between the first two;
-//! - a batch's last byte is handed on only when its checksum fits; one that the range cuts is not checked.
+//! - a batch's last byte is handed on only when its checksum fits and the next header does not contradict its offsets;
+//!   one that the range cuts is not checked.
 
 use std::collections::VecDeque;
 
@@ -27,6 +28,8 @@ pub struct ColdRange {
     asked: u64,
     sent: u64,
     end: u64,
+    /// The first batch is no longer than this.
+    first_len: u32,
     checker: Checker,
     pieces: VecDeque<(Token, Piece)>,
     /// The range ends before a batch that is unsound.
@@ -46,6 +49,7 @@ impl ColdRange {
     /// The first `len` bytes of what answers a fetch from `from`; all of it lies below `end`.
     #[must_use]
     pub fn new(key: PartitionKey, plan: &ReadRange, len: u32, from: Offset, end: Offset) -> Box<Self> {
+        let end = end.min(Offset(plan.segment.base.0.saturating_add(plan.segment_span.into())));
         Box::new(Self {
             key,
             segment: plan.segment,
@@ -53,6 +57,7 @@ impl ColdRange {
             asked: plan.position,
             sent: plan.position,
             end: plan.position + u64::from(len),
+            first_len: plan.first_len,
             checker: Checker::new(plan.position, from, end),
             pieces: VecDeque::new(),
             is_cut: false,
@@ -88,8 +93,8 @@ impl ColdRange {
         let len = (self.end - self.asked).min(u64::from(most)) as u32;
         let position = self.asked;
         self.asked += u64::from(len);
-        // The header behind the last byte tells where the reader's next fetch begins.
-        let behind = if self.is_asked() { HEADER_BYTES as u32 } else { 0 };
+        // The header behind a piece confirms the offsets before it; behind the last one it tells where the next fetch begins.
+        let behind = HEADER_BYTES as u32;
         effects.push(Effect::Read { token, file: FileRef::clone(&self.file), position, len: len + behind });
         self.pieces.push_back((token, Piece::Asked(len)));
         len
@@ -127,12 +132,13 @@ impl ColdRange {
             }
             Piece::Came(mut bytes, len) => {
                 let behind = bytes.split_off(len as usize);
-                if let Err(unsound) = self.checker.take(&bytes) {
+                if let Err(unsound) = self.checker.take(&bytes).and_then(|()| self.checker.confirm(&behind)) {
                     return Some(Err(unsound));
                 }
+                let is_last = self.sent + u64::from(len) == self.end;
                 // As far as it takes to know the batch that is cut, or the next. What is broken there is met by its reader.
                 for byte in behind.chunks(1) {
-                    if self.checker.is_placed() || self.checker.take(byte).is_err() {
+                    if !is_last || self.checker.is_placed() || self.checker.take(byte).is_err() {
                         break;
                     }
                 }
@@ -149,7 +155,14 @@ impl ColdRange {
         let begin = self.sent;
         let Some((token, Piece::Came(bytes, _))) = self.pieces.front() else { return false };
         let (token, bytes) = (*token, bytes.clone());
-        let sound = match self.take() {
+        let mut taken = self.take();
+        // A damaged length may reach beyond the file. The batch would be sent cut, and so unchecked, again and again.
+        if self.checker.position() == begin
+            && self.checker.spot(self.segment).is_some_and(|first| first.size > self.first_len)
+        {
+            taken = Some(Err(self.checker.here()));
+        }
+        let sound = match taken {
             Some(Ok(sound)) => sound,
             Some(Err(unsound)) => {
                 self.is_cut = true;
