@@ -30,7 +30,7 @@ fn repeats_too_much(groups: &[OffsetFetchRequestGroup<'_>]) -> bool {
     let whole = groups.iter().filter(|group| group.topics.is_none()).map(|group| &*group.group_id);
     let mut number_of = numbering();
     let topics = groups.iter().flat_map(|group| {
-        let (number, topics) = (number_of(&*group.group_id), group.topics.iter().flatten());
+        let (number, topics) = (number_of(&group.group_id), group.topics.iter().flatten());
         topics.map(move |topic| ((number, &*topic.name, topic.topic_id), &topic.partition_indexes[..]))
     });
     repeats_count(whole) > REPEATS_COUNT_MAX || repeated_partitions_count(topics) > PARTITIONS_REPEATED_MAX
