@@ -141,13 +141,11 @@ impl Partitions {
             let path = log_dir.path.join(DirName::current(&topic.name, key.partition));
             let is_own = found.is_some_and(|copy| copy.topic == Some(key.topic));
             let is_sound = is_clean && is_own && !is_suspect;
-            let torn_from =
-                (is_told_of && known.is_none() && self.may_be_torn(node, key, &rules)).then(|| {
-                    log_dir
-                        .high_watermark(&topic.name, key.partition)
-                        .unwrap_or_default()
-                        .max(rules.recovery_point)
-                });
+            // Without a checkpoint nothing says how much was acknowledged.
+            let torn_from = log_dir
+                .high_watermark(&topic.name, key.partition)
+                .map(|hw| hw.max(rules.recovery_point))
+                .filter(|_| is_told_of && known.is_none() && self.may_be_torn(node, key, &rules));
             let directory = match is_sound {
                 true => Directory::Own,
                 false => Directory::Unknown(Unknown {
@@ -413,6 +411,7 @@ impl Unknown {
         let size = |log: &Loaded| log.segments.iter().map(|it| u64::from(it.tip.size)).sum::<u64>();
         let cut_bytes = report.cut.map_or(0, |(_, bytes)| bytes) + size(&loaded).saturating_sub(size(&left));
         report.cut = Some((left.end, cut_bytes));
+        report.dropped.extend(loaded.segments.iter().map(|it| it.base).filter(|base| *base > end));
         Ok((left, report))
     }
 

@@ -237,7 +237,7 @@ fn what_lies_behind_damage_is_kept_whether_the_system_was_restarted_or_not() {
 
 #[test]
 fn where_every_write_is_synced_a_loss_of_power_leaves_no_hole_above_the_high_watermark() {
-    for (is_rebooted, hw, end) in [(true, 2, 2), (true, 4, 8), (false, 2, 8)] {
+    for (is_rebooted, hw, end) in [(true, "2", 2), (true, "4", 8), (false, "2", 8), (true, "garbage", 8)] {
         let mut rig = damage(with_topic(&[("log.flush.interval.messages", "1")]));
         rig.write("replication-offset-checkpoint", format!("0\n1\nt 0 {hw}\n").as_bytes());
         rig.is_rebooted = is_rebooted;
