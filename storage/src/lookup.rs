@@ -245,8 +245,9 @@ impl Lookup {
     fn scan(&mut self, bytes: &[u8]) -> Option<Outcome> {
         let mut at = 0usize;
         loop {
-            let hole = self.holes.iter().find(|hole| hole.0 <= self.position && self.position < hole.1);
-            if let Some(&(_, end)) = hole {
+            while let Some(&(_, end)) =
+                self.holes.iter().find(|hole| (hole.0..hole.1).contains(&self.position))
+            {
                 at += (end - self.position) as usize;
                 self.position = end;
             }
