@@ -42,7 +42,8 @@ impl Turn<'_> {
         let (now, most) = (self.now.mono, rate * self.settings.mutation_window_seconds);
         let buckets = &mut self.active.buckets;
         let full = Bucket { tokens: most, filled_at: now };
-        if buckets.len() >= BUCKETS_COUNT_MAX && !buckets.contains_key(&payer) {
+        if buckets.len() >= BUCKETS_COUNT_MAX && !payer.client_id.is_empty() && !buckets.contains_key(&payer)
+        {
             buckets.retain(|_, bucket| {
                 now.since(bucket.filled_at).as_secs_f64() < self.settings.mutation_window_seconds
             });

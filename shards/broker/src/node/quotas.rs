@@ -220,7 +220,8 @@ impl Quotas {
             self.usages.retain(|_, usage| usage.rate.is_used(self.window, now));
             self.forget_at = now.after_ms(self.window.longest_ms() as i64);
         }
-        self.usages.len() < USAGES_COUNT_MAX || self.usages.contains_key(key)
+        // Client ids can be made up, users cannot.
+        self.usages.len() < USAGES_COUNT_MAX || key.1.client_id.is_empty() || self.usages.contains_key(key)
     }
 
     /// More than this at once is more than the client's quota allows whatever it does.
