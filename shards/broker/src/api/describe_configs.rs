@@ -66,7 +66,7 @@ fn write(
     let mut kept: Map<Subject<'_>, Entries> = Map::default();
     let describe = Describe { node, request, version };
     let mut plain_topic = None;
-    let mut kept_size = 0;
+    let (mut kept_size, mut reread_size) = (0, 0);
     for &(resource, denial) in resources {
         let name = (resource.resource_type, &*resource.resource_name);
         let subject = match denial {
@@ -88,7 +88,11 @@ fn write(
             }
         };
         let is_surplus = !seen.insert(name) || subject.is_unset();
-        if is_surplus && out.len() - from > SURPLUS_SIZE_MAX {
+        if is_surplus && let Subject::Own(_, own) = subject {
+            // They are hashed and compared for each row, however little of them is asked for.
+            reread_size += own.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>();
+        }
+        if is_surplus && (out.len() - from).max(reread_size) > SURPLUS_SIZE_MAX {
             return Err(EncodeError::TooLong);
         }
         if kept_size > KEPT_SIZE_MAX {

@@ -323,9 +323,10 @@ pub fn leave(
             Some(instance) => group
                 .static_member(instance)
                 .map(str::to_owned)
-                .ok_or_else(|| Refusal::unknown_member(name, instance)),
+                .ok_or_else(|| Refusal::unknown_member("", instance)),
             None if group.member(&member.member_id).is_some() => Ok(member.member_id.to_string()),
-            None => Err(Refusal::unknown_member(name, &member.member_id)),
+            // Only the code is told, and the name of the group may be long.
+            None => Err(Refusal::unknown_member("", &member.member_id)),
         };
         let error = found.as_ref().err().map_or(ErrorCode::None, |refusal| refusal.error);
         gone.extend(found);
