@@ -34,7 +34,6 @@ use protocol::client::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use protocol::client::txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 use protocol::{ErrorCode, ProducerEpoch, ProducerId};
 
-use crate::consumer::expression::Expression;
 use crate::overview::GroupFilter;
 use crate::record::Record;
 use crate::work::Work;
@@ -90,9 +89,9 @@ pub enum Request {
     EndTransaction(EndTxnRequest<'static>),
     /// DescribeTransactions of one transactional id.
     DescribeTransaction(String),
-    /// ListTransactions, of all transactional ids of the partition. The host has read its pattern
-    /// ([`pattern`](crate::transactions::overview::pattern)) once for all partitions.
-    ListTransactions(ListTransactionsRequest<'static>, Option<Expression>),
+    /// ListTransactions, of all transactional ids of the partition. The host applies its pattern
+    /// ([`pattern`](crate::transactions::overview::pattern)) to what all partitions say.
+    ListTransactions(ListTransactionsRequest<'static>),
     /// What became of transactions that are open in the logs of partitions.
     Resolve(Arc<[OpenTransaction]>),
 }

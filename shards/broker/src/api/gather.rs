@@ -7,6 +7,7 @@ use std::hash::BuildHasher;
 use std::sync::Arc;
 
 use coordinator::Response;
+use coordinator::consumer::expression::Expression;
 use protocol::{ErrorCode, Mono, Set, Uuid};
 
 use super::{Cx, Outcome};
@@ -60,6 +61,8 @@ pub struct Gather {
     pub repeats: bool,
     /// Of a Produce: whose transaction it is part of, if of any.
     pub transaction: Option<Arc<Transactional>>,
+    /// Of a ListTransactions, which takes it out again: the ids that are wanted.
+    pub pattern: Option<Box<Expression>>,
     topics: Vec<GatherTopic>,
     rows: Vec<Row>,
     names: String,
@@ -78,6 +81,7 @@ impl Gather {
             timeout_ms: 0,
             repeats: false,
             transaction: None,
+            pattern: None,
             topics: Vec::new(),
             rows: Vec::new(),
             names: String::new(),

@@ -670,6 +670,15 @@ fn tools_see_what_is_open() {
         assert_eq!((answer.error_code, answer.transaction_states.len()), (0, 1));
         assert_eq!(answer.unknown_state_filters, ["Odd"]);
     }
+    for (pattern, told) in [("t.*", (0, 1)), ("t", (0, 0)), ("", (0, 1)), ("(", (128, 0))] {
+        let request = ListTransactionsRequest {
+            transactional_id_pattern: Some(pattern.into()),
+            duration_filter: -1,
+            ..Default::default()
+        };
+        let answer = script.rig.ask(2, &request);
+        assert_eq!((answer.error_code, answer.transaction_states.len()), told, "{pattern}");
+    }
     for (count, is_closed) in [(1_000, false), (1_001, true)] {
         let request = ListTransactionsRequest { producer_id_filters: vec![7; count], ..Default::default() };
         let sent = script.rig.send(0, &request);

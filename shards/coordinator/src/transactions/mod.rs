@@ -176,8 +176,8 @@ impl Transactions {
             Request::DescribeTransaction(id) => {
                 out.push(Output::Answer(asker, Response::DescribeTransaction(self.describe(id))));
             }
-            Request::ListTransactions(request, pattern) => {
-                let response = self.list(world.now.wall, &request, pattern.as_ref());
+            Request::ListTransactions(request) => {
+                let response = self.list(world.now.wall, &request);
                 out.push(Output::Answer(asker, Response::ListTransactions(response)));
             }
             Request::Resolve(open) => {

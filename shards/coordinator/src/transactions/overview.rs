@@ -59,24 +59,22 @@ impl Transactions {
         self.held.len()
     }
 
-    /// ListTransactions, of all ids here.
+    /// ListTransactions, of all ids here. The pattern is left to whoever has asked: a byte of an id can take ten microseconds.
     pub(super) fn list(
         &self,
         now: Timestamp,
         request: &ListTransactionsRequest<'_>,
-        pattern: Option<&Expression>,
     ) -> ListTransactionsResponse<'static> {
         let unknown = request.state_filters.iter().filter(|name| !State::is_known(name));
         let ids: BTreeSet<i64> = request.producer_id_filters.iter().copied().collect();
-        let is_wanted = |id: &str, held: &Transaction| {
+        let is_wanted = |held: &Transaction| {
             let states = &request.state_filters;
             let age = now.0.saturating_sub(held.started.0);
             (ids.is_empty() || ids.contains(&held.producer_id.0))
                 && (states.is_empty() || states.iter().any(|name| name == held.state.name()))
                 && (request.duration_filter < 0 || age > request.duration_filter)
-                && pattern.is_none_or(|pattern| pattern.matches(id))
         };
-        let held = self.held.iter().filter(|(id, held)| is_wanted(id, held));
+        let held = self.held.iter().filter(|(_, held)| is_wanted(held));
         let transaction_states = held.map(|(id, held)| list::TransactionState {
             transactional_id: id.to_string().into(),
             producer_id: held.producer_id.0,

@@ -46,11 +46,7 @@ fn transactions_are_listed_by_what_is_asked_for() {
          a list all states=Nothing
          a list all producers=1000+1002
          a list all states=Ongoing age=999
-         a list all states=Ongoing age=1000
-         a list all pattern=app-.*
-         a list all pattern=app
-         a list all pattern=(
-         a list all pattern=",
+         a list all states=Ongoing age=1000",
         &expect![[r#"
             a init app-1
               write app-1 Empty 1000/0
@@ -80,14 +76,6 @@ fn transactions_are_listed_by_what_is_asked_for() {
               a: ListTransactions (transaction_states=[(transactional_id=app-2 producer_id=1001 transaction_state=Ongoing)])
             a list all states=Ongoing age=1000
               a: ListTransactions ()
-            a list all pattern=app-.*
-              a: ListTransactions (transaction_states=[(transactional_id=app-1 producer_id=1000 transaction_state=Empty), (transactional_id=app-2 producer_id=1001 transaction_state=Ongoing)])
-            a list all pattern=app
-              a: ListTransactions ()
-            a list all pattern=(
-              a: INVALID_REGULAR_EXPRESSION
-            a list all pattern=
-              a: ListTransactions (transaction_states=[(transactional_id=app-1 producer_id=1000 transaction_state=Empty), (transactional_id=app-2 producer_id=1001 transaction_state=Ongoing), (transactional_id=other producer_id=1002 transaction_state=Ongoing)])
         "#]],
     );
 }

@@ -5,7 +5,7 @@
 //! - `init`: `timeout=`, `2pc`, `keep`; it says who it was if `again` stands there
 //! - `add`, `verify`: `topic:partition ...`, of a topic also several partitions (`1+2`) or none
 //! - `commit`, `abort`
-//! - `describe`; `list` (of all ids): `states=a+b`, `producers=1+2`, `age=`, `pattern=`
+//! - `describe`; `list` (of all ids): `states=a+b`, `producers=1+2`, `age=`
 //!
 //! Of the host: `wait MS`; `hold` keeps writes from being committed, `let` ends that, `fail` takes them back; `lag` keeps markers from being
 //! written, `mark` ends that; `restart` begins anew from what was committed; `version N` finalises `transaction.version`.
@@ -14,7 +14,6 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use coordinator::ask::{Output, Owed, Request, Response, Write};
-use coordinator::transactions::overview::pattern;
 use coordinator::transactions::state::Transaction;
 use coordinator::transactions::{Settings, Transactions, World};
 use coordinator::{Record, ask};
@@ -325,12 +324,9 @@ impl Host {
                     state_filters: all("states").map(|name| name.to_owned().into()).collect(),
                     producer_id_filters: all("producers").map(|id| id.parse().expect("a number")).collect(),
                     duration_filter: number("age", -1),
-                    transactional_id_pattern: get("pattern").map(|text| text.to_owned().into()),
+                    transactional_id_pattern: None,
                 };
-                match pattern(&request) {
-                    Ok(pattern) => self.ask(name, 2, Request::ListTransactions(request, pattern)),
-                    Err(code) => self.text += &format!("  {name}: {}\n", code.name()),
-                }
+                self.ask(name, 2, Request::ListTransactions(request));
             }
             _ => panic!("no verb: {verb}"),
         }

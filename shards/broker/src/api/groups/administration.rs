@@ -123,7 +123,8 @@ pub fn list(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::Close;
     };
     let filter = GroupFilter::new(&request.states_filter, &request.types_filter);
-    ask_all_led(cx, coordinators::TOPIC, || Request::List(filter.clone()), listed)
+    let gather = ask_all_led(cx, coordinators::TOPIC, || Request::List(filter.clone()), listed);
+    cx.wait_for(gather)
 }
 
 fn listed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {

@@ -85,7 +85,7 @@ pub fn ask_all_led(
     topic: &str,
     mut request: impl FnMut() -> Request,
     finish: Finish,
-) -> Outcome {
+) -> Box<Gather> {
     let mut gather = begin(cx, finish);
     let topic = cx.node.topic_named(topic).map(|topic| (topic.id, topic.partitions));
     for (topic, index) in topic.into_iter().flat_map(|(id, count)| (0..count).map(move |index| (id, index))) {
@@ -96,7 +96,7 @@ pub fn ask_all_led(
             ask(cx, row, key, request());
         }
     }
-    cx.wait_for(gather)
+    gather
 }
 
 /// An answer that is put together from rows of coordinators.

@@ -19,6 +19,7 @@ use crate::api::gather::Gather;
 use crate::api::groups::{Part, REPEATS_COUNT_MAX, ask_all, ask_all_led, repeats_count};
 use crate::api::{Cx, Outcome};
 use crate::coordinators::{TRANSACTION_TOPIC, refusal};
+use crate::effect::Lane;
 
 /// How much a ListTransactions may name: the coordinator of each partition gets what there is of it.
 const FILTERS_COUNT_MAX: usize = 1_000;
@@ -87,12 +88,14 @@ pub fn list(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         transactional_id_pattern: None,
     };
     let mut whole = Some(request.into_owned());
-    let request =
-        || Request::ListTransactions(whole.take().unwrap_or_else(|| known.clone()), pattern.clone());
-    ask_all_led(cx, TRANSACTION_TOPIC, request, listed)
+    let request = || Request::ListTransactions(whole.take().unwrap_or_else(|| known.clone()));
+    let mut gather = ask_all_led(cx, TRANSACTION_TOPIC, request, listed);
+    gather.pattern = pattern.map(Box::new);
+    cx.wait_for(gather)
 }
 
 fn listed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
+    let pattern = gather.pattern.take();
     let mut all = ListTransactionsResponse::default();
     for response in gather.take_responses() {
         let Response::ListTransactions(response) = response else { return Outcome::Close };
@@ -103,5 +106,10 @@ fn listed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         all.transaction_states.extend(response.transaction_states);
     }
     all.transaction_states.retain(|state| allows(cx, AclOperation::Describe, &state.transactional_id));
-    cx.answer(all)
+    let Some(pattern) = pattern else { return cx.answer(all) };
+    all.throttle_time_ms = cx.client.throttle_ms();
+    cx.answer_by_job(Lane::Long, move |_, out, version| {
+        all.transaction_states.retain(|state| pattern.matches(&state.transactional_id));
+        all.encode(out, version)
+    })
 }
