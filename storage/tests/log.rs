@@ -682,3 +682,23 @@ fn sound_batches_behind_a_hole_that_spans_two_segments_are_kept() {
     let holes: Vec<_> = loaded.holes.iter().map(|hole| (hole.from.0, hole.end.0)).collect();
     assert_eq!(holes, [(second.0 - 5, second.0), (second.0, second.0 + 5)]);
 }
+
+/// As the metadata log is opened after a loss of power.
+#[test]
+fn a_segment_that_was_never_synced_may_be_torn_between_two_batches() {
+    for is_synced in [false, true] {
+        let (disk, config, dir) = (MemDisk::default(), small(), Path::new("/data/t-0"));
+        let mut log = fresh(&disk, &config);
+        while log.segments_count() < 2 {
+            append(&mut log, &disk, 1000, &mut batch(5, 100, 1000)).unwrap();
+        }
+        if is_synced {
+            perform(&mut log, &disk).unwrap();
+        }
+        let first =
+            disk.open(&storage::names::segment_path(dir, Offset(0), ".log"), storage::OpenMode::Write);
+        first.unwrap().set_len(batch(5, 100, 1000).len() as u64).unwrap();
+        let (loaded, _) = open_log(&disk, dir, &options(&config, false, Offset(0))).unwrap();
+        assert_eq!((loaded.end, loaded.holes.len()), if is_synced { (log.end(), 1) } else { (Offset(5), 0) });
+    }
+}

@@ -429,7 +429,15 @@ fn load_segments(
             && !options.config.has_gaps
             && !segments.holes.iter().any(|hole| hole.segment == base && hole.end >= next)
         {
-            // Nothing but compaction, or a segment that was lost, leaves offsets out between two segments.
+            // A tail may be torn between two batches. A segment that was synced has left a snapshot at its end.
+            let was_synced = options.clean || end < options.recovery_point || files.snapshots.contains(&next);
+            if !was_synced && !options.holes_above_recovery_point {
+                let behind = bases[at + 1..].iter().filter_map(|&base| files.entry(base, names::LOG));
+                report.cut = Some((end, behind.map(|entry| entry.len).sum()));
+                torn = true;
+                continue;
+            }
+            // Otherwise nothing but compaction, or a segment that was lost, leaves offsets out between two segments.
             segments.holes.push(Hole {
                 from: end,
                 end: next,
