@@ -103,10 +103,21 @@ def read(number):
     c.close()
 
 
+def end_of(c, partition, patience):
+    """The node may be killed meanwhile, and librdkafka does not ask this again by itself."""
+    while True:
+        try:
+            return c.get_watermark_offsets(TopicPartition(TOPIC, partition), timeout=PATIENCE)[1]
+        except KafkaException:
+            if time.time() > patience:
+                raise
+            time.sleep(0.1)
+
+
 def drain():
     """Tells all that is committed; no transaction is open any more, so that there is nothing behind it."""
     c, patience = consumer(), time.time() + PATIENCE
-    left = {p: c.get_watermark_offsets(TopicPartition(TOPIC, p), timeout=PATIENCE)[1] for p in range(PARTITIONS)}
+    left = {p: end_of(c, p, patience) for p in range(PARTITIONS)}
     while left:
         for partition, offset in poll(c, "drained").items():
             if offset >= left.get(partition, 0):
