@@ -10,17 +10,16 @@ use std::path::Path;
 use protocol::{Map, Offset};
 
 use super::dir;
-use super::perform::is_full;
 use crate::file::{Disk, OpenMode, read_full};
 use crate::names::{self, DirKind};
 
 const PIECE_BYTES: u64 = 1 << 20;
 const EIO: i32 = 5;
 
-/// For the error of a sync of records. Want of room would be waited out, and the next try would succeed without them.
+/// For the error of a sync of records. Want of room or memory would be waited out, and the next try would succeed without them.
 #[must_use]
 pub fn never_retried(error: io::Error) -> io::Error {
-    if is_full(&error) { io::Error::from_raw_os_error(EIO) } else { error }
+    if dir::is_failure(&error) { error } else { io::Error::from_raw_os_error(EIO) }
 }
 
 /// Writes every segment of a log dir again that recovery will read. Their sidecars are made anew there in any case.
@@ -64,4 +63,16 @@ pub fn write_again(disk: &dyn Disk, path: &Path, range: Range<u64>) -> io::Resul
         file.write_at(&piece[..len], position)?;
     }
     file.sync_all().map_err(never_retried)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_error_of_a_sync_fails_the_log_dir() {
+        for errno in 1..=133 {
+            assert!(dir::is_failure(&never_retried(io::Error::from_raw_os_error(errno))), "{errno}");
+        }
+    }
 }
