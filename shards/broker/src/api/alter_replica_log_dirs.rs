@@ -43,6 +43,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let is_allowed = cx.client.allows_cluster(cx.node, AclOperation::Alter);
     let mut gather = cx.waiting.gather(cx.head, finish);
     let mut preferred = Vec::new();
+    // Clients name them as DescribeLogDirs does, to the letter.
+    let dirs: Vec<String> = cx.node.identity.dirs.iter().map(|dir| log_dir_name(&dir.path)).collect();
     for (name, partitions) in wanted {
         gather.topic(name, Uuid::ZERO);
         let entry = cx.node.topic_named(name).map(|entry| (entry.id, entry.partitions));
@@ -51,7 +53,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             let row = gather.row(partition);
             let known = entry.filter(|(_, count)| (0..*count).contains(&partition));
             let place = match is_allowed {
-                true => check(cx.node, name, partition, dir),
+                true => check(cx.node, &dirs, name, partition, dir),
                 false => Err(ErrorCode::ClusterAuthorizationFailed),
             };
             let state =
@@ -87,16 +89,12 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 }
 
 /// The log dir of that path, if a partition may be moved there.
-fn check(node: &Node, topic: &str, partition: i32, path: &str) -> Result<u16, ErrorCode> {
+fn check(node: &Node, dirs: &[String], topic: &str, partition: i32, path: &str) -> Result<u16, ErrorCode> {
     let name = || DirName::marked(topic, PartitionIndex(partition), 0, DirKind::Future);
     if topic.len() > 255 || name().len() > 255 {
         return Err(ErrorCode::InvalidTopicException);
     }
-    // Clients name it as DescribeLogDirs does, to the letter.
-    let place = (0..)
-        .zip(&node.identity.dirs)
-        .find(|(_, dir)| log_dir_name(&dir.path) == path)
-        .map(|(place, _)| place);
+    let place = (0..).zip(dirs).find(|(_, dir)| *dir == path).map(|(place, _)| place);
     match place {
         None => Err(ErrorCode::LogDirNotFound),
         Some(place) if node.dirs.is_failed(place) => Err(ErrorCode::KafkaStorageError),

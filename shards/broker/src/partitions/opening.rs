@@ -141,11 +141,10 @@ impl Partitions {
             let path = log_dir.path.join(DirName::current(&topic.name, key.partition));
             let is_own = found.is_some_and(|copy| copy.topic == Some(key.topic));
             let is_sound = is_clean && is_own && !is_suspect;
+            let may_be_torn = is_told_of && known.is_none() && self.may_be_torn(node, key, &rules);
             // Without a checkpoint nothing says how much was acknowledged.
-            let torn_from = log_dir
-                .high_watermark(&topic.name, key.partition)
-                .map(|hw| hw.max(rules.recovery_point))
-                .filter(|_| is_told_of && known.is_none() && self.may_be_torn(node, key, &rules));
+            let hw = may_be_torn.then(|| log_dir.high_watermark(&topic.name, key.partition)).flatten();
+            let torn_from = hw.map(|hw| hw.max(rules.recovery_point));
             let directory = match is_sound {
                 true => Directory::Own,
                 false => Directory::Unknown(Unknown {

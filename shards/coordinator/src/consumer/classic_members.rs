@@ -318,17 +318,17 @@ pub fn leave(
     for member in request.members {
         let found = match member.group_instance_id.as_deref() {
             Some(instance) if !member.member_id.is_empty() => {
-                check_instance(group, instance, &member.member_id).map(|()| member.member_id.to_string())
+                check_instance(group, instance, &member.member_id)
+                    .map(|()| member.member_id.to_string())
+                    .map_err(|refusal| refusal.error)
             }
-            Some(instance) => group
-                .static_member(instance)
-                .map(str::to_owned)
-                .ok_or_else(|| Refusal::unknown_member("", instance)),
+            Some(instance) => {
+                group.static_member(instance).map(str::to_owned).ok_or(ErrorCode::UnknownMemberId)
+            }
             None if group.member(&member.member_id).is_some() => Ok(member.member_id.to_string()),
-            // Only the code is told, and the name of the group may be long.
-            None => Err(Refusal::unknown_member("", &member.member_id)),
+            None => Err(ErrorCode::UnknownMemberId),
         };
-        let error = found.as_ref().err().map_or(ErrorCode::None, |refusal| refusal.error);
+        let error = found.as_ref().err().copied().unwrap_or(ErrorCode::None);
         gone.extend(found);
         answers.push(MemberResponse {
             member_id: member.member_id,
