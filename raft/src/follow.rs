@@ -32,7 +32,14 @@ impl Raft {
         }
         let deadline = if self.may_stand() { deadline } else { Mono::NEVER };
         if now.mono >= deadline {
-            self.become_prospective(now, fx);
+            let turn = self.turn_to_stand(now);
+            match &mut self.role {
+                // The others have last heard the leader at the same moment.
+                Role::Follower(follower) if follower.has_fetched => {
+                    (follower.has_fetched, follower.deadline) = (false, turn)
+                }
+                _ => self.become_prospective(now, fx),
+            }
             return now.mono;
         }
         if now.mono >= update_at {
@@ -54,14 +61,20 @@ impl Raft {
     /// That peer does not listen, or says that it does not lead. If it has led until now, the voters stand for election one
     /// after the other. A follower that is wrong about it does no harm: the others refuse it their pre-votes.
     pub(crate) fn maybe_give_leader_up(&mut self, now: Now, peer: BrokerId) {
-        let me = self.config.node_id;
-        let before = self.other_voters().into_iter().filter(|id| *id != peer && *id < me).count() as i64;
+        let turn = self.turn_to_stand(now);
         if let Role::Follower(follower) = &mut self.role
             && self.election.leader == Some(peer)
         {
             follower.has_fetched = false;
-            follower.deadline = follower.deadline.min(now.mono.after_ms((before + 1) * SUCCESSION_STEP_MS));
+            follower.deadline = follower.deadline.min(turn);
         }
+    }
+
+    /// When this voter stands for election if all give the leader up now.
+    fn turn_to_stand(&self, now: Now) -> Mono {
+        let is_before = |id: &BrokerId| Some(*id) != self.election.leader && *id < self.config.node_id;
+        let before = self.other_voters().into_iter().filter(is_before).count() as i64;
+        now.mono.after_ms((before + 1) * SUCCESSION_STEP_MS)
     }
 
     /// Where the leader listens, if one is known.

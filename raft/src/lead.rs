@@ -388,13 +388,14 @@ impl Raft {
         let only = self.voters().is_only(self.me());
         let begin_every_ms = self.config.fetch_timeout_ms / 2;
         let Role::Leader(leader) = &mut self.role else { return Mono::NEVER };
-        let deserted = leader.voters.len() > 1 && now.mono >= leader.check_quorum_at;
+        // One that has removed itself needs the last voter too.
+        let deserted = !only && now.mono >= leader.check_quorum_at;
         if deserted || (self.is_stopping() && !only) {
             self.resign(now, fx);
             return now.mono;
         }
         let Role::Leader(leader) = &mut self.role else { return Mono::NEVER };
-        let mut wake = if leader.voters.len() > 1 { leader.check_quorum_at } else { Mono::NEVER };
+        let mut wake = if only { Mono::NEVER } else { leader.check_quorum_at };
         let late = leader.parked.extract_if(.., |parked| now.mono >= parked.deadline).collect::<Vec<_>>();
         wake = leader.parked.iter().map(|parked| parked.deadline).fold(wake, Mono::min);
         let tell = now.mono >= leader.begin_epoch_at;

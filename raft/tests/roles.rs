@@ -692,3 +692,40 @@ fn a_single_voter_stops_at_once_and_a_leader_hands_over() {
         "#]],
     );
 }
+
+#[test]
+fn followers_of_a_silent_leader_stand_one_after_the_other() {
+    check(
+        "start voters=3 me=3 log=1:3
+         begin from=2 epoch=2
+         sync
+         fetched from=2 epoch=2 hw=2
+         tick 2000
+         tick 75
+         vote from=1 epoch=2 last=1:3 pre
+         tick 75",
+        &expect![[r#"
+            > start voters=3 me=3 log=1:3
+              write quorum-state: epoch 1 leader none voted none
+              leader of epoch 1: none
+              sync
+            > begin from=2 epoch=2
+              write quorum-state: epoch 2 leader 2 voted none
+              reply 1 epoch 2 leader 2
+              leader of epoch 2: 2
+            > sync
+              send 2 fetch epoch 2 at 1:3 hw -1
+            > fetched from=2 epoch=2 hw=2
+              committed to 2
+              send 2 fetch epoch 2 at 1:3 hw 2
+            > tick 2000
+            > tick 75
+              send 1 fetch epoch 2 at 1:3 hw 2
+            > vote from=1 epoch=2 last=1:3 pre
+              reply 2 granted epoch 2 leader 2
+            > tick 75
+              send 1 pre-vote epoch 2 last 1:3
+              send 2 pre-vote epoch 2 last 1:3
+        "#]],
+    );
+}

@@ -293,3 +293,48 @@ fn voters_whose_leader_does_not_listen_stand_one_after_the_other() {
         "#]],
     );
 }
+
+#[test]
+fn a_leader_that_has_removed_itself_resigns_when_the_last_voter_is_silent() {
+    check(
+        "start voters=1 me=1 dynamic
+         sync
+         fetch from=2 epoch=1 at=1:3
+         add voter=2
+         versions from=2 min=0 max=1
+         sync
+         fetch from=2 epoch=1 at=1:4
+         remove voter=1
+         tick 3000",
+        &expect![[r#"
+            > start voters=1 me=1 dynamic
+              write quorum-state: epoch 1 leader 1 voted none
+              append at 0: epoch 1 to 3, LeaderChange by [1], KraftVersion(1), Voters [1]
+              leader of epoch 1: none
+              sync
+            > sync
+              committed to 3
+              leader of epoch 1: 1
+            > fetch from=2 epoch=1 at=1:3
+              reply 1 epoch 1 leader 1 hw 3
+            > add voter=2
+              send 2 ApiVersions
+            > versions from=2 min=0 max=1
+              append at 3: epoch 1 to 4, Voters [1, 2]
+              sync
+            > sync
+            > fetch from=2 epoch=1 at=1:4
+              committed to 4
+              reply 2 error 0 -
+              reply 3 epoch 1 leader 1 hw 4
+            > remove voter=1
+              append at 4: epoch 1 to 5, Voters [2]
+              sync
+            > tick 3000
+              send 2 begin epoch 1
+              reply 4 error 7 -
+              send 2 end epoch 1 successors [2]
+              leader of epoch 1: none
+        "#]],
+    );
+}
