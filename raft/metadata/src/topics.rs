@@ -159,6 +159,10 @@ impl Partition {
         let directories = match &change.directories {
             Some(directories) if directories.is_empty() => vec![directory::MIGRATING; replicas.len()],
             Some(directories) => directories.clone(),
+            // Below the level that knows log dirs a reassignment names none.
+            None if self.directories.iter().all(|dir| *dir == directory::MIGRATING) => {
+                vec![directory::MIGRATING; replicas.len()]
+            }
             None => self.directories.clone(),
         };
         Self {

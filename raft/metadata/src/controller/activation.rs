@@ -47,6 +47,7 @@ impl Controller {
             buckets: BTreeMap::new(),
             deleted: super::undelete::Deleted::default(),
             moved_at: now.mono,
+            extended_at: now.mono,
             idle_at: timer((settings.idle_interval_ms > 0).then_some(settings.idle_interval_ms)),
             balance_at: timer(settings.imbalance_check_ms),
             unclean_at: timer(Some(settings.unclean_check_ms)),

@@ -45,9 +45,9 @@ impl Session {
         self.shutdown_offset.is_some()
     }
 
-    /// As if the broker had been heard now.
-    pub(super) fn extend(&mut self, now: Mono) {
-        self.last_contact = self.last_contact.max(now);
+    /// The time from `since` until now does not count as silence.
+    pub(super) fn extend(&mut self, since: Mono, now: Mono) {
+        self.last_contact = self.last_contact.after(now.since(since)).min(now);
     }
 }
 
@@ -164,7 +164,8 @@ impl Turn<'_> {
             }
             _ => {
                 let clean =
-                    existing.as_ref().is_some_and(|b| b.epoch == Offset(request.previous_broker_epoch));
+                    existing.as_ref().is_some_and(|b| b.epoch == Offset(request.previous_broker_epoch))
+                        && !self.lacks_a_log_dir(id, &request.log_dirs);
                 records = self.new_incarnation(id, clean || bugs::is_back("KAFKA-15586"));
                 self.active.sessions.remove(&id);
             }
@@ -174,6 +175,15 @@ impl Turn<'_> {
         let response = BrokerRegistrationResponse { broker_epoch: broker.epoch.0, ..Default::default() };
         records.push(Record::RegisterBroker(Arc::new(broker)));
         Ok(Outcome { records, response: Response::BrokerRegistration(response) })
+    }
+
+    /// Whether a replica that may be elected lay in a log dir that its broker comes without. It will begin anew, and empty.
+    fn lacks_a_log_dir(&self, id: BrokerId, dirs: &[Uuid]) -> bool {
+        let eligible =
+            self.state().partitions().filter(|(_, _, p)| p.isr.contains(&id) || p.elr.contains(&id));
+        eligible
+            .filter_map(|(_, _, p)| p.directory_of(id))
+            .any(|dir| !directory::is_reserved(dir) && !dirs.contains(&dir))
     }
 
     fn check_log_dirs(&self, id: BrokerId, dirs: &[Uuid]) -> Result<(), Refusal> {
@@ -333,9 +343,11 @@ impl Turn<'_> {
                 (ControlledShutdown, next)
             }
             None if broker.fenced => {
+                // That is written first, or it would be elected for what lies there.
+                let loses_a_dir = broker.log_dirs.iter().any(|dir| request.offline_log_dirs.contains(dir));
                 let next = match (request.want_shut_down, request.want_fence) {
                     (true, _) => ShutdownNow,
-                    (false, false) if caught_up => Unfenced,
+                    (false, false) if caught_up && !loses_a_dir => Unfenced,
                     (false, _) => Fenced,
                 };
                 (Fenced, next)

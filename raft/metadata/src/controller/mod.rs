@@ -174,7 +174,7 @@ pub enum Event<'a> {
         /// Its epoch.
         epoch: Offset,
     },
-    /// The node that led the quorum before was last heard then. Its broker's session counts from there, but has half its time at least.
+    /// The node that led the quorum before was last heard then. Its broker's session counts from there, but has a quarter of its time at least.
     LastHeard {
         /// The node.
         id: BrokerId,
@@ -246,6 +246,8 @@ struct Active {
     deleted: undelete::Deleted,
     /// When something was last committed, or began to wait for that.
     moved_at: Mono,
+    /// Up to then, sessions were extended for a log that stood still.
+    extended_at: Mono,
     idle_at: Mono,
     balance_at: Mono,
     unclean_at: Mono,
@@ -356,7 +358,7 @@ impl Controller {
                             .is_some_and(|b| b.epoch.0 == beat.broker_epoch)
                         && let Some(session) = active.sessions.get_mut(&BrokerId(beat.broker_id))
                     {
-                        session.extend(now.mono);
+                        session.extend(Mono(0), now.mono);
                     }
                     self.backlog_refusals += 1;
                     let why = "The metadata log takes no changes at the moment.";
@@ -408,8 +410,8 @@ impl Controller {
             }
             Event::LastHeard { id, at } => {
                 if let Some(session) = self.active.as_mut().and_then(|active| active.sessions.get_mut(&id)) {
-                    let half = Mono(0).after_ms(self.settings.session_timeout_ms / 2);
-                    *session = Session::at(at.max(Mono(now.mono.0.saturating_sub(half.0))));
+                    let spent_max = Mono(0).after_ms(self.settings.session_timeout_ms / 4 * 3);
+                    *session = Session::at(at.max(Mono(now.mono.0.saturating_sub(spent_max.0))));
                 }
             }
             Event::Tick => self.tick(now, effects),
@@ -536,7 +538,8 @@ impl Active {
     /// one behind it: that silence is not the broker's.
     fn maybe_extend_sessions(&mut self, now: Mono) {
         if !self.waiting.is_empty() && now >= self.moved_at.after_ms(STALL_MS) {
-            self.sessions.values_mut().for_each(|session| session.extend(now));
+            let since = std::mem::replace(&mut self.extended_at, now).max(self.moved_at);
+            self.sessions.values_mut().for_each(|session| session.extend(since, now));
         }
     }
 

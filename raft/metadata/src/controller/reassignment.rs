@@ -19,6 +19,7 @@ use protocol::client::list_partition_reassignments::{
     OngoingTopicReassignment,
 };
 use protocol::{BrokerId, ErrorCode, PartitionIndex};
+use std::collections::BTreeSet;
 
 impl Turn<'_> {
     pub(super) fn alter_reassignments(
@@ -31,6 +32,7 @@ impl Turn<'_> {
         }
         check_timeout(request.timeout_ms)?;
         let mut records = Vec::new();
+        let mut changed = BTreeSet::new();
         let mut responses = Vec::with_capacity(request.topics.len());
         let mut texts = Texts::default();
         let mut row = |index: i32, refusal: Option<&Refusal>| ReassignablePartitionResponse {
@@ -48,8 +50,13 @@ impl Turn<'_> {
                         let may_resize = request.allow_replication_factor_change;
                         let index = PartitionIndex(p.partition_index);
                         let outcome = self.reassign(topic, &rules, index, wanted.as_deref(), may_resize);
-                        let refusal = outcome.map(|change| {
+                        let refusal = outcome.and_then(|change| {
+                            // Two changes of the same state need not fit together.
+                            if change.is_some() && !changed.insert((topic.id, index)) {
+                                return Err(Refusal::new(ErrorCode::InvalidRequest, "Duplicate partition."));
+                            }
                             records.extend(change.map(|c| Record::PartitionChange(Box::new(c))));
+                            Ok(())
                         });
                         row(index.0, refusal.err().as_ref())
                     };

@@ -481,7 +481,7 @@ fn what_waits_to_be_committed_has_a_bound() {
 }
 
 impl Script {
-    fn broker(&self, id: i32) -> &crate::cluster::Broker {
+    pub(super) fn broker(&self, id: i32) -> &crate::cluster::Broker {
         self.controller.state().and_then(|state| state.brokers.get(&BrokerId(id))).expect("it is registered")
     }
 }
@@ -507,11 +507,11 @@ fn only_the_run_that_is_gone_is_fenced_and_the_next_one_registers_at_once() {
 }
 
 #[test]
-fn the_former_controllers_broker_has_what_is_left_of_its_session_and_at_least_half() {
+fn the_former_controllers_broker_has_what_is_left_of_its_session_and_at_least_a_quarter() {
     let mut s = Script::with_brokers(2);
     s.wait(8_000).beat(1, |_| {}).beat(2, |_| {}).committed();
     s.event(Event::LastHeard { id: BrokerId(2), at: protocol::Mono(0) });
-    assert!(!s.wait(4_000).broker(2).fenced);
+    assert!(!s.wait(2_000).broker(2).fenced);
     s.wait(1_000);
     assert_eq!((s.broker(1).fenced, s.broker(2).fenced), (false, true));
 }

@@ -43,6 +43,7 @@ use std::fmt::Write as _;
 mod administration;
 mod lifecycle;
 mod mutations;
+mod outages;
 mod parity;
 mod random;
 
@@ -158,6 +159,10 @@ impl Script {
     }
 
     fn register(&mut self, id: i32, incarnation: u8, previous_epoch: i64) -> &mut Self {
+        self.register_with(id, incarnation, previous_epoch, &[100 + id as u8])
+    }
+
+    fn register_with(&mut self, id: i32, incarnation: u8, previous_epoch: i64, dirs: &[u8]) -> &mut Self {
         let features = [
             ("metadata.version", 7, 33),
             ("eligible.leader.replicas.version", 0, 1),
@@ -180,7 +185,7 @@ impl Script {
                     max_supported_version: *max,
                 })
                 .collect(),
-            log_dirs: vec![Uuid([100 + id as u8; 16])],
+            log_dirs: dirs.iter().map(|dir| Uuid([*dir; 16])).collect(),
             previous_broker_epoch: previous_epoch,
             ..Default::default()
         };

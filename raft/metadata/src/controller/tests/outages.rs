@@ -1,0 +1,72 @@
+//! Who may lead when brokers come back with other log dirs, and records that Kafka has to be able to replay.
+
+use super::administration::changes;
+use super::*;
+use crate::topics::{Partition, directory};
+
+/// A partition on two brokers, both of which have to be in sync.
+fn pair() -> Script {
+    let mut s = Script::with_brokers(2);
+    let replicas = CreatableReplicaAssignment { partition_index: 0, broker_ids: vec![1, 2] };
+    s.create(&[CreatableTopic { assignments: vec![replicas], ..topic("t", -1, -1) }]);
+    s.alter(vec![changes(2, "t", &[("min.insync.replicas", 0, Some("2"))])]).committed();
+    s
+}
+
+/// Both have stopped cleanly, and broker 1 registers with these log dirs; the partition lay in 101.
+fn back_with(dirs: &[u8]) -> Script {
+    let mut s = pair();
+    for id in [1, 2] {
+        s.beat(id, |r| (r.want_fence, r.want_shut_down) = (true, true));
+    }
+    let epoch = s.broker(1).epoch.0;
+    s.register_with(1, 9, epoch, dirs).committed();
+    s
+}
+
+fn partition(s: &Script) -> &Partition {
+    s.controller.state().unwrap().partitions().next().unwrap().2
+}
+
+#[test]
+fn a_clean_stop_counts_for_nothing_once_the_log_dir_is_left_out() {
+    assert_eq!(partition(&back_with(&[101, 50])).elr, [BrokerId(1), BrokerId(2)]);
+    assert_eq!(partition(&back_with(&[50])).elr, [BrokerId(2)]);
+}
+
+#[test]
+fn nobody_is_elected_by_the_heartbeat_that_tells_of_its_failed_log_dir() {
+    let mut s = back_with(&[101, 50]);
+    for _ in 0..2 {
+        s.beat(1, |r| r.offline_log_dirs = vec![Uuid([101; 16])]);
+    }
+    assert_eq!((s.broker(1).fenced, partition(&s).leader), (false, BrokerId::NONE));
+}
+
+#[test]
+fn stalls_of_the_log_extend_a_session_by_their_length_and_no_more() {
+    let mut s = pair();
+    for _ in 0..3 {
+        assert!(!s.broker(2).fenced);
+        s.wait(4_000).beat(1, |_| {}).wait(1_500).committed();
+    }
+    assert!(s.broker(2).fenced);
+}
+
+#[test]
+fn a_partition_is_reassigned_once_in_a_request() {
+    let mut s = pair();
+    let to = |replicas| ReassignablePartition { partition_index: 0, replicas: Some(replicas) };
+    let topics = vec![ReassignableTopic { name: "t".into(), partitions: vec![to(vec![1]), to(vec![2, 1])] }];
+    let request = AlterPartitionReassignmentsRequest { topics, ..Default::default() };
+    s.request(0, Request::AlterPartitionReassignments(&request));
+    assert_eq!(partition(&s).replicas, [BrokerId(1)]);
+}
+
+#[test]
+fn a_partition_from_before_log_dirs_keeps_one_for_each_replica() {
+    let old = Partition { directories: vec![directory::MIGRATING; 2], ..partition(&pair()).clone() };
+    let replicas = Some([1, 2, 3].map(BrokerId).to_vec());
+    let change = PartitionChange { replicas, ..PartitionChange::of(Uuid::ZERO, protocol::PartitionIndex(0)) };
+    assert_eq!(old.merge(&change).directories, [directory::MIGRATING; 3]);
+}
