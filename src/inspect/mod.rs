@@ -92,6 +92,7 @@ impl Look {
             recovery_point: Offset::ZERO,
             log_start: of(&found.log_starts, &partition.name),
             holes_above_recovery_point: true,
+            is_replicated: false,
         };
         // Kafka leaves the indexes of these at full size.
         let is_padded =

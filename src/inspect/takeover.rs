@@ -221,6 +221,7 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
             recovery_point: of(&found.recovery_points, name).unwrap_or(Offset::ZERO),
             log_start: of(&found.log_starts, name),
             holes_above_recovery_point: true,
+            is_replicated: false,
         };
         let disk = Overlay::default();
         match open_log(&disk, &partition.path, &rules) {

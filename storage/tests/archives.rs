@@ -35,6 +35,7 @@ fn open(
         recovery_point,
         log_start: None,
         holes_above_recovery_point: false,
+        is_replicated: false,
     };
     let dir = Path::new("/data").join(partition);
     let (loaded, report) = open_log(disk, &dir, &options).unwrap();
@@ -435,6 +436,7 @@ fn damage_without_the_clean_marker_is_cut_at_the_tail_and_kept_as_a_hole_inside(
             recovery_point: Offset(0),
             log_start: None,
             holes_above_recovery_point: true,
+            is_replicated: false,
         };
         let (loaded, _) = open_log(&disk, &Path::new("/data").join(partition), &options).unwrap();
         let mut log = log_of(loaded, &config);

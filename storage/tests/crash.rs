@@ -90,6 +90,7 @@ impl World {
             recovery_point,
             log_start: Some(start),
             holes_above_recovery_point: true,
+            is_replicated: false,
         };
         let (loaded, _) = open_log(disk, Path::new(DIR), &options).unwrap();
         log_of(loaded, config)
@@ -298,6 +299,7 @@ impl World {
                 recovery_point: self.recovery_point,
                 log_start: Some(self.log_start),
                 holes_above_recovery_point: true,
+                is_replicated: false,
             };
             let _ = open_log(&self.disk, Path::new(DIR), &options);
             self.disk.kill();

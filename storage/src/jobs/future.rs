@@ -293,11 +293,15 @@ impl FutureReplica {
         Ok(())
     }
 
-    /// Producer snapshots, which are named by the offset that they are of, and say the same until the log is truncated.
+    /// Producer snapshots, which are named by the offset that they are of, and say the same until the log is truncated. So do marks of holes.
     fn copy_snapshots(&mut self, disk: &dyn Disk, from: &Path) -> Result<(), CopyError> {
         let snapshots = |dir: &Path| -> io::Result<BTreeMap<String, u64>> {
             let entries = disk.list(dir)?.into_iter();
-            let snapshots = entries.filter(|entry| names::offset_of(&entry.name, names::SNAPSHOT).is_some());
+            let snapshots = entries.filter(|entry| {
+                [names::SNAPSHOT, names::HOLE]
+                    .iter()
+                    .any(|suffix| names::offset_of(&entry.name, suffix).is_some())
+            });
             Ok(snapshots.map(|entry| (entry.name, entry.len)).collect())
         };
         let (wanted, have) = (snapshots(from).map_err(of_source)?, snapshots(&self.dir)?);

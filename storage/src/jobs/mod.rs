@@ -9,6 +9,7 @@ pub mod clean;
 pub mod dir;
 pub mod disk;
 pub mod future;
+pub mod hole_marks;
 pub mod log_start;
 pub mod make;
 pub mod open;

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use protocol::{Map, Offset, ProducerId, Timestamp};
 
 use super::perform::{ignore_missing, write_snapshot_if_room};
-use super::{check, recover, replay};
+use super::{check, hole_marks, recover, replay};
 use crate::batch::Header;
 use crate::config::LogConfig;
 use crate::epochs::Epochs;
@@ -44,6 +44,8 @@ pub struct OpenRules {
     /// Whether sound batches behind damage above the recovery point may have been acknowledged. Then they are kept, and the
     /// damage is a hole. Otherwise it is the torn tail of what nobody was promised.
     pub holes_above_recovery_point: bool,
+    /// Other replicas can fill a hole, so it is remembered until they have.
+    pub is_replicated: bool,
 }
 
 /// What was found and done, for the log line.
@@ -238,6 +240,7 @@ fn open(
     }
     let segments = load_segments(disk, &mut files, options, effort, epochs.as_mut(), &mut report)?;
     let Some(mut segments) = segments else { return Ok(None) };
+    hole_marks::retain(disk, &files, options, &segments.holes)?;
     let mut end = segments.loaded.last().map_or(Offset::ZERO, |segment| segment.end);
 
     let first = segments.loaded.first().map_or(Offset::ZERO, |segment| segment.segment.base);
@@ -267,11 +270,16 @@ fn open(
     log_start = log_start.min(end);
 
     let (mut epochs, mut epochs_written) = match epochs {
-        Some(epochs) => (epochs, true),
+        Some(mut epochs) => {
+            if options.is_replicated && !options.clean {
+                restore_first_epochs(disk, &segments, dir, log_start, &mut epochs)?;
+            }
+            (epochs, true)
+        }
         None if effort == Effort::Look && end > log_start => return Ok(None),
         None => {
             report.epochs_rebuilt = end > log_start;
-            (walk_epochs(disk, &segments, dir)?, false)
+            (walk_epochs(disk, &segments, dir, end)?, false)
         }
     };
     // The line of an epoch that begins at the end, without records, is dropped by every opening, Kafka's too. To take it out of
@@ -380,6 +388,7 @@ fn load_segments(
     let bases = files.bases.clone();
     // The segment that holds the recovery point, and all behind it.
     let unsafe_from = bases.partition_point(|&base| base <= options.recovery_point).saturating_sub(1);
+    let marks = hole_marks::read(files);
     let mut torn = false;
     for (at, &base) in bases.iter().enumerate() {
         if torn {
@@ -388,7 +397,8 @@ fn load_segments(
             continue;
         }
         let next_base = bases.get(at + 1).copied();
-        let recover_it = !options.clean && at >= unsafe_from;
+        let is_marked = marks.range(base..next_base.unwrap_or(Offset(i64::MAX))).next().is_some();
+        let recover_it = is_marked || (!options.clean && at >= unsafe_from);
         let checked = if recover_it {
             None
         } else {
@@ -426,12 +436,19 @@ fn load_segments(
         if let Some(next) = next_base
             && !torn
             && end < next
-            && !options.config.has_gaps
             && !segments.holes.iter().any(|hole| hole.segment == base && hole.end >= next)
         {
             // A tail may be torn between two batches. A segment that was synced has left a snapshot at its end.
             let was_synced = options.clean || end < options.recovery_point || files.snapshots.contains(&next);
-            if !was_synced && !options.holes_above_recovery_point {
+            if options.config.has_gaps {
+                // The cleaner works on what was synced. Where nobody could fill it, any gap is taken for the cleaner's.
+                // A crash in the middle of a replacement takes snapshots, but never the newest.
+                let is_cleaners =
+                    !options.is_replicated || was_synced || files.snapshots.last() > Some(&next);
+                if is_cleaners && !marks.contains(&end) {
+                    continue;
+                }
+            } else if !was_synced && !options.holes_above_recovery_point {
                 let behind = bases[at + 1..].iter().filter_map(|&base| files.entry(base, names::LOG));
                 report.cut = Some((end, behind.map(|entry| entry.len).sum()));
                 torn = true;
@@ -460,6 +477,9 @@ fn load_segments(
         let from = before.end;
         segments.holes.retain(|hole| hole.from != from);
         segments.loaded.pop();
+    }
+    for gap in segments.holes.iter().filter(|hole| hole.position == hole.position_end) {
+        hole_marks::maybe_add(disk, files, options, gap)?;
     }
     files.bases.retain(|base| segments.loaded.iter().any(|opened| opened.segment.base == *base));
     Ok(Some(segments))
@@ -614,10 +634,29 @@ fn read_epochs(disk: &dyn Disk, files: &Files) -> io::Result<Option<Epochs>> {
     }
 }
 
-/// Leader epochs as the batches show them.
-fn walk_epochs(disk: &dyn Disk, segments: &Segments, dir: &Path) -> io::Result<Epochs> {
+/// The epochs' file may have been cut to a log start that its checkpoint never got. A leader would take the records in between for those
+/// of any older epoch, and let a follower keep others there.
+fn restore_first_epochs(
+    disk: &dyn Disk,
+    segments: &Segments,
+    dir: &Path,
+    log_start: Offset,
+    epochs: &mut Epochs,
+) -> io::Result<()> {
+    let Some(first) = epochs.entries().first().filter(|first| first.start > log_start) else { return Ok(()) };
+    let mut restored = walk_epochs(disk, segments, dir, first.start)?;
+    restored.truncate_from_end(first.start);
+    for entry in epochs.entries() {
+        restored.assign(entry.epoch, entry.start);
+    }
+    *epochs = restored;
+    Ok(())
+}
+
+/// Leader epochs as the batches show them, of the segments that begin before `end`.
+fn walk_epochs(disk: &dyn Disk, segments: &Segments, dir: &Path, end: Offset) -> io::Result<Epochs> {
     let mut epochs = Epochs::default();
-    for opened in &segments.loaded {
+    for opened in segments.loaded.iter().take_while(|opened| opened.segment.base < end) {
         recover::walk_headers(disk, dir, &opened.segment, &segments.holes, |_, header: &Header, _| {
             if header.magic == 2 && epochs.latest().is_none_or(|latest| latest.epoch < header.epoch) {
                 epochs.assign(header.epoch, header.base);

@@ -12,6 +12,7 @@ use std::path::Path;
 
 use protocol::Offset;
 
+use super::hole_marks;
 use super::open::{Files, OpenRules, Opened};
 use super::perform::{ignore_missing, is_full};
 use super::unsynced::never_retried;
@@ -148,6 +149,8 @@ pub(super) fn segment(
         torn = true;
         break;
     }
+    // Before new indexes hide them from the next look.
+    holes.iter().try_for_each(|hole| hole_marks::maybe_add(disk, files, options, hole))?;
     let cut_bytes = len - valid;
     // Also gives back space that was kept beyond the end.
     file.set_len(valid)?;

@@ -41,6 +41,7 @@ pub fn options(config: &LogConfig, clean: bool, recovery_point: Offset) -> open:
         recovery_point,
         log_start: None,
         holes_above_recovery_point: false,
+        is_replicated: false,
     }
 }
 

@@ -48,7 +48,7 @@ use bytes::{Bytes, BytesMut};
 use metadata::config::topic::TopicConfig;
 use protocol::client::add_partitions_to_txn::AddPartitionsToTxnTransaction;
 use protocol::{ErrorCode, Map, Mono, Now, Offset, Rng};
-use storage::jobs::perform;
+use storage::jobs::{hole_marks, perform};
 use storage::log::Hole;
 use storage::lookup::{Outcome, ReadWanted};
 use storage::names::DirName;
@@ -376,8 +376,15 @@ impl Partitions {
             }
             Step::Survey(stopped, survey) => {
                 let token = self.begin(node, key, Operation::Survey(asker, stopped, survey.segment));
+                let replicated =
+                    self.get(key).filter(|it| it.replica_count > 1).map(|it| it.log.dir().to_owned());
                 effects.job(Lane::File, move |disk| {
-                    Done::Surveyed(token, io_result(perform::survey(disk, &survey)))
+                    let found = perform::survey(disk, &survey);
+                    let marked = match (&found, &replicated) {
+                        (Ok(Some(hole)), Some(dir)) => hole_marks::add(disk, dir, hole),
+                        _ => Ok(()),
+                    };
+                    Done::Surveyed(token, io_result(marked.and(found)))
                 });
             }
         }

@@ -132,6 +132,10 @@ impl Partitions {
                 log_start: log_dir.log_start(&topic.name, key.partition).filter(|_| is_told_of),
                 // Records are acknowledged before they are synced, and one write follows the other.
                 holes_above_recovery_point: true,
+                is_replicated: node
+                    .image
+                    .partition(key.topic, key.partition)
+                    .is_some_and(|it| it.replicas.len() > 1),
             };
             if let Some(known) = known {
                 (rules.log_start, rules.recovery_point) =
@@ -141,7 +145,7 @@ impl Partitions {
             let path = log_dir.path.join(DirName::current(&topic.name, key.partition));
             let is_own = found.is_some_and(|copy| copy.topic == Some(key.topic));
             let is_sound = is_clean && is_own && !is_suspect;
-            let may_be_torn = is_told_of && known.is_none() && self.may_be_torn(node, key, &rules);
+            let may_be_torn = is_told_of && known.is_none() && self.may_be_torn(&rules);
             // Without a checkpoint nothing says how much was acknowledged.
             let hw = may_be_torn.then(|| log_dir.high_watermark(&topic.name, key.partition)).flatten();
             let torn_from = hw.map(|hw| hw.max(rules.recovery_point));
@@ -172,12 +176,10 @@ impl Partitions {
     /// who sends the torn batch again.
     ///
     /// A start that is cut short forgets the loss of power. So only a log that has no other replica asks for that proof.
-    fn may_be_torn(&self, node: &Node, key: PartitionKey, rules: &OpenRules) -> bool {
-        let has_others =
-            || node.image.partition(key.topic, key.partition).is_some_and(|it| it.replicas.len() > 1);
+    fn may_be_torn(&self, rules: &OpenRules) -> bool {
         !rules.clean
             && rules.config.flush_messages == 1
-            && (self.identity.metadata_restarted.is_some() || has_others())
+            && (self.identity.metadata_restarted.is_some() || rules.is_replicated)
     }
 
     /// The copy that was to take the place of a partition's log, where that has lost its name and the copy has not got it yet. The

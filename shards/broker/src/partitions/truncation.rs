@@ -106,6 +106,7 @@ impl Partitions {
                 recovery_point: log.recovery_point(),
                 log_start: Some(log.log_start()),
                 holes_above_recovery_point: true,
+                is_replicated: true,
             };
             log.give_up();
             partition.fire_all(&mut self.fired);

@@ -57,6 +57,7 @@ impl Quorum {
             recovery_point: running.snapshots.last().map_or(Offset::ZERO, |file| file.id.end),
             log_start: Some(running.log.log_start()),
             holes_above_recovery_point: true,
+            is_replicated: false,
         };
         let path = self.path.clone();
         job(effects, move |disk| {

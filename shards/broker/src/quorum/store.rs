@@ -91,6 +91,7 @@ pub fn find(
             recovery_point: whole.last().map_or(Offset::ZERO, |(id, _)| id.end),
             log_start: None,
             holes_above_recovery_point: last_run.in_order,
+            is_replicated: false,
         };
         Some(open::open_log(disk, path, &options)?)
     } else {

@@ -42,6 +42,7 @@ pub fn log_end(rig: &Rig) -> Offset {
         recovery_point: Offset::ZERO,
         log_start: None,
         holes_above_recovery_point: false,
+        is_replicated: false,
     };
     let dir = rig.path(DIR);
     open::open_log(rig.disk(), &dir, &rules).expect("the log can be opened").0.end

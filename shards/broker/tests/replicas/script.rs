@@ -208,6 +208,12 @@ impl Pair {
         self.two.join();
     }
 
+    pub fn restart_two_cleanly(&mut self) {
+        self.two.close();
+        assert!(self.two.read(".kafka_cleanshutdown").is_some());
+        self.restart_two(Crash::Process);
+    }
+
     /// Lets time pass, in which requests and responses take none.
     pub fn pass(&mut self, ms: u64) {
         for step in 0..=ms / 10 {

@@ -382,3 +382,54 @@ fn what_was_given_up_and_is_still_in_its_file_goes_at_the_next_start() {
         assert_eq!(pair.two.lines("records are damaged"), 0);
     }
 }
+
+#[test]
+fn a_hole_is_remembered_over_restarts_until_it_is_filled() {
+    const MARK: &str = "t-0/00000000000000000001.hole";
+    let mut pair = damaged();
+    pair.apply(&[set("min.insync.replicas", "2")]);
+    pair.restart_two(Crash::Process);
+    pair.restart_two_cleanly();
+    assert!(pair.two.read(MARK).is_some());
+    pair.apply(&[isr(&[1])]);
+    pair.agree_on("0@5 1@5 2@5");
+    assert_eq!(pair.two.read(MARK), None);
+}
+
+#[test]
+fn a_lost_tail_of_a_compacted_log_is_not_taken_for_compaction() {
+    let mut pair = Pair::new(&[]);
+    pair.apply(&[set("cleanup.policy", "compact"), set("min.insync.replicas", "2")]);
+    write(&mut pair.one, "a b c");
+    pair.pass(0);
+    let whole = log(&pair.two);
+    let size = whole.len() / 3;
+    pair.two.write(FIRST, &whole[..size]);
+    pair.two.write("t-0/00000000000000000002.log", &whole[2 * size..]);
+    pair.restart_two(Crash::Process);
+    pair.restart_two_cleanly();
+    pair.apply(&[isr(&[1])]);
+    pair.agree_on("0@5 1@5 2@5");
+}
+
+#[test]
+fn a_hole_that_a_reader_has_met_is_filled_after_a_restart() {
+    let mut pair = damaged();
+    pair.elect(2, 6);
+    pair.restart_two_cleanly();
+    assert_eq!(row(&mut pair.two, &fetch(1)).error_code, 56);
+    pair.restart_two_cleanly();
+    pair.elect(1, 7);
+    pair.agree_on("0@5 1@5 2@5");
+}
+
+#[test]
+fn a_leader_whose_log_start_has_fallen_back_knows_the_epochs_from_there_on() {
+    let mut pair = diverge(Pair::new(&[]));
+    write(&mut pair.one, "c d");
+    // Records before 3 were deleted, and the checkpoint of log starts was not yet written.
+    pair.one.write("t-0/leader-epoch-checkpoint", b"0\n1\n7 3\n");
+    pair.one.restart();
+    pair.one.join();
+    pair.agree_on("0@5 1@7 2@7 3@7");
+}

@@ -51,6 +51,7 @@ fn check_log(disk: &SimDisk, dir: &Path, start: Option<Offset>) {
             recovery_point: Offset::ZERO,
             log_start: start,
             holes_above_recovery_point: true,
+            is_replicated: false,
         };
         let (loaded, report) = open_log(disk, dir, &rules).expect("a sound disk");
         assert!(!clean || report.recovered.is_empty() || !loaded.holes.is_empty(), "{name}: {report}");

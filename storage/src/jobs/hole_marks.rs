@@ -1,0 +1,53 @@
+//! Empty files that say where a replica's log has holes, until these are filled.
+//!
+//! Nobody reads a follower's log, and a start looks only at the ends of its segments. Without a mark, a replica that is restarted before
+//! it has fetched a hole again would forget it, and join the ISR without those records.
+//!
+//! A mark has its segment read whole, and goes if nothing is missing there. At a segment's end it says that the gap is not the cleaner's.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::Path;
+
+use protocol::Offset;
+
+use super::open::{Files, OpenRules};
+use super::perform::{ignore_missing, is_full};
+use crate::file::{Disk, OpenMode};
+use crate::log::Hole;
+use crate::names;
+
+/// Where the marked holes begin.
+pub(super) fn read(files: &Files) -> BTreeSet<Offset> {
+    files.entries.iter().filter_map(|entry| names::offset_of(&entry.name, names::HOLE)).collect()
+}
+
+/// Marks a hole of the log in `dir`.
+pub fn add(disk: &dyn Disk, dir: &Path, hole: &Hole) -> io::Result<()> {
+    match disk.open(&names::segment_path(dir, hole.from, names::HOLE), OpenMode::Create) {
+        // What can be read is served from a full disk too.
+        Err(error) if is_full(&error) => Ok(()),
+        made => made.and_then(|_| disk.sync_dir(dir)),
+    }
+}
+
+/// The same at an opening, if the hole can be filled and is not deleted.
+pub(super) fn maybe_add(disk: &dyn Disk, files: &Files, rules: &OpenRules, hole: &Hole) -> io::Result<()> {
+    let is_new = files.entry(hole.from, names::HOLE).is_none();
+    if is_new && is_wanted(rules, hole) { add(disk, &files.dir, hole) } else { Ok(()) }
+}
+
+/// Removes the marks of all but these holes.
+pub(super) fn retain(disk: &dyn Disk, files: &Files, rules: &OpenRules, holes: &[Hole]) -> io::Result<()> {
+    for from in read(files) {
+        if !holes.iter().any(|hole| hole.from == from && is_wanted(rules, hole)) {
+            ignore_missing(disk.remove_file(&names::segment_path(&files.dir, from, names::HOLE)))?;
+            disk.sync_dir(&files.dir)?;
+        }
+    }
+    Ok(())
+}
+
+fn is_wanted(rules: &OpenRules, hole: &Hole) -> bool {
+    rules.is_replicated && Some(hole.end) > rules.log_start
+}
