@@ -303,6 +303,10 @@ impl Coordinators {
             {
                 return Self::refuse(turn, asker, &question, ErrorCode::CoordinatorLoadInProgress);
             }
+            // Nothing is committed, and a broker that waited for this row would ask for no other.
+            Request::AddPartitions(_) if self.is_serving(key) && turn.partitions.is_under_min_isr(key) => {
+                return Self::refuse(turn, asker, &question, ErrorCode::CoordinatorNotAvailable);
+            }
             Request::Mark(marker) => self.ended(turn, key, marker),
             Request::List(_) | Request::ListTransactions(..) => return self.list(turn, asker, key, question),
             Request::CommitInTransaction(_)
@@ -396,6 +400,13 @@ impl Coordinators {
             }
             (State::Loading(load), Change::Leads { epoch, end }) => (load.epoch, load.end) = (epoch, end),
             (State::Loading(load), Change::TakenBack(from)) => load.end = load.end.min(from),
+            // Another may have led in between, and its markers fence those that are owed here.
+            (State::Serving(served), Change::Leads { epoch, .. })
+                if !host.is_of_groups && epoch.0 - 1 > served.epoch.0 =>
+            {
+                self.stop(turn, key);
+                return self.changed(turn, key, change);
+            }
             (State::Serving(served), Change::Leads { epoch, .. }) => served.epoch = epoch,
             (State::Serving(served), Change::Committed(upto)) => served.committed(turn, upto),
             (State::Serving(served), Change::TakenBack(from)) => served.lost(turn, &self.view, from),

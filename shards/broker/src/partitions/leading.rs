@@ -149,6 +149,11 @@ impl Partitions {
         }
     }
 
+    /// Whether too few replicas are in sync for anything to be committed.
+    pub fn is_under_min_isr(&mut self, key: PartitionKey) -> bool {
+        self.get(key).is_some_and(|partition| partition.is_under_min_isr())
+    }
+
     /// What the controller is to be asked for a partition.
     pub fn proposal(&mut self, key: PartitionKey) -> Option<&Proposal> {
         self.get(key).filter(|partition| matches!(partition.role, Role::Leader(_)))?.isr.pending()

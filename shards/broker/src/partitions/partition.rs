@@ -357,7 +357,7 @@ impl Partition {
         self.config.min_insync_replicas.min(self.replica_count) as usize
     }
 
-    fn is_under_min_isr(&self) -> bool {
+    pub(super) fn is_under_min_isr(&self) -> bool {
         self.isr.members.len() < self.min_isr()
     }
 

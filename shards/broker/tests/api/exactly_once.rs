@@ -1,5 +1,7 @@
 //! Whole transactions: a producer, its coordinator, partitions on two cores, and what a group commits along with them.
 
+mod leaders;
+
 use metadata::records::{Record, Resource};
 use protocol::client::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
@@ -323,30 +325,6 @@ fn a_kill_between_any_two_writes_leaves_a_transaction_whole_or_undone() {
     }
     assert!(outcomes.is_sorted(), "once it is decided it holds: {outcomes:?}");
     assert!(outcomes.contains(&false) && outcomes.len() > 8, "{outcomes:?}");
-}
-
-#[test]
-fn a_marker_waits_for_a_leader_whoever_coordinates() {
-    let mut script = Script::new();
-    script.begin().expect("it lives");
-    script.write(0, "a").expect("it lives");
-    script.write(1, "a").expect("it lives");
-    script.lead(TOPIC, 1, -1, 6);
-    script.end(true).expect("it is decided");
-    script.rig.pass(1_000);
-    assert_eq!((script.values(0).as_str(), script.state().as_str()), ("a", "PrepareCommit"));
-    for index in [0, 1] {
-        script.lead(TRANSACTIONS, index, 2, 6);
-    }
-    script.rig.pass(1_000);
-    for index in [0, 1] {
-        script.lead(TRANSACTIONS, index, 1, 7);
-    }
-    script.rig.pass(1_000);
-    assert_eq!(script.state(), "PrepareCommit");
-    script.lead(TOPIC, 1, 1, 7);
-    script.rig.pass(200);
-    assert_eq!((script.values(1).as_str(), script.state().as_str()), ("a", "CompleteCommit"));
 }
 
 /// Sends batches of one record each while the coordinator has not yet written that the partition belongs to the transaction.

@@ -1,0 +1,79 @@
+//! Transactions while leaders and ISRs change.
+
+use super::*;
+
+#[test]
+fn a_marker_waits_for_a_leader_whoever_coordinates() {
+    let mut script = Script::new();
+    script.begin().expect("it lives");
+    script.write(0, "a").expect("it lives");
+    script.write(1, "a").expect("it lives");
+    script.lead(TOPIC, 1, -1, 6);
+    script.end(true).expect("it is decided");
+    script.rig.pass(1_000);
+    assert_eq!((script.values(0).as_str(), script.state().as_str()), ("a", "PrepareCommit"));
+    for index in [0, 1] {
+        script.lead(TRANSACTIONS, index, 2, 6);
+    }
+    script.rig.pass(1_000);
+    for index in [0, 1] {
+        script.lead(TRANSACTIONS, index, 1, 7);
+    }
+    script.rig.pass(1_000);
+    assert_eq!(script.state(), "PrepareCommit");
+    script.lead(TOPIC, 1, 1, 7);
+    script.rig.pass(200);
+    assert_eq!((script.values(1).as_str(), script.state().as_str()), ("a", "CompleteCommit"));
+}
+
+#[test]
+fn a_coordinator_that_has_missed_an_epoch_is_not_fenced_by_that_ones_markers() {
+    let mut script = Script::new();
+    script.begin().expect("it lives");
+    script.write(1, "a").expect("it lives");
+    script.lead(TOPIC, 1, -1, 6);
+    script.end(true).expect("it is decided");
+    script.lead(TOPIC, 1, 1, 7);
+    let marker = WritableTxnMarker {
+        producer_id: script.producer.0,
+        producer_epoch: script.producer.1,
+        transaction_result: true,
+        topics: vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes: vec![1] }],
+        coordinator_epoch: 6,
+        transaction_version: 2,
+    };
+    script.rig.ask(2, &WriteTxnMarkersRequest { markers: vec![marker] });
+    script.rig.pass(1_000);
+    assert_eq!(script.state(), "PrepareCommit");
+    for index in [0, 1] {
+        script.lead(TRANSACTIONS, index, 1, 7);
+    }
+    script.rig.pass(1_000);
+    assert_eq!(script.state(), "CompleteCommit");
+}
+
+#[test]
+fn a_coordinator_below_its_minimum_in_sync_keeps_no_broker_waiting() {
+    let mut script = Script::new();
+    script.begin().expect("it lives");
+    let in_sync =
+        |epoch, isr: &[i32]| [0, 1].map(|index| partition_in(epoch, TRANSACTIONS, index, &[1, 2], isr, 1));
+    script.rig.apply(&[config(Resource::topic("__transaction_state"), "min.insync.replicas", "2")]);
+    script.rig.apply(&in_sync(6, &[1, 2]));
+    let transaction = AddPartitionsToTxnTransaction {
+        transactional_id: "tx".into(),
+        producer_id: script.producer.0,
+        producer_epoch: script.producer.1,
+        verify_only: false,
+        topics: vec![AddPartitionsToTxnTopic { name: "t".into(), partitions: vec![0] }],
+    };
+    let request = AddPartitionsToTxnRequest { transactions: vec![transaction], ..Default::default() };
+    let first = script.rig.send(5, &request);
+    assert!(script.rig.answer(first).is_none(), "the follower is silent");
+    script.rig.apply(&in_sync(7, &[1]));
+    let answer = script.rig.ask(5, &request);
+    assert_eq!(
+        answer.results_by_transaction[0].topic_results[0].results_by_partition[0].partition_error_code,
+        15
+    );
+}
