@@ -79,6 +79,10 @@ pub struct Lifecycle {
     closed_cores: u16,
     marked_cores: u16,
     failed_dirs: BTreeSet<u16>,
+    /// How many of them the last heartbeat has named.
+    failed_dirs_sent_count: usize,
+    /// By then the controller has to know of them all, or nobody else would ever lead their partitions.
+    report_by: Mono,
     /// When a controlled shutdown gives up waiting for the controller.
     leave_by: Mono,
     ready_said: bool,
@@ -106,6 +110,8 @@ impl Lifecycle {
             closed_cores: 0,
             marked_cores: 0,
             failed_dirs: BTreeSet::new(),
+            failed_dirs_sent_count: 0,
+            report_by: Mono::NEVER,
             leave_by: Mono::NEVER,
             ready_said: false,
             refused: None,
@@ -122,7 +128,7 @@ impl Lifecycle {
             State::NoBroker | State::Closing | State::Stopped => Mono::NEVER,
             State::Leaving => next.min(self.leave_by).min(self.session_end),
             State::Registering => next,
-            State::Fenced | State::Running => next.min(self.assignments.deadline()),
+            State::Fenced | State::Running => next.min(self.assignments.deadline()).min(self.report_by),
         }
     }
 
@@ -138,6 +144,11 @@ impl Lifecycle {
             return;
         }
         if matches!(self.state, State::Fenced | State::Running) {
+            if now.mono >= self.report_by {
+                self.report_by = Mono::NEVER;
+                let why = "no controller has heard of the failed log dir within log.dir.failure.timeout.ms";
+                return effects.push(Effect::Fatal(why.into()));
+            }
             self.assignments.tick(now, node, effects);
         }
         if self.asked.is_some() || now.mono < self.next {
@@ -182,6 +193,7 @@ impl Lifecycle {
     }
 
     fn heartbeat(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
+        self.failed_dirs_sent_count = self.failed_dirs.len();
         let request = BrokerHeartbeatRequest {
             broker_id: self.identity.id.0,
             broker_epoch: node.broker_epoch.0,
@@ -325,7 +337,7 @@ impl Lifecycle {
             self.refused(Level::Warn, "the controller refuses the heartbeat", code.name(), effects);
             match (code, self.state) {
                 (ErrorCode::StaleBrokerEpoch, State::Fenced | State::Running) => {
-                    self.state = State::Registering;
+                    (self.state, self.report_by) = (State::Registering, Mono::NEVER);
                 }
                 // Nobody has to let go of what is not registered.
                 (ErrorCode::StaleBrokerEpoch, State::Leaving) => self.close(node),
@@ -334,6 +346,11 @@ impl Lifecycle {
             return true;
         }
         self.refused = None;
+        if self.failed_dirs_sent_count == self.failed_dirs.len() {
+            self.report_by = Mono::NEVER;
+        } else {
+            self.await_report(now);
+        }
         self.extend_session(now);
         // Its first clients are to find it in the metadata.
         let is_listed = node.image.brokers.get(&self.identity.id).is_some_and(|broker| !broker.fenced);
@@ -354,6 +371,11 @@ impl Lifecycle {
             _ => {}
         }
         true
+    }
+
+    fn await_report(&mut self, now: Now) {
+        let timeout_ms = self.identity.config.fixed.log_dir_failure_timeout_ms;
+        self.report_by = self.report_by.min(now.mono.after_ms(timeout_ms));
     }
 
     fn extend_session(&mut self, now: Now) {
@@ -406,6 +428,9 @@ impl Lifecycle {
             return;
         }
         self.next = self.next.min(now.mono);
+        if self.state == State::Running {
+            self.await_report(now);
+        }
         if self.failed_dirs.len() == self.identity.dirs.iter().filter(|dir| !dir.is_lost()).count() {
             effects.push(Effect::Fatal("every log dir has failed".into()));
         }

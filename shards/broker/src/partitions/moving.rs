@@ -672,6 +672,9 @@ impl Partitions {
         }
         if is_back {
             self.lead(now, node, key, effects);
+        } else if node.dirs.is_failed(to) {
+            // It was not yet among that dir's partitions when those went offline.
+            self.dir_failed(to);
         }
         self.release(now, node, key, effects);
         self.tell_place(node, key, to);

@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use broker::event::{CoreId, Event};
+use broker::mesh::Mesh;
 use metadata::records::Record;
 use protocol::client::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
@@ -448,4 +450,46 @@ fn one_move_has_the_whole_rate_however_many_cores_there_are() {
     assert_eq!(places(&mut rig).len(), 2);
     rig.pass(6_000);
     assert_eq!(places(&mut rig), [there]);
+}
+
+/// Another core has found `/d1` broken.
+fn fail_second_dir(rig: &mut Rig) {
+    rig.tell(0, Event::Mesh { from: CoreId(0), message: Mesh::DirFailed(1) });
+}
+
+#[test]
+fn a_log_that_arrives_in_a_log_dir_that_has_just_failed_is_offline() {
+    let mut arrivals_count = 0;
+    for jobs_count in 1..20 {
+        let mut rig = Rig::node(Shape { dirs: vec![0, 1], ..Shape::default() });
+        alter(&mut rig, "/d0", "t");
+        create(&mut rig, "t");
+        begin_to_move(&mut rig, "/d1", jobs_count);
+        let has_moved = |rig: &Rig| rig.lines("a partition lies in another log dir") > 0;
+        if has_moved(&rig) {
+            break;
+        }
+        // The controller can commit nothing about it.
+        rig.hold().syncs = true;
+        fail_second_dir(&mut rig);
+        rig.run_jobs();
+        if has_moved(&rig) {
+            arrivals_count += 1;
+            assert_eq!(crate::trouble::fetch(&mut rig, 0, 1 << 20), "56:");
+        }
+    }
+    assert!(arrivals_count > 0);
+}
+
+#[test]
+fn a_broker_ends_if_no_controller_hears_of_its_failed_log_dir() {
+    for is_silent in [false, true] {
+        let mut rig = node(&[("log.dir.failure.timeout.ms", "3000")]);
+        rig.hold().syncs = is_silent;
+        fail_second_dir(&mut rig);
+        rig.pass(2_900);
+        assert_eq!(rig.running().fatal, None);
+        rig.pass(200);
+        assert_eq!(rig.running().fatal.is_some(), is_silent);
+    }
 }

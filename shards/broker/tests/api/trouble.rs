@@ -330,7 +330,7 @@ pub fn fetch_from(offset: i64, max_bytes: i32) -> FetchRequest<'static> {
 }
 
 /// What a fetch from that offset brings: `code:` and the first offset of each whole batch.
-fn fetch(rig: &mut Rig, offset: i64, max_bytes: i32) -> String {
+pub fn fetch(rig: &mut Rig, offset: i64, max_bytes: i32) -> String {
     let request = fetch_from(offset, max_bytes);
     let answer = rig.ask(11, &request);
     let row = &answer.responses[0].partitions[0];

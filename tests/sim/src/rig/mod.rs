@@ -307,7 +307,7 @@ impl Rig {
     }
 
     /// Tells a core something.
-    fn tell(&mut self, core: u16, event: Event) {
+    pub fn tell(&mut self, core: u16, event: Event) {
         let Stage { node, queue, .. } = &mut self.stage;
         node.as_mut().expect("it runs").deliver(queue, core, event);
         self.settle();

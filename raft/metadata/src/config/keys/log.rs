@@ -141,6 +141,6 @@ pub(super) const LOG: &[Key] = &[
     long("log.message.timestamp.after.max.ms", "3600000").at_least(0).cluster_wide(),
     class("create.topic.policy.class.name", "").or_null().refused_unless(&["", policy::CLASS], NO_POLICY),
     class("alter.config.policy.class.name", "").or_null().refused_unless(&["", policy::CLASS], NO_POLICY),
-    long("log.dir.failure.timeout.ms", "30000").at_least(1).tuning(),
+    long("log.dir.failure.timeout.ms", "30000").at_least(1),
     long("log.initial.task.delay.ms", "30000").at_least(0).internal(),
 ];
