@@ -216,6 +216,9 @@ impl Requests {
 
     /// Newer metadata, which the partitions have taken in.
     pub fn publish(&mut self, turn: &mut Turn<'_>, delta: &Delta) {
+        if !delta.topics.is_empty() || !delta.brokers.is_empty() {
+            self.shared.fetch_sessions.sweep_soon(turn.now.mono);
+        }
         if standing::leads_more(delta, turn.node.identity.id) {
             for request in self.shared.fetch_sessions.hurry(turn.now.mono.after_ms(standing::HURRY_MS)) {
                 self.wake(turn, request, Wake::Hurry);

@@ -52,7 +52,7 @@ fn a_round_costs_the_same_however_many_partitions_are_idle() {
     let cost = |partitions| {
         let mut pair = Pair::of([Shape { shards: 2, ..Shape::with(&[]) }, Shape::with(&[])], partitions);
         pair.pass(1_200);
-        // All are asked twice a second, which this may bring about.
+        // All are asked now and then, which this may bring about.
         assert!(is_replicated(&mut pair, 0, 0));
         pair.named.clear();
         let before = pair.one.seen().messages_count;
@@ -62,6 +62,18 @@ fn a_round_costs_the_same_however_many_partitions_are_idle() {
     let few = cost(2);
     assert_eq!(few.1, [1; 20], "one fetch acknowledges, and the next knows the high watermark");
     assert_eq!(cost(200), few);
+}
+
+#[test]
+fn idle_partitions_are_asked_four_times_in_the_lag_time() {
+    let mut pair = Pair::of([Shape { shards: 2, ..Shape::with(&[]) }, Shape::with(&[])], 40);
+    pair.pass(10_000);
+    let has_sweep = |_: &u32| {
+        let before = pair.one.seen().messages_count;
+        pair.pass(500);
+        pair.one.seen().messages_count - before >= 40
+    };
+    assert_eq!((0..60).filter(has_sweep).count(), 4);
 }
 
 #[test]

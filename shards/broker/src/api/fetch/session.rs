@@ -418,6 +418,11 @@ impl SessionCache {
         parked
     }
 
+    /// The metadata has changed, and a follower may be let into an ISR that it was kept out of.
+    pub fn sweep_soon(&mut self, now: Mono) {
+        self.sessions.values_mut().filter_map(|it| it.standing.as_mut()).for_each(|it| it.sweep_soon(now));
+    }
+
     /// Ends a session.
     pub fn remove(&mut self, id: i32) {
         self.sessions.remove(&id);
@@ -433,7 +438,7 @@ impl SessionCache {
         size: usize,
         now: Mono,
     ) -> Option<(i32, &mut Session)> {
-        if self.capacity == 0 {
+        if self.capacity == 0 || size > SESSIONS_SIZE_MAX {
             return None;
         }
         while self.sessions.len() >= self.capacity || self.size() + size > SESSIONS_SIZE_MAX {
@@ -443,7 +448,8 @@ impl SessionCache {
                 *oldest
             } else {
                 let (smallest, session) = self.sessions.iter().min_by_key(|(id, s)| (s.weight(), **id))?;
-                if session.weight() >= count || self.sessions.len() < self.capacity {
+                // For memory alone, others make way only for a follower.
+                if session.weight() >= count || (self.sessions.len() < self.capacity && count != usize::MAX) {
                     return None;
                 }
                 *smallest
@@ -612,6 +618,10 @@ pub mod tests {
         assert!(cache.is_overfull());
         cache.remove(id);
         assert!(!cache.is_overfull() && cache.len() == 1);
+        assert!(
+            cache.create(false, usize::MAX, SESSIONS_SIZE_MAX, Mono(1)).is_some(),
+            "a follower gets room"
+        );
     }
 
     #[test]

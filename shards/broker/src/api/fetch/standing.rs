@@ -2,7 +2,8 @@
 //!
 //! A partition of which there was nothing to give falls asleep when the fetch is answered: its watch stays with its owner, in the name
 //! of the session, and the next fetches have no row for it. When that watch fires or the follower names the partition it wakes, and a
-//! fetch that is parked gets its row then. Twice a second all are asked, which is how their owners know that the follower is there.
+//! fetch that is parked gets its row then. Now and then all are asked, which is how their owners know that the follower is there:
+//! half a second after a change of the metadata, then ever more seldom, and at least four times in `replica.lag.time.max.ms`.
 //!
 //! A follower can add nothing to a fetch that is parked. So when this broker begins to lead something, followers are answered at once,
 //! and for a while soon again: the first `acks=all` does not wait for `replica.fetch.wait.max.ms`.
@@ -21,8 +22,9 @@ use crate::mesh::RequestRef;
 use crate::node::Node;
 use crate::timer::Due;
 
-/// How often all partitions of a session are asked, unless `replica.lag.time.max.ms` is very short.
+/// The shortest time between two sweeps, unless `replica.lag.time.max.ms` is very short.
 const SWEEP_MS: i64 = 500;
+const SWEEP_MS_MAX: i64 = 8_000;
 /// For so long after this broker has begun to lead something, no follower waits longer than that.
 pub const HURRY_MS: i64 = 1_000;
 pub(super) const HURRIED_WAIT_MS: i64 = 25;
@@ -35,7 +37,9 @@ pub struct Standing {
     /// The fetch that is not answered yet.
     pub parked: Option<RequestRef>,
     /// When all are asked next.
-    pub sweep_at: Mono,
+    sweep_at: Mono,
+    /// How long that is after the last time.
+    sweep_ms: i64,
 }
 
 impl Standing {
@@ -46,8 +50,15 @@ impl Standing {
         if self.parked.replace(request).is_none() && now < self.sweep_at {
             return Some(awake);
         }
-        self.sweep_at = now.after_ms(SWEEP_MS.min(node.identity.config.fixed.replica_lag_time_max_ms / 4));
+        let sweep_ms_max = node.identity.config.fixed.replica_lag_time_max_ms / 4;
+        self.sweep_ms = (2 * self.sweep_ms).max(SWEEP_MS).min(sweep_ms_max).min(SWEEP_MS_MAX);
+        self.sweep_at = now.after_ms(self.sweep_ms);
         None
+    }
+
+    /// Begins again with the shortest time between sweeps.
+    pub fn sweep_soon(&mut self, now: Mono) {
+        (self.sweep_at, self.sweep_ms) = (self.sweep_at.min(now.after_ms(SWEEP_MS)), 0);
     }
 }
 
