@@ -1,6 +1,6 @@
 //! One connection as the loop sees it: what has arrived and not been split into frames, and what is to be sent.
 //!
-//! It knows frames only by their length. What is in them, who may send them and in which order they are answered is
+//! It knows frames only by their length and API key. What is in them, who may send them and in which order they are answered is
 //! decided elsewhere.
 //!
 //! Invariants:
@@ -226,6 +226,11 @@ impl Conn {
     /// Whether it holds a part of a frame, and no whole one.
     pub fn is_mid_frame(&self) -> bool {
         self.buffer.is_some() && !self.has_frame
+    }
+
+    /// The API key of the frame under way, once that has arrived.
+    pub fn api_key(&self) -> Option<i16> {
+        Some(i16::from_be_bytes(*self.buffer.as_ref()?.bytes.get(4..)?.first_chunk()?))
     }
 
     /// The memory of what has arrived and was not handed over.

@@ -3,6 +3,7 @@
 //! - Whoever is between frames is read in small steps, so small requests are always served.
 //! - Of the frames that need more, the node goes on with one, and when its memory is back with the next. So the budget is passed by
 //!   one frame and the smallest buffers, and there is always progress.
+//! - Produces that hold memory may wait for requests of other brokers. Each core reads a few of those beyond the budget.
 //! - While others wait, connections that do not get on with their frames may hold half of the budget. The largest are closed.
 //! - Unsent answers may take what requests leave. Beyond that, those who have taken nothing for longest are closed.
 
@@ -10,7 +11,7 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use broker::event::{ConnId, Event};
-use protocol::{Map, Mono};
+use protocol::{ApiKey, Map, Mono};
 
 use super::Sockets;
 use crate::backend::Backend;
@@ -29,6 +30,8 @@ const DISK_PATIENCE: Duration = Duration::from_secs(60);
 const PROGRESS_BYTES: usize = 1 << 20;
 /// Above this, the unsent answers of a connection are counted.
 const BULKY_SIZE: usize = 64 << 10;
+/// Frames of up to [`FRAME_ROOM_MAX`] in the reserve.
+const RESERVED_COUNT_MAX: usize = 4;
 
 #[derive(Default)]
 pub(super) struct Pressure {
@@ -38,6 +41,8 @@ pub(super) struct Pressure {
     is_starving: bool,
     /// Has the node's one right to pass the budget: while its frame comes (`Conn::is_passing`), and until that memory is back.
     holder: Option<ConnId>,
+    /// Whose frames are in the reserve: while they come, and until that memory is back.
+    reserved: Vec<ConnId>,
     /// The right to pass is free while some starve: look again at once who may read.
     pub look_again: bool,
     /// Connections with large unsent answers.
@@ -56,7 +61,10 @@ impl Pressure {
         }
         if !conn.is_mid_frame() {
             conn.be_modest();
-        } else if conn.memory_wanted() > 0 && !self.try_pass(conn, buffers, now) {
+        } else if conn.memory_wanted() > 0
+            && !try_reserve(&mut self.reserved, conn, buffers)
+            && !self.try_pass(conn, buffers, now)
+        {
             conn.to_read = true;
             self.starved.push(conn.id);
             return false;
@@ -111,16 +119,43 @@ impl Pressure {
     }
 }
 
+/// Whether a frame gets one of the places of the reserve, or has it.
+fn try_reserve(reserved: &mut Vec<ConnId>, conn: &Conn, buffers: &Buffers) -> bool {
+    const AWAITED: [ApiKey; 4] =
+        [ApiKey::Fetch, ApiKey::AlterPartition, ApiKey::AddPartitionsToTxn, ApiKey::WriteTxnMarkers];
+    let is_awaited = AWAITED.iter().any(|key| Some(key.code()) == conn.api_key());
+    if !is_awaited || conn.input_size() + conn.memory_wanted() > FRAME_ROOM_MAX {
+        return false;
+    }
+    if reserved.len() < RESERVED_COUNT_MAX && !reserved.contains(&conn.id) {
+        reserved.push(conn.id);
+    }
+    reserved.contains(&conn.id) && !has_large_frame(conn.id, buffers)
+}
+
+/// Whether the machine still holds one of this connection.
+fn has_large_frame(id: ConnId, buffers: &Buffers) -> bool {
+    buffers.lent().any(|(owner, size)| owner == id && size > RECEIVE_SIZE_MIN)
+}
+
 impl Sockets {
     /// Lets starved connections try again, or the first of them go on although there is no room.
     pub(super) fn feed_starved(&mut self, is_over: bool, now: Mono) {
         let Self { table, pressure, buffers, to_read, .. } = self;
         pressure.look_again = false;
+        pressure.reserved.retain(|&id| {
+            table.get(id).is_some_and(|conn| conn.input_size() > RECEIVE_SIZE_MIN)
+                || has_large_frame(id, buffers)
+        });
         pressure.starved.retain(|&id| {
             let Some(conn) = table.get(id) else { return false };
             // That it does not get on is our doing.
             conn.progress_at = now;
             conn.to_read = conn.wants_read();
+            if conn.to_read && try_reserve(&mut pressure.reserved, conn, buffers) {
+                to_read.push_back(id);
+                return false;
+            }
             conn.to_read
         });
         if !is_over {
@@ -146,7 +181,6 @@ impl Sockets {
 
     fn watch_pass<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
         let Some(id) = self.pressure.holder else { return };
-        let is_out = |(owner, size)| owner == id && size > RECEIVE_SIZE_MIN;
         let kept_until = self.table.get(id).and_then(|conn| {
             if conn.is_passing {
                 // One that we do not read from has done nothing wrong, and may keep a little.
@@ -155,7 +189,7 @@ impl Sockets {
             }
             // The frame is whole. It waits behind another request of its client, or for the disk.
             let patience = if conn.is_held_up() { PATIENCE } else { DISK_PATIENCE };
-            let is_kept = self.buffers.is_over_budget() && self.buffers.lent().any(is_out);
+            let is_kept = self.buffers.is_over_budget() && has_large_frame(id, &self.buffers);
             is_kept.then_some(conn.progress_at.after(patience))
         });
         match kept_until {

@@ -5,7 +5,7 @@ use std::os::fd::BorrowedFd;
 use std::os::unix::net::UnixStream;
 
 use bytes::BytesMut;
-use protocol::Map;
+use protocol::{ApiKey, Map};
 use storage::FileHandle;
 
 use super::*;
@@ -19,6 +19,7 @@ struct Endless {
     sent: Vec<(i32, usize)>,
     received: Map<i32, usize>,
     frame_size: usize,
+    api_key: ApiKey,
 }
 
 impl Endless {
@@ -63,7 +64,8 @@ impl Backend for Endless {
 
     /// Frames without end.
     fn recv(&mut self, socket: BorrowedFd<'_>, bytes: &mut BytesMut, max: usize) -> io::Result<usize> {
-        let frame = [(self.frame_size as u32).to_be_bytes().as_slice(), &vec![7; self.frame_size]].concat();
+        let (len, key) = ((self.frame_size as u32).to_be_bytes(), self.api_key.code().to_be_bytes());
+        let frame = [len.as_slice(), &key, &vec![7; self.frame_size - 2]].concat();
         let at = self.received.entry(std::os::fd::AsRawFd::as_raw_fd(&socket)).or_default();
         let mut left = max;
         while left > 0 {
@@ -94,6 +96,7 @@ fn connected(count: usize) -> (Sockets, Endless, Vec<(ConnId, i32)>, Vec<UnixStr
         sent: Vec::new(),
         received: Map::default(),
         frame_size: 10_000,
+        api_key: ApiKey::Produce,
     };
     let limits = SocketLimits { request_size_max: 1 << 20, idle: None, inter_broker: None };
     let buffers = Buffers::new(Budget::new(u64::MAX));
@@ -192,4 +195,22 @@ fn frames_that_wait_do_not_pass_the_budget_one_after_the_other() {
     ids.iter().for_each(|(conn, _)| sockets.set_reading(*conn, false));
     sockets.tick(Mono(late.0 * 2), &mut backend, &mut events);
     assert!((1..ids.len()).contains(&closed(&events)), "they wait behind their clients' requests");
+}
+
+#[test]
+fn large_fetches_are_read_within_a_reserve_while_produces_hold_the_budget() {
+    let (mut sockets, mut backend, ids, _others) = connected(2);
+    sockets.buffers = Buffers::new(Budget::new(1 << 20));
+    backend.frame_size = 500_000;
+    let mut kept = Vec::new();
+    for ((conn, _), api_key) in ids.into_iter().zip([ApiKey::Produce, ApiKey::Fetch]) {
+        backend.api_key = api_key;
+        sockets.changed(WatchKey(conn.0), Readiness { readable: true, ..Readiness::default() }, &mut backend);
+        for _ in 0..200 {
+            sockets.read(Mono(0), &mut backend, &mut kept);
+            sockets.tick(Mono(0), &mut backend, &mut kept);
+        }
+        assert!(matches!(kept.last(), Some(Event::Frame { conn: from, .. }) if *from == conn));
+    }
+    assert!(sockets.buffers.held_by_node() < 4 << 20);
 }
