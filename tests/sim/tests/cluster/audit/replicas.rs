@@ -29,6 +29,8 @@ struct Replica {
     lso: i64,
     hw: i64,
     leo: i64,
+    /// Of the latest epoch. It falls back when a new leader fails to write what it had fetched.
+    epoch_start: i64,
     holes_count: usize,
     /// Who is in sync, and who is proposed to be; a bit for each.
     isr: u8,
@@ -126,6 +128,7 @@ impl Replica {
             lso: lso.0,
             hw: hw.0,
             leo: leo.0,
+            epoch_start: log.epochs().latest().map_or(-1, |latest| latest.start.0),
             holes_count: log.holes().len(),
             isr: bits(&isr.members),
             proposed,

@@ -76,6 +76,8 @@ impl Client {
     async fn make_topic(&mut self, name: &'static str, num_partitions: i32) {
         let min_isr = if name == LOOSE { 1 } else { MIN_ISR }.to_string();
         let mut configs = vec![("internal.segment.bytes", "4000"), ("min.insync.replicas", &min_isr)];
+        // A start looks at a segment from its last index entry on.
+        configs.push(("index.interval.bytes", pick(&mut self.rng, &["100", "4096"])));
         match name {
             KEPT | TRIMMED => {}
             LOOSE => configs.push(("unclean.leader.election.enable", "true")),

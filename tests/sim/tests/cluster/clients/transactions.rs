@@ -51,10 +51,11 @@ impl Client {
     async fn transaction(&mut self, id: &str, protocol: Protocol, writer: &mut Writer) -> Option<()> {
         let transaction = self.world().notes.begin();
         writer.transaction = Some((id.to_owned(), transaction));
-        for _ in 0..=self.rng.below(3) {
+        for nth in 0..=self.rng.below(3) {
             let partition = self.rng.below(partitions_of(KEPT) as u64) as i32;
-            // Some clients forget it; what they write must be refused (KIP-890).
-            if protocol == Protocol::First && !self.rng.one_in(30) {
+            // Some clients forget it; what they write must be refused (KIP-890). Not at first: while the markers of the last transaction are
+            // on their way, this protocol lets no partition tell the two apart.
+            if protocol == Protocol::First && (nth == 0 || !self.rng.one_in(15)) {
                 self.add_partition(id, writer, partition).await?;
             }
             self.write(writer, partition).await.ok()?;
