@@ -92,3 +92,21 @@ fn a_roll_hands_everything_over_and_waits_for_no_session() {
     }
     load.check(&cluster);
 }
+
+#[test]
+fn five_nodes_go_on_while_their_controller_is_dead_and_another_is_frozen() {
+    let mut cluster = Cluster::up("five", &[BOTH; 5], &SHORT_SESSIONS);
+    let load = Load::start(&cluster, 5);
+    for round in 0..if crate::is_full() { 8 } else { 1 } {
+        wait_until_in_sync(&cluster);
+        let killed = cluster.quorum().leader;
+        let frozen = (killed + round % 4) % 5 + 1;
+        cluster[frozen].signal("STOP");
+        cluster[killed].kill();
+        load.wait_for_progress();
+        cluster[frozen].signal("CONT");
+        cluster.start([killed]);
+        cluster.create(&format!("after-{round}"), 1, 1);
+    }
+    load.check(&cluster);
+}

@@ -2,8 +2,11 @@
 
 use crate::SHORT_SESSIONS;
 use crate::load::Load;
-use it::cluster::{BOTH, Cluster, Voters, eventually, partitions};
+use client::ProduceOptions;
+use it::cluster::{BOTH, Cluster, Voters, connect, eventually, partitions};
 use it::proxy::{Fault, Proxy};
+use protocol::records::BatchBuilder;
+use protocol::{Offset, Timestamp};
 use std::process::Command;
 use std::time::Duration;
 
@@ -47,7 +50,7 @@ fn a_controller_that_is_cut_off_one_way_or_both_is_left_behind_and_comes_back() 
 
 /// Runs itself again in a network of its own, where the kernel's rules are its to change.
 #[test]
-fn a_controller_whose_packets_are_dropped_is_replaced() {
+fn dropped_packets_replace_a_controller_and_shrink_an_isr() {
     const NETWORK: &str = "ip link set lo up && ip rule add pref 100 lookup local && ip rule del pref 0 \
                            && ip rule add pref 20 dport 1 blackhole && exec \"$@\"";
     let succeeds = |command: &mut Command| command.status().is_ok_and(|status| status.success());
@@ -65,7 +68,8 @@ fn a_controller_whose_packets_are_dropped_is_replaced() {
             apart().arg(program).args(["--exact", test.name().expect("it has the test's")])
         ));
     }
-    let cluster = Cluster::up("dropped", &[BOTH; 3], &SETTINGS);
+    let cluster =
+        Cluster::up("dropped", &[BOTH; 3], &[&SETTINGS[..], &[("replica.lag.time.max.ms", "2000")]].concat());
     let load = Load::start(&cluster, 3);
     let rule = |words: String| assert!(succeeds(Command::new("ip").arg("rule").args(words.split(' '))));
     for side in ["dport", "sport"] {
@@ -77,5 +81,23 @@ fn a_controller_whose_packets_are_dropped_is_replaced() {
         load.wait_for_progress();
         rule(format!("del {dropped}"));
     }
+    // Heartbeats go on, so only the leader can tell that nobody follows it.
+    cluster.create("lag", 1, 3);
+    let leader = cluster.wait_for("lag", "all are in sync", |partition| partition.isr.len() == 3)[0].leader;
+    let mut connection = connect(cluster[leader].address()).expect("it listens");
+    let mut produce = |acks| {
+        let mut batch = BatchBuilder::new(Offset::ZERO);
+        batch.append(Timestamp(1), None, Some(b"a"), []);
+        connection.produce("lag", 0, &batch.finish(), &ProduceOptions { acks, ..Default::default() }).ok()
+    };
+    eventually("it leads", || produce(-1));
+    let dropped = format!("pref 10 sport {} blackhole", cluster[leader].address().port());
+    rule(format!("add {dropped}"));
+    produce(0);
+    eventually("the leader stands alone", || {
+        (partitions(cluster[leader % 3 + 1].address(), "lag")?[0].isr == [leader]).then_some(())
+    });
+    rule(format!("del {dropped}"));
+    load.wait_for_progress();
     load.check(&cluster);
 }
