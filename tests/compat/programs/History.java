@@ -21,7 +21,7 @@ public class History {
     static final int WRITERS = 16, READERS = 2;
     static int transactions, pauseMs;
     static volatile boolean isOver;
-    static final AtomicInteger begun = new AtomicInteger(), restarted = new AtomicInteger();
+    static final AtomicInteger begun = new AtomicInteger(), failed = new AtomicInteger(), restarted = new AtomicInteger();
 
     /** An event: told before what is asked is sent, or after the answer has come. */
     static synchronized void tell(String event) { System.out.println(event); }
@@ -68,6 +68,7 @@ public class History {
                     return;
                 }
             } catch (KafkaException e) { // it can only be aborted
+                failed.incrementAndGet();
                 Rig.trace(e);
             }
             end(transaction, "abort", producer::abortTransaction);
@@ -142,6 +143,6 @@ public class History {
         isOver = true;
         for (Thread reader : readers) reader.join();
         drain();
-        Rig.pass(begun + " transactions, " + restarted + " restarts");
+        Rig.pass(begun + " transactions, " + failed + " failed, " + restarted + " restarts");
     }
 }

@@ -8,7 +8,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 TOPIC, PARTITIONS, WRITERS, READERS, PATIENCE = "history-librdkafka", 6, 16, 2, 120
 COMMON = {"bootstrap.servers": sys.argv[1], "broker.address.family": "v4", "log_level": 0, "reconnect.backoff.max.ms": 500}
 IS_ENDLESS = sys.argv[2] == "endless"
-begun, restarted, is_told_to_end, is_over = [], [], threading.Event(), threading.Event()
+begun, failed, restarted, is_told_to_end, is_over = [], [], [], threading.Event(), threading.Event()
 telling = threading.Lock()
 
 
@@ -47,7 +47,7 @@ class Writer(threading.Thread):
             try:
                 self.transact(self.number << 20 | nth)
             except KafkaException as e:  # it could not even abort, as where the coordinator has never heard of the transaction
-                restarted.append(e)
+                restarted.append(e.args[0].name())
                 self.open()
         self.producer.flush()
 
@@ -58,9 +58,12 @@ class Writer(threading.Thread):
                 self.write(transaction)
             if self.random.random() < 0.75:
                 return self.end(transaction, "commit", self.producer.commit_transaction)
+            if IS_ENDLESS:  # or librdkafka may abort what no coordinator has heard of, which is fatal with Kafka too
+                self.producer.flush()
         except KafkaException as e:
             if not e.args[0].txn_requires_abort():
                 raise
+            failed.append(e)
         self.end(transaction, "abort", self.producer.abort_transaction)
 
     def write(self, transaction):
@@ -144,4 +147,4 @@ is_over.set()
 for reader in readers:
     reader.join()
 drain()
-tell(f"{len(begun)} transactions, {len(restarted)} restarts")
+tell(f"{len(begun)} transactions, {len(failed)} failed, {len(restarted)} restarts" + "".join(f" {name}" for name in set(restarted)))

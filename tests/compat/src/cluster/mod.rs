@@ -8,7 +8,7 @@ mod stage;
 use crate::report::Report;
 use it::cluster::{BOTH, BROKER, CONTROLLER, Voters};
 use protocol::Rng;
-use stage::Program::{self, Corelog, Kafka};
+use stage::Program::{self, Corelog, Earlier, Kafka};
 use stage::{End, Stage};
 
 const KAFKA: Program = Kafka("4.4.0");
@@ -22,13 +22,20 @@ struct Scenario {
 }
 
 /// The first is that of the default run.
-const SCENARIOS: [Scenario; 7] = [
+const SCENARIOS: [Scenario; 8] = [
     Scenario {
         name: "kills",
         title: "three nodes: one, the controller, or all of them killed",
         nodes: &[(BOTH, Corelog); 3],
         voters: Voters::Static,
         steps: kills,
+    },
+    Scenario {
+        name: "roll",
+        title: "a clean roll of three nodes from an earlier binary and back, without a client's error",
+        nodes: &[(BOTH, Earlier); 3],
+        voters: Voters::Static,
+        steps: takeover,
     },
     Scenario {
         name: "broker",

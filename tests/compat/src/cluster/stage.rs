@@ -29,6 +29,8 @@ const SETTINGS: [(&str, &str); 12] = [
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Program {
     Corelog,
+    /// The binary that `CORELOG_EARLIER` names; without that the tested one.
+    Earlier,
     /// In this version.
     Kafka(&'static str),
 }
@@ -102,6 +104,10 @@ impl Stage {
         for client in std::mem::take(&mut self.clients) {
             remarks.push(told::judge(&client.finish(|| Ok(()))?)?);
         }
+        let is_unnoticed = remarks[1..=2].iter().all(|remark| remark.contains(" 0 failed, 0 restarts"));
+        if self.kills_count == 0 && !is_unnoticed {
+            return Err(format!("clean stops have caused errors: {}", remarks.join("; ")));
+        }
         let logs = eventually("all replicas have the same bytes", || {
             let mut all = self.with_role(BROKER).map(|id| logs(&self.cluster[id].data()));
             let first = all.next()?;
@@ -133,6 +139,11 @@ impl Stage {
     }
 
     fn start(&mut self, id: i32) {
+        if let (Program::Earlier, Some(binary)) = (self.program(id), std::env::var_os("CORELOG_EARLIER")) {
+            let mut command = Command::new(binary);
+            command.arg("start").arg(self.cluster[id].properties());
+            return self.cluster[id].start_program(command, |_| {});
+        }
         let Program::Kafka(version) = self.program(id) else { return self.cluster[id].start() };
         let mut command = kafka_tool(version);
         command.args(["run-class", "kafka.Kafka"]).arg(self.cluster[id].properties()).env("LEVEL", "INFO");
@@ -143,7 +154,10 @@ impl Stage {
         match end {
             End::Stop => {
                 let status = self.cluster[id].stop();
-                assert!(status.success() || self.program(id) != Program::Corelog, "node {id}: {status}");
+                assert!(
+                    status.success() || matches!(self.program(id), Program::Kafka(_)),
+                    "node {id}: {status}"
+                );
             }
             End::Kill => {
                 self.cluster[id].kill();
