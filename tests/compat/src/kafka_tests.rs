@@ -130,6 +130,7 @@ fn harness(shape: Option<&Shape>, wanted: &[&str]) -> Result<String, String> {
         .arg(brokers)
         .env("CONTROLLERS", controllers)
         .env("SHAPE", if shape.is_some() { "own" } else { "one" })
+        .envs(are_kafkas.contains(&true).then(|| ("PASSED", results_file(SHAPES.first()))))
         .args(wanted)
         .envs([("LIMIT", "90"), ("BRIEF", "1")])
         .output()
@@ -231,7 +232,8 @@ fn with_summary(readme: &str, summary: &str) -> String {
 fn cluster_page(groups: &BTreeMap<String, String>, known: &[(String, String)]) -> String {
     let mut text = "# Kafka's own tests on clusters\n\nAs in [compatibility.md](compatibility.md), but each test has the nodes that it wants. \
         Written by `compat kafka-tests SHAPE`. Only what was run is counted; every test is named in `tests/compat/results`. \
-        *Looks inside* includes what fails on one node of Kafka too: that was not tried on a cluster of Kafka's.\n"
+        *Looks inside* includes what fails on one node of Kafka too: that was not tried on a cluster of Kafka's. \
+        The mixed shapes leave out what does not pass in `own`, and tests whose nodes have both roles.\n"
         .to_owned();
     for shape in &SHAPES {
         let results = parse(&fs::read_to_string(results_file(Some(shape))).unwrap_or_default(), groups);
