@@ -1,7 +1,7 @@
 //! `perf`: the load generator, the bare server and the side-by-side rig as one program.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use perf::beside::{self, Pace, Run};
@@ -145,11 +145,12 @@ impl<'a> Options<'a> {
 
     fn setup(&self) -> io::Result<Setup> {
         let folder = self.text("--dir").map_or_else(std::env::temp_dir, PathBuf::from);
+        remove_leftovers(&folder)?;
         let built = rig::repository().join("target/release/corelog");
         Ok(Setup {
             servers: self.servers()?,
             // A folder of this run alone.
-            dir: folder.join(format!("corelog-perf-{}", std::process::id())),
+            dir: folder.join(format!("{FOLDER_PREFIX}{}", std::process::id())),
             corelog: self.text("--binary").map_or(built, PathBuf::from),
             kafka: rig::repository().join("tests/compat/peer/kafka"),
             preheat: !self.has("--no-preheat"),
@@ -172,6 +173,21 @@ impl<'a> Options<'a> {
     fn required<T: std::str::FromStr>(&self, name: &str) -> io::Result<T> {
         self.number(name)?.ok_or_else(|| io::Error::other(format!("{name} is missing\n\n{HELP}")))
     }
+}
+
+const FOLDER_PREFIX: &str = "corelog-perf-";
+
+/// A run that was killed leaves tens of gigabytes.
+fn remove_leftovers(folder: &Path) -> io::Result<()> {
+    for entry in folder.read_dir().into_iter().flatten().flatten() {
+        let name = entry.file_name();
+        let pid = name.to_str().and_then(|name| name.strip_prefix(FOLDER_PREFIX)?.parse::<u32>().ok());
+        if pid.is_some_and(|pid| !Path::new(&format!("/proc/{pid}")).exists()) {
+            println!("removing {}, which an earlier run has left", entry.path().display());
+            std::fs::remove_dir_all(entry.path())?;
+        }
+    }
+    Ok(())
 }
 
 fn beside(options: &Options<'_>) -> io::Result<()> {

@@ -65,6 +65,8 @@ const LARGE: Load = Load {
     connections: 6,
     rate: None,
 };
+/// The steady load lasts so much longer than the others: its p99.9 is one request a second.
+const STEADY_TIMES: f64 = 3.0;
 /// Until the files of a deleted topic are gone.
 const REMOVAL: Duration = Duration::from_millis(1500);
 
@@ -81,10 +83,12 @@ pub fn compare(run: &Run) -> io::Result<Report> {
                 load.run(&cluster, part * run.warm_seconds)?;
             }
         }
-        for load in [SMALL, STEADY, LARGE] {
+        for load in [STEADY, SMALL, LARGE] {
             for _ in 0..run.rounds {
-                cache.as_mut().map_or(Ok(()), PageCache::fill)?;
-                let (outcome, cpu) = load.run(&cluster, run.seconds)?;
+                // A host that has handed out so much memory pauses the machine when it takes it back.
+                cache.as_mut().filter(|_| load == LARGE).map_or(Ok(()), PageCache::fill)?;
+                let seconds = run.seconds * if load == STEADY { STEADY_TIMES } else { 1.0 };
+                let (outcome, cpu) = load.run(&cluster, seconds)?;
                 println!("{:<8}{}", server.name(), outcome.line());
                 report.samples.push((server, load, outcome, cpu));
             }
@@ -139,7 +143,7 @@ impl report::Report for Report {
             out,
             "`acks=all` to {PARTITIONS} partitions of three replicas, `min.insync.replicas=2`. Three nodes and the generator share all \
              CPUs and one disk. Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP} each) is warmed up for {warm_seconds} s. {rounds} rounds of \
-             {seconds} s, median and range; no request is left out.\n\n\
+             {seconds} s ({STEADY_TIMES} times as long at the steady rate), median and range; no request is left out.\n\n\
              | work | | Corelog | Kafka | times better | at least | met? |\n|---|---|---|---|---|---|---|"
         )?;
         type Value = fn(&Outcome) -> f64;
