@@ -121,7 +121,8 @@ pub enum Mesh {
     /// All partitions of a core named by the first image are open; how many.
     LogsOpen(u32),
     /// A partition lies in this log dir, not in the one that the metadata names.
-    Placed(PartitionKey, u16),
+    /// With the offset of the metadata that the sender has.
+    Placed(PartitionKey, u16, Offset),
     /// Where partitions are to begin that are not here yet: by topic and number, the log dir.
     Prefer(Arc<[(Arc<str>, i32, u16)]>),
     /// What clients of a core have used of their quotas.

@@ -30,6 +30,8 @@ pub struct Assignments {
     identity: Arc<Identity>,
     /// What the controller does not know yet.
     open: BTreeMap<PartitionKey, u16>,
+    /// The newest metadata by which a core has said so. This one may get it later.
+    seen: Offset,
     asked: Option<Token>,
     next: Mono,
     /// Why the controller took nothing, as it was said last.
@@ -40,11 +42,19 @@ impl Assignments {
     /// Nothing to tell.
     #[must_use]
     pub fn new(identity: Arc<Identity>) -> Self {
-        Self { identity, open: BTreeMap::new(), asked: None, next: Mono(0), refused: None }
+        Self {
+            identity,
+            open: BTreeMap::new(),
+            seen: Offset::NONE,
+            asked: None,
+            next: Mono(0),
+            refused: None,
+        }
     }
 
-    /// A partition lies in that log dir, which is not the one that the metadata names.
-    pub fn placed(&mut self, key: PartitionKey, dir: u16) {
+    /// A partition lies in that log dir, which is not the one that the metadata names at offset `seen`.
+    pub fn placed(&mut self, key: PartitionKey, dir: u16, seen: Offset) {
+        self.seen = self.seen.max(seen);
         self.open.insert(key, dir);
     }
 
@@ -57,6 +67,10 @@ impl Assignments {
     /// Tells what is to be told.
     pub fn tick(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         if now.mono < self.deadline() {
+            return;
+        }
+        if node.metadata_offset < self.seen {
+            self.next = now.mono.after_ms(1);
             return;
         }
         let id = self.identity.id;

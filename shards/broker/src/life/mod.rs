@@ -406,8 +406,8 @@ impl Lifecycle {
     }
 
     /// A partition lies in another log dir than the metadata says.
-    pub fn placed(&mut self, key: PartitionKey, dir: u16) {
-        self.assignments.placed(key, dir);
+    pub fn placed(&mut self, key: PartitionKey, dir: u16, seen: Offset) {
+        self.assignments.placed(key, dir, seen);
     }
 
     /// A core has opened all partitions of the first metadata.

@@ -272,7 +272,7 @@ impl Partitions {
             }
             if self.is_named(node, key, to) {
                 // A copy that has only begun must not pass for the log.
-                node.send(CoreId(0), Mesh::Placed(key, place));
+                node.send(CoreId(0), Mesh::Placed(key, place, node.metadata_offset));
                 return node.timers.insert(now.mono.after_ms(NAMED_MS), Due::Move(key));
             }
             return self.begin_copy(node, key, effects);
@@ -443,7 +443,7 @@ impl Partitions {
         if let (Some(told), Some(place)) = (told, place) {
             self.forget_rows(node, key, told);
             if node.image.metadata_version().has_directory_assignment() {
-                node.send(CoreId(0), Mesh::Placed(key, place));
+                node.send(CoreId(0), Mesh::Placed(key, place, node.metadata_offset));
             }
         }
     }
@@ -615,7 +615,7 @@ impl Partitions {
         entries.tell_noted(self.core, token);
         node.send(self.identity.dir_owner(to), Mesh::Checkpoint(Box::new(entries)));
         if node.image.metadata_version().has_directory_assignment() {
-            node.send(CoreId(0), Mesh::Placed(key, to));
+            node.send(CoreId(0), Mesh::Placed(key, to, node.metadata_offset));
         }
         if let Some(one) = self.moves.under_way.get_mut(&key) {
             one.told = Some(to);

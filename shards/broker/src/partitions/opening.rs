@@ -227,7 +227,7 @@ impl Partitions {
     pub(super) fn tell_place(&self, node: &mut Node, key: PartitionKey, place: u16) {
         let id = self.identity.dirs[usize::from(place)].id;
         if node.image.metadata_version().has_directory_assignment() && self.named_dir(node, key) != Some(id) {
-            node.send(CoreId(0), Mesh::Placed(key, place));
+            node.send(CoreId(0), Mesh::Placed(key, place, node.metadata_offset));
         }
     }
 

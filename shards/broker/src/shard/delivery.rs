@@ -200,7 +200,7 @@ impl Shard {
             Mesh::LogsOpen(count) => lifecycle.logs_open(now, count, effects),
             Mesh::LogsClosed => lifecycle.logs_closed(&mut self.node),
             Mesh::DirsClosed => lifecycle.dirs_closed(&mut self.node),
-            Mesh::Placed(key, dir) => lifecycle.placed(key, dir),
+            Mesh::Placed(key, dir, seen) => lifecycle.placed(key, dir, seen),
             _ => {}
         }
     }

@@ -2,8 +2,11 @@
 
 use std::path::Path;
 
+use broker::effect::Effects;
 use broker::event::{CoreId, Event};
-use broker::mesh::Mesh;
+use broker::life::assignments::Assignments;
+use broker::mesh::{Mesh, PartitionKey};
+use broker::node::Node;
 use metadata::records::Record;
 use protocol::client::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
@@ -14,6 +17,7 @@ use protocol::client::describe_log_dirs::DescribeLogDirsRequest;
 use protocol::client::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
+use protocol::{Mono, Offset, PartitionIndex, Rng};
 use sim::assemble::Shape;
 use sim::disk::Crash;
 use sim::faults::{Kind, Reason};
@@ -491,5 +495,21 @@ fn a_broker_ends_if_no_controller_hears_of_its_failed_log_dir() {
         assert_eq!(rig.running().fatal, None);
         rig.pass(200);
         assert_eq!(rig.running().fatal.is_some(), is_silent);
+    }
+}
+
+#[test]
+fn a_replicas_log_dir_is_told_although_the_first_core_gets_the_metadata_last() {
+    let mut rig = node(&[]);
+    let identity = std::sync::Arc::clone(&rig.running().identity);
+    let mut first = Node::new(CoreId(0), identity.clone(), Rng::new(1));
+    let mut assignments = Assignments::new(identity);
+    assignments.placed(PartitionKey { topic: uuid(1), partition: PartitionIndex(0) }, 1, Offset(5));
+    // Only with the sender's metadata does a missing topic mean that it is deleted.
+    for (offset, is_kept) in [(4, true), (5, false)] {
+        first.metadata_offset = Offset(offset);
+        rig.pass(10);
+        assignments.tick(rig.now(), &mut first, &mut Effects::default());
+        assert_eq!(assignments.deadline() < Mono::NEVER, is_kept);
     }
 }
