@@ -465,13 +465,8 @@ impl Turn<'_> {
                             Some(partition) if !partition.replicas.contains(&id) => {
                                 ErrorCode::NotLeaderOrFollower
                             }
-                            Some(partition) => {
-                                // Where the log dir of before is gone the replica leads again from this one.
-                                let is_online =
-                                    |r| r == id && online || self.has_online_replica(partition, r);
-                                let place = |target: &mut Target<'_>| target.set_directory(id, dir.id);
-                                let change =
-                                    self.change_where(topic, index, partition, rules, is_online, place);
+                            Some(_) => {
+                                let change = self.place_replica(topic, index, rules, id, dir.id);
                                 records.extend(change.map(|c| Record::PartitionChange(Box::new(c))));
                                 if !online {
                                     offline.insert((topic.id, index));
@@ -491,6 +486,31 @@ impl Turn<'_> {
         records.extend(self.replicas_offline(id, &offline));
         let response = dirs::AssignReplicasToDirsResponse { directories, ..Default::default() };
         Ok(Outcome { records, response: Response::AssignReplicasToDirs(response) })
+    }
+
+    /// Where the log dir of before is gone, the replica leads again from this one. But not for having been the last leader: its log
+    /// has begun anew, and the other replicas would give up theirs.
+    fn place_replica(
+        &self,
+        topic: &Topic,
+        index: PartitionIndex,
+        rules: &TopicRules,
+        id: BrokerId,
+        dir: Uuid,
+    ) -> Option<PartitionChange> {
+        let partition = topic.partitions.get(&index)?;
+        let is_emptied = partition.last_known_elr == [id]
+            && partition.replicas.len() > 1
+            && !partition.elr.contains(&id)
+            && !self.has_online_replica(partition, id);
+        let may_lead = (!is_emptied || rules.unclean) && self.active.broker(id)?.has_online_dir(dir);
+        let is_online = |r| r == id && may_lead || self.has_online_replica(partition, r);
+        let place = |target: &mut Target<'_>| target.set_directory(id, dir);
+        let mut change = self.change_where(topic, index, partition, rules, is_online, place)?;
+        if is_emptied {
+            change.last_known_elr = Some(Vec::new());
+        }
+        Some(change)
     }
 
     fn replicas_offline(&self, id: BrokerId, which: &BTreeSet<(Uuid, PartitionIndex)>) -> Vec<Record> {

@@ -3,6 +3,7 @@
 use super::administration::changes;
 use super::*;
 use crate::topics::{Partition, directory};
+use protocol::client::assign_replicas_to_dirs::RequestTopicData;
 
 /// A partition on two brokers, both of which have to be in sync.
 fn pair() -> Script {
@@ -69,4 +70,18 @@ fn a_partition_from_before_log_dirs_keeps_one_for_each_replica() {
     let replicas = Some([1, 2, 3].map(BrokerId).to_vec());
     let change = PartitionChange { replicas, ..PartitionChange::of(Uuid::ZERO, protocol::PartitionIndex(0)) };
     assert_eq!(old.merge(&change).directories, [directory::MIGRATING; 3]);
+}
+
+#[test]
+fn the_last_leader_is_not_elected_with_an_empty_disk() {
+    let mut s = back_with(&[101]);
+    s.wait(10_000).register(1, 10, -1).register_with(2, 11, -1, &[60]).committed();
+    assert_eq!((&partition(&s).elr[..], &partition(&s).last_known_elr[..]), (&[][..], &[BrokerId(2)][..]));
+    let topic_id = s.controller.state().unwrap().topic_named("t").unwrap().id;
+    let topics = vec![RequestTopicData { topic_id, partitions: vec![Default::default()] }];
+    let directories = vec![RequestDirectoryData { id: Uuid([60; 16]), topics }];
+    let request =
+        AssignReplicasToDirsRequest { broker_id: 2, broker_epoch: s.broker(2).epoch.0, directories };
+    s.beat(2, |_| {}).request(0, Request::AssignReplicasToDirs(&request)).beat(1, |_| {});
+    assert_eq!((partition(&s).directories[1], partition(&s).leader), (Uuid([60; 16]), BrokerId::NONE));
 }
