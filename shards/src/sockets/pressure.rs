@@ -4,7 +4,7 @@
 //! - Of the frames that need more, the node goes on with one, and when its memory is back with the next. So the budget is passed by
 //!   one frame and the smallest buffers, and there is always progress.
 //! - Produces that hold memory may wait for requests of other brokers. Each core reads a few of those beyond the budget.
-//! - While others wait, connections that do not get on with their frames may hold half of the budget. The largest are closed.
+//! - While others wait, connections that do not get on with their frames may hold half of the budget. The largest are closed, and all in the reserve.
 //! - Unsent answers may take what requests leave. Beyond that, those who have taken nothing for longest are closed.
 
 use std::cmp::Reverse;
@@ -224,7 +224,7 @@ impl Sockets {
         let mut held = 0;
         for (id, size) in sizes {
             held += size;
-            if held > self.buffers.share() / 2 {
+            if held > self.buffers.share() / 2 || self.pressure.reserved.contains(&id) {
                 self.closed_stalled += 1;
                 self.close(id, backend, events);
             }
