@@ -27,7 +27,7 @@ pub fn add(disk: &dyn Disk, dir: &Path, hole: &Hole) -> io::Result<()> {
     match disk.open(&names::segment_path(dir, hole.from, names::HOLE), OpenMode::Create) {
         // What can be read is served from a full disk too.
         Err(error) if is_full(&error) => Ok(()),
-        made => made.and_then(|_| disk.sync_dir(dir)),
+        made => ignore_missing(made.and_then(|_| disk.sync_dir(dir))),
     }
 }
 
