@@ -288,6 +288,10 @@ impl Audit {
         // A follower that knows of a hole fetches it again; the rest is compared then.
         let hole = partition.log.holes().first().filter(|_| matches!(now.role, Role::Follower(..)));
         for entry in read(host, partition, next, hole.map_or(now.hw, |hole| hole.from.0.min(now.hw))) {
+            // A torn batch may name any offset.
+            if hole.is_some_and(|hole| next >= hole.from.0) {
+                break;
+            }
             assert!(
                 entry.base <= next || is_compacted,
                 "S1 a log has a gap: from {next} to {}, {at}",
