@@ -103,7 +103,12 @@ def read(number):
     c = consumer()
     while not is_over.is_set():
         poll(c, f"read {number}")
-    c.close()
+    # When a broker fails, librdkafka's own threads may deadlock (rd_kafka_toppar_forget_leader). Closing then never ends.
+    closing = threading.Thread(target=c.close, daemon=True)
+    closing.start()
+    closing.join(30)
+    if closing.is_alive():
+        tell(f"reader {number} hangs inside librdkafka; ")
 
 
 def end_of(c, partition, patience):
