@@ -5,7 +5,7 @@
 //! heard from is fenced. Whatever changes about a broker changes the partitions it is in, in the same batch.
 //!
 //! Sessions are the only state that is not in the log: after a change of leader every unfenced
-//! broker has a full session again.
+//! broker has a full session again, but for that of the leader before (`Event::LastHeard`).
 
 use super::api::Response;
 use super::election::{Election, Rules, Target};
@@ -164,9 +164,8 @@ impl Turn<'_> {
             }
             _ => {
                 let clean =
-                    existing.as_ref().is_some_and(|b| b.epoch == Offset(request.previous_broker_epoch))
-                        && !self.lacks_a_log_dir(id, &request.log_dirs);
-                records = self.new_incarnation(id, clean || bugs::is_back("KAFKA-15586"));
+                    existing.as_ref().is_some_and(|b| b.epoch == Offset(request.previous_broker_epoch));
+                records = self.new_incarnation(id, clean || bugs::is_back("KAFKA-15586"), &request.log_dirs);
                 self.active.sessions.remove(&id);
             }
         }
@@ -175,15 +174,6 @@ impl Turn<'_> {
         let response = BrokerRegistrationResponse { broker_epoch: broker.epoch.0, ..Default::default() };
         records.push(Record::RegisterBroker(Arc::new(broker)));
         Ok(Outcome { records, response: Response::BrokerRegistration(response) })
-    }
-
-    /// Whether a replica that may be elected lay in a log dir that its broker comes without. It will begin anew, and empty.
-    fn lacks_a_log_dir(&self, id: BrokerId, dirs: &[Uuid]) -> bool {
-        let eligible =
-            self.state().partitions().filter(|(_, _, p)| p.isr.contains(&id) || p.elr.contains(&id));
-        eligible
-            .filter_map(|(_, _, p)| p.directory_of(id))
-            .any(|dir| !directory::is_reserved(dir) && !dirs.contains(&dir))
     }
 
     fn check_log_dirs(&self, id: BrokerId, dirs: &[Uuid]) -> Result<(), Refusal> {
@@ -255,15 +245,17 @@ impl Turn<'_> {
         Ok(features)
     }
 
-    /// What a broker that comes back as a new incarnation means for the partitions it was in.
-    fn new_incarnation(&mut self, id: BrokerId, clean: bool) -> Vec<Record> {
-        if clean || !self.level().has_elr() {
-            return self
-                .partitions_after(Move { remove: Some(id), ..Move::default() }, |p| p.isr.contains(&id));
-        }
+    /// What a broker that comes back as a new incarnation means for the partitions it was in. After a clean stop too a replica is
+    /// lost if it lay in none of `dirs`: it will begin anew, and empty.
+    fn new_incarnation(&mut self, id: BrokerId, clean: bool, dirs: &[Uuid]) -> Vec<Record> {
+        let has_elr = self.level().has_elr();
+        let is_gone = |dir| !directory::is_reserved(dir) && !dirs.contains(&dir);
+        let is_lost = |p: &Partition| has_elr && (!clean || p.directory_of(id).is_some_and(is_gone));
+        let remove = Move { remove: Some(id), ..Move::default() };
         let unclean = Move { unclean: Some(id), ..Move::default() };
-        let mut records = self.partitions_after(unclean, |p| p.isr.contains(&id));
-        records.extend(self.partitions_after(unclean, |p| p.elr.contains(&id)));
+        let mut records = self.partitions_after(remove, |p| p.isr.contains(&id) && !is_lost(p));
+        records.extend(self.partitions_after(unclean, |p| p.isr.contains(&id) && is_lost(p)));
+        records.extend(self.partitions_after(unclean, |p| p.elr.contains(&id) && is_lost(p)));
         records
     }
 

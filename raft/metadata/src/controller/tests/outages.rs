@@ -26,7 +26,30 @@ fn back_with(dirs: &[u8]) -> Script {
 }
 
 fn partition(s: &Script) -> &Partition {
-    s.controller.state().unwrap().partitions().next().unwrap().2
+    s.controller.state().unwrap().topic_named("t").unwrap().partitions.values().next().unwrap()
+}
+
+/// A broker says in which log dir it has the first partition of a topic.
+fn place(s: &mut Script, topic: &str, broker_id: i32, dir: u8) {
+    let topic_id = s.controller.state().unwrap().topic_named(topic).unwrap().id;
+    let topics = vec![RequestTopicData { topic_id, partitions: vec![Default::default()] }];
+    let directories = vec![RequestDirectoryData { id: Uuid([dir; 16]), topics }];
+    let broker_epoch = s.broker(broker_id).epoch.0;
+    let request = AssignReplicasToDirsRequest { broker_id, broker_epoch, directories };
+    s.request(0, Request::AssignReplicasToDirs(&request));
+}
+
+#[test]
+fn a_log_dir_that_is_left_out_costs_only_the_replicas_in_it() {
+    let mut s = back_with(&[101, 50]);
+    s.beat(1, |_| {}).create(&[topic("elsewhere", 1, 1)]);
+    place(&mut s, "elsewhere", 1, 50);
+    s.beat(1, |r| (r.want_fence, r.want_shut_down) = (true, true));
+    let epoch = s.broker(1).epoch.0;
+    s.register_with(1, 10, epoch, &[101]).committed();
+    let elsewhere = s.controller.state().unwrap().topic_named("elsewhere").unwrap();
+    assert!(elsewhere.partitions.values().all(|p| p.elr.is_empty()));
+    assert_eq!(partition(&s).elr, [BrokerId(1), BrokerId(2)]);
 }
 
 #[test]
@@ -77,11 +100,8 @@ fn the_last_leader_is_not_elected_with_an_empty_disk() {
     let mut s = back_with(&[101]);
     s.wait(10_000).register(1, 10, -1).register_with(2, 11, -1, &[60]).committed();
     assert_eq!((&partition(&s).elr[..], &partition(&s).last_known_elr[..]), (&[][..], &[BrokerId(2)][..]));
-    let topic_id = s.controller.state().unwrap().topic_named("t").unwrap().id;
-    let topics = vec![RequestTopicData { topic_id, partitions: vec![Default::default()] }];
-    let directories = vec![RequestDirectoryData { id: Uuid([60; 16]), topics }];
-    let request =
-        AssignReplicasToDirsRequest { broker_id: 2, broker_epoch: s.broker(2).epoch.0, directories };
-    s.beat(2, |_| {}).request(0, Request::AssignReplicasToDirs(&request)).beat(1, |_| {});
+    s.beat(2, |_| {});
+    place(&mut s, "t", 2, 60);
+    s.beat(1, |_| {});
     assert_eq!((partition(&s).directories[1], partition(&s).leader), (Uuid([60; 16]), BrokerId::NONE));
 }
