@@ -52,7 +52,7 @@ impl Assignments {
         }
     }
 
-    /// A partition lies in that log dir, which is not the one that the metadata names at offset `seen`.
+    /// A partition lies in that log dir, says a core that has the metadata up to `seen`.
     pub fn placed(&mut self, key: PartitionKey, dir: u16, seen: Offset) {
         self.seen = self.seen.max(seen);
         self.open.insert(key, dir);
@@ -74,14 +74,9 @@ impl Assignments {
             return;
         }
         let id = self.identity.id;
-        // The topic may be gone by now, or the metadata may have come round.
-        let dirs = &self.identity.dirs;
-        self.open.retain(|key, dir| {
-            node.image.partition(key.topic, key.partition).is_some_and(|partition| {
-                let at = partition.replicas.iter().position(|replica| *replica == id);
-                let named = at.and_then(|at| partition.directories.get(at));
-                at.is_some() && named != Some(&dirs[usize::from(*dir)].id)
-            })
+        // The replica may be gone by now. That the metadata names the dir says nothing: another one may be on its way there.
+        self.open.retain(|key, _| {
+            node.image.partition(key.topic, key.partition).is_some_and(|it| it.replicas.contains(&id))
         });
         if self.open.is_empty() || node.broker_epoch == Offset::NONE {
             return;
@@ -100,7 +95,7 @@ impl Assignments {
             directories: by_dir
                 .into_iter()
                 .map(|(dir, rows)| RequestDirectoryData {
-                    id: dirs[usize::from(dir)].id,
+                    id: self.identity.dirs[usize::from(dir)].id,
                     topics: topics(rows).collect(),
                 })
                 .collect(),

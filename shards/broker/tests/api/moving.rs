@@ -7,7 +7,10 @@ use broker::event::{CoreId, Event};
 use broker::life::assignments::Assignments;
 use broker::mesh::{Mesh, PartitionKey};
 use broker::node::Node;
+use metadata::image::{Image, Provenance};
 use metadata::records::Record;
+use metadata::replay::Replay;
+use metadata::topics::PartitionChange;
 use protocol::client::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
@@ -17,7 +20,7 @@ use protocol::client::describe_log_dirs::DescribeLogDirsRequest;
 use protocol::client::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
-use protocol::{Mono, Offset, PartitionIndex, Rng};
+use protocol::{LeaderEpoch, Mono, Offset, PartitionIndex, Rng};
 use sim::assemble::Shape;
 use sim::disk::Crash;
 use sim::faults::{Kind, Reason};
@@ -512,4 +515,28 @@ fn a_replicas_log_dir_is_told_although_the_first_core_gets_the_metadata_last() {
         assignments.tick(rig.now(), &mut first, &mut Effects::default());
         assert_eq!(assignments.deadline() < Mono::NEVER, is_kept);
     }
+}
+
+#[test]
+fn a_log_dir_is_taken_back_although_the_metadata_does_not_show_the_other_one_yet() {
+    let rig = node(&[]);
+    let identity = std::sync::Arc::clone(&rig.running().identity);
+    let key = PartitionKey { topic: uuid(1), partition: PartitionIndex(0) };
+    let directories = Some(vec![identity.dirs[0].id]);
+    let named = PartitionChange { directories, ..PartitionChange::of(key.topic, key.partition) };
+    let mut replay = Replay::new(Image::empty());
+    for record in [
+        Record::Topic { name: "t".into(), id: key.topic },
+        partition(1, 0, &[1], &[1], 1),
+        Record::PartitionChange(Box::new(named)),
+    ] {
+        replay.apply(&record).unwrap();
+    }
+    replay.advance(Provenance { last: Offset(3), epoch: LeaderEpoch(1), timestamp: rig.now().wall });
+    let mut first = Node::new(CoreId(0), identity.clone(), Rng::new(1));
+    first.image = replay.publish().unwrap().0.into();
+    let mut assignments = Assignments::new(identity);
+    assignments.placed(key, 0, first.metadata_offset);
+    assignments.tick(rig.now(), &mut first, &mut Effects::default());
+    assert!(assignments.deadline() < Mono::NEVER, "it is still to be told");
 }
