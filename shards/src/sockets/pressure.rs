@@ -124,13 +124,16 @@ fn try_reserve(reserved: &mut Vec<ConnId>, conn: &Conn, buffers: &Buffers) -> bo
     const AWAITED: [ApiKey; 4] =
         [ApiKey::Fetch, ApiKey::AlterPartition, ApiKey::AddPartitionsToTxn, ApiKey::WriteTxnMarkers];
     let is_awaited = AWAITED.iter().any(|key| Some(key.code()) == conn.api_key());
-    if !is_awaited || conn.input_size() + conn.memory_wanted() > FRAME_ROOM_MAX {
+    if !is_awaited
+        || conn.input_size() + conn.memory_wanted() > FRAME_ROOM_MAX
+        || has_large_frame(conn.id, buffers)
+    {
         return false;
     }
     if reserved.len() < RESERVED_COUNT_MAX && !reserved.contains(&conn.id) {
         reserved.push(conn.id);
     }
-    reserved.contains(&conn.id) && !has_large_frame(conn.id, buffers)
+    reserved.contains(&conn.id)
 }
 
 /// Whether the machine still holds one of this connection.
@@ -224,6 +227,10 @@ impl Sockets {
         let mut held = 0;
         for (id, size) in sizes {
             held += size;
+            if self.table.get(id).is_some_and(|conn| conn.is_held_up()) {
+                // One that we do not read from has done nothing wrong, and loses only its place.
+                self.pressure.reserved.retain(|it| *it != id);
+            }
             if held > self.buffers.share() / 2 || self.pressure.reserved.contains(&id) {
                 self.closed_stalled += 1;
                 self.close(id, backend, events);

@@ -197,6 +197,23 @@ fn frames_that_wait_do_not_pass_the_budget_one_after_the_other() {
     assert!((1..ids.len()).contains(&closed(&events)), "they wait behind their clients' requests");
 }
 
+/// Lets a connection bring requests of one API for many turns; `kept` keeps their frames. Whether one has come.
+fn brings(
+    sockets: &mut Sockets,
+    backend: &mut Endless,
+    conn: ConnId,
+    api_key: ApiKey,
+    kept: &mut Vec<Event>,
+) -> bool {
+    backend.api_key = api_key;
+    sockets.changed(WatchKey(conn.0), Readiness { readable: true, ..Readiness::default() }, backend);
+    for _ in 0..200 {
+        sockets.read(Mono(0), backend, kept);
+        sockets.tick(Mono(0), backend, kept);
+    }
+    matches!(kept.last(), Some(Event::Frame { conn: from, .. }) if *from == conn)
+}
+
 #[test]
 fn large_fetches_are_read_within_a_reserve_while_produces_hold_the_budget() {
     let (mut sockets, mut backend, ids, _others) = connected(2);
@@ -204,13 +221,22 @@ fn large_fetches_are_read_within_a_reserve_while_produces_hold_the_budget() {
     backend.frame_size = 500_000;
     let mut kept = Vec::new();
     for ((conn, _), api_key) in ids.into_iter().zip([ApiKey::Produce, ApiKey::Fetch]) {
-        backend.api_key = api_key;
-        sockets.changed(WatchKey(conn.0), Readiness { readable: true, ..Readiness::default() }, &mut backend);
-        for _ in 0..200 {
-            sockets.read(Mono(0), &mut backend, &mut kept);
-            sockets.tick(Mono(0), &mut backend, &mut kept);
-        }
-        assert!(matches!(kept.last(), Some(Event::Frame { conn: from, .. }) if *from == conn));
+        assert!(brings(&mut sockets, &mut backend, conn, api_key, &mut kept));
     }
     assert!(sockets.buffers.held_by_node() < 4 << 20);
+}
+
+#[test]
+fn who_waits_in_the_reserve_for_its_own_fetch_is_not_closed() {
+    let (mut sockets, mut backend, ids, _others) = connected(2);
+    sockets.buffers = Buffers::new(Budget::new(8 << 20));
+    backend.frame_size = 500_000;
+    let mut kept = Vec::new();
+    for ((conn, _), api_key) in ids.iter().zip([ApiKey::Produce, ApiKey::Fetch]) {
+        assert!(brings(&mut sockets, &mut backend, *conn, api_key, &mut kept));
+    }
+    sockets.set_reading(ids[1].0, false);
+    sockets.tick(Mono(1).after(pressure::PATIENCE), &mut backend, &mut kept);
+    assert!(sockets.buffers.is_waited_for());
+    assert_eq!(sockets.closed_stalled, 0);
 }
