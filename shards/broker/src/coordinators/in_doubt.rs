@@ -4,7 +4,7 @@
 //! are marked, from the coordinator that the partition belongs to a transaction at all. Kafka has left such partitions behind after a kill too. Nobody would
 //! ever end the transaction there, and committed readers would see nothing behind it.
 //!
-//! So all coordinators are asked what they know (`coordinator/src/transactions/resolve.rs`). What will get its marker goes on; the rest is ended here, as its
+//! So this broker's coordinators are asked what they know (`coordinator/src/transactions/resolve.rs`). What will get its marker goes on; the rest is ended here, as its
 //! coordinator has it, or aborted. Until then its producer writes nothing to the partition: what it wrote would be part of the old transaction.
 //!
 //! Invariants:
