@@ -376,6 +376,8 @@ impl Partitions {
                 effects.log(Level::Error, message, vec![field, what]);
                 self.refuse_early(key, ErrorCode::KafkaStorageError);
                 self.fail_dir(node, place);
+                // The controller takes only those replicas out of service that it knows to lie there.
+                self.tell_place(node, key, place);
             }
             Ok(Opened::Busy | Opened::Suspect) => {}
         }

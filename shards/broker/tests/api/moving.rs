@@ -20,6 +20,7 @@ use protocol::client::describe_log_dirs::DescribeLogDirsRequest;
 use protocol::client::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
+use protocol::client::metadata::MetadataRequest;
 use protocol::{LeaderEpoch, Mono, Offset, PartitionIndex, Rng};
 use sim::assemble::Shape;
 use sim::disk::Crash;
@@ -486,6 +487,25 @@ fn a_log_that_arrives_in_a_log_dir_that_has_just_failed_is_offline() {
         }
     }
     assert!(arrivals_count > 0);
+}
+
+/// As long as the broker is named, no other replica takes over.
+#[test]
+fn a_partition_whose_log_dir_fails_as_it_is_made_is_not_led_from_there() {
+    let mut rig = node(&[]);
+    let leader = |rig: &mut Rig| {
+        let answer = rig.ask(12, &MetadataRequest { topics: None, ..Default::default() });
+        answer.topics[0].partitions[0].leader_id
+    };
+    alter(&mut rig, "/d1", "t");
+    rig.disk().fail(Kind::NewDir, "/d1".into(), 1, Reason::Broken);
+    create(&mut rig, "t");
+    rig.pass(60_000);
+    assert_eq!((rig.lines("the log cannot be opened"), leader(&mut rig)), (1, -1));
+    rig.restart();
+    rig.pass(1_000);
+    assert_eq!(leader(&mut rig), 1);
+    rig.produce("t", 0, 1);
 }
 
 #[test]
