@@ -17,6 +17,7 @@ use protocol::{Offset, Uuid};
 
 use super::dir::write_partition_metadata;
 use super::perform::{ignore_missing, missing_as_none};
+use super::unsynced::never_retried;
 use crate::batch::{PLACE_BYTES, Place};
 use crate::file::{Disk, File, FileRef, OpenMode, read_full};
 use crate::log::moving::Part;
@@ -164,7 +165,7 @@ impl FutureReplica {
         // What is written to the log meanwhile is copied without another sync, so that the copy comes nearer.
         let is_last = missing <= LAST_BYTES;
         if self.unsynced > UNSYNCED_BYTES_MAX || (is_last && self.has_much_unsynced()) {
-            disk.sync_below(&self.dir)?;
+            disk.sync_below(&self.dir).map_err(never_retried)?;
             self.unsynced = 0;
             self.last_syncs += u32::from(is_last);
             self.segments.values_mut().for_each(|copied| copied.is_durable = copied.is_whole);
@@ -200,7 +201,7 @@ impl FutureReplica {
                 for suffix in [names::LOG, names::INDEX, names::TIMEINDEX, names::TXNINDEX] {
                     let path = names::segment_path(&self.dir, part.id.base, suffix);
                     if let Some(file) = missing_as_none(disk.open(&path, OpenMode::Write))? {
-                        file.sync_all()?;
+                        file.sync_all().map_err(never_retried)?;
                     }
                 }
             }

@@ -1,11 +1,16 @@
 //! When the disk is slow, full, broken or damaged: who waits, who is told what, and what goes on.
 
 use metadata::records::{Record, Resource};
+use protocol::client::alter_replica_log_dirs::{
+    AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
+};
+use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
 use protocol::records::{BatchBuilder, Batches};
 use protocol::{Offset, ProducerEpoch, ProducerId, Timestamp, Uuid};
+use sim::assemble::Shape;
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
 use sim::rig::clients::Sent;
@@ -203,6 +208,35 @@ fn a_sync_of_a_recovery_that_finds_no_room_is_not_tried_again() {
     rig.fail_next(Kind::Sync, LOG, Reason::NoRoom);
     rig.run_jobs();
     assert!(rig.seen().errors.iter().any(|line| line.ends_with("out of service until restart")));
+}
+
+/// Each of the syncs there fails in its turn. A second try would succeed without the records.
+#[test]
+fn a_copy_whose_sync_has_found_no_room_does_not_become_the_log() {
+    let to = |dir: &'static str| {
+        let topics = vec![AlterReplicaLogDirTopic { name: "t".into(), partitions: vec![0] }];
+        AlterReplicaLogDirsRequest { dirs: vec![AlterReplicaLogDir { path: dir.into(), topics }] }
+    };
+    let topic =
+        CreatableTopic { name: "t".into(), num_partitions: 1, replication_factor: 1, ..Default::default() };
+    let create = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, validate_only: false };
+    for count in 1.. {
+        let mut rig = Rig::node(Shape { dirs: vec![0, 1], ..Shape::default() });
+        rig.ask(2, &to("/d0"));
+        rig.ask(7, &create);
+        rig.pass(1000);
+        rig.produce_sized("t", 0, 1_000);
+        rig.restart();
+        rig.disk().fail(Kind::Sync, "/d1".into(), count, Reason::NoRoom);
+        let _ = rig.send(2, &to("/d1"));
+        rig.pass(10_000);
+        if rig.disk().faults_met() == 0 {
+            return assert!(count > 4, "it has moved after {count}");
+        }
+        rig.restart_after(sim::disk::Crash::Machine);
+        rig.pass(1000);
+        assert_eq!(offsets_from(&mut rig, 0), [0], "sync {count} has failed");
+    }
 }
 
 #[test]
