@@ -41,6 +41,8 @@ pub(super) struct Pressure {
     is_starving: bool,
     /// Has the node's one right to pass the budget: while its frame comes (`Conn::is_passing`), and until that memory is back.
     holder: Option<ConnId>,
+    /// When it got that right.
+    held_since: Mono,
     /// Whose frames are in the reserve: while they come, and until that memory is back.
     reserved: Vec<ConnId>,
     /// The right to pass is free while some starve: look again at once who may read.
@@ -75,7 +77,7 @@ impl Pressure {
     fn try_pass(&mut self, conn: &mut Conn, buffers: &Buffers, now: Mono) -> bool {
         conn.is_passing = buffers.may_pass();
         if conn.is_passing {
-            (self.holder, conn.progress_at) = (Some(conn.id), now);
+            (self.holder, self.held_since, conn.progress_at) = (Some(conn.id), now, now);
         }
         conn.is_passing
     }
@@ -184,17 +186,23 @@ impl Sockets {
 
     fn watch_pass<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
         let Some(id) = self.pressure.holder else { return };
-        let kept_until = self.table.get(id).and_then(|conn| {
-            if conn.is_passing {
+        let is_kept = || self.buffers.is_over_budget() && has_large_frame(id, &self.buffers);
+        let kept_until = match self.table.get(id) {
+            Some(conn) if conn.is_passing => {
                 // One that we do not read from has done nothing wrong, and may keep a little.
                 conn.is_passing = !conn.is_held_up() || conn.input_size() > FRAME_ROOM_MAX;
-                return conn.is_passing.then_some(conn.progress_at.after(PATIENCE));
+                conn.is_passing.then_some(conn.progress_at.after(PATIENCE))
             }
             // The frame is whole. It waits behind another request of its client, or for the disk.
-            let patience = if conn.is_held_up() { PATIENCE } else { DISK_PATIENCE };
-            let is_kept = self.buffers.is_over_budget() && has_large_frame(id, &self.buffers);
-            is_kept.then_some(conn.progress_at.after(patience))
-        });
+            Some(conn) => {
+                let patience = if conn.is_held_up() { PATIENCE } else { DISK_PATIENCE };
+                is_kept().then_some(conn.progress_at.after(patience))
+            }
+            // A Produce is done although its client has left.
+            None => {
+                Some(self.pressure.held_since.after(DISK_PATIENCE)).filter(|until| now <= *until && is_kept())
+            }
+        };
         match kept_until {
             None => {
                 self.pressure.holder = None;

@@ -240,3 +240,20 @@ fn who_waits_in_the_reserve_for_its_own_fetch_is_not_closed() {
     assert!(sockets.buffers.is_waited_for());
     assert_eq!(sockets.closed_stalled, 0);
 }
+
+#[test]
+fn frames_of_clients_that_have_left_do_not_pass_the_budget_one_after_the_other() {
+    let (mut sockets, mut backend, ids, _others) = connected(8);
+    sockets.buffers = Buffers::new(Budget::new(1 << 20));
+    backend.frame_size = 1_000_000;
+    // A Produce that has arrived is done although its client has left.
+    let mut kept = Vec::new();
+    for (conn, _) in &ids[..7] {
+        brings(&mut sockets, &mut backend, *conn, ApiKey::Produce, &mut kept);
+        sockets.close(*conn, &mut backend, &mut kept);
+    }
+    let held = sockets.buffers.held_by_node();
+    assert!(held < 3 << 20, "{held}");
+    kept.clear();
+    assert!(brings(&mut sockets, &mut backend, ids[7].0, ApiKey::Produce, &mut kept));
+}
