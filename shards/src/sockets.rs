@@ -292,7 +292,6 @@ impl Sockets {
             if !conn.wants_read() {
                 continue;
             }
-            reads += 1;
             over = over || self.buffers.is_over_budget();
             if !conn.is_mid_frame() {
                 conn.progress_at = now;
@@ -301,6 +300,7 @@ impl Sockets {
             if !has_room && !self.pressure.lets_go_on(conn, &self.buffers, now) {
                 continue;
             }
+            reads += 1;
             let frames_before = events.len();
             let outcome = conn.receive(backend, &mut self.buffers, frames_max, events);
             conn.active_at = now;

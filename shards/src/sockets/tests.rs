@@ -257,3 +257,18 @@ fn frames_of_clients_that_have_left_do_not_pass_the_budget_one_after_the_other()
     kept.clear();
     assert!(brings(&mut sockets, &mut backend, ids[7].0, ApiKey::Produce, &mut kept));
 }
+
+#[test]
+fn many_who_wait_for_room_do_not_keep_the_core_busy() {
+    let (mut sockets, mut backend, ids, _others) = connected(READS_PER_TURN_MAX + 8);
+    // Another core has the right to pass, and there is room for the beginnings of these frames alone.
+    sockets.buffers = Buffers::new(Budget::new(3 << 19));
+    assert!(sockets.buffers.may_pass());
+    backend.frame_size = 1_000_000;
+    for (conn, _) in &ids {
+        sockets.changed(WatchKey(conn.0), Readiness { readable: true, ..Readiness::default() }, &mut backend);
+    }
+    (0..10).for_each(|_| sockets.read(Mono(0), &mut backend, &mut Vec::new()));
+    assert!(sockets.buffers.is_waited_for() && !sockets.buffers.is_over_budget());
+    assert!(!sockets.has_work(true));
+}
