@@ -146,6 +146,8 @@ pub struct Conn {
     pub received_since: usize,
     /// Whether its frame goes on although the budget has no room for it.
     pub is_passing: bool,
+    /// The same by a place in the reserve.
+    pub is_reserved: bool,
     /// Whether it stands in the list of those with large unsent answers.
     pub is_bulky: bool,
     /// Bytes that were received or handed over when it was last read from, whichever were more.
@@ -199,6 +201,7 @@ impl Conn {
             progress_at: now,
             received_since: 0,
             is_passing: false,
+            is_reserved: false,
             is_bulky: false,
             moved: 0,
             buffer: None,
@@ -292,7 +295,8 @@ impl Conn {
         self.make_room(buffers);
         let buffer = self.buffer.as_mut().expect("there is room now");
         let mut room = (buffer.bytes.capacity() - buffer.bytes.len()).min(RECEIVE_SIZE_MAX);
-        if (self.needed > RECEIVE_SIZE_MAX || self.is_passing) && self.needed > buffer.bytes.len() {
+        let is_beyond_budget = self.is_passing || self.is_reserved;
+        if (self.needed > RECEIVE_SIZE_MAX || is_beyond_budget) && self.needed > buffer.bytes.len() {
             // The first bytes of the next frame would keep a large one's buffer with the connection.
             room = room.min(self.needed - buffer.bytes.len());
         }

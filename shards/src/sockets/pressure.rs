@@ -88,6 +88,7 @@ impl Pressure {
         if is_done || conn.received_since >= PROGRESS_BYTES {
             (conn.progress_at, conn.received_since) = (now, 0);
         }
+        conn.is_reserved &= !is_done;
         if is_done && std::mem::take(&mut conn.is_passing) {
             self.look_again = true;
         }
@@ -122,20 +123,23 @@ impl Pressure {
 }
 
 /// Whether a frame gets one of the places of the reserve, or has it.
-fn try_reserve(reserved: &mut Vec<ConnId>, conn: &Conn, buffers: &Buffers) -> bool {
+fn try_reserve(reserved: &mut Vec<ConnId>, conn: &mut Conn, buffers: &Buffers) -> bool {
     const AWAITED: [ApiKey; 4] =
         [ApiKey::Fetch, ApiKey::AlterPartition, ApiKey::AddPartitionsToTxn, ApiKey::WriteTxnMarkers];
     let is_awaited = AWAITED.iter().any(|key| Some(key.code()) == conn.api_key());
+    let has_place = reserved.contains(&conn.id);
     if !is_awaited
+        || (!has_place && reserved.len() == RESERVED_COUNT_MAX)
         || conn.input_size() + conn.memory_wanted() > FRAME_ROOM_MAX
         || has_large_frame(conn.id, buffers)
     {
         return false;
     }
-    if reserved.len() < RESERVED_COUNT_MAX && !reserved.contains(&conn.id) {
+    if !has_place {
         reserved.push(conn.id);
     }
-    reserved.contains(&conn.id)
+    conn.is_reserved = true;
+    true
 }
 
 /// Whether the machine still holds one of this connection.

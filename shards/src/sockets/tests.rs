@@ -272,3 +272,23 @@ fn many_who_wait_for_room_do_not_keep_the_core_busy() {
     assert!(sockets.buffers.is_waited_for() && !sockets.buffers.is_over_budget());
     assert!(!sockets.has_work(true));
 }
+
+#[test]
+fn who_sends_fetch_behind_fetch_keeps_no_place_in_the_reserve() {
+    let (mut sockets, mut backend, ids, _others) = connected(8);
+    sockets.buffers = Buffers::new(Budget::new(0));
+    assert!(sockets.buffers.may_pass());
+    (backend.frame_size, backend.api_key) = (20_001, ApiKey::Fetch);
+    for (conn, _) in &ids {
+        sockets.changed(WatchKey(conn.0), Readiness { readable: true, ..Readiness::default() }, &mut backend);
+    }
+    let (mut events, mut heard) = (Vec::new(), Map::default());
+    for _ in 0..200 {
+        sockets.read(Mono(0), &mut backend, &mut events);
+        for event in events.drain(..) {
+            let Event::Frame { conn, .. } = event else { panic!("only frames come") };
+            heard.insert(conn, ());
+        }
+    }
+    assert_eq!(heard.len(), ids.len());
+}
