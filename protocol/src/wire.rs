@@ -222,7 +222,7 @@ impl<'a> Reader<'a> {
         }
         let text = Str(self.take(len as usize)?);
         // Only a long one can grow beyond the limit, and hardly any is long.
-        if text.0.len() > STRING_SIZE_MAX / REPLACEMENT_SIZE && text.to_lossy().len() > STRING_SIZE_MAX {
+        if text.0.len() > STRING_SIZE_MAX / REPLACEMENT_SIZE && text.lossy_size() > STRING_SIZE_MAX {
             return Err(DecodeError::InvalidLength);
         }
         Ok(Some(text))
@@ -318,6 +318,17 @@ impl<'a> Reader<'a> {
     #[inline]
     pub fn tags(
         &mut self,
+        known: impl FnMut(&mut Self, u32) -> Result<bool, DecodeError>,
+    ) -> Result<(), DecodeError> {
+        // Most sections are empty, and the loop would cost their readers its registers.
+        let [0, rest @ ..] = self.bytes else { return self.some_tags(known) };
+        self.bytes = rest;
+        Ok(())
+    }
+
+    #[inline(never)]
+    fn some_tags(
+        &mut self,
         mut known: impl FnMut(&mut Self, u32) -> Result<bool, DecodeError>,
     ) -> Result<(), DecodeError> {
         let count = self.uvarint()? as i32;
@@ -353,6 +364,11 @@ impl<'a> Str<'a> {
     #[must_use]
     pub fn to_lossy(self) -> Cow<'a, str> {
         String::from_utf8_lossy(self.0)
+    }
+
+    #[cold]
+    fn lossy_size(self) -> usize {
+        self.to_lossy().len()
     }
 
     /// How many bytes it has, as they came.

@@ -16,7 +16,7 @@ static ALLOCATOR: Counting = Counting;
 /// What a request may cost, in instructions of a release build under callgrind. To be lowered when something got
 /// cheaper, and raised only with a reason in the commit.
 const PRODUCE_INSTRUCTIONS_MAX: u64 = 6_500;
-const FETCH_INSTRUCTIONS_MAX: u64 = 5_750;
+const FETCH_INSTRUCTIONS_MAX: u64 = 5_600;
 
 /// The same for a slice of what a core tells of its partitions, of which it tells one at a time. A core runs some instructions in a nanosecond,
 /// so half a millisecond is far.
