@@ -16,8 +16,8 @@ pub const TIMEINDEX: &str = ".timeindex";
 pub const TXNINDEX: &str = ".txnindex";
 /// Suffix of a producer snapshot.
 pub const SNAPSHOT: &str = ".snapshot";
-/// Suffix of an empty file, named after the first offset of a hole. Kafka has none, and passes over it.
-pub const HOLE: &str = ".hole";
+/// Suffix of an empty file, named after the first offset of a hole. Kafka has none, and by this ending removes it at its start.
+pub const HOLE: &str = ".hole.deleted";
 /// Behind the name of a file that waits for its removal.
 pub const DELETED: &str = ".deleted";
 /// Behind the name of a file that compaction has not finished.

@@ -555,7 +555,9 @@ fn distrust_missing_txnindexes(
 fn finish_interrupted(disk: &dyn Disk, dir: &Path, entries: &[DirEntry]) -> io::Result<bool> {
     let mut changed = false;
     let ending = |suffix: &'static str| entries.iter().filter(move |e| !e.is_dir && e.name.ends_with(suffix));
-    for entry in ending(names::DELETED).filter(|entry| !entry.name.ends_with(SNAPSHOT_DELETED)) {
+    let is_kept =
+        |entry: &DirEntry| [SNAPSHOT_DELETED, names::HOLE].iter().any(|it| entry.name.ends_with(it));
+    for entry in ending(names::DELETED).filter(|entry| !is_kept(entry)) {
         ignore_missing(disk.remove_file(&dir.join(&entry.name)))?;
         changed = true;
     }

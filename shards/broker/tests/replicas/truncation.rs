@@ -385,7 +385,7 @@ fn what_was_given_up_and_is_still_in_its_file_goes_at_the_next_start() {
 
 #[test]
 fn a_hole_is_remembered_over_restarts_until_it_is_filled() {
-    const MARK: &str = "t-0/00000000000000000001.hole";
+    const MARK: &str = "t-0/00000000000000000001.hole.deleted";
     let mut pair = damaged();
     pair.apply(&[set("min.insync.replicas", "2")]);
     pair.restart_two(Crash::Process);
