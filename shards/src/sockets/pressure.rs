@@ -24,6 +24,8 @@ const STARVED_LOOK: Duration = Duration::from_millis(10);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a connection may keep memory without progress while others wait.
 pub(super) const PATIENCE: Duration = Duration::from_secs(5);
+/// The same where it waits for room. It may be silent too, but only the right to pass shows that, for one after the other.
+pub(super) const STARVED_PATIENCE: Duration = Duration::from_secs(10);
 /// The same where the node itself is slow.
 const DISK_PATIENCE: Duration = Duration::from_secs(60);
 /// What counts as progress within a frame.
@@ -222,12 +224,17 @@ impl Sockets {
     }
 
     /// Stuck is who has sent a part of a frame and no more, or has frames behind a request that waits. Frames that wait for the
-    /// disk are nobody's fault.
+    /// disk are nobody's fault. Unless those take the room, who has starved for long is stuck too.
     fn end_stuck<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
         self.buffers.shrink();
+        let waits_for_disk =
+            self.buffers.lent().map(|(_, size)| size).sum::<usize>() > self.buffers.share() / 2;
         let is_stuck = |conn: &&mut Conn| {
-            let is_waiting = conn.is_held_up() || (conn.is_mid_frame() && !conn.to_read && !conn.is_passing);
-            is_waiting && conn.listener.is_some() && now.since(conn.progress_at) > PATIENCE
+            let is_begun = conn.is_mid_frame() && !conn.is_passing;
+            let is_waiting = conn.is_held_up() || (is_begun && !conn.to_read);
+            let is_starved = is_begun && conn.to_read && now.since(conn.active_at) > STARVED_PATIENCE;
+            conn.listener.is_some()
+                && ((is_waiting && now.since(conn.progress_at) > PATIENCE) || (is_starved && !waits_for_disk))
         };
         let mut sizes: Map<ConnId, usize> =
             self.table.iter().filter(is_stuck).map(|conn| (conn.id, conn.input_size())).collect();
@@ -235,7 +242,9 @@ impl Sockets {
             sizes.entry(owner).and_modify(|sum| *sum += size);
         }
         let mut sizes: Vec<(ConnId, usize)> = sizes.into_iter().collect();
-        sizes.sort_unstable_by_key(|&(id, size)| (size, id));
+        sizes.sort_by_cached_key(|&(id, size)| {
+            (size + self.table.get(id).map_or(0, |it| it.memory_wanted()), id)
+        });
         let mut held = 0;
         for (id, size) in sizes {
             held += size;

@@ -292,3 +292,21 @@ fn who_sends_fetch_behind_fetch_keeps_no_place_in_the_reserve() {
     }
     assert_eq!(heard.len(), ids.len());
 }
+
+#[test]
+fn beginnings_of_large_frames_do_not_keep_the_budget_from_a_smaller_one() {
+    let (mut sockets, mut backend, ids, _others) = connected(71);
+    // Another core has the right to pass, and hands it from one silent client to the next.
+    sockets.buffers = Buffers::new(Budget::new(1 << 20));
+    assert!(sockets.buffers.may_pass());
+    let mut events = Vec::new();
+    for (number, (conn, _)) in ids.iter().enumerate() {
+        backend.frame_size = if number < 70 { 1 << 20 } else { 100_000 };
+        assert!(!brings(&mut sockets, &mut backend, *conn, ApiKey::Produce, &mut events));
+    }
+    sockets.tick(Mono(1).after(pressure::PATIENCE), &mut backend, &mut events);
+    assert_eq!(sockets.closed_stalled, 0);
+    sockets.tick(Mono(1).after(pressure::STARVED_PATIENCE), &mut backend, &mut events);
+    assert_eq!(sockets.closed_stalled, 71 - 32, "half of the budget is left to them");
+    assert!(brings(&mut sockets, &mut backend, ids[70].0, ApiKey::Produce, &mut events));
+}
