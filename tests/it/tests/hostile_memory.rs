@@ -44,7 +44,7 @@ fn text(value: &str) -> Vec<u8> {
     [&int(value.len())[2..], value.as_bytes()].concat()
 }
 
-/// Waits for ever on so many partitions of `t`, which has one.
+/// Waits for ever on so many partitions of `t`, which has one at first.
 fn endless_fetch(partitions: usize) -> Vec<u8> {
     let rows: Vec<u8> =
         (0..partitions).flat_map(|index| [int(index), int(0), int(0), int(MIB)].concat()).collect();
@@ -125,6 +125,22 @@ fn fetches_of_many_partitions_that_are_not_there_do_not_wait() {
     withstands("absent", |node| {
         assert_eq!(wire::ask(node.address(), &endless_fetch(100_000)).letter(), 'a');
         Vec::new()
+    });
+}
+
+#[test]
+fn fetches_of_many_partitions_that_are_there_wait_within_a_bound() {
+    withstands("present", |node| {
+        node.tool("topics --alter --topic t --partitions 1000");
+        node.wait_until("all are there", |node| it::probe::end_offset_of(node.address(), "t", 999).is_some());
+        let fetch = endless_fetch(1000);
+        let mut streams = Vec::new();
+        for _ in 0..800 {
+            streams.push(wire::send(node.address(), &fetch));
+            settle(node);
+        }
+        assert_eq!(wire::ask(node.address(), &fetch).letter(), 'a');
+        streams
     });
 }
 

@@ -85,7 +85,11 @@ impl Requests {
         let wanted = identity.config.fixed.max_incremental_fetch_session_cache_slots;
         let slots = usize::try_from(wanted).unwrap_or(0).div_ceil(usize::from(identity.shards.max(1)));
         let shared = Shared {
-            waiting: Waiting::new(ColdMemory::new(identity.memory_bytes, identity.shards)),
+            waiting: Waiting::new(
+                ColdMemory::new(identity.memory_bytes, identity.shards),
+                identity.config.fixed.queued_max_request_bytes,
+                identity.shards,
+            ),
             fetch_sessions: SessionCache::new(slots, core.0, identity.shards, rng),
             auto_create: AutoCreate::default(),
             telemetry: Instances::new(identity.memory_bytes, identity.shards),

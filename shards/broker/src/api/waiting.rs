@@ -165,12 +165,18 @@ impl Wait {
 const SPARE_MAX: usize = 256;
 /// What the fetches that wait on a core may hold for partitions that are not there: some 40,000 rows.
 const ABSENT_SIZE_MAX: usize = 8 << 20;
+/// What the large fetches that wait on a node may hold in all, where `queued.max.request.bytes` says nothing, and at least.
+const FETCHES_SIZE_DEFAULT: usize = 256 << 20;
+const FETCHES_SIZE_MIN: usize = 64 << 20;
 
 /// The waiting requests of a core.
 pub struct Waiting {
     /// What answers to fetches hold of cold bytes.
     pub cold: ColdMemory,
     absent_size: usize,
+    /// What large fetches hold, and what they may. Consumers may wait within half of it, so that there is room for followers.
+    fetches_size: usize,
+    fetches_size_max: usize,
     requests: Map<RequestRef, Wait>,
     tokens: Map<Token, RequestRef>,
     // Boxed as they stand in `Wait`, so that handing one out moves a pointer.
@@ -181,12 +187,16 @@ pub struct Waiting {
 }
 
 impl Waiting {
-    /// None waits.
+    /// None waits on this core, which is one of `shards`.
     #[must_use]
-    pub fn new(cold: ColdMemory) -> Self {
+    pub fn new(cold: ColdMemory, queued_max_request_bytes: i64, shards: u16) -> Self {
+        let allowed = usize::try_from(queued_max_request_bytes).ok().filter(|size| *size > 0);
+        let allowed = allowed.unwrap_or(FETCHES_SIZE_DEFAULT).max(FETCHES_SIZE_MIN);
         Self {
             cold,
             absent_size: 0,
+            fetches_size: 0,
+            fetches_size_max: allowed / usize::from(shards.max(1)),
             requests: Map::default(),
             tokens: Map::default(),
             spare_gathers: Vec::new(),
@@ -277,15 +287,18 @@ impl Waiting {
         if fetch.is_small() {
             return true;
         }
-        fetch.measure_absent();
+        fetch.measure();
         self.absent_size += fetch.absent_size;
-        fetch.absent_size == 0 || self.absent_size <= ABSENT_SIZE_MAX
+        self.fetches_size += fetch.size;
+        let size_max = self.fetches_size_max / if fetch.is_of_follower() { 1 } else { 2 };
+        self.fetches_size <= size_max && (fetch.absent_size == 0 || self.absent_size <= ABSENT_SIZE_MAX)
     }
 
     /// A fetch is over. It leaves no timer, however long it was ready to wait. Whether it was small.
     pub fn end_fetch(&mut self, timers: &mut Wheel<Due>, request: RequestRef, fetch: Box<FetchWait>) -> bool {
         self.cold.give(fetch.held);
         self.absent_size -= fetch.absent_size;
+        self.fetches_size -= fetch.size;
         if fetch.timed {
             timers.remove(fetch.deadline, &Due::Request(request));
         }
@@ -334,7 +347,7 @@ mod tests {
     #[test]
     fn the_memory_of_a_large_request_is_kept_for_no_other() {
         let head = RequestHead { key: ApiKey::Fetch, version: 11, correlation_id: 1 };
-        let (mut waiting, mut timers) = (Waiting::new(ColdMemory::new(0, 1)), Wheel::default());
+        let (mut waiting, mut timers) = (Waiting::new(ColdMemory::new(0, 1), -1, 1), Wheel::default());
         let request = RequestRef { conn: ConnId(1), sequence: 0 };
         let long = "x".repeat(i16::MAX as usize);
         for (name, rows_count, is_kept) in [("t", 100, true), ("t", 1000, false), (&*long, 1, false)] {
@@ -355,7 +368,7 @@ mod tests {
     #[test]
     fn a_fetch_that_is_over_leaves_no_timer() {
         let head = RequestHead { key: ApiKey::Fetch, version: 11, correlation_id: 1 };
-        let (mut waiting, mut timers) = (Waiting::new(ColdMemory::new(0, 1)), Wheel::default());
+        let (mut waiting, mut timers) = (Waiting::new(ColdMemory::new(0, 1), -1, 1), Wheel::default());
         for sequence in 0..10 {
             let request = RequestRef { conn: ConnId(1), sequence };
             let mut fetch = waiting.fetch(head);

@@ -82,6 +82,9 @@ pub(super) struct Watch {
     pub seen: Offset,
 }
 
+/// What a watch takes of its partition's memory.
+pub const WATCH_SIZE: usize = size_of::<Watch>();
+
 /// What came of a fetch.
 pub enum FetchStep {
     /// The answer.

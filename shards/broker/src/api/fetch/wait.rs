@@ -17,7 +17,7 @@ use crate::connections::reply::RequestHead;
 use crate::event::{IoResult, Token};
 use crate::mesh::{Fetched, Pace, PartitionKey};
 use crate::metrics::TopicPlace;
-use crate::partitions::reads::{FetchAsk, FetchedBy};
+use crate::partitions::reads::{FetchAsk, FetchedBy, WATCH_SIZE};
 
 /// One partition of a fetch.
 pub struct FetchRow {
@@ -114,7 +114,9 @@ pub struct FetchWait {
     pub reading: u32,
     /// Cold bytes that were asked for.
     pub held: u32,
-    /// Its memory for topics and partitions that are not there; 0 in a small one.
+    /// Its memory, with the watches that it may leave; 0 in a small one.
+    pub size: usize,
+    /// The part of that for topics and partitions that are not there.
     pub absent_size: usize,
     topics: Vec<FetchTopic>,
     names: String,
@@ -141,6 +143,7 @@ impl FetchWait {
             missing: 0,
             reading: 0,
             held: 0,
+            size: 0,
             absent_size: 0,
             topics: Vec::new(),
             names: String::new(),
@@ -159,6 +162,7 @@ impl FetchWait {
         self.missing = 0;
         self.reading = 0;
         self.held = 0;
+        self.size = 0;
         self.absent_size = 0;
         self.topics.clear();
         self.names.clear();
@@ -170,9 +174,13 @@ impl FetchWait {
         is_small(&self.rows, &self.topics, &self.names)
     }
 
-    /// Sets `absent_size`.
-    pub fn measure_absent(&mut self) {
+    /// Sets `size` and `absent_size`.
+    pub fn measure(&mut self) {
         let present = self.rows.iter().filter(|row| row.key.is_some()).count();
+        self.size = self.rows.len() * size_of::<FetchRow>()
+            + present * WATCH_SIZE
+            + self.topics.len() * size_of::<FetchTopic>()
+            + self.names.len();
         self.absent_size = (self.rows.len() - present) * size_of::<FetchRow>()
             + self.topics.len().saturating_sub(present) * size_of::<FetchTopic>()
             + self.names.len().saturating_sub(present * NAME_LENGTH_MAX);
