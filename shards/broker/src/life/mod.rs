@@ -423,7 +423,7 @@ impl Lifecycle {
     }
 
     /// A log dir is out of service: the controller is told, and without any left the broker cannot go on.
-    pub fn dir_failed(&mut self, now: Now, dir: u16, effects: &mut Effects) {
+    pub fn dir_failed(&mut self, now: Now, node: &Node, dir: u16, effects: &mut Effects) {
         if self.identity.dirs[usize::from(dir)].is_lost() || !self.failed_dirs.insert(dir) {
             return;
         }
@@ -432,7 +432,12 @@ impl Lifecycle {
             self.await_report(now);
         }
         if self.failed_dirs.len() == self.identity.dirs.iter().filter(|dir| !dir.is_lost()).count() {
-            effects.push(Effect::Fatal("every log dir has failed".into()));
+            return effects.push(Effect::Fatal("every log dir has failed".into()));
+        }
+        // It has registered below `metadata.version` 3.7-IV2. Others take over all of its partitions, or none.
+        let brokers = &node.image.brokers;
+        if brokers.len() > 1 && brokers.get(&self.identity.id).is_some_and(|own| own.log_dirs.is_empty()) {
+            effects.push(Effect::Fatal("a log dir has failed, and the controller knows of none".into()));
         }
     }
 

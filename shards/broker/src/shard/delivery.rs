@@ -188,7 +188,7 @@ impl Shard {
                 self.partitions.dir_failed(dir);
                 self.dirs.failed(&mut self.node, dir);
                 if let Some(lifecycle) = &mut self.lifecycle {
-                    lifecycle.dir_failed(now, dir, effects);
+                    lifecycle.dir_failed(now, &self.node, dir, effects);
                 }
             }
         }

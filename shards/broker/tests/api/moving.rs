@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
-use broker::effect::Effects;
+use broker::effect::{Effect, Effects};
 use broker::event::{CoreId, Event};
+use broker::life::Lifecycle;
 use broker::life::assignments::Assignments;
 use broker::mesh::{Mesh, PartitionKey};
 use broker::node::Node;
@@ -518,6 +519,22 @@ fn a_broker_ends_if_no_controller_hears_of_its_failed_log_dir() {
         assert_eq!(rig.running().fatal, None);
         rig.pass(200);
         assert_eq!(rig.running().fatal.is_some(), is_silent);
+    }
+}
+
+#[test]
+fn a_broker_among_others_ends_with_a_log_dir_if_its_registration_names_none() {
+    let rig = node(&[]);
+    let identity = &rig.running().identity;
+    for brokers_count in [1, 2] {
+        let mut replay = Replay::new(Image::empty());
+        (1..=brokers_count).for_each(|id| _ = replay.apply(&broker(id, false)).unwrap());
+        replay.advance(Provenance { last: Offset(3), epoch: LeaderEpoch(1), timestamp: rig.now().wall });
+        let mut first = Node::new(CoreId(0), identity.clone(), Rng::new(1));
+        first.image = replay.publish().unwrap().0.into();
+        let mut effects = Effects::default();
+        Lifecycle::new(identity.clone()).dir_failed(rig.now(), &first, 1, &mut effects);
+        assert_eq!(effects.list.iter().any(|effect| matches!(effect, Effect::Fatal(_))), brokers_count == 2);
     }
 }
 
