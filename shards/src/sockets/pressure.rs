@@ -232,7 +232,8 @@ impl Sockets {
         let is_stuck = |conn: &&mut Conn| {
             let is_begun = conn.is_mid_frame() && !conn.is_passing;
             let is_waiting = conn.is_held_up() || (is_begun && !conn.to_read);
-            let is_starved = is_begun && conn.to_read && now.since(conn.active_at) > STARVED_PATIENCE;
+            let is_starved =
+                is_begun && conn.to_read && !conn.is_reserved && now.since(conn.active_at) > STARVED_PATIENCE;
             conn.listener.is_some()
                 && ((is_waiting && now.since(conn.progress_at) > PATIENCE) || (is_starved && !waits_for_disk))
         };
