@@ -435,8 +435,11 @@ impl Lifecycle {
             return effects.push(Effect::Fatal("every log dir has failed".into()));
         }
         // It has registered below `metadata.version` 3.7-IV2. Others take over all of its partitions, or none.
-        let brokers = &node.image.brokers;
-        if brokers.len() > 1 && brokers.get(&self.identity.id).is_some_and(|own| own.log_dirs.is_empty()) {
+        // While it is fenced it leads nothing, and would only fail again at the next start.
+        let own = node.image.brokers.get(&self.identity.id);
+        if own.is_some_and(|own| !own.fenced && own.log_dirs.is_empty())
+            && node.image.alive_brokers().count() > 1
+        {
             effects.push(Effect::Fatal("a log dir has failed, and the controller knows of none".into()));
         }
     }
