@@ -283,6 +283,7 @@ pub static TABLE: &[Metric] = table! {
         out(&["transaction-request", "queue-full"], sum(v, |core| core.report.refused.transaction_requests).into());
         out(&["listing", "queue-full"], sum(v, |core| core.report.refused.listings).into());
         out(&["topic-creation", "queue-full"], sum(v, |core| core.report.refused.topic_creations).into());
+        out(&["fetch-wait", "no-room"], sum(v, |core| core.report.refused.fetch_waits).into());
         out(&["controller-request", "backlog"], sum(v, |core| core.report.quorum.as_ref().map_or(0, |q| q.backlog_refusals)).into());
         out(&["quota-usage", "no-room"], of_shards(v, |s| s.quotas_uncounted).into());
         out(&["fetch-session", "no-room"], of_shards(v, |s| s.fetch_session_evictions).into());

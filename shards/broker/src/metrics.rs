@@ -102,6 +102,8 @@ pub struct RefusedCounts {
     pub listings: u64,
     /// Topics that were to be created for who asked for them.
     pub topic_creations: u64,
+    /// Fetches that were answered at once, though they wanted to wait.
+    pub fetch_waits: u64,
 }
 
 /// How long coordinators took to read their partitions.

@@ -46,9 +46,13 @@ fn text(value: &str) -> Vec<u8> {
 
 /// Waits for ever on so many partitions of `t`, which has one at first.
 fn endless_fetch(partitions: usize) -> Vec<u8> {
+    timed_fetch(partitions, i32::MAX)
+}
+
+fn timed_fetch(partitions: usize, wait_ms: i32) -> Vec<u8> {
     let rows: Vec<u8> =
         (0..partitions).flat_map(|index| [int(index), int(0), int(0), int(MIB)].concat()).collect();
-    let head = [[0xff; 4], i32::MAX.to_be_bytes(), int(MIB), int(MIB)].concat();
+    let head = [[0xff; 4], wait_ms.to_be_bytes(), int(MIB), int(MIB)].concat();
     request(ApiKey::Fetch, 4, &[&head, &[0], &int(1), &text("t"), &int(partitions), &rows])
 }
 
@@ -139,7 +143,14 @@ fn fetches_of_many_partitions_that_are_there_wait_within_a_bound() {
             streams.push(wire::send(node.address(), &fetch));
             settle(node);
         }
-        assert_eq!(wire::ask(node.address(), &fetch).letter(), 'a');
+        let mut stream = wire::connect(node.address());
+        for (request, throttle_ms) in [(fetch, 50), (timed_fetch(1, 0), 0)] {
+            stream.write_all(&request).expect("it is open");
+            let Outcome::Answered(body) = outcome(&mut stream, Instant::now() + PATIENCE) else {
+                panic!("it waits")
+            };
+            assert_eq!(body[4..8], int(throttle_ms));
+        }
         streams
     });
 }

@@ -336,7 +336,7 @@ impl Requests {
     /// Carries out how a request went. Returns whether another one may be able to start.
     fn conclude(&mut self, turn: &mut Turn<'_>, request: RequestRef, outcome: Outcome) -> bool {
         let effects = &mut *turn.effects;
-        if turn.node.quotas.may_throttle()
+        if (turn.node.quotas.may_throttle() || self.shared.waiting.has_throttled)
             && let Some(until) = self.connections.mute(turn.now.mono, request.conn, effects)
         {
             turn.node.metrics.throttled(until.since(turn.now.mono).as_millis() as u64);

@@ -173,6 +173,8 @@ const FETCHES_SIZE_MIN: usize = 64 << 20;
 pub struct Waiting {
     /// What answers to fetches hold of cold bytes.
     pub cold: ColdMemory,
+    /// Whether a client was ever throttled for want of room, which needs no quota.
+    pub has_throttled: bool,
     absent_size: usize,
     /// What large fetches hold, and what they may. Consumers may wait within half of it, so that there is room for followers.
     fetches_size: usize,
@@ -194,6 +196,7 @@ impl Waiting {
         let allowed = allowed.unwrap_or(FETCHES_SIZE_DEFAULT).max(FETCHES_SIZE_MIN);
         Self {
             cold,
+            has_throttled: false,
             absent_size: 0,
             fetches_size: 0,
             fetches_size_max: allowed / usize::from(shards.max(1)),

@@ -43,6 +43,8 @@ use crate::turn::Turn;
 
 /// First reads of one fetch at most: rows can be very small.
 const READS_MAX: u32 = 64;
+/// A consumer whose fetch has no room to wait is throttled, or it would ask again at once.
+const NO_ROOM_THROTTLE_MS: i32 = 50;
 
 /// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
@@ -116,10 +118,15 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
         // Kafka takes it for what is left for the first partition, and for the others it is nothing then.
         row.wanted.max_bytes = -1;
     }
-    if !cx.waiting.admit(&mut fetch) {
-        fetch.deadline = cx.now.mono;
+    let mut watch = request.max_wait_ms > 0 && fetch.min_bytes > 0;
+    if !cx.waiting.admit(&mut fetch) && watch {
+        (fetch.deadline, watch) = (cx.now.mono, false);
+        cx.node.metrics.refused.fetch_waits += 1;
+        if !fetch.is_of_follower() {
+            cx.waiting.has_throttled = true;
+            cx.client.throttled_ms = cx.client.throttled_ms.max(request.max_wait_ms.min(NO_ROOM_THROTTLE_MS));
+        }
     }
-    let watch = request.max_wait_ms > 0 && fetch.min_bytes > 0;
     fetch.watch_below = if watch { fetch.min_bytes.clamp(0, i64::from(i32::MAX)) as i32 } else { 0 };
     ask_all(cx, &mut fetch);
     proceed(cx, fetch)
