@@ -39,10 +39,20 @@ pub fn run() -> u32 {
         end(&mut node, is_clean);
         let tail = if is_clean { Tail::Whole } else { Tail::MayBeTorn };
         report.check(&format!("{how}: the dump has no complaint"), || dump(&node, tail));
+        // As a damaged replica leaves it.
+        let mark = node.data().join("here-none-0/00000000000000000001.hole.deleted");
+        std::fs::write(&mark, b"").ok();
+        let is_marked = mark.exists();
         report.check(&format!("{how}: Kafka starts on the directory"), || {
             kafka(&["start"], &node).map(|_| String::new())
         });
         report.check(&format!("{how}: Kafka serves what was written here"), || read(&node, "here", time));
+        report.check(&format!("{how}: Kafka removes the mark of a hole"), || {
+            match (is_marked, mark.exists()) {
+                (true, false) => Ok(String::new()),
+                seen => Err(format!("it was there, and is there: {seen:?}")),
+            }
+        });
         report.check(&format!("{how}: written by Kafka"), || write(&node, "there", time));
         report.check(&format!("{how}: refuses a directory Kafka has"), || {
             refused(&node, Command::new(it::binary()).arg("start"))
