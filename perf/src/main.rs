@@ -291,7 +291,7 @@ fn replicated(options: &Options<'_>) -> io::Result<()> {
         setup: options.setup()?,
         rounds: options.number("--rounds")?.unwrap_or(3),
         seconds: options.number("--seconds")?.unwrap_or(4.0),
-        warm_seconds: options.number("--warm-seconds")?.unwrap_or(90.0),
+        warm_seconds: options.number("--warm-seconds")?.unwrap_or(300.0),
     };
     options.conclude(&run.setup, replicated::compare(&run))
 }
