@@ -528,7 +528,7 @@ fn a_broker_among_others_ends_with_a_log_dir_if_its_registration_names_none() {
     let identity = &rig.running().identity;
     for brokers_count in [1, 2] {
         let mut replay = Replay::new(Image::empty());
-        (1..=brokers_count).for_each(|id| _ = replay.apply(&broker(id, false)).unwrap());
+        (1..=brokers_count).for_each(|id| replay.apply(&broker(id, false)).unwrap());
         replay.advance(Provenance { last: Offset(3), epoch: LeaderEpoch(1), timestamp: rig.now().wall });
         let mut first = Node::new(CoreId(0), identity.clone(), Rng::new(1));
         first.image = replay.publish().unwrap().0.into();
