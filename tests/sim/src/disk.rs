@@ -253,6 +253,14 @@ impl SimDisk {
         Some(look(if is_durable { &file.durable } else { &file.bytes }))
     }
 
+    /// The names in a directory, likewise unnoticed.
+    #[must_use]
+    pub fn peek_names(&self, dir: &Path) -> Option<Vec<String>> {
+        let state = self.state();
+        let Inode::Dir(dir) = &*state.inodes[state.find(dir).ok()?] else { return None };
+        Some(dir.names.keys().cloned().collect())
+    }
+
     /// What the logs' directories hold, as a crash of the machine leaves it at least.
     #[must_use]
     pub fn durable_files(&self) -> Files {

@@ -4,6 +4,7 @@
 //! that allows unclean elections has none: its replicas only have to be equal in the end, but for damage that a leader has kept.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
 use broker::Shard;
 use broker::mesh::PartitionKey;
@@ -12,6 +13,7 @@ use metadata::delta::Delta;
 use metadata::topics::{self, is_internal};
 use protocol::{BrokerId, Offset};
 use storage::epochs::Epochs;
+use storage::names::{DirKind, DirName};
 
 use super::Audit;
 use super::ledger::{self, Entry, Ledger};
@@ -148,14 +150,31 @@ fn replica_on(host: &Host, key: PartitionKey) -> Option<&Partition> {
     open.find(|partition| partition.key == key && partition.role != Role::Offline)
 }
 
+/// Where the files of a replica lie if a move has renamed them, and its core has not heard of that yet.
+pub(super) fn moved_dir(host: &Host, partition: &Partition) -> Option<PathBuf> {
+    if host.disk.peek_names(partition.log.dir()).is_some() {
+        return None;
+    }
+    let is_copy = |name: &String| {
+        DirName::parse(name).is_some_and(|it| {
+            (&*it.topic, it.partition) == (&*partition.topic, partition.key.partition)
+                && matches!(it.kind, DirKind::Current | DirKind::Future)
+        })
+    };
+    let mut log_dirs = host.node.as_ref()?.identity.dirs.iter();
+    log_dirs.find_map(|dir| Some(dir.path.join(host.disk.peek_names(&dir.path)?.into_iter().find(is_copy)?)))
+}
+
 /// The batches of a replica between two offsets.
 fn read(host: &Host, partition: &Partition, from: i64, end: i64) -> Vec<Entry> {
     let mut entries = Vec::new();
+    let moved = (from < end).then(|| moved_dir(host, partition)).flatten();
+    let dir = moved.as_deref().unwrap_or(partition.log.dir());
     let mut bases = partition.log.segments().map(|(base, ..)| base.0).peekable();
     while let Some(base) = bases.next() {
         // Compaction leaves gaps at the end of a segment, and a truncation may not have reached its file yet.
         let end = bases.peek().map_or(end, |next| end.min(*next));
-        entries.extend(ledger::read(&host.disk, partition.log.dir(), from.max(base), end, false));
+        entries.extend(ledger::read(&host.disk, dir, from.max(base), end, false));
     }
     entries
 }

@@ -54,7 +54,9 @@ impl Transactions {
             return;
         }
         let mut records = Vec::new();
-        ledger::visit(&host.disk, partition.log.dir(), entry.base, entry.end, false, |batch| {
+        let moved = super::replicas::moved_dir(host, partition);
+        let dir = moved.as_deref().unwrap_or(partition.log.dir());
+        ledger::visit(&host.disk, dir, entry.base, entry.end, false, |batch| {
             let all = batch.records().into_iter().flatten().flatten();
             records.extend(all.map(|it| [it.key, it.value].map(|part| part.unwrap_or_default().to_vec())));
         });
