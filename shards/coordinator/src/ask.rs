@@ -32,7 +32,7 @@ use protocol::client::offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse}
 use protocol::client::offset_fetch::{OffsetFetchRequestGroup, OffsetFetchResponseGroup};
 use protocol::client::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use protocol::client::txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
-use protocol::{ErrorCode, ProducerEpoch, ProducerId};
+use protocol::{ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId};
 
 use crate::overview::GroupFilter;
 use crate::record::Record;
@@ -224,5 +224,23 @@ pub struct Owed {
     pub number: u64,
     pub topic: String,
     pub partition: i32,
-    pub marker: Marker,
+    pub decision: Decision,
+}
+
+/// How a transaction ends: all of its [`Marker`] but the coordinator's epoch, which may rise while the decision is being written.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Decision {
+    pub producer_id: ProducerId,
+    pub producer_epoch: ProducerEpoch,
+    pub is_committed: bool,
+    pub transaction_version: i8,
+}
+
+impl Decision {
+    /// As a coordinator sends it whose partition leads in that epoch.
+    #[must_use]
+    pub fn marker(self, epoch: LeaderEpoch) -> Marker {
+        let Self { producer_id, producer_epoch, is_committed, transaction_version } = self;
+        Marker { producer_id, producer_epoch, coordinator_epoch: epoch.0, is_committed, transaction_version }
+    }
 }

@@ -6,7 +6,7 @@ use coordinator::topics::Topic;
 use coordinator::work::Computed;
 use coordinator::{Asker, Groups, Output, Record, Request, Transactions, WriteId};
 use protocol::wire::DecodeError;
-use protocol::{LeaderEpoch, Mono, Now, ProducerId, Rng};
+use protocol::{Mono, Now, ProducerId, Rng};
 
 use super::world::View;
 
@@ -21,8 +21,6 @@ pub enum AnyCoordinator {
 pub struct Sight<'a> {
     pub now: Now,
     pub view: &'a View,
-    /// In which its partition leads.
-    pub epoch: LeaderEpoch,
 }
 
 /// How the key and the value of a record are read; `None` where it is of a type that is not known.
@@ -171,6 +169,6 @@ impl Sight<'_> {
     }
 
     fn of_transactions<R>(self, look: impl FnOnce(&coordinator::transactions::World<'_>) -> R) -> R {
-        self.view.show_transactions(self.now, self.epoch, look)
+        self.view.show_transactions(self.now, look)
     }
 }

@@ -400,13 +400,7 @@ impl Coordinators {
             }
             (State::Loading(load), Change::Leads { epoch, end }) => (load.epoch, load.end) = (epoch, end),
             (State::Loading(load), Change::TakenBack(from)) => load.end = load.end.min(from),
-            // Another may have led in between, and its markers fence those that are owed here.
-            (State::Serving(served), Change::Leads { epoch, .. })
-                if !host.is_of_groups && epoch.0 - 1 > served.epoch.0 =>
-            {
-                self.stop(turn, key);
-                return self.changed(turn, key, change);
-            }
+            // It has followed nobody in between, so its log holds nothing but what it knows.
             (State::Serving(served), Change::Leads { epoch, .. }) => served.epoch = epoch,
             (State::Serving(served), Change::Committed(upto)) => served.committed(turn, upto),
             (State::Serving(served), Change::TakenBack(from)) => served.lost(turn, &self.view, from),

@@ -3,13 +3,15 @@
 //! The owner of a partition writes the marker, and for a partition of `__consumer_offsets` its coordinator does, who has to know whether
 //! offsets hold. What cannot be written now is tried again: a partition without a leader gets one, one whose disk is full gets room.
 //!
-//! Invariant: a marker is owed until it is committed in its partition, or until there is no such partition in the metadata.
+//! Invariants:
+//! - a marker is owed until it is committed in its partition, or until there is no such partition in the metadata;
+//! - it carries the epoch in which its coordinator leads when it leaves, which is no older than that in which its decision was written.
 
 use std::collections::VecDeque;
 
 use coordinator::Request;
 use coordinator::ask::{Client, Marker, Owed};
-use protocol::{ErrorCode, Map, Mono, PartitionIndex};
+use protocol::{ErrorCode, LeaderEpoch, Map, Mono, PartitionIndex};
 
 use super::remote::{self, Errand, Mark};
 use super::{Question, TOPIC};
@@ -60,13 +62,13 @@ impl OwedMarkers {
 
     /// Sends what may leave. Returns the number of a marker that nobody is owed any more, since its partition is gone; then there may
     /// be more to send.
-    pub fn send(&mut self, node: &mut Node, now: Mono) -> Option<u64> {
+    pub fn send(&mut self, node: &mut Node, now: Mono, epoch: LeaderEpoch) -> Option<u64> {
         while let Some((_, row)) = self.again.pop_front_if(|(at, _)| *at <= now) {
             self.ready.push_back(row);
         }
         while self.under_way_count < WINDOW_COUNT {
             let row = self.ready.pop_front()?;
-            let Owed { topic, partition, marker, .. } = &self.owed[&row];
+            let Owed { topic, partition, decision, .. } = &self.owed[&row];
             let entry = node.topic_named(topic).filter(|entry| *partition < entry.partitions);
             let key =
                 entry.map(|entry| PartitionKey { topic: entry.id, partition: PartitionIndex(*partition) });
@@ -74,12 +76,13 @@ impl OwedMarkers {
                 return self.owed.remove(&row).map(|owed| owed.number);
             };
             let asker = Asker { who: Who::Guest(self.token), row, core: node.core };
+            let marker = decision.marker(epoch);
             match remote::leader_elsewhere(node, key) {
                 Some(broker) => {
-                    let mark = Mark { topic: topic.to_string(), partition: *partition, marker: *marker };
+                    let mark = Mark { topic: topic.to_string(), partition: *partition, marker };
                     remote::send(node, asker, broker, Errand::Mark(mark));
                 }
-                None => send(node, asker, key, topic, *marker),
+                None => send(node, asker, key, topic, marker),
             }
             self.under_way_count += 1;
         }

@@ -131,7 +131,7 @@ impl Served {
         view: &View,
         act: impl FnOnce(&mut AnyCoordinator, Sight<'_>, &mut Vec<Output>),
     ) {
-        let sight = Sight { now: turn.now, view, epoch: self.epoch };
+        let sight = Sight { now: turn.now, view };
         let mut out = Vec::new();
         act(&mut self.coordinator, sight, &mut out);
         while let Some(refused) = self.carry_out(turn, &mut out) {
@@ -141,7 +141,7 @@ impl Served {
 
     /// Sends the markers that may leave.
     pub fn send_markers(&mut self, turn: &mut Turn<'_>, view: &View) {
-        while let Some(number) = self.markers.send(turn.node, turn.now.mono) {
+        while let Some(number) = self.markers.send(turn.node, turn.now.mono, self.epoch) {
             self.act(turn, view, |coordinator, sight, out| coordinator.marked(sight, number, out));
         }
     }

@@ -14,7 +14,7 @@ use metadata::config::group::GroupConfig;
 use metadata::features::{GROUP_VERSION, TRANSACTION_VERSION};
 use metadata::image::Image;
 use metadata::records::{Resource, ResourceKind};
-use protocol::{LeaderEpoch, Now, PartitionIndex, ProducerId, Uuid};
+use protocol::{Now, PartitionIndex, ProducerId, Uuid};
 
 use crate::mesh::Published;
 use crate::node::Node;
@@ -62,17 +62,11 @@ impl View {
         }
     }
 
-    /// Hands it to a coordinator of transactions, which lives in a partition that leads in this epoch.
-    pub fn show_transactions<R>(
-        &self,
-        now: Now,
-        epoch: LeaderEpoch,
-        look: impl FnOnce(&transactions::World<'_>) -> R,
-    ) -> R {
+    /// Hands it to a coordinator of transactions.
+    pub fn show_transactions<R>(&self, now: Now, look: impl FnOnce(&transactions::World<'_>) -> R) -> R {
         look(&transactions::World {
             now,
             settings: &self.transactions,
-            epoch: epoch.0,
             fresh_producer_id: &self.fresh_producer_id,
         })
     }

@@ -29,7 +29,7 @@ use protocol::client::end_txn::EndTxnResponse;
 use protocol::transaction::transaction_log::TransactionLogKey;
 use protocol::{ErrorCode, Mono, Now, ProducerId, Timestamp};
 
-use crate::ask::{Asker, Client, Kind, Marker, Output, Owed, Request, Response, Write, WriteId};
+use crate::ask::{Asker, Client, Decision, Kind, Output, Owed, Request, Response, Write, WriteId};
 use crate::record::Record;
 use crate::timers::Timers;
 use state::{State, Transaction};
@@ -56,8 +56,6 @@ pub struct Settings {
 pub struct World<'a> {
     pub now: Now,
     pub settings: &'a Settings,
-    /// The leader epoch of the partition that it lives in.
-    pub epoch: i32,
     /// A producer id that nobody has had. Whoever takes it leaves `None`; the host puts the next one there when it has one.
     pub fresh_producer_id: &'a Cell<Option<ProducerId>>,
 }
@@ -324,10 +322,9 @@ impl Transactions {
     fn finish(&mut self, world: &World<'_>, id: &str, out: &mut Vec<Output>) {
         let Some((id, transaction)) = self.held.get_key_value(id) else { return };
         let id = id.clone();
-        let marker = Marker {
+        let decision = Decision {
             producer_id: transaction.producer_id,
             producer_epoch: transaction.producer_epoch,
-            coordinator_epoch: world.epoch,
             is_committed: transaction.state == State::PrepareCommit,
             transaction_version: transaction.version as i8,
         };
@@ -337,7 +334,7 @@ impl Transactions {
                 let (number, topic, partition) = (self.numbered, topic.clone(), *partition);
                 let debt = Debt { id: id.clone(), behind: self.written, topic: topic.clone(), partition };
                 self.owed.insert(number, debt);
-                out.push(Output::Mark(Owed { number, topic, partition, marker }));
+                out.push(Output::Mark(Owed { number, topic, partition, decision }));
             }
         }
         if transaction.partitions.is_empty() {

@@ -7,7 +7,7 @@
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use coordinator::ask::{Client, Marker, Output, Owed, Request, Response, Write};
+use coordinator::ask::{Client, Decision, Output, Owed, Request, Response, Write};
 use coordinator::transactions::state::{State, Transaction};
 use coordinator::transactions::{Settings, Transactions, World};
 use coordinator::{Asker, Record};
@@ -114,12 +114,7 @@ impl Life {
 
     fn act(&mut self, event: impl FnOnce(&mut Transactions, &World<'_>, &mut Vec<Output>)) {
         let fresh_producer_id = Cell::new(Some(ProducerId(self.next_producer)));
-        let world = World {
-            now: self.now,
-            settings: &self.settings,
-            epoch: 0,
-            fresh_producer_id: &fresh_producer_id,
-        };
+        let world = World { now: self.now, settings: &self.settings, fresh_producer_id: &fresh_producer_id };
         let mut out = Vec::new();
         event(&mut self.transactions, &world, &mut out);
         if fresh_producer_id.get().is_none() {
@@ -189,8 +184,8 @@ impl Life {
             return;
         }
         let at = self.rng.below(self.owed.len() as u64) as usize;
-        let Owed { number, partition, marker, .. } = self.owed[at].clone();
-        self.partitions[partition as usize].mark(marker);
+        let Owed { number, partition, decision, .. } = self.owed[at].clone();
+        self.partitions[partition as usize].mark(decision);
         // Where that is not heard, it is written again.
         if !self.rng.one_in(5) {
             self.owed.swap_remove(at);
@@ -438,7 +433,7 @@ impl Partition {
         true
     }
 
-    fn mark(&mut self, marker: Marker) {
+    fn mark(&mut self, marker: Decision) {
         let newest = self.epochs.entry(marker.producer_id).or_insert(marker.producer_epoch);
         assert!(marker.producer_epoch >= *newest, "markers are never fenced");
         *newest = marker.producer_epoch;

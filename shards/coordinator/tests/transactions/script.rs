@@ -110,12 +110,7 @@ impl Host {
     /// Lets the coordinator act, and does what it wants.
     pub fn act(&mut self, event: impl FnOnce(&mut Transactions, &World<'_>, &mut Vec<Output>)) {
         let fresh_producer_id = Cell::new(Some(ProducerId(self.next_producer)));
-        let world = World {
-            now: self.now,
-            settings: &self.settings,
-            epoch: 3,
-            fresh_producer_id: &fresh_producer_id,
-        };
+        let world = World { now: self.now, settings: &self.settings, fresh_producer_id: &fresh_producer_id };
         let mut out = Vec::new();
         event(&mut self.transactions, &world, &mut out);
         if fresh_producer_id.get().is_none() {
@@ -131,8 +126,7 @@ impl Host {
                 }
                 Output::Answer(asker, response) => self.answered(asker.0, &response),
                 Output::Mark(owed) => {
-                    let marker = owed.marker;
-                    assert_eq!(marker.coordinator_epoch, 3);
+                    let marker = owed.decision;
                     self.text += &format!(
                         "  owe {}:{} the {} of {}/{} v={}\n",
                         owed.topic,

@@ -27,6 +27,26 @@ fn a_marker_waits_for_a_leader_whoever_coordinates() {
 }
 
 #[test]
+fn a_marker_has_the_epoch_in_which_its_coordinator_leads_when_it_leaves() {
+    let mut script = Script::new();
+    script.begin().expect("it lives");
+    script.write(0, "a").expect("it lives");
+    script.rig.hold().appends = true;
+    let request = script.ending(true);
+    script.rig.send(5, &request);
+    for index in [0, 1] {
+        script.lead(TRANSACTIONS, index, 1, 6);
+    }
+    script.rig.release();
+    script.rig.pass(200);
+    assert_eq!(script.state(), "CompleteCommit");
+    let log = script.rig.read("t-0/00000000000000000000.log").expect("it is there");
+    let batch = Batches::new(&log).last().expect("a marker").expect("a whole batch");
+    let record = batch.records().expect("it is not compressed").next().expect("one").expect("a record");
+    assert_eq!(EndTxnMarker::parse(record.key, record.value).expect("a marker").coordinator_epoch, 6);
+}
+
+#[test]
 fn a_coordinator_that_has_missed_an_epoch_is_not_fenced_by_that_ones_markers() {
     let mut script = Script::new();
     script.begin().expect("it lives");
