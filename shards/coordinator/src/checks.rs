@@ -13,14 +13,14 @@ use protocol::client::sync_group::{SyncGroupRequest, SyncGroupResponse};
 
 use crate::ask::{Client, Request, Response};
 use crate::settings::Settings;
-use crate::{classic, offsets, transactional};
+use crate::{classic, consumer, offsets, transactional};
 
 /// How many protocols a member may speak. All of its group's are looked through at each rebalance, and clients have a few.
 const PROTOCOLS_COUNT_MAX: usize = 1_000;
 
 /// The answer to a request that no group could grant.
 #[must_use]
-pub fn refusal(client: &Client, settings: &Settings, request: &Request) -> Option<Response> {
+pub fn refusal(version: i16, settings: &Settings, request: &Request) -> Option<Response> {
     let has_no_group = lacks_name(request);
     let invalid_group = ErrorCode::InvalidGroupId.code();
     match request {
@@ -35,10 +35,10 @@ pub fn refusal(client: &Client, settings: &Settings, request: &Request) -> Optio
             } else {
                 return None;
             };
-            Some(Response::Join(classic::refusal(client.version, &join.member_id, error)))
+            Some(Response::Join(classic::refusal(version, &join.member_id, error)))
         }
         Request::Sync(sync) => {
-            let error_code = if names_no_protocol(client.version, sync) {
+            let error_code = if names_no_protocol(version, sync) {
                 ErrorCode::InconsistentGroupProtocol.code()
             } else if has_no_group {
                 invalid_group
@@ -46,6 +46,9 @@ pub fn refusal(client: &Client, settings: &Settings, request: &Request) -> Optio
                 return None;
             };
             Some(Response::Sync(SyncGroupResponse { error_code, ..SyncGroupResponse::default() }))
+        }
+        Request::ConsumerHeartbeat(heartbeat) => {
+            consumer::heartbeat::refusal(settings, version, heartbeat).map(Response::ConsumerHeartbeat)
         }
         Request::Heartbeat(_) if has_no_group => Some(Response::Heartbeat(HeartbeatResponse {
             error_code: invalid_group,

@@ -159,7 +159,7 @@ impl Groups {
         out: &mut Vec<Output>,
     ) {
         use consumer::classic_members;
-        if let Some(refusal) = checks::refusal(client, world.settings, &request) {
+        if let Some(refusal) = checks::refusal(client.version, world.settings, &request) {
             out.push(Output::Answer(asker, refusal));
             return;
         }

@@ -5,7 +5,7 @@
 //! what became of that, and loads them by replay. Share state will stand beside them, on the same host.
 
 pub mod ask;
-mod checks;
+pub mod checks;
 pub mod classic;
 pub mod consumer;
 pub mod groups;
@@ -23,7 +23,6 @@ mod upkeep;
 pub mod work;
 
 pub use ask::{Asker, Output, Request, Response, WriteId};
-pub use checks::{lacks_name, names_no_protocol};
 pub use groups::Groups;
 pub use overview::{GROUPS_SLICE, GroupFilter};
 pub use record::Record;

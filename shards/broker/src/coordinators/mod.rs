@@ -346,7 +346,8 @@ impl Coordinators {
     }
 
     fn refuse(turn: &mut Turn<'_>, asker: Asker, question: &Question, code: ErrorCode) {
-        let refusal = refusal::to_request(&question.request, question.client.version, code);
+        let refusal =
+            refusal::without_coordinator(turn.node, &question.request, question.client.version, code);
         let answer = Answer::Group(Box::new(refusal));
         turn.node.send(asker.core, Mesh::Answer { asker, answer });
     }

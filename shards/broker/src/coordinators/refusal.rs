@@ -1,6 +1,6 @@
 //! What whoever asked a coordinator is told when it cannot answer: Kafka's codes, in the shape of the answer that was owed.
 
-use coordinator::{Request, Response, classic};
+use coordinator::{Request, Response, checks, classic, transactions};
 use protocol::ErrorCode;
 use protocol::client::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnResult, AddPartitionsToTxnTopicResult,
@@ -28,6 +28,9 @@ use protocol::client::sync_group::SyncGroupResponse;
 use protocol::client::txn_offset_commit::{
     TxnOffsetCommitResponse, TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
+
+use super::world;
+use crate::node::Node;
 
 /// What a coordinator's client is told where the log has refused a write. It looks for its coordinator again, or asks again.
 #[must_use]
@@ -60,11 +63,22 @@ pub fn of_others(code: ErrorCode) -> ErrorCode {
     if is_of_producer(code) { ErrorCode::NotCoordinator } else { code }
 }
 
+/// The answer where the coordinator is not here, or not loaded. What is wrong whoever is asked is refused for that, as by any broker of
+/// Kafka's: its client is not sent to look for the coordinator first.
+#[must_use]
+pub fn without_coordinator(node: &Node, request: &Request, version: i16, code: ErrorCode) -> Response {
+    let code = transactions::objection(&world::of_transactions(node), request).unwrap_or(code);
+    // The settings of groups take a while to read, and a request has at most one of these.
+    let needs_settings = matches!(request, Request::Join(_) | Request::ConsumerHeartbeat(_));
+    let refusal = needs_settings.then(|| checks::refusal(version, &world::settings(node), request));
+    refusal.flatten().unwrap_or_else(|| to_request(request, version, code))
+}
+
 /// The answer to a request that no coordinator has taken in. `version` is the request's.
 #[must_use]
 pub fn to_request(request: &Request, version: i16, code: ErrorCode) -> Response {
     // That is wrong whoever is asked.
-    let code = if coordinator::lacks_name(request) { ErrorCode::InvalidGroupId } else { code };
+    let code = if checks::lacks_name(request) { ErrorCode::InvalidGroupId } else { code };
     let number = code.code();
     match request {
         Request::Join(_) => Response::Join(classic::refusal(version, "", code)),

@@ -113,7 +113,9 @@ pub fn of_topic(topic: &metadata::topics::Topic) -> Topic {
     Topic { id: topic.id, name: topic.name.to_string(), partitions: topic.partitions.len() as i32 }
 }
 
-fn settings(node: &Node) -> Settings {
+/// What holds for all groups.
+#[must_use]
+pub fn settings(node: &Node) -> Settings {
     let (fixed, dynamic) = (&node.identity.config.fixed, &node.layers.settings);
     let migration: String = dynamic.read("group.consumer.migration.policy");
     Settings {
@@ -139,7 +141,9 @@ fn settings(node: &Node) -> Settings {
     }
 }
 
-fn of_transactions(node: &Node) -> transactions::Settings {
+/// What holds for all transactions.
+#[must_use]
+pub fn of_transactions(node: &Node) -> transactions::Settings {
     let fixed = &node.identity.config.fixed;
     transactions::Settings {
         timeout_ms_max: fixed.transaction_max_timeout_ms,

@@ -474,6 +474,33 @@ fn a_group_without_a_name_is_refused_as_such_before_there_is_a_coordinator() {
 }
 
 #[test]
+fn what_no_coordinator_could_grant_is_refused_for_that_by_any_broker() {
+    let codes = |rig: &mut Rig| {
+        let join = |session_timeout_ms| JoinGroupRequest {
+            group_id: "g".into(),
+            session_timeout_ms,
+            ..Default::default()
+        };
+        let heartbeat = |member_epoch, assignor: Option<&'static str>| ConsumerGroupHeartbeatRequest {
+            group_id: "g".into(),
+            member_id: "m".into(),
+            member_epoch,
+            server_assignor: assignor.map(Into::into),
+            ..Default::default()
+        };
+        let heartbeats = [heartbeat(1, None), heartbeat(-3, None), heartbeat(1, Some("mine"))];
+        let joins = [join(10_000), join(1)].map(|request| rig.ask(9, &request).error_code);
+        (joins, heartbeats.map(|request| rig.ask(1, &request).error_code))
+    };
+    let mut rig = Rig::shards(&[]);
+    rig.apply(&[feature("group.version", 1)]);
+    assert_eq!(codes(&mut rig), ([16, 26], [16, 42, 112]), "there is no coordinator");
+    rig.topic("__consumer_offsets", OFFSETS, 1);
+    rig.apply(&[partition_in(6, OFFSETS, 0, &[1, 2], &[1, 2], 2)]);
+    assert_eq!(codes(&mut rig), ([16, 26], [16, 42, 112]), "another broker has it");
+}
+
+#[test]
 fn many_groups_are_listed_over_several_turns() {
     let mut rig = Rig::shards(&[]);
     rig.topic("__consumer_offsets", OFFSETS, 4);

@@ -43,7 +43,7 @@ pub struct Waiting {
     before: Option<Arc<Current>>,
 }
 
-/// See the module's comment.
+/// See the module's comment. The request has passed [`refusal`].
 pub fn heartbeat(
     groups: &mut Groups,
     world: &World<'_>,
@@ -52,10 +52,10 @@ pub fn heartbeat(
     request: Request,
     out: &mut Vec<Output>,
 ) {
-    let answer = check(world.settings, client, &request).and_then(|()| match request.member_epoch {
+    let answer = match request.member_epoch {
         LEAVE | AWAY => leave(groups, world, &request, out).map(Some),
         _ => stay(groups, world, asker, client, &request, out),
-    });
+    };
     groups.write(Vec::new(), out);
     if let Some(answer) = answer.unwrap_or_else(|refusal| Some(refused(refusal))) {
         out.push(Output::Answer(asker, Response::ConsumerHeartbeat(answer)));
@@ -84,8 +84,13 @@ pub fn proceed(groups: &mut Groups, world: &World<'_>, name: &str, waiting: Wait
     out.push(Output::Answer(asker, Response::ConsumerHeartbeat(answer)));
 }
 
-/// What can be said without looking at the group.
-fn check(settings: &Settings, client: &Client, request: &Request) -> Result<(), Refusal> {
+/// The answer where the request is wrong whatever its group is.
+#[must_use]
+pub fn refusal(settings: &Settings, version: i16, request: &Request) -> Option<Answer> {
+    check(settings, version, request).err().map(refused)
+}
+
+fn check(settings: &Settings, version: i16, request: &Request) -> Result<(), Refusal> {
     if !settings.is_consumer_protocol_on {
         return Err(Refusal { error: ErrorCode::UnsupportedVersion, message: None });
     }
@@ -94,7 +99,7 @@ fn check(settings: &Settings, client: &Client, request: &Request) -> Result<(), 
     let is_blank_option = |text: &Option<Cow<'_, str>>| text.as_deref().is_some_and(is_blank);
     let epoch = request.member_epoch;
     let is_first = epoch == JOIN;
-    let wrong = if (client.version >= 1 || epoch > 0 || epoch == LEAVE) && is_blank(&request.member_id) {
+    let wrong = if (version >= 1 || epoch > 0 || epoch == LEAVE) && is_blank(&request.member_id) {
         "MemberId can't be empty."
     } else if is_blank(&request.group_id) {
         "GroupId can't be empty."

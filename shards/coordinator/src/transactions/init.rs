@@ -8,7 +8,7 @@ use protocol::client::init_producer_id::{InitProducerIdRequest, InitProducerIdRe
 use protocol::{ErrorCode, ProducerEpoch, ProducerId};
 
 use super::state::{NO_TIMEOUT_MS, State, Transaction, is_last};
-use super::{Transactions, World};
+use super::{Settings, Transactions, World};
 use crate::ask::{Client, Output};
 
 impl Transactions {
@@ -41,26 +41,11 @@ impl Transactions {
         request: &InitProducerIdRequest<'_>,
         out: &mut Vec<Output>,
     ) -> Result<(ProducerId, ProducerEpoch), ErrorCode> {
-        let expected = match (ProducerId(request.producer_id), ProducerEpoch(request.producer_epoch)) {
-            (ProducerId::NONE, ProducerEpoch::NONE) => None,
-            (ProducerId::NONE, _) | (_, ProducerEpoch::NONE) => return Err(ErrorCode::InvalidRequest),
-            expected => Some(expected),
-        };
+        check(world.settings, request)?;
+        let named = (ProducerId(request.producer_id), ProducerEpoch(request.producer_epoch));
+        let expected = Some(named).filter(|(id, _)| *id != ProducerId::NONE);
         let id = request.transactional_id.as_deref().unwrap_or_default();
-        if id.is_empty() {
-            return Err(ErrorCode::InvalidRequest);
-        }
-        if request.enable2_pc && !world.settings.is_two_phase_on {
-            return Err(ErrorCode::TransactionalIdAuthorizationFailed);
-        }
-        if request.keep_prepared_txn {
-            return Err(ErrorCode::UnsupportedVersion);
-        }
-        let timeout_ms = request.transaction_timeout_ms;
-        if !request.enable2_pc && !(1..=world.settings.timeout_ms_max).contains(&timeout_ms) {
-            return Err(ErrorCode::InvalidTransactionTimeout);
-        }
-        let timeout_ms = if request.enable2_pc { NO_TIMEOUT_MS } else { timeout_ms };
+        let timeout_ms = if request.enable2_pc { NO_TIMEOUT_MS } else { request.transaction_timeout_ms };
 
         let now = world.now.wall;
         let expected_epoch = expected.map(|(_, epoch)| epoch);
@@ -96,5 +81,22 @@ impl Transactions {
         let given = (step.producer_id, step.producer_epoch);
         self.write(world, id, step, out);
         Ok(given)
+    }
+}
+
+/// What can be said without looking at the transactional id.
+pub(super) fn check(settings: &Settings, request: &InitProducerIdRequest<'_>) -> Result<(), ErrorCode> {
+    let is_half_named = (request.producer_id == -1) != (request.producer_epoch == -1);
+    if is_half_named || request.transactional_id.as_deref().is_none_or(str::is_empty) {
+        Err(ErrorCode::InvalidRequest)
+    } else if request.enable2_pc && !settings.is_two_phase_on {
+        Err(ErrorCode::TransactionalIdAuthorizationFailed)
+    } else if request.keep_prepared_txn {
+        Err(ErrorCode::UnsupportedVersion)
+    } else if !request.enable2_pc && !(1..=settings.timeout_ms_max).contains(&request.transaction_timeout_ms)
+    {
+        Err(ErrorCode::InvalidTransactionTimeout)
+    } else {
+        Ok(())
     }
 }

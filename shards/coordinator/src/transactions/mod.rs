@@ -52,6 +52,18 @@ pub struct Settings {
     pub version: i16,
 }
 
+/// Why no coordinator of transactions could grant a request.
+#[must_use]
+pub fn objection(settings: &Settings, request: &Request) -> Option<ErrorCode> {
+    match request {
+        Request::InitProducer(request) => init::check(settings, request).err(),
+        Request::AddPartitions(_) | Request::EndTransaction(_) | Request::DescribeTransaction(_) => {
+            (request.group() == Some("")).then_some(ErrorCode::InvalidRequest)
+        }
+        _ => None,
+    }
+}
+
 /// What the coordinator looks at and does not own.
 pub struct World<'a> {
     pub now: Now,

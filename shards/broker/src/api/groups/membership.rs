@@ -10,7 +10,8 @@
 //! ConsumerGroupHeartbeat (0 and 1, KIP-848): 1 regular expressions, and member ids made by the client (KIP-1082).
 
 use bytes::BytesMut;
-use coordinator::{Request, Response, names_no_protocol};
+use coordinator::checks::names_no_protocol;
+use coordinator::{Request, Response};
 use protocol::ErrorCode;
 use protocol::client::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,

@@ -69,7 +69,10 @@ pub fn ask_all(cx: &mut Cx<'_>, parts: Vec<Part>, finish: Finish) -> Outcome {
                     ask(cx, row, key, request);
                     None
                 }
-                None => Some(refusal::to_request(&request, cx.head.version, ErrorCode::NotCoordinator)),
+                None => {
+                    let code = ErrorCode::NotCoordinator;
+                    Some(refusal::without_coordinator(cx.node, &request, cx.head.version, code))
+                }
             },
         };
         if let Some(response) = told {

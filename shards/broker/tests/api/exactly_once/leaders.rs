@@ -73,6 +73,33 @@ fn a_coordinator_that_has_missed_an_epoch_is_not_fenced_by_that_ones_markers() {
 }
 
 #[test]
+fn what_no_coordinator_could_grant_is_refused_for_that_by_any_broker() {
+    let mut rig = Script::new().rig;
+    rig.apply(&[0, 1].map(|index| partition_in(6, TRANSACTIONS, index, &[1, 2], &[1, 2], 2)));
+    let begun = [60_000, 0, i32::MAX].map(|transaction_timeout_ms| {
+        let transactional_id = Some("tx".into());
+        let request =
+            InitProducerIdRequest { transactional_id, transaction_timeout_ms, ..Default::default() };
+        rig.ask(5, &request).error_code
+    });
+    assert_eq!(begun, [16, 50, 50]);
+    for (id, code) in [("tx", 16), ("", 42)] {
+        let add = AddPartitionsToTxnRequest {
+            v3_and_below_transactional_id: id.into(),
+            v3_and_below_topics: vec![AddPartitionsToTxnTopic { name: "t".into(), partitions: vec![0] }],
+            ..Default::default()
+        };
+        let describe = DescribeTransactionsRequest { transactional_ids: vec![id.into()] };
+        let codes = [
+            rig.ask(3, &add).results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code,
+            rig.ask(5, &EndTxnRequest { transactional_id: id.into(), ..Default::default() }).error_code,
+            rig.ask(0, &describe).transaction_states[0].error_code,
+        ];
+        assert_eq!(codes, [code; 3], "{id:?}");
+    }
+}
+
+#[test]
 fn a_coordinator_below_its_minimum_in_sync_keeps_no_broker_waiting() {
     let mut script = Script::new();
     script.begin().expect("it lives");
