@@ -207,7 +207,7 @@ fn setup(parts: &Parts, disk: Arc<dyn Disk>) -> Setup {
     setup.receive_buffer = buffer("socket.receive.buffer.bytes");
     setup.backlog = settings.read("socket.listen.backlog.size");
     // One frame may pass the budget, so room for it is kept out of what the operator allows: half of that at most.
-    let allowed = u64::try_from(settings.read::<i64>("queued.max.request.bytes")).ok().filter(|max| *max > 0);
+    let allowed = fixed.queued_request_bytes_max();
     setup.queued_request_bytes_max = allowed.map(|max| max - (max / 2).min(setup.request_size_max as u64));
     setup
 }

@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 
 use broker::event::CoreId;
 use broker::machine::Machine;
+use metadata::config::static_config::QUEUED_REQUEST_BYTES_DEFAULT;
 
 use crate::acceptor::{Controls, Host, Load, TurnedAway};
 use crate::backend::epoll::Epoll;
@@ -31,9 +32,6 @@ use crate::setup::{Notice, Runtime, Seat, Setup, StartError};
 use crate::sockets::{Releases, SocketLimits, Sockets};
 use crate::stats::Stats;
 use crate::{clock, sys};
-
-/// What requests may hold when `queued.max.request.bytes` says nothing.
-const QUEUED_REQUEST_BYTES_DEFAULT: u64 = 256 << 20;
 
 /// What is to be started.
 pub struct Plan<F> {

@@ -13,6 +13,9 @@ use super::settings::{Settings, typed_settings};
 use super::static_quotas::{self, StaticQuotas};
 use super::value::Value;
 
+/// What requests may hold where `queued.max.request.bytes` says nothing. Kafka has no bound then.
+pub const QUEUED_REQUEST_BYTES_DEFAULT: u64 = 256 << 20;
+
 /// The file of a node that may start, once `Notices::refused` is empty.
 #[derive(Clone, PartialEq, Debug)]
 pub struct StaticConfig {
@@ -211,5 +214,13 @@ typed_settings! {
         unclean_leader_election_interval_ms: i64 = "unclean.leader.election.interval.ms",
         unstable_api_versions_enable: bool = "unstable.api.versions.enable",
         unstable_feature_versions_enable: bool = "unstable.feature.versions.enable",
+    }
+}
+
+impl FixedConfig {
+    /// `queued.max.request.bytes`, where it is a bound.
+    #[must_use]
+    pub fn queued_request_bytes_max(&self) -> Option<u64> {
+        u64::try_from(self.queued_max_request_bytes).ok().filter(|max| *max > 0)
     }
 }

@@ -87,7 +87,7 @@ impl Requests {
         let shared = Shared {
             waiting: Waiting::new(
                 ColdMemory::new(identity.memory_bytes, identity.shards),
-                identity.config.fixed.queued_max_request_bytes,
+                identity.config.fixed.queued_request_bytes_max(),
                 identity.shards,
             ),
             fetch_sessions: SessionCache::new(slots, core.0, identity.shards, rng),

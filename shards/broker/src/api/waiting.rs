@@ -3,6 +3,7 @@
 use std::collections::hash_map::{Entry, OccupiedEntry};
 
 use bytes::{Bytes, BytesMut};
+use metadata::config::static_config::QUEUED_REQUEST_BYTES_DEFAULT;
 use protocol::{EncodeError, ErrorCode, Map, Mono};
 
 use crate::api::fetch::session::Session;
@@ -165,9 +166,8 @@ impl Wait {
 const SPARE_MAX: usize = 256;
 /// What the fetches that wait on a core may hold for partitions that are not there: some 40,000 rows.
 const ABSENT_SIZE_MAX: usize = 8 << 20;
-/// What the large fetches that wait on a node may hold in all, where `queued.max.request.bytes` says nothing, and at least.
-const FETCHES_SIZE_DEFAULT: usize = 256 << 20;
-const FETCHES_SIZE_MIN: usize = 64 << 20;
+/// What the large fetches that wait on a node may hold in all, however little `queued.max.request.bytes` allows.
+const FETCHES_SIZE_MIN: u64 = 64 << 20;
 
 /// The waiting requests of a core.
 pub struct Waiting {
@@ -191,15 +191,14 @@ pub struct Waiting {
 impl Waiting {
     /// None waits on this core, which is one of `shards`.
     #[must_use]
-    pub fn new(cold: ColdMemory, queued_max_request_bytes: i64, shards: u16) -> Self {
-        let allowed = usize::try_from(queued_max_request_bytes).ok().filter(|size| *size > 0);
-        let allowed = allowed.unwrap_or(FETCHES_SIZE_DEFAULT).max(FETCHES_SIZE_MIN);
+    pub fn new(cold: ColdMemory, queued_request_bytes_max: Option<u64>, shards: u16) -> Self {
+        let allowed = queued_request_bytes_max.unwrap_or(QUEUED_REQUEST_BYTES_DEFAULT).max(FETCHES_SIZE_MIN);
         Self {
             cold,
             has_throttled: false,
             absent_size: 0,
             fetches_size: 0,
-            fetches_size_max: allowed / usize::from(shards.max(1)),
+            fetches_size_max: allowed as usize / usize::from(shards.max(1)),
             requests: Map::default(),
             tokens: Map::default(),
             spare_gathers: Vec::new(),
@@ -350,7 +349,7 @@ mod tests {
     #[test]
     fn the_memory_of_a_large_request_is_kept_for_no_other() {
         let head = RequestHead { key: ApiKey::Fetch, version: 11, correlation_id: 1 };
-        let (mut waiting, mut timers) = (Waiting::new(ColdMemory::new(0, 1), -1, 1), Wheel::default());
+        let (mut waiting, mut timers) = (Waiting::new(ColdMemory::new(0, 1), None, 1), Wheel::default());
         let request = RequestRef { conn: ConnId(1), sequence: 0 };
         let long = "x".repeat(i16::MAX as usize);
         for (name, rows_count, is_kept) in [("t", 100, true), ("t", 1000, false), (&*long, 1, false)] {
@@ -371,7 +370,7 @@ mod tests {
     #[test]
     fn a_fetch_that_is_over_leaves_no_timer() {
         let head = RequestHead { key: ApiKey::Fetch, version: 11, correlation_id: 1 };
-        let (mut waiting, mut timers) = (Waiting::new(ColdMemory::new(0, 1), -1, 1), Wheel::default());
+        let (mut waiting, mut timers) = (Waiting::new(ColdMemory::new(0, 1), None, 1), Wheel::default());
         for sequence in 0..10 {
             let request = RequestRef { conn: ConnId(1), sequence };
             let mut fetch = waiting.fetch(head);
