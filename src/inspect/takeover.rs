@@ -197,7 +197,7 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
         }
         match name.kind {
             DirKind::Delete => {
-                say(partition, "deleted by Kafka already, is removed".to_owned());
+                say(partition, "deleted already, is removed".to_owned());
                 continue;
             }
             DirKind::Current if name.topic != names::METADATA_TOPIC => {}
