@@ -1,4 +1,5 @@
-//! What is refused before any group is looked at, and how requests of old versions are read like newer ones.
+//! What is refused before any group is looked at, and how requests of old versions are read like newer ones. The host asks too, where it has no
+//! coordinator for the group.
 //!
 //! The group id "" may have committed offsets, as with Kafka, but no members.
 

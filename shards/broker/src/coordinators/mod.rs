@@ -7,7 +7,7 @@
 //!
 //! Invariants:
 //! - every question is answered once;
-//! - nothing of a coordinator outlives the leadership it was loaded in.
+//! - nothing of a coordinator outlives a [`Change::Stopped`]; from one leader epoch to a later one without that, it goes on as it is.
 
 mod admitted;
 pub mod any;

@@ -5,7 +5,7 @@
 //!
 //! Invariants:
 //! - a marker is owed until it is committed in its partition, or until there is no such partition in the metadata;
-//! - it carries the epoch in which its coordinator leads when it leaves, which is no older than that in which its decision was written.
+//! - each try carries the newest leader epoch that its coordinator has heard of, so none older than that in which its decision was written.
 
 use std::collections::VecDeque;
 

@@ -67,6 +67,7 @@ pub fn of_others(code: ErrorCode) -> ErrorCode {
 /// Kafka's: its client is not sent to look for the coordinator first.
 #[must_use]
 pub fn without_coordinator(node: &Node, request: &Request, version: i16, code: ErrorCode) -> Response {
+    let code = if checks::lacks_name(request) { ErrorCode::InvalidGroupId } else { code };
     let code = transactions::objection(&world::of_transactions(node), request).unwrap_or(code);
     // The settings of groups take a while to read, and a request has at most one of these.
     let needs_settings = matches!(request, Request::Join(_) | Request::ConsumerHeartbeat(_));
@@ -77,8 +78,6 @@ pub fn without_coordinator(node: &Node, request: &Request, version: i16, code: E
 /// The answer to a request that no coordinator has taken in. `version` is the request's.
 #[must_use]
 pub fn to_request(request: &Request, version: i16, code: ErrorCode) -> Response {
-    // That is wrong whoever is asked.
-    let code = if checks::lacks_name(request) { ErrorCode::InvalidGroupId } else { code };
     let number = code.code();
     match request {
         Request::Join(_) => Response::Join(classic::refusal(version, "", code)),

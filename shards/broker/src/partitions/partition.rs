@@ -631,7 +631,7 @@ impl Partition {
     }
 
     /// This broker begins to lead, goes on leading in another epoch, or stops. Whoever waits for a leader that is no more
-    /// is told so.
+    /// is told so. Only a follower's log is cut or fetched into, so whoever follows the partition hears [`Change::Stopped`] before that.
     pub fn become_role(&mut self, role: Role, answers: &mut Answers, fired: &mut Vec<Asker>) {
         if self.role == role || self.role == Role::Offline {
             return;

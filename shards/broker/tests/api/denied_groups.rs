@@ -23,6 +23,7 @@ use protocol::client::offset_fetch::{
     OffsetFetchResponse,
 };
 use protocol::client::sync_group::{SyncGroupRequest, SyncGroupResponse};
+use protocol::enums::ResourceType;
 use sim::rig::Rig;
 use sim::rig::clients::PLAIN;
 use sim::rig::records::feature;
@@ -50,6 +51,16 @@ fn who_may_not_use_a_group_is_told_what_kafka_tells() {
         rig.body(sent).expect("it is answered")
     });
     assert_eq!(answers, include_str!("denied_groups.txt"));
+}
+
+#[test]
+fn who_may_use_no_group_is_denied_before_its_name_is_looked_at() {
+    let mut rig = Rig::shards(&[]);
+    let code = |rig: &mut Rig| rig.ask(4, &HeartbeatRequest::default()).error_code;
+    assert_eq!(code(&mut rig), 24);
+    rig.shape.authorizer = Some(|_, _, _, resource, _| resource != ResourceType::Group);
+    rig.restart();
+    assert_eq!(code(&mut rig), 30);
 }
 
 /// The texts of many things, in the order of the answer or, where Kafka has none, of their names.

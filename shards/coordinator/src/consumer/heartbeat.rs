@@ -3,7 +3,7 @@
 //! - v0: the coordinator may make the member's id.
 //! - v1: the member brings its own id (KIP-1082), and may subscribe to a regular expression.
 //!
-//! Every check comes before the first record, in Kafka's order.
+//! Every check comes before the first record, in Kafka's order; those that need no group come first, from `checks::refusal`.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
