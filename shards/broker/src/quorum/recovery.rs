@@ -178,6 +178,15 @@ impl Quorum {
         {
             let before = raft::quorum_state::static_voters(found.quorum_state.as_deref().unwrap_or_default());
             check_new_voters(&before, raft.voters())?;
+            // No refusal: the others may have raised the version since its log ends.
+            if raft.voters().list().is_empty() {
+                effects.log(
+                    Level::Warn,
+                    "this controller does not vote: its metadata log names no voters, and controller.quorum.voters is not set. If no \
+                     leader is elected, set that again on all nodes, and take it out only when kraft.version is 1",
+                    Vec::new(),
+                );
+            }
         }
         if let Some(error) = unread_state {
             // The only voter may go on without its vote, since nobody else has one; and a broker has none.

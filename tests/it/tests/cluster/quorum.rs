@@ -142,6 +142,16 @@ fn a_lone_node_refuses_static_voters_that_could_outvote_it() {
 }
 
 #[test]
+fn a_controller_whose_static_voters_were_taken_out_too_early_says_so() {
+    let mut cluster = Cluster::up("no-voters", &[BOTH], &[]);
+    assert!(cluster[1].stop().success());
+    assert_eq!(cluster[1].times_logged("does not vote"), 0);
+    set(&cluster[1], &["controller.quorum.voters=", "controller.quorum.bootstrap.servers=127.0.0.1:1"]);
+    cluster[1].start();
+    cluster[1].wait_until("it names the setting", |node| node.times_logged("does not vote") == 1);
+}
+
+#[test]
 fn a_broker_that_knows_no_voters_finds_its_leader_again_and_stays_clean_where_it_finds_none() {
     let mut cluster = Cluster::format("again", &[CONTROLLER, BROKER], Voters::Static, &[]);
     let servers = format!("controller.quorum.bootstrap.servers={}", cluster[1].controller());
