@@ -15,6 +15,20 @@ pub enum Command {
     Recover { file: String, is_forced: bool },
 }
 
+const USAGE: &str = "\
+usage: corelog cluster COMMAND ...
+
+  start                   a cluster on this machine, for trying
+  drain, restore          moves all leadership off a broker, and back
+  fill                    plans a new broker's share of every topic
+  check-downgrade         says what forbids the way back to a release
+  recover                 goes on with one controller when most are lost for good
+
+As kafka-cluster.sh: cluster-id, list-endpoints, api-versions, unregister, unregister-controller.
+
+Each has a --help of its own.
+";
+
 const START_USAGE: &str = "\
 usage: corelog cluster start [-n NODES] [--dir DIR] [--port PORT] [--override KEY=VALUE]...
 
@@ -38,6 +52,7 @@ With --force it makes that controller the only voter, with what it has. The node
 pub fn parse(word: &str, rest: &[String]) -> Option<Result<cli::Command, String>> {
     let args = rest.to_vec();
     let (usage, command) = match word {
+        "--help" | "-h" => return Some(Ok(cli::Command::Help(USAGE.to_owned()))),
         "start" => (START_USAGE, start(args.into_iter())),
         "recover" => (RECOVER_USAGE, recover(args)),
         _ => {

@@ -74,9 +74,9 @@ pub fn run(file: &str, is_forced: bool) -> Result<String, String> {
         "{text}Node {} is the only voter now; its old files are in {}.\n\
          1. On EVERY node, take controller.quorum.voters out and set controller.quorum.bootstrap.servers={host}:{}\n\
          2. On the other controllers, remove {}.\n\
-         3. Start the nodes that still have their records, and NONE with empty disks. Where partitions stay without a leader:\n   \
+         3. Start the nodes that still have their records, and NONE with empty disks. Where partitions have no leader after broker.session.timeout.ms:\n   \
          corelog leader-election --bootstrap-server BROKER --election-type unclean --all-topic-partitions\n\
-         4. Start the others, and add each other controller:\n   \
+         4. Start the others (format an empty disk with --no-initial-controllers first), and add each other controller:\n   \
          corelog metadata-quorum --bootstrap-server BROKER --command-config ITS_FILE add-controller\n",
         node.id,
         aside.display(),
