@@ -26,7 +26,7 @@ def fetched(answer, names=None):
 # ---- produce ----
 
 def x101_a_topic_has_one_place_in_the_answer_to_a_produce(t):
-    topic, name = t.topic(partitions=3), t.name("nowhere")
+    topic, name = t.topic_here(3), t.name("nowhere")
     c = t.conn(t.leader(topic))
     part = lambda i, n=1: {"index": i, "records": B.batch([b"v"] * n)}
     ask = lambda *topics: c.call("produce", 9, {"acks": -1, "timeout_ms": 5000, "topic_data": [{"name": n, "partition_data": p} for n, p in topics]})
@@ -242,7 +242,7 @@ def x123_the_latest_offset_less_one_can_always_be_fetched(t):
 
 
 def x124_end_offsets_of_epochs_over_restarts(t):
-    topic = t.topic()
+    topic = t.topic_here()
     t.put(topic, B.batch([b"v"] * 10))
 
     def end(epoch, version=4):

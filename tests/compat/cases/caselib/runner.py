@@ -35,7 +35,7 @@ def parse(argv):
     p.add_argument("--stop-cmd", default="", help="command: clean stop of node $NODE")
     p.add_argument("--start-cmd", default="", help="command: start node $NODE, back when its port is open")
     p.add_argument("--kill-cmd", default="", help="command: kill -9 node $NODE")
-    p.add_argument("--data-dir", default="", help="the node's log.dirs, comma separated; {n} stands for the node id in a cluster")
+    p.add_argument("--data-dir", default="", help="the node's log.dirs, comma separated; in a cluster those of node 1")
     p.add_argument("--external", default="", help="HOST:PORT of a second plaintext listener of the same node")
     p.add_argument("--sasl", default="", help="HOST:PORT of a SASL_PLAINTEXT listener with PLAIN enabled")
     p.add_argument("--sasl-user", default="alice:alice-secret", help="user:password known to that listener")
