@@ -6,6 +6,7 @@
 //! operation. In a script nothing takes time but what the test holds back, and the test may speak for some cores itself.
 
 pub mod files;
+pub mod watched;
 
 use std::sync::Arc;
 
@@ -24,6 +25,7 @@ use crate::disk::SimDisk;
 use crate::guest::Guests;
 use crate::net::{Net, Piece, SLOTS_COUNT};
 use crate::node::files::{Append, FileOp, Files, Hold};
+use crate::node::watched::{BeforeImage, Watched};
 use crate::queue::{MS, Queue, Thing};
 use crate::trace::Trace;
 
@@ -135,9 +137,9 @@ impl Core {
         }
     }
 
-    fn run(&mut self, now: Now, events: &mut Vec<Event>, effects: &mut Effects) {
+    fn run(&mut self, now: Now, events: &mut Vec<Event>, effects: &mut Effects, look: BeforeImage<'_>) {
         match &mut self.seat {
-            Seat::Shard(shard) => turn::run(&mut **shard, now, events, effects),
+            Seat::Shard(shard) => turn::run(&mut Watched { shard, look }, now, events, effects),
             Seat::Quorum(quorum) => turn::run(&mut **quorum, now, events, effects),
             Seat::Guests(guests) => turn::run(&mut **guests, now, events, effects),
             Seat::Test => {}
@@ -336,7 +338,7 @@ impl RunningNode {
     /// Something happens to the node or to one of its connections.
     pub fn happens(&mut self, queue: &mut Queue, net: &mut Net, thing: Thing) {
         let event = match thing {
-            Thing::Turn(core) => return self.turn(queue, net, core),
+            Thing::Turn(core) => return self.turn(queue, net, core, &mut |_, _| {}),
             Thing::JobStep(core, lane) => return self.job_step(queue, core, lane),
             Thing::File(core, op) => return self.file(queue, core, op),
             Thing::Deliver(core, event) => Some((core, event)),
@@ -352,7 +354,7 @@ impl RunningNode {
     }
 
     /// A core's turn.
-    pub fn turn(&mut self, queue: &mut Queue, net: &mut Net, number: u16) {
+    pub fn turn(&mut self, queue: &mut Queue, net: &mut Net, number: u16, look: BeforeImage<'_>) {
         let place = usize::from(number);
         if self.cores[place].turn_at != Some(queue.now()) {
             return;
@@ -377,7 +379,7 @@ impl RunningNode {
                 break;
             }
             self.trace.add(events.len() as u64);
-            self.cores[place].run(now, &mut events, &mut effects);
+            self.cores[place].run(now, &mut events, &mut effects, look);
             self.perform(queue, net, number, &mut effects, &mut events);
             if self.disk.is_stopped() || self.cores[place].stopped {
                 return;

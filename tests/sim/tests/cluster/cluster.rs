@@ -16,7 +16,7 @@ use sim::operator::Heard;
 use sim::queue::{MS, Queue, Thing};
 use sim::trace::Trace;
 
-use crate::audit::Audit;
+use crate::audit::{Audit, Files};
 use crate::plan::{Cue, Fault, Plan, pick};
 use crate::wires::{Dial, Way, Wires};
 
@@ -182,7 +182,13 @@ impl Cluster {
         let host = &mut self.hosts[number];
         let Some(node) = host.node.as_mut().filter(|node| node.run == run) else { return };
         let (core, turns) = (if let Thing::Turn(core) = thing { core } else { 0 }, node.turns);
-        node.happens(&mut self.queue, &mut self.net, thing);
+        let files = Files { disk: &host.disk, shape: &host.shape };
+        match thing {
+            Thing::Turn(core) => node.turn(&mut self.queue, &mut self.net, core, &mut |shard, image| {
+                self.audit.before_image(files, number, shard, image);
+            }),
+            thing => node.happens(&mut self.queue, &mut self.net, thing),
+        }
         let has_ended = host.disk.is_stopped() || node.fatal.is_some();
         if let Some(why) = &node.fatal {
             let has_reason = host.disk.is_stopped() || host.disk.faults_met() > 0;
@@ -267,6 +273,10 @@ impl Cluster {
 }
 
 impl Host {
+    pub fn files(&self) -> Files<'_> {
+        Files { disk: &self.disk, shape: &self.shape }
+    }
+
     fn runs(&self, run: u32) -> bool {
         self.node.as_ref().is_some_and(|node| node.run == run)
     }

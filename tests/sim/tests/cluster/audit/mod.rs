@@ -2,6 +2,7 @@
 //!
 //! What a violation says begins with the name of its invariant; docs/testing.md lists them. Nothing here changes a node or a disk.
 
+mod files;
 mod ledger;
 mod quorum;
 mod replicas;
@@ -16,6 +17,7 @@ use sim::queue::MS;
 
 use crate::cluster::{Host, Marks};
 use crate::plan::{Cue, Plan};
+pub use files::Files;
 pub use ledger::Entry;
 
 /// See the module's comment.
@@ -30,6 +32,8 @@ pub struct Audit {
     pub transactions: transactions::Transactions,
     quorum: quorum::Known,
     partitions: Map<PartitionKey, replicas::Known>,
+    /// Those of which a leader has committed more in this turn, before it was removed.
+    bequeathed: Vec<PartitionKey>,
     /// `SIM_LOG`: with 2, how far each replica is and what nodes ask one another is told too.
     loudness: u8,
 }
@@ -44,6 +48,7 @@ impl Audit {
             transactions: transactions::Transactions::default(),
             quorum: quorum::Known::new(plan),
             partitions: Map::default(),
+            bequeathed: Vec::new(),
             loudness: std::env::var("SIM_LOG").map_or(0, |level| level.parse().unwrap_or(1)),
         }
     }

@@ -4,19 +4,18 @@
 //! that allows unclean elections has none: its replicas only have to be equal in the end, but for damage that a leader has kept.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 
 use broker::Shard;
 use broker::mesh::PartitionKey;
 use broker::partitions::partition::{Partition, Role};
 use metadata::delta::Delta;
+use metadata::image::Image;
 use metadata::topics::{self, is_internal};
 use protocol::{BrokerId, Offset};
 use storage::epochs::Epochs;
-use storage::names::{DirKind, DirName};
 
-use super::Audit;
-use super::ledger::{self, Entry, Ledger};
+use super::ledger::{Entry, Ledger};
+use super::{Audit, Files};
 use crate::clients::{KEPT, LOOSE, MIN_ISR};
 use crate::cluster::Host;
 use crate::plan::Cue;
@@ -150,35 +149,6 @@ fn replica_on(host: &Host, key: PartitionKey) -> Option<&Partition> {
     open.find(|partition| partition.key == key && partition.role != Role::Offline)
 }
 
-/// Where the files of a replica lie if a move has renamed them, and its core has not heard of that yet.
-pub(super) fn moved_dir(host: &Host, partition: &Partition) -> Option<PathBuf> {
-    if host.disk.peek_names(partition.log.dir()).is_some() {
-        return None;
-    }
-    let is_copy = |name: &String| {
-        DirName::parse(name).is_some_and(|it| {
-            (&*it.topic, it.partition) == (&*partition.topic, partition.key.partition)
-                && matches!(it.kind, DirKind::Current | DirKind::Future)
-        })
-    };
-    let mut log_dirs = host.node.as_ref()?.identity.dirs.iter();
-    log_dirs.find_map(|dir| Some(dir.path.join(host.disk.peek_names(&dir.path)?.into_iter().find(is_copy)?)))
-}
-
-/// The batches of a replica between two offsets.
-fn read(host: &Host, partition: &Partition, from: i64, end: i64) -> Vec<Entry> {
-    let mut entries = Vec::new();
-    let moved = (from < end).then(|| moved_dir(host, partition)).flatten();
-    let dir = moved.as_deref().unwrap_or(partition.log.dir());
-    let mut bases = partition.log.segments().map(|(base, ..)| base.0).peekable();
-    while let Some(base) = bases.next() {
-        // Compaction leaves gaps at the end of a segment, and a truncation may not have reached its file yet.
-        let end = bases.peek().map_or(end, |next| end.min(*next));
-        entries.extend(ledger::read(&host.disk, dir, from.max(base), end, false));
-    }
-    entries
-}
-
 fn describe(partition: &topics::Partition) -> String {
     let ids = |ids: &[BrokerId]| ids.iter().map(|id| id.0).collect::<Vec<_>>();
     let topics::Partition { leader, leader_epoch, partition_epoch, recovery, .. } = partition;
@@ -206,14 +176,33 @@ impl Audit {
         known.deleted
     }
 
+    /// A shard is about to get an image. What the leaders that it removes have committed in this turn is seen now or never.
+    pub fn before_image(&mut self, files: Files<'_>, number: usize, shard: &Shard, image: &Image) {
+        for partition in shard.partitions().open().filter(|partition| &*partition.topic != LOOSE) {
+            let (now, key) = (Replica::of(partition), partition.key);
+            let next = image.partition(key.topic, key.partition);
+            let stays = next.is_some_and(|next| next.replicas.contains(&BrokerId(number as i32)));
+            if !stays && now.hw > self.committed_end(key) {
+                let at = format_args!("{}-{} on node {number} {now:?}", partition.topic, key.partition);
+                self.whisper(format_args!("{at} is removed"));
+                self.compare(files, number, partition, at);
+                self.mark("a leader commits in the turn that removes it");
+                self.bequeathed.push(key);
+            }
+        }
+    }
+
     pub(super) fn shard_turn(&mut self, hosts: &[Host], number: usize, core: u16, shard: &Shard) {
+        while let Some(key) = self.bequeathed.pop() {
+            self.check_candidates(hosts, key);
+        }
         for partition in shard.partitions().open() {
             let (now, key) = (Replica::of(partition), partition.key);
             let known = self.partitions.entry(key).or_default();
             if now.role == Role::Offline {
                 // It may have committed something in the turn in which its log dir failed.
                 if &*partition.topic != LOOSE && now.hw > known.ledger.end() {
-                    self.compare(&hosts[number], number, partition, format_args!("{key:?} {now:?}"));
+                    self.compare(hosts[number].files(), number, partition, format_args!("{key:?} {now:?}"));
                 }
                 continue;
             }
@@ -250,7 +239,7 @@ impl Audit {
                 _ => {}
             }
             if &*partition.topic != LOOSE {
-                let has_grown = self.compare(&hosts[number], number, partition, at);
+                let has_grown = self.compare(hosts[number].files(), number, partition, at);
                 if has_grown || before.is_none_or(|before| now.leo < before.leo) {
                     self.check_candidates(hosts, key);
                 }
@@ -295,7 +284,7 @@ impl Audit {
     /// Holds what a replica takes for committed against the ledger. Says whether that has grown.
     fn compare(
         &mut self,
-        host: &Host,
+        files: Files<'_>,
         number: usize,
         partition: &Partition,
         at: std::fmt::Arguments<'_>,
@@ -306,7 +295,7 @@ impl Audit {
         let (mut next, mut has_grown) = (known.compared[number].min(now.hw).max(now.start), false);
         // A follower that knows of a hole fetches it again; the rest is compared then.
         let hole = partition.log.holes().first().filter(|_| matches!(now.role, Role::Follower(..)));
-        for entry in read(host, partition, next, hole.map_or(now.hw, |hole| hole.from.0.min(now.hw))) {
+        for entry in files.read(partition, next, hole.map_or(now.hw, |hole| hole.from.0.min(now.hw))) {
             // A torn batch may name any offset.
             if hole.is_some_and(|hole| next >= hole.from.0) {
                 break;
@@ -330,7 +319,7 @@ impl Audit {
                 known.follow_producer(entry);
             }
             if is_new {
-                self.transactions.take(host, partition, entry);
+                self.transactions.take(files, partition, entry);
             }
             has_grown |= is_new;
         }
@@ -453,7 +442,7 @@ impl Audit {
                     for &(from, end) in
                         known.holes.iter().filter(|_| known.has_led_with_hole).chain(&[(hw, hw)])
                     {
-                        entries.extend(read(host, replica, next, from.min(hw)));
+                        entries.extend(host.files().read(replica, next, from.min(hw)));
                         next = next.max(end);
                     }
                     assert!(
@@ -464,7 +453,7 @@ impl Audit {
                     let next = |entry: &Entry| self.committed(key, entry.end);
                     let committed = std::iter::successors(self.committed(key, start), next);
                     assert!(
-                        committed.eq(read(host, replica, start, hw)),
+                        committed.eq(host.files().read(replica, start, hw)),
                         "P1 the files have not what is committed: {at}"
                     );
                 }

@@ -10,8 +10,8 @@ use protocol::Reader;
 use protocol::records::EndTxnMarker;
 use protocol::transaction::transaction_log::{TransactionLogKey, TransactionLogValue};
 
+use super::Files;
 use super::ledger::{self, Entry};
-use crate::cluster::Host;
 
 /// By their numbers in the log.
 const STATES: [&str; 6] =
@@ -46,7 +46,7 @@ pub struct Transactions {
 
 impl Transactions {
     /// A batch of any partition is committed.
-    pub fn take(&mut self, host: &Host, partition: &Partition, entry: Entry) {
+    pub fn take(&mut self, files: Files<'_>, partition: &Partition, entry: Entry) {
         if !entry.is_control && &*partition.topic != TRANSACTION_TOPIC {
             if entry.is_transactional {
                 self.open.entry((partition.key, entry.producer.0)).or_insert(entry.producer.1);
@@ -54,9 +54,7 @@ impl Transactions {
             return;
         }
         let mut records = Vec::new();
-        let moved = super::replicas::moved_dir(host, partition);
-        let dir = moved.as_deref().unwrap_or(partition.log.dir());
-        ledger::visit(&host.disk, dir, entry.base, entry.end, false, |batch| {
+        ledger::visit(files.disk, &files.dir_of(partition), entry.base, entry.end, false, |batch| {
             let all = batch.records().into_iter().flatten().flatten();
             records.extend(all.map(|it| [it.key, it.value].map(|part| part.unwrap_or_default().to_vec())));
         });

@@ -1,0 +1,39 @@
+//! A shard that is looked at in the middle of a pass, before it takes newer metadata in.
+//!
+//! A replica that the metadata removes is gone when the turn ends, and with it whatever it has done in that turn.
+
+use broker::event::Event;
+use broker::machine::Machine;
+use broker::mesh::Mesh;
+use broker::{Effects, Shard};
+use metadata::image::Image;
+use protocol::{Mono, Now};
+
+/// Is shown a shard, and the image that it is about to get.
+pub type BeforeImage<'a> = &'a mut dyn FnMut(&Shard, &Image);
+
+pub(super) struct Watched<'a> {
+    pub shard: &'a mut Shard,
+    pub look: BeforeImage<'a>,
+}
+
+impl Machine for Watched<'_> {
+    fn handle(&mut self, now: Now, event: Event, effects: &mut Effects) {
+        if let Event::Mesh { message: Mesh::Published(published), .. } = &event {
+            (self.look)(self.shard, &published.image);
+        }
+        self.shard.handle(now, event, effects);
+    }
+
+    fn tick(&mut self, now: Now, effects: &mut Effects) {
+        self.shard.tick(now, effects);
+    }
+
+    fn finish(&mut self, now: Now, effects: &mut Effects) {
+        self.shard.finish(now, effects);
+    }
+
+    fn deadline(&self) -> Mono {
+        self.shard.deadline()
+    }
+}

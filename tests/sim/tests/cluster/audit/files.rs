@@ -1,0 +1,54 @@
+//! What lies in the files of a machine's replicas.
+
+use std::borrow::Cow;
+use std::path::Path;
+
+use broker::partitions::partition::Partition;
+use sim::assemble::Shape;
+use sim::disk::SimDisk;
+use storage::names::{DirKind, DirName};
+
+use super::ledger::{self, Entry};
+
+/// Those of one machine. They can be read while its node has a turn.
+#[derive(Clone, Copy)]
+pub struct Files<'a> {
+    pub disk: &'a SimDisk,
+    pub shape: &'a Shape,
+}
+
+impl Files<'_> {
+    /// Where the files of a replica lie. A move may have renamed them, and its core not have heard of that yet.
+    pub fn dir_of(self, partition: &Partition) -> Cow<'_, Path> {
+        let known = partition.log.dir();
+        if self.disk.peek_names(known).is_some() {
+            return known.into();
+        }
+        let is_copy = |name: &String| {
+            DirName::parse(name).is_some_and(|it| {
+                (&*it.topic, it.partition) == (&*partition.topic, partition.key.partition)
+                    && matches!(it.kind, DirKind::Current | DirKind::Future)
+            })
+        };
+        let mut log_dirs = self.shape.log_dirs().into_iter();
+        let moved =
+            log_dirs.find_map(|dir| Some(dir.join(self.disk.peek_names(&dir)?.into_iter().find(is_copy)?)));
+        moved.map_or(known.into(), Cow::Owned)
+    }
+
+    /// The batches of a replica between two offsets.
+    pub fn read(self, partition: &Partition, from: i64, end: i64) -> Vec<Entry> {
+        let mut entries = Vec::new();
+        if from >= end {
+            return entries;
+        }
+        let dir = self.dir_of(partition);
+        let mut bases = partition.log.segments().map(|(base, ..)| base.0).peekable();
+        while let Some(base) = bases.next() {
+            // Compaction leaves gaps at the end of a segment, and a truncation may not have reached its file yet.
+            let end = bases.peek().map_or(end, |next| end.min(*next));
+            entries.extend(ledger::read(self.disk, &dir, from.max(base), end, false));
+        }
+        entries
+    }
+}
