@@ -1,7 +1,8 @@
 //! File effects of one core: appends written at once, everything that could stall given to the backend.
 //!
 //! An append is written on this core as long as that is quick. When a write takes longer than it should, the kernel is
-//! holding writers back, and the file's appends go through the backend for a while, one at a time and in order.
+//! holding writers back, and the file's appends go through the backend for a while, one at a time and in order. So they
+//! do while space is being kept for the file: the kernel holds its lock for that, and may wait for the disk meanwhile.
 //!
 //! Knows nothing of partitions; what a failed write means is decided by whoever asked for it.
 //!
@@ -53,16 +54,26 @@ impl Append {
 }
 
 /// A file whose appends take the detour.
+#[derive(Default)]
 struct Detour {
     until: Mono,
+    /// Under way.
+    allocations_count: u32,
     in_flight: bool,
     waiting: VecDeque<Append>,
+}
+
+impl Detour {
+    fn is_over(&self, now: Mono) -> bool {
+        self.until <= now && self.allocations_count == 0 && !self.in_flight && self.waiting.is_empty()
+    }
 }
 
 /// The file side of a core.
 pub struct Files {
     disk: Arc<dyn Disk>,
     appends: Vec<Append>,
+    allocations: Vec<FileTask>,
     detours: Map<usize, Detour>,
     reads: Reads,
     slowness: Slowness,
@@ -71,7 +82,14 @@ pub struct Files {
 impl Files {
     /// Nothing to do yet.
     pub fn new(disk: Arc<dyn Disk>, slowness: Slowness) -> Self {
-        Self { disk, appends: Vec::new(), detours: Map::default(), reads: Reads::default(), slowness }
+        Self {
+            disk,
+            appends: Vec::new(),
+            allocations: Vec::new(),
+            detours: Map::default(),
+            reads: Reads::default(),
+            slowness,
+        }
     }
 
     /// The descriptor of a file, which is opened if it is not.
@@ -84,8 +102,17 @@ impl Files {
         self.appends.push(Append { token, file, position, buffers });
     }
 
-    /// Writes the appends taken. What lies one behind the other in a file goes out in one call.
+    /// Writes the appends taken, and then starts keeping space: the append that has asked for it need not wait.
     pub fn write_out<B: Backend>(&mut self, backend: &mut B, events: &mut Vec<Event>) {
+        self.write_appends(backend, events);
+        while let Some(task) = self.allocations.pop() {
+            self.detours.entry(key_of(&task.file)).or_default().allocations_count += 1;
+            backend.start(task);
+        }
+    }
+
+    /// What lies one behind the other in a file goes out in one call.
+    fn write_appends<B: Backend>(&mut self, backend: &mut B, events: &mut Vec<Event>) {
         if self.appends.is_empty() {
             return;
         }
@@ -110,7 +137,7 @@ impl Files {
     }
 
     fn write_group<B: Backend>(&mut self, group: &mut [Append], backend: &mut B, events: &mut Vec<Event>) {
-        let key = Arc::as_ptr(&group[0].file) as usize;
+        let key = key_of(&group[0].file);
         if !self.detours.is_empty()
             && let Some(detour) = self.detours.get_mut(&key)
         {
@@ -161,7 +188,7 @@ impl Files {
             let now = backend.mono();
             if now.0 - began.0 > self.slowness.write_ns_max {
                 let until = now.after(self.slowness.detour);
-                self.detours.insert(key, Detour { until, in_flight: false, waiting: VecDeque::new() });
+                self.detours.insert(key, Detour { until, ..Detour::default() });
             }
             match result {
                 Ok(0) => return (written, Some(IoFailure::Broken(libc::EIO))),
@@ -196,7 +223,7 @@ impl Files {
             }
         }
         // Also when the address of the handle was given to another file meanwhile, its detour ends here in time.
-        if detour.until <= backend.mono() {
+        if detour.is_over(backend.mono()) {
             self.detours.remove(&key);
         }
     }
@@ -215,11 +242,11 @@ impl Files {
         }
     }
 
-    /// Starts keeping space; whatever goes wrong is silent.
-    pub fn allocate<B: Backend>(&mut self, file: FileRef, from: u64, len: u64, backend: &mut B) {
+    /// Takes a wish for space; it begins with [`Files::write_out`]. Whatever goes wrong is silent.
+    pub fn allocate(&mut self, file: FileRef, from: u64, len: u64) {
         if let Ok(fd) = self.descriptor(&file) {
             let op = FileOp::Allocate { from, len };
-            backend.start(FileTask { token: Token::NONE, file, fd, op });
+            self.allocations.push(FileTask { token: Token::NONE, file, fd, op });
         }
     }
 
@@ -265,6 +292,7 @@ impl Files {
             return;
         }
         let failure = |errno| io_failure(&io::Error::from_raw_os_error(errno));
+        let key = key_of(&task.file);
         match task.op {
             FileOp::Write { buffers: ref written, position: _, ref mut done } => {
                 let total: usize = written.iter().map(BytesMut::len).sum();
@@ -280,7 +308,6 @@ impl Files {
                     }
                     Err(failure) => Err(failure),
                 };
-                let key = Arc::as_ptr(&task.file) as usize;
                 if let FileOp::Write { buffers, .. } = task.op {
                     events.push(ended(task.token, result, buffers));
                 }
@@ -296,7 +323,13 @@ impl Files {
                 let result = outcome.map(drop).map_err(io::Error::from_raw_os_error);
                 events.push(Event::Synced { token: task.token, result: sync_result(result) });
             }
-            FileOp::Allocate { .. } | FileOp::Read { .. } | FileOp::Direct(_) => {}
+            FileOp::Allocate { .. } => {
+                if let Some(detour) = self.detours.get_mut(&key) {
+                    detour.allocations_count -= 1;
+                    self.go_on(key, backend, events);
+                }
+            }
+            FileOp::Read { .. } | FileOp::Direct(_) => {}
         }
     }
 
@@ -309,7 +342,7 @@ impl Files {
     pub fn expire(&mut self, now: Mono) {
         self.reads.expire(now);
         if !self.detours.is_empty() {
-            self.detours.retain(|_, d| d.in_flight || !d.waiting.is_empty() || d.until > now);
+            self.detours.retain(|_, detour| !detour.is_over(now));
         }
     }
 
@@ -317,6 +350,10 @@ impl Files {
     pub fn detour_count(&self) -> usize {
         self.detours.len()
     }
+}
+
+fn key_of(file: &FileRef) -> usize {
+    Arc::as_ptr(file) as usize
 }
 
 fn take(append: &mut Append) -> Append {

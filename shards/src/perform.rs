@@ -55,9 +55,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             Effect::Append { token, file, position, buffers } => {
                 self.files.append(token, file, position, buffers);
             }
-            Effect::Allocate { file, from, len } => {
-                self.files.allocate(file, from, len, &mut self.backend);
-            }
+            Effect::Allocate { file, from, len } => self.files.allocate(file, from, len),
             Effect::Sync { token, file } => {
                 // Covers what was asked to be written before it.
                 self.files.write_out(&mut self.backend, &mut self.events);

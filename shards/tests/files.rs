@@ -85,6 +85,25 @@ fn appends_of_a_stalled_file_take_the_detour_in_order() {
 }
 
 #[test]
+fn a_core_writes_no_file_itself_while_space_is_kept_for_it() {
+    for runtime in ALL {
+        let node = start(runtime, 1, |_| {});
+        let mut client = node.connect();
+        // Space and an append, and in the same turn another append.
+        assert_eq!(client.call(b'G', b"twice"), 0u64.to_be_bytes());
+        assert_eq!(client.reply().expect("alive"), 5u64.to_be_bytes());
+        let calls = || node.running.stats()[0].calls;
+        eventually("the space and the second append are the backend's", || calls().file_ops == 2);
+        assert_eq!(calls().pwritev, 1);
+        eventually("the detour ends", || node.running.stats()[0].detours == 0);
+        assert_eq!(client.call(b'A', b"more"), 10u64.to_be_bytes());
+        eventually("the core writes again", || calls().pwritev == 2);
+        assert_eq!(std::fs::read(node.dir.join("core-0.log")).expect("it is there"), b"twicetwicemore");
+        node.stop();
+    }
+}
+
+#[test]
 fn cold_reads_bring_what_is_there_and_sync_comes_back() {
     for runtime in ALL {
         let node = start(runtime, 1, |_| {});

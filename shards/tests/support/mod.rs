@@ -43,6 +43,8 @@ pub struct TestMachine {
     planned: Vec<BytesMut>,
     planned_at: u64,
     planned_by: Vec<(ConnId, u64)>,
+    /// Appended when the append before has ended.
+    once_more: Option<(ConnId, BytesMut)>,
     spare: Vec<Vec<BytesMut>>,
     spare_by: Vec<Vec<(ConnId, u64)>>,
     waiting: HashMap<Token, Waiting>,
@@ -99,6 +101,7 @@ impl TestMachine {
             planned: Vec::new(),
             planned_at: 0,
             planned_by: Vec::new(),
+            once_more: None,
             spare: Vec::new(),
             spare_by: Vec::new(),
             waiting: HashMap::new(),
@@ -120,16 +123,23 @@ impl TestMachine {
         token
     }
 
+    fn plan(&mut self, conn: ConnId, bytes: BytesMut) {
+        self.planned_by.push((conn, self.end));
+        self.end += bytes.len() as u64;
+        self.planned.push(bytes);
+    }
+
     fn frame(&mut self, conn: ConnId, mut frame: BytesMut, effects: &mut Effects) {
         assert!(self.open.contains(&conn), "a frame of a connection that is not open");
         let command = frame[0];
         let rest = frame.split_off(1);
         match command {
             b'E' => reply(effects, conn, &rest),
-            b'A' => {
-                self.planned_by.push((conn, self.end));
-                self.end += rest.len() as u64;
-                self.planned.push(rest);
+            b'A' => self.plan(conn, rest),
+            b'G' => {
+                effects.push(Effect::Allocate { file: self.file.clone(), from: self.end, len: 1 << 20 });
+                self.once_more = Some((conn, rest.clone()));
+                self.plan(conn, rest);
             }
             b'R' => {
                 let (position, len) = range(&rest);
@@ -265,6 +275,9 @@ impl Machine for TestMachine {
                     }
                 }
                 self.spare_by.push(by);
+                if let Some((conn, bytes)) = self.once_more.take() {
+                    self.plan(conn, bytes);
+                }
             }
             Event::Read { token, result } => {
                 let Some(Waiting::Reply(conn)) = self.waiting.remove(&token) else { panic!("not asked") };
