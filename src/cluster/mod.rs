@@ -103,3 +103,21 @@ fn recover(args: Vec<String>) -> Option<Command> {
     let [file] = <[String; 1]>::try_from(files).ok()?;
     Some(Command::Recover { file, is_forced: !forces.is_empty() })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_help_names_every_command() {
+        let tools::Grammar::Nested(kafkas) = tools::cluster_tool::TOOL.grammar else {
+            panic!("it has commands")
+        };
+        let ours = tools::maintenance::TOOLS.iter().filter_map(|tool| tool.name.strip_prefix("cluster "));
+        let words: Vec<_> = USAGE.split([' ', '\n', ',', '.']).collect();
+        assert!(ours.clone().count() > 0);
+        for name in kafkas.iter().map(|command| command.name).chain(ours) {
+            assert!(words.contains(&name), "{name}");
+        }
+    }
+}
