@@ -8,6 +8,7 @@
 //!
 //! Invariants:
 //! - appends to one file are written in the order in which they were asked for;
+//! - allocations are started in that order too: a disk that is nearly full grants the first ones;
 //! - every effect with a token ends in exactly one event.
 
 use std::collections::VecDeque;
@@ -57,7 +58,7 @@ impl Append {
 #[derive(Default)]
 struct Detour {
     until: Mono,
-    /// Under way.
+    /// Allocations that the backend has not given back.
     allocations_count: u32,
     in_flight: bool,
     waiting: VecDeque<Append>,
@@ -105,7 +106,7 @@ impl Files {
     /// Writes the appends taken, and then starts keeping space: the append that has asked for it need not wait.
     pub fn write_out<B: Backend>(&mut self, backend: &mut B, events: &mut Vec<Event>) {
         self.write_appends(backend, events);
-        while let Some(task) = self.allocations.pop() {
+        for task in self.allocations.drain(..) {
             self.detours.entry(key_of(&task.file)).or_default().allocations_count += 1;
             backend.start(task);
         }

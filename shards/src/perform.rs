@@ -57,7 +57,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             }
             Effect::Allocate { file, from, len } => self.files.allocate(file, from, len),
             Effect::Sync { token, file } => {
-                // Covers what was asked to be written before it.
+                // Covers what was asked to be written before it, unless that takes the detour.
                 self.files.write_out(&mut self.backend, &mut self.events);
                 self.files.sync(token, file, &mut self.backend, &mut self.events);
             }

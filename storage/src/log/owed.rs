@@ -183,7 +183,7 @@ impl Log {
         if step == 0 || (size < PREALLOCATION_AFTER && !whole) || segment.allocated >= limit {
             return None;
         }
-        // A step is asked for while a quarter of it is left, so that appends do not wait for it.
+        // A step is asked for while a quarter of it is left, so that no append lands beyond what is kept.
         if segment.allocated > size + step / 4 {
             return None;
         }

@@ -177,6 +177,7 @@ impl Audit {
     }
 
     /// A shard is about to get an image. What the leaders that it removes have committed in this turn is seen now or never.
+    /// Nobody but a leader is ever ahead of the ledger.
     pub fn before_image(&mut self, files: Files<'_>, number: usize, shard: &Shard, image: &Image) {
         for partition in shard.partitions().open().filter(|partition| &*partition.topic != LOOSE) {
             let (now, key) = (Replica::of(partition), partition.key);
