@@ -243,17 +243,14 @@ impl Node {
         line.trim().trim_end_matches(" kB").parse::<u64>().expect("a number") * 1024
     }
 
-    /// Processor time that its threads have had. How busy the machine is, is no matter to it.
+    /// Processor time that its threads have had, also those that have ended. How busy the machine is, is no matter to it.
     pub fn processor_time(&self) -> Duration {
-        let pid = self.pid().expect("it runs");
-        let threads = std::fs::read_dir(format!("/proc/{pid}/task")).expect("it runs");
-        // A thread may end in between.
-        let of_one = |path: PathBuf| {
-            let text = std::fs::read_to_string(path.join("schedstat")).ok()?;
-            text.split(' ').next()?.parse::<u64>().ok()
-        };
-        let each = threads.filter_map(|thread| of_one(thread.ok()?.path()));
-        Duration::from_nanos(each.sum())
+        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.pid().expect("it runs")));
+        let stat = stat.expect("it runs");
+        let (_, behind_name) = stat.rsplit_once(") ").expect("it has a name");
+        // `utime` and `stime`, in hundredths of a second.
+        let ticks = behind_name.split(' ').skip(11).take(2).map(|it| it.parse::<u64>().expect("a number"));
+        Duration::from_millis(10 * ticks.sum::<u64>())
     }
 
     pub fn pid(&self) -> Option<u32> {
