@@ -71,8 +71,13 @@ impl Hand {
     pub fn wait_until_it_serves(&mut self, node: &Node) -> Duration {
         let began = Instant::now();
         while !probe::serves(node.address()) {
-            let is_alive = self.process.try_wait().expect("it was started here").is_none();
-            assert!(is_alive && began.elapsed() < PATIENCE, "it does not serve:\n{}", self.log_end());
+            let end = self.process.try_wait().expect("it was started here");
+            let (side, log) = (self.side, self.log.display());
+            assert!(
+                end.is_none() && began.elapsed() < PATIENCE,
+                "{side:?} does not serve ({end:?}, {log}):\n{}",
+                self.complaints()
+            );
             std::thread::sleep(Duration::from_millis(50));
         }
         began.elapsed()
@@ -101,6 +106,15 @@ impl Hand {
 
     fn log_end(&self) -> String {
         crate::exchange::last_lines(&self.log())
+    }
+
+    /// All of the log but what only informs, and its end. The cause of a failed start stands far above that.
+    fn complaints(&self) -> String {
+        let log = self.log();
+        let is_setting = |line: &str| line.starts_with('\t') && line.contains(" = ");
+        let lines: Vec<_> =
+            log.lines().filter(|line| !line.contains(" INFO ") && !is_setting(line)).collect();
+        format!("{}\n...\n{}", lines.join("\n"), self.log_end())
     }
 
     /// A fault of Kafka's at a start (`docs/differences.md`): committed readers see nothing behind that transaction there.
