@@ -271,7 +271,7 @@ impl Directory {
 
         // Kafka writes log starts down once a minute, and at a stop.
         let keeps_log_starts = side == Side::Corelog || self.end == End::Stop;
-        self.workload.run(broker, keeps_log_starts);
+        self.workload.run(broker, !keeps_log_starts);
         broker.wait_for_markers();
         let everything = everything(broker);
         self.before = (everything.clone(), seen::tables(broker, &everything, &[]));

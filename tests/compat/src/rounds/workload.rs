@@ -80,8 +80,9 @@ impl Workload {
         (name, self.rng.below(count as u64) as i32)
     }
 
-    /// A turn's work.
-    pub fn run(&mut self, broker: &mut Broker, deletes_records: bool) {
+    /// A turn's work. A Kafka that is going to be killed is spared two things: it would forget what DeleteRecords has removed, and it may
+    /// put more into a segment of `small` than its own recovery can index (`docs/differences.md`).
+    pub fn run(&mut self, broker: &mut Broker, is_doomed_kafka: bool) {
         self.turn += 1;
         // First of all: Kafka's broker shows a config a moment after it was acknowledged.
         let value = 86_400_000 + self.rng.below(1_000_000) as i64;
@@ -103,7 +104,10 @@ impl Workload {
             self.producers.push(producer(broker, None));
         }
         for _ in 0..30 {
-            let place = self.place(None);
+            let place = match self.place(None) {
+                ("small", index) if is_doomed_kafka => ("plain", index),
+                place => place,
+            };
             let batch = match self.rng.below(2) {
                 0 => self.batch(None, place),
                 _ => {
@@ -120,7 +124,7 @@ impl Workload {
             self.transaction(broker, transaction);
         }
         self.groups(broker);
-        if deletes_records {
+        if !is_doomed_kafka {
             let place = self.place(Some("plain"));
             let end = broker.offset(place.0, place.1, -1).expect("it leads");
             let request = delete_records(place, self.rng.below(1 + end as u64 / 2) as i64);
