@@ -16,6 +16,7 @@ pub mod hostile;
 pub mod http;
 pub mod lease;
 pub mod node;
+mod ports;
 pub mod probe;
 pub mod process;
 pub mod prometheus;

@@ -2,13 +2,12 @@
 
 use crate::cluster::corelog;
 use crate::folder::Folder;
+pub use crate::ports::free_ports;
 use crate::process::Process;
 use crate::{binary, probe};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::ops::Range;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 /// A node and its folder: `server.properties`, `data`, `server.log`.
@@ -23,24 +22,8 @@ pub struct Node {
 /// Of every node that is formatted here.
 pub const CLUSTER_ID: &str = "MkU3OEVBNTcwNTJENDM2Qk";
 
-/// Below the ports that the system gives to outgoing connections: one of those would be taken by any client while a node is
-/// down between a kill and its next start.
-const PORTS: Range<u32> = 20_000..32_000;
-
 /// Every node of a run has the runtime that `CORELOG_RUNTIME` names, whatever its test asks for.
 const RUNTIME: &str = "corelog.runtime";
-
-/// Ports nobody listens on; no two calls of a process get the same one.
-pub fn free_ports<const N: usize>() -> [u16; N] {
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    let first = std::process::id().wrapping_mul(997);
-    [(); N].map(|()| {
-        let tried =
-            || PORTS.start + first.wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed)) % PORTS.len() as u32;
-        let mut ports = std::iter::repeat_with(|| tried() as u16).take(PORTS.len());
-        ports.find(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok()).expect("a free port")
-    })
-}
 
 impl Node {
     /// Writes the properties and formats the directory. `settings` win over what a test node has otherwise: two plain
