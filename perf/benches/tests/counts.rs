@@ -159,8 +159,11 @@ fn is_missing(tool: &str) -> bool {
     is_missing
 }
 
-/// Builds the program as it is measured; tests themselves are built otherwise.
+/// The measured program: `PATTERN_BIN`, or else it is built here in the release profile.
 fn release_build() -> PathBuf {
+    if let Some(path) = std::env::var_os("PATTERN_BIN").filter(|path| !path.is_empty()) {
+        return path.into();
+    }
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let built = Command::new(cargo)

@@ -1,0 +1,133 @@
+# shellcheck shell=bash disable=SC2034 # tests/run reads the lists
+# The parts of tests/run: their names, their tiers and their commands. docs/testing.md says what each shows.
+
+# In the order in which they start. The slowest of those that need the binary come first.
+DEFAULT="build fmt lint test sim clippy fuzz cases smoke clients exchange it cluster tools transactions programs
+  consoles answers budgets"
+QUICK="fmt lint test clippy"
+CPU_BOUND="fmt lint test sim clippy fuzz"
+NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs consoles answers budgets"
+# These have only long parts, which run when they are named or with --full.
+LONG_ONLY="prometheus quotas suites kafka-tests year"
+
+long_parts() {
+  printf '%s\n' \
+    sim:{node,groups,transactions,crashes,directories,cluster,bugs} \
+    it:{limits,group-crash,faults,kills-1,kills-2,glommio} \
+    cases:slow smoke:all transactions:all \
+    clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic} \
+    programs:{pipeline,streams,connect,spring,flink,spark,debezium,mirror} \
+    cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9} \
+    exchange:{untouched,stop,kill-1,kill-2,older} \
+    tools:{kafka,ours,cluster} \
+    prometheus:all quotas:all suites:{kgo,librdkafka,librdkafka-consumer} \
+    kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,tools-groups} \
+    kafka-tests:{transactions,topics-admin,configs,quotas,tools} \
+    year:{test,sim,it}
+}
+
+# need TOOL...: ends the part as skipped unless all are installed.
+need() {
+  local tool missing=""
+  for tool in "$@"; do command -v "$tool" > /dev/null 2>&1 || missing+=" $tool"; done
+  [ -z "$missing" ] || { echo "missing:$missing" > "$REASON_FILE"; exit 77; }
+}
+
+# One build for the binary, for the program whose instructions are counted, and for the driver of the clients.
+build() { cargo build -q --release -p corelog -p benches --bin corelog --bin pattern && cargo build -q -p compat; }
+compat() {
+  # Cargo would wait for the lock that another part's build holds.
+  [ -n "${IS_BUILT:-}" ] || cargo build -q -p compat || return
+  CORELOG_BIN=$PWD/target/release/corelog target/debug/compat "$@"
+}
+cargo_test() { cargo ${CARGO_RUNNER:+--config "$CARGO_RUNNER"} test -q --no-fail-fast "$@"; }
+it() { CORELOG_BIN=$PWD/target/release/corelog cargo_test -p it "$@"; }
+lives() { cargo_test --profile lives -p sim --features bugs "$@"; }
+
+short_part() {
+  case $1 in
+    fmt) cargo fmt --all --check;;
+    lint) need shellcheck python3; tests/lint;;
+    clippy) cargo clippy -q --workspace --all-targets --keep-going -- -D warnings;;
+    test) cargo_test --workspace --exclude it --exclude sim -- --skip instructions;;
+    sim)
+      # SEEDS=commit: other cluster seeds with every commit. One that fails is printed.
+      if [ "${SEEDS:-fixed}" = commit ]; then export ROUGH_FROM=$((16#$(git rev-parse --short=12 HEAD || echo 0))); fi
+      cargo_test -p sim;;
+    fuzz)
+      local crate status=0
+      # Nothing is linked, so the build script of libfuzzer-sys need not compile the fuzzer.
+      for crate in */fuzz; do
+        CUSTOM_LIBFUZZER_PATH=/nonexistent/libfuzzer.a cargo clippy -q --manifest-path "$crate/Cargo.toml" \
+          --target-dir target/fuzz --keep-going -- -D warnings || status=1
+      done
+      return $status;;
+    build) build;;
+    budgets)
+      need valgrind
+      PATTERN_BIN=${IS_BUILT:+$PWD/target/release/pattern} cargo_test -p benches --test counts instructions;;
+    it) it;;
+    cases | answers) need python3; compat "$1";;
+    clients | smoke) need python3 node npm go java javac mvn; compat "$1";;
+    consoles) need go java javac mvn; compat "$1";;
+    transactions | cluster | exchange) need python3 java javac mvn; compat "$1";;
+    programs | tools) need java javac mvn; compat "$1";;
+  esac
+}
+
+# long_part GROUP NAME
+long_part() {
+  case $1 in
+    sim) ;;
+    it | year) build || return;;
+    suites) need python3 go cc c++ make; build || return;;
+    clients | smoke) need python3 node npm go java javac mvn; build || return;;
+    *) need python3 java javac mvn; build || return;;
+  esac
+  case $1:$2 in
+    sim:node) SIM_SEEDS=${SIM_SEEDS:-5000} lives --test seeds --test coordinators --test settings;;
+    sim:groups) GROUPS_SEEDS=${GROUPS_SEEDS:-10000} lives --test group_lives;;
+    sim:transactions) TRANSACTIONS_SEEDS=${TRANSACTIONS_SEEDS:-1000} lives --test transaction_lives;;
+    sim:crashes) CRASHES_SEEDS=${CRASHES_SEEDS:-50} DAMAGES_SEEDS=${DAMAGES_SEEDS:-50} lives --test crashes;;
+    sim:directories) DIRECTORIES=all lives --test directories;;
+    sim:cluster)
+      ROUGH_SEEDS=${ROUGH_SEEDS:-1000} CALM_SEEDS=${CALM_SEEDS:-100} TWICE_SEEDS=${TWICE_SEEDS:-200} \
+        lives --test cluster -- --skip bugs::;;
+    sim:bugs) lives --test cluster bugs::;;
+    it:limits) LIMITS_FULL=1 it --test hostile_limits;;
+    it:group-crash) GROUP_CRASH_SECONDS=600 it --test group_crash;;
+    it:faults) CLUSTER_FULL=1 it --test cluster;;
+    it:kills-*) CLUSTER_KILLS=500 CLUSTER_SEED=${2#kills-} it --test cluster kills_of_leaders;;
+    # One test is about a kernel that rejects what glommio needs.
+    it:glommio) CORELOG_RUNTIME=glommio it -- --skip refuses_io_uring;;
+    cases:* | smoke:* | transactions:*) compat "$1" --full;;
+    # The number of kills is also the seed.
+    cluster:kills-*) CLUSTER_KILLS=$((248 + ${2#kills-})) compat cluster kills --full;;
+    clients:* | programs:* | cluster:*) compat "$1" "$2" --full;;
+    exchange:untouched) compat untouched;;
+    exchange:stop) compat rounds stop --full;;
+    exchange:kill-*) ROUNDS_SEED=$((5 * ${2#kill-} - 3)) ROUNDS_SEEDS=5 compat rounds kill --full;;
+    exchange:older) ROUNDS_SEED=12 compat rounds 4.0 3.9 3.6 --full;;
+    tools:kafka)
+      local scripts=(tests/compat/tools/*.txt)
+      scripts=("${scripts[@]##*/}")
+      compat tools "${scripts[@]%.txt}";;
+    tools:* | suites:*) compat "$1" "$2";;
+    prometheus:*) need prometheus; compat dashboards;;
+    quotas:*) compat quotas;;
+    kafka-tests:*) compat kafka-tests "@$2";;
+    # A part as it will run in a year. Cargo and the compiler keep the real time, and elapsed time runs as usual.
+    year:*)
+      need faketime
+      unset SIM_SEEDS GROUPS_SEEDS TRANSACTIONS_SEEDS CRASHES_SEEDS DAMAGES_SEEDS ROUGH_SEEDS CALM_SEEDS TWICE_SEEDS
+      FAKETIME_DONT_FAKE_MONOTONIC=1 CARGO_RUNNER="target.'cfg(unix)'.runner = ['faketime', '+1 year']" short_part "$2";;
+  esac
+}
+
+part() {
+  need cargo
+  case $1 in
+    *:*) long_part "${1%%:*}" "${1#*:}";;
+    *) short_part "$1";;
+  esac
+}
