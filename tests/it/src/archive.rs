@@ -11,6 +11,21 @@ pub fn data(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("data/directories").join(name)
 }
 
+/// Unpacks a `.tar.zst` file, with further options for `tar`.
+pub fn unpack(archive: &Path, folder: &Folder, options: &[&str]) {
+    let packed = std::fs::read(archive).expect("the archive is part of the repository");
+    let tar = zstd::decode_all(&packed[..]).expect("a whole archive");
+    let mut child = Command::new("tar")
+        .args(["-xf", "-", "-C"])
+        .arg(folder.path())
+        .args(options)
+        .stdin(Stdio::piped())
+        .spawn()
+        .expect("tar is everywhere");
+    child.stdin.take().expect("it is piped").write_all(&tar).expect("tar reads it");
+    assert!(child.wait().expect("it was started here").success());
+}
+
 /// Unpacks an archive into a folder of its own and makes a node of it.
 pub fn unpacked(name: &str) -> Node {
     let folder = Folder::new(name);
@@ -24,17 +39,8 @@ pub fn unpacked(name: &str) -> Node {
         _ if is_damaged => Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim/tests/data/damaged.tar.zst"),
         _ => data(&format!("{name}.tar.zst")),
     };
-    let packed = std::fs::read(archive).expect("the archive is part of the repository");
-    let tar = zstd::decode_all(&packed[..]).expect("a whole archive");
-    let mut child = Command::new("tar")
-        .args(["-xf", "-", "-C"])
-        .arg(folder.path())
-        .args(is_damaged.then_some(["--strip-components=1", name]).into_iter().flatten())
-        .stdin(Stdio::piped())
-        .spawn()
-        .expect("tar is everywhere");
-    child.stdin.take().expect("it is piped").write_all(&tar).expect("tar reads it");
-    assert!(child.wait().expect("it was started here").success());
+    let options = if is_damaged { vec!["--strip-components=1", name] } else { Vec::new() };
+    unpack(&archive, &folder, &options);
     let name = if is_damaged { "static-clean" } else { name };
     let text = std::fs::read_to_string(data(&format!("{name}.properties"))).expect("part of the repository");
     Node::existing(folder, |folder, [client, _, controller]| {

@@ -1,0 +1,116 @@
+//! Stored data of every released format opens whole. `data/formats/README.md` says what each archive holds.
+//!
+//! Each script has the output that the release itself gave on its archive, so a test passes only if nothing was lost.
+
+use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use it::archive::unpack;
+use it::binary;
+use it::cluster::{corelog, eventually, partitions};
+use it::folder::Folder;
+use it::node::{Node, free_ports};
+use it::process::Process;
+use it::script::{self, Runner};
+
+#[test]
+fn format_1_opens_with_its_topics_configs_and_records() {
+    single_node_opens_whole("format-1");
+}
+
+#[test]
+fn format_2_opens_with_its_groups_and_transactions() {
+    single_node_opens_whole("format-2");
+}
+
+#[test]
+fn format_2_cluster_folder_starts_repairs_its_hole_and_restores_from_its_drain_file() {
+    let folder = unpacked("format-2-cluster");
+    let ports: [[u16; 3]; 3] = [free_ports(), free_ports(), free_ports()];
+    for id in 1..=3 {
+        let file = folder.join(&format!("cluster/node-{id}/server.properties"));
+        let text = std::fs::read_to_string(&file).expect("it is in the archive");
+        std::fs::write(file, relocated(&text, &folder, &ports)).expect("the folder is writable");
+    }
+    let replica = |id: u32| folder.join(&format!("cluster/node-{id}/data/damaged-0"));
+    assert_eq!(files(&replica(3), ".hole.deleted").len(), 1);
+
+    let mut command = Command::new(binary());
+    command.args(["cluster", "start", "--dir"]).arg(folder.join("cluster")).stdout(Stdio::piped());
+    let mut cluster = Process::start(&mut command);
+    let mut lines = BufReader::new(cluster.stdout.take().expect("it is piped")).lines();
+    assert_eq!(lines.next().and_then(Result::ok).as_deref(), Some("A cluster of 3 nodes is ready."));
+
+    let address = ([127, 0, 0, 1], ports[0][0]).into();
+    let log = |id| -> Option<Vec<u8>> {
+        let segments = files(&replica(id), ".log").into_iter().map(|file| std::fs::read(file).ok());
+        Some(segments.collect::<Option<Vec<_>>>()?.concat())
+    };
+    eventually("the hole is repaired", || {
+        (files(&replica(3), ".hole.deleted").is_empty() && log(3)? == log(1)?).then_some(())
+    });
+    for (topic, count) in [("orders", 3), ("damaged", 2)] {
+        let is_in_sync =
+            || Some(partitions(address, topic)?.iter().all(|partition| partition.isr.len() == count));
+        eventually("all replicas are in sync", || is_in_sync()?.then_some(()));
+    }
+    let preferred = || {
+        Some(partitions(address, "orders")?.iter().map(|partition| partition.replicas[0]).collect::<Vec<_>>())
+    };
+    assert!(!preferred().expect("the topic exists").contains(&2), "broker 2 is drained");
+    let file = folder.join("drained-2.json");
+    corelog(&format!("cluster restore --bootstrap-server {address} --broker 2 --file {}", file.display()))
+        .expect("the drain file is accepted");
+    eventually("the assignment is restored", || (preferred()? == [1, 2, 3]).then_some(()));
+    check_script("format-2-cluster", &folder, address.to_string());
+}
+
+fn single_node_opens_whole(name: &str) {
+    let mut node = Node::existing(unpacked(name), |folder, ports| {
+        let text = std::fs::read_to_string(folder.join("original.properties")).expect("it is in the archive");
+        relocated(&text, folder, &[ports])
+    });
+    // The second start opens what this release has made of it.
+    for _ in 0..2 {
+        node.start();
+        node.wait_until_it_serves();
+        check_script(name, node.folder(), node.address().to_string());
+        assert!(node.stop().success());
+    }
+}
+
+fn data(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("data/formats").join(name)
+}
+
+fn unpacked(name: &str) -> Folder {
+    let folder = Folder::new(name);
+    unpack(&data(&format!("{name}.tar.zst")), &folder, &[]);
+    folder
+}
+
+/// A properties file of an archive with this test's folder, and with the client, admin and controller ports of each node.
+fn relocated(text: &str, folder: &Folder, ports: &[[u16; 3]]) -> String {
+    let mut text = text.replace("/tmp/format", &folder.path().display().to_string());
+    for (first, [client, admin, controller]) in (19_092..).step_by(10).zip(ports) {
+        for (old, new) in (first..).zip([client, controller, admin]) {
+            text = text.replace(&format!(":{old}"), &format!(":{new}"));
+        }
+    }
+    text
+}
+
+fn files(dir: &Path, suffix: &str) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(dir).expect("the replica exists").flatten().map(|entry| entry.path());
+    let mut files: Vec<PathBuf> = entries.filter(|path| path.to_string_lossy().ends_with(suffix)).collect();
+    files.sort();
+    files
+}
+
+fn check_script(name: &str, folder: &Folder, bootstrap: String) {
+    let (binary, words) = (binary().display().to_string(), [("BOOT", bootstrap)]);
+    let plain = |line: &str| Some(line.to_owned());
+    let runner = Runner { program: &["timeout", "60", &binary], folder, words: &words, plain };
+    script::check(&data(&format!("{name}.txt")), &runner);
+}
