@@ -1,7 +1,8 @@
 //! The grammar of Java properties files, which `server.properties` and `meta.properties` follow.
 //!
 //! Reads comments (`#`, `!`), continuation lines, the separators `=`, `:` and white space, and escapes. Bytes are Latin-1,
-//! as Java reads such a file; other characters are written as `\uXXXX`. Knows no key.
+//! as Java reads such a file; other characters are written as `\uXXXX`. A UTF-8 byte order mark is skipped, where Java
+//! makes it part of the first key. UTF-16 and UTF-32, which Kafka cannot read, are rejected by name. Knows no key.
 //!
 //! Invariants: any input is read or refused with the place of the fault. What `line` writes is read back as it was.
 
@@ -29,12 +30,16 @@ pub struct ParseError {
 pub enum Fault {
     /// `\u` without four hexadecimal digits behind it.
     UnicodeEscape,
+    Utf16,
+    Utf32,
 }
 
 impl fmt::Display for ParseError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let what = match self.what {
             Fault::UnicodeEscape => "\\u needs four hexadecimal digits",
+            Fault::Utf16 => "the file is encoded as UTF-16; save it as UTF-8 or ISO-8859-1",
+            Fault::Utf32 => "the file is encoded as UTF-32; save it as UTF-8 or ISO-8859-1",
         };
         write!(f, "line {}, column {}: {what}", self.line, self.column)
     }
@@ -42,8 +47,15 @@ impl fmt::Display for ParseError {
 
 impl std::error::Error for ParseError {}
 
+/// What some editors put in front of a UTF-8 file.
+pub const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
 /// All assignments in the order of the file, a key that stands twice included.
 pub fn parse(text: &[u8]) -> Result<Vec<Entry>, ParseError> {
+    if let Some(what) = wide_encoding(text) {
+        return Err(ParseError { line: 1, column: 1, what });
+    }
+    let text = text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text);
     let mut reader = Reader { text, at: 0, line: 1, line_start: 0 };
     let mut entries = Vec::new();
     let mut logical = Vec::new();
@@ -66,6 +78,20 @@ pub fn line(key: &str, value: &str) -> String {
     escape(value, false, &mut out);
     out.push('\n');
     out
+}
+
+/// Recognises UTF-16 and UTF-32 by their byte order mark, or by the zero bytes around the first ASCII characters.
+fn wide_encoding(text: &[u8]) -> Option<Fault> {
+    match text {
+        [0xff, 0xfe, 0, 0, ..]
+        | [0, 0, 0xfe, 0xff, ..]
+        | [1..=127, 0, 0, 0, 1..=127, ..]
+        | [0, 0, 0, 1..=127, ..] => Some(Fault::Utf32),
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [1..=127, 0, 1..=127, 0, ..] | [0, 1..=127, 0, 1..=127, ..] => {
+            Some(Fault::Utf16)
+        }
+        _ => None,
+    }
 }
 
 fn escape(text: &str, is_key: bool, out: &mut String) {
@@ -293,6 +319,26 @@ mod tests {
         assert_eq!(parse(b"x=1\\\n  \\uxxxx"), fault(2, 3));
         let text = parse(b"\\u").unwrap_err().to_string();
         assert_eq!(text, "line 1, column 1: \\u needs four hexadecimal digits");
+    }
+
+    #[test]
+    fn a_byte_order_mark_does_not_hide_the_first_line() {
+        check("\u{ef}\u{bb}\u{bf}a=b\r\nc=d", &[("a", "b"), ("c", "d")]);
+        check("\u{ef}\u{bb}\u{bf}# comment\na=b", &[("a", "b")]);
+    }
+
+    #[test]
+    fn utf16_and_utf32_are_rejected_by_name() {
+        for text in ["\u{feff}a=b\r\n", "a=b\r\n"] {
+            for bytes in [u16::to_le_bytes, u16::to_be_bytes] {
+                let file: Vec<u8> = text.encode_utf16().flat_map(bytes).collect();
+                assert!(parse(&file).unwrap_err().to_string().contains("UTF-16"), "{file:?}");
+            }
+            for bytes in [u32::to_le_bytes, u32::to_be_bytes] {
+                let file: Vec<u8> = text.chars().map(u32::from).flat_map(bytes).collect();
+                assert!(parse(&file).unwrap_err().to_string().contains("UTF-32"), "{file:?}");
+            }
+        }
     }
 
     #[test]
