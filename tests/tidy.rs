@@ -492,17 +492,13 @@ fn nothing_is_left_to_be_done_and_no_test_is_skipped() {
 }
 
 #[test]
-fn the_readme_begins_with_the_two_commands() {
+fn the_readme_begins_with_one_paragraph_and_the_two_commands() {
     let text = std::fs::read_to_string(root().join("README.md")).expect("it stands at the top");
-    let lines: Vec<&str> = text.lines().filter(|line| !line.is_empty()).take(3).collect();
-    report(
-        "the first lines of README.md",
-        if lines == ["# Corelog", "    cargo run --release", "    tests/run"] {
-            vec![]
-        } else {
-            vec![lines.join("|")]
-        },
-    );
+    let parts: Vec<&str> = text.split("\n\n").take(3).collect();
+    let commands = parts[2].lines().map(|line| line.split('#').next().unwrap_or_default().trim_end());
+    assert_eq!(parts[0], "# Corelog");
+    assert!(parts[1].starts_with("Corelog is ") && parts[1].lines().count() <= 3, "{}", parts[1]);
+    assert_eq!(commands.collect::<Vec<_>>(), ["```sh", "cargo run --release", "tests/run", "```"]);
 }
 
 #[test]

@@ -264,10 +264,11 @@ pub fn section() -> String {
     }
     let mut text = String::from(
         "## Programs\n\n\
-         Programs that people run on Kafka, each from its package, with inputs whose results are known (`compat programs --full`).\n\n\
-         | Program | |\n|---|---|\n",
+         Each runs from its published package on inputs with known results (`compat programs --full`).\n\n\
+         | Program | Result |\n|---|---|\n",
     );
     for (title, how) in notes.lines().filter_map(|line| line.split_once('\t')) {
+        let how = if how.starts_with("passes") { "passes" } else { how };
         writeln!(text, "| {title} | {how} |").expect("a string takes all");
     }
     text + "\n"
