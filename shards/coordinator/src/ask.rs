@@ -34,6 +34,7 @@ use protocol::client::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use protocol::client::txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 use protocol::{ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId};
 
+use crate::log::LogEvent;
 use crate::overview::GroupFilter;
 use crate::record::Record;
 use crate::work::Work;
@@ -215,6 +216,8 @@ pub enum Output {
     /// tries until the marker is committed there, or the topic is gone, and says so by
     /// [`Transactions::marked`](crate::transactions::Transactions::marked).
     Mark(Owed),
+    /// A log message. It does not wait for a commit.
+    Log(LogEvent),
 }
 
 /// A marker that a partition is owed.

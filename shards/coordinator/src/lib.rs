@@ -9,6 +9,7 @@ pub mod checks;
 pub mod classic;
 pub mod consumer;
 pub mod groups;
+pub mod log;
 pub mod offsets;
 mod open_offsets;
 mod order;

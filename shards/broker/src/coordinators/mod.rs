@@ -11,6 +11,7 @@
 
 mod admitted;
 pub mod any;
+mod event_log;
 mod in_doubt;
 mod journal;
 mod listing;

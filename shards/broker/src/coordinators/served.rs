@@ -11,6 +11,7 @@ use protocol::{ErrorCode, LeaderEpoch, Map, Mono, Offset, ProducerId};
 use storage::producers::Origin;
 
 use super::any::{AnyCoordinator, Sight};
+use super::event_log::EventLog;
 use super::journal::Journal;
 use super::owed::OwedMarkers;
 use super::world::View;
@@ -51,6 +52,7 @@ pub struct Served {
     pub is_dirty: bool,
     coordinator: AnyCoordinator,
     markers: OwedMarkers,
+    event_log: EventLog,
     asked: Map<Number, Asked>,
     next: u64,
     /// Nothing is appended before.
@@ -82,6 +84,7 @@ impl Served {
             is_dirty: false,
             coordinator,
             markers: OwedMarkers::new(token),
+            event_log: EventLog::default(),
             asked: Map::default(),
             next: 0,
             again_at: Mono(0),
@@ -177,7 +180,8 @@ impl Served {
                         self.markers.add(owed);
                     }
                 }
-                (Output::Mark(_), Some(_)) => {}
+                (Output::Log(event), None) => self.event_log.write(turn.now.mono, event, turn.effects),
+                (Output::Mark(_) | Output::Log(_), Some(_)) => {}
                 (Output::Compute(work), _) => {
                     let (key, life) = (self.key, self.life);
                     turn.effects.job(Lane::Compute, move |_| {
@@ -265,6 +269,7 @@ impl Served {
 
     /// Something is due.
     pub fn tick(&mut self, turn: &mut Turn<'_>, view: &View) {
+        self.event_log.maybe_end_window(turn.now.mono, turn.effects);
         while let Some((number, response)) = self.journal.late(turn.now.mono) {
             let code = refusal::of_append(ErrorCode::RequestTimedOut);
             self.refuse(turn, number, response, code);
@@ -286,11 +291,13 @@ impl Served {
     #[must_use]
     pub fn deadline(&self) -> Mono {
         let append = if self.journal.has_ready() { self.again_at } else { Mono::NEVER };
-        self.coordinator.deadline().min(self.journal.deadline()).min(self.markers.deadline()).min(append)
+        let host = self.journal.deadline().min(self.markers.deadline()).min(self.event_log.deadline());
+        self.coordinator.deadline().min(host).min(append)
     }
 
     /// Another broker leads, or none: whoever waits looks for the coordinator again.
     pub fn stop(mut self, turn: &mut Turn<'_>) {
+        self.event_log.end_window(turn.effects);
         while let Some((_, number, response)) = self.journal.undone(WriteId(0)) {
             self.refuse(turn, number, response, ErrorCode::NotCoordinator);
         }

@@ -76,6 +76,7 @@ impl Life {
                 }
                 Output::Answer(_, response) => answer = Some(response),
                 Output::Compute(work) => works.push(*work),
+                Output::Log(_) => {}
                 Output::Mark(_) => unreachable!("groups owe no markers"),
             }
         }

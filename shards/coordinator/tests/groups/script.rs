@@ -260,6 +260,7 @@ impl Host {
                 }
                 Output::Answer(asker, response) => self.answered(asker.0, &response),
                 Output::Compute(work) => works.push(*work),
+                Output::Log(_) => {}
                 Output::Mark(_) => unreachable!("groups owe no markers"),
             }
         }

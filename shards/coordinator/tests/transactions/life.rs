@@ -144,6 +144,7 @@ impl Life {
                 output if behind >= upto => self.parked.push((behind, output)),
                 Output::Answer(asker, response) => self.hear(asker, Some(&response)),
                 Output::Mark(owed) => self.owed.push(owed),
+                Output::Log(_) => {}
                 Output::Write(_) | Output::Compute(_) => unreachable!("only what waits is parked"),
             }
         }

@@ -138,6 +138,7 @@ impl Host {
                     );
                     self.owed.push(owed);
                 }
+                Output::Log(_) => {}
                 Output::Compute(_) => unreachable!("transactions compute nothing"),
             }
         }

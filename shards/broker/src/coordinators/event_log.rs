@@ -1,0 +1,123 @@
+//! Writes the log events of one coordinator, rate-limited: clients can trigger nearly all of them.
+//!
+//! The limit is counted per message and per group or transactional id, so a group that rebalances without end hides no other group's
+//! events. A second limit bounds the whole coordinator. When the window ends, one message says how many were suppressed.
+
+use std::collections::BTreeMap;
+
+use coordinator::log::{self, LogEvent};
+use protocol::Mono;
+
+use crate::effect::{Effects, Level};
+
+const WINDOW_MS: i64 = 10_000;
+/// In one window, of one message about one group or transactional id.
+const SUBJECT_COUNT_MAX: usize = 50;
+/// In one window, of one message.
+const MESSAGE_COUNT_MAX: usize = 500;
+
+/// The counts of the current window.
+#[derive(Default)]
+pub struct EventLog {
+    window_end: Mono,
+    messages: BTreeMap<&'static str, Counts>,
+}
+
+#[derive(Default)]
+struct Counts {
+    written: usize,
+    /// By the value of the first field; at most `MESSAGE_COUNT_MAX` entries.
+    written_by_subject: BTreeMap<String, usize>,
+    suppressed: u64,
+    /// The first field of the last event that was suppressed.
+    last_suppressed: Option<(&'static str, String)>,
+}
+
+impl EventLog {
+    /// Logs the event, or counts it as suppressed.
+    pub fn write(&mut self, now: Mono, event: LogEvent, effects: &mut Effects) {
+        self.maybe_end_window(now, effects);
+        if self.messages.is_empty() {
+            self.window_end = now.after_ms(WINDOW_MS);
+        }
+        let counts = self.messages.entry(event.message).or_default();
+        let subject = event.fields.first().map_or("", |(_, value)| value);
+        let written = counts.written_by_subject.get(subject).copied().unwrap_or(0);
+        if written >= SUBJECT_COUNT_MAX || counts.written >= MESSAGE_COUNT_MAX {
+            counts.suppressed += 1;
+            counts.last_suppressed = event.fields.into_iter().next();
+            return;
+        }
+        counts.written += 1;
+        counts.written_by_subject.insert(subject.to_owned(), written + 1);
+        let level = match event.level {
+            log::Level::Warn => Level::Warn,
+            log::Level::Info => Level::Info,
+        };
+        effects.log(level, event.message, event.fields);
+    }
+
+    /// When the window ends, if it holds any counts.
+    #[must_use]
+    pub fn deadline(&self) -> Mono {
+        if self.messages.is_empty() { Mono::NEVER } else { self.window_end }
+    }
+
+    /// Reports what was suppressed, once the window has ended.
+    pub fn maybe_end_window(&mut self, now: Mono, effects: &mut Effects) {
+        if self.deadline() <= now {
+            self.end_window(effects);
+        }
+    }
+
+    /// Reports what was suppressed.
+    pub fn end_window(&mut self, effects: &mut Effects) {
+        for (message, counts) in std::mem::take(&mut self.messages) {
+            if counts.suppressed > 0 {
+                let mut fields =
+                    vec![("event", message.to_owned()), ("count", counts.suppressed.to_string())];
+                fields.extend(counts.last_suppressed);
+                effects.log(Level::Info, "suppressed repeated coordinator log messages", fields);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::effect::Effect;
+
+    fn write(log: &mut EventLog, at_ms: i64, groups: impl Iterator<Item = usize>) -> Vec<String> {
+        let mut effects = Effects::default();
+        for group in groups {
+            log.write(Mono(0).after_ms(at_ms), LogEvent::info("m").with("group", group), &mut effects);
+        }
+        let lines = effects.list.iter().filter_map(|effect| match effect {
+            Effect::Log(line) => Some(format!("{} {:?}", line.message, line.fields)),
+            _ => None,
+        });
+        lines.collect()
+    }
+
+    #[test]
+    fn a_noisy_group_does_not_suppress_another_groups_events() {
+        let mut log = EventLog::default();
+        assert_eq!(write(&mut log, 0, std::iter::repeat_n(1, 2_000)).len(), SUBJECT_COUNT_MAX);
+        assert_eq!(write(&mut log, 1, 2..3), [r#"m [("group", "2")]"#]);
+        assert_eq!(
+            write(&mut log, WINDOW_MS, 1..2),
+            [
+                r#"suppressed repeated coordinator log messages [("event", "m"), ("count", "1950"), ("group", "1")]"#,
+                r#"m [("group", "1")]"#
+            ]
+        );
+    }
+
+    #[test]
+    fn events_of_many_groups_are_bounded_too() {
+        let mut log = EventLog::default();
+        assert_eq!(write(&mut log, 0, 0..2_000).len(), MESSAGE_COUNT_MAX);
+        assert_eq!(log.deadline(), Mono(0).after_ms(WINDOW_MS));
+    }
+}

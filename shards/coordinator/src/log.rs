@@ -1,0 +1,86 @@
+//! Log messages of the coordinators, as data: they are returned in [`Output::Log`], and the host writes and rate-limits them.
+//!
+//! An event is logged when it happens, before its records are committed. Push it after the write that it describes: the host drops it if
+//! that write is too large for a batch, and logs a rollback itself.
+
+use std::fmt::Display;
+
+use crate::ask::Output;
+
+/// Longer values are truncated. Clients choose most of them, and an id may have 32,767 bytes.
+const VALUE_SIZE_MAX: usize = 512;
+
+/// One log message.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct LogEvent {
+    pub level: Level,
+    /// What happened, without the values.
+    pub message: &'static str,
+    /// The first field names the group or the transactional id. The host rate-limits each message by it.
+    pub fields: Vec<(&'static str, String)>,
+}
+
+/// The log level. A coordinator reports nothing that needs an operator to act.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Level {
+    Warn,
+    Info,
+}
+
+impl LogEvent {
+    #[must_use]
+    pub fn info(message: &'static str) -> Self {
+        Self { level: Level::Info, message, fields: Vec::new() }
+    }
+
+    #[must_use]
+    pub fn warn(message: &'static str) -> Self {
+        Self { level: Level::Warn, message, fields: Vec::new() }
+    }
+
+    /// Adds a field.
+    #[must_use]
+    pub fn with(mut self, name: &'static str, value: impl Display) -> Self {
+        let mut value = value.to_string();
+        if value.len() > VALUE_SIZE_MAX {
+            value.truncate(value.floor_char_boundary(VALUE_SIZE_MAX));
+            value.push_str("...");
+        }
+        self.fields.push((name, value));
+        self
+    }
+
+    /// Adds a field if it has a value.
+    #[must_use]
+    pub fn maybe_with(self, name: &'static str, value: Option<impl Display>) -> Self {
+        match value {
+            Some(value) => self.with(name, value),
+            None => self,
+        }
+    }
+}
+
+impl From<LogEvent> for Output {
+    fn from(event: LogEvent) -> Self {
+        Self::Log(event)
+    }
+}
+
+/// The message and its fields on one line, for tests.
+impl Display for LogEvent {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.message)?;
+        self.fields.iter().try_for_each(|(name, value)| write!(f, " {name}={value}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_values_are_truncated_between_characters() {
+        let event = LogEvent::info("m").with("group", "\u{20ac}".repeat(10_000));
+        assert_eq!(event.fields[0].1, "\u{20ac}".repeat(170) + "...");
+    }
+}
