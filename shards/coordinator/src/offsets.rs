@@ -1,7 +1,7 @@
 //! What groups have committed, whatever protocol their members speak.
 //!
 //! A commit is checked as a whole: by the group, and for a member of KIP-848 by each partition. What is left is written as one batch, without a
-//! look at topics: that is the host's.
+//! check that its topics exist: that is the host's.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ use protocol::{ErrorCode, ProducerId, Timestamp, Uuid};
 
 use crate::ask::{Asker, Client, Output, Response};
 use crate::groups::{Group, Groups, World};
-use crate::open_offsets::{Open, OpenOffsets};
+use crate::open_offsets::{OpenOffsets, Undo};
 use crate::record::Record;
 
 /// What the names in the records of one request may take: eight times Kafka's largest batch by default.
@@ -65,8 +65,7 @@ pub enum Retention {
 pub struct Before {
     pub key: OffsetCommitKey<'static>,
     committed: Option<OffsetCommitValue<'static>>,
-    /// What transactions had written.
-    open: Vec<Open>,
+    open: Undo,
 }
 
 /// An offset that is to be written, under its key.
@@ -98,11 +97,10 @@ impl Offsets {
         key: OffsetCommitKey<'static>,
         value: Option<OffsetCommitValue<'static>>,
     ) -> Before {
-        let open = self.open.get(&key.topic, key.partition).to_vec();
-        match value {
-            Some(_) => self.open.outdate(&key.topic, key.partition),
+        let open = match value {
+            Some(_) => self.open.supersede(&key.topic, key.partition),
             None => self.open.remove(&key.topic, key.partition),
-        }
+        };
         let committed = self.set(&key.topic, key.partition, value);
         Before { key, committed, open }
     }
@@ -130,18 +128,12 @@ impl Offsets {
         }
     }
 
-    fn before(&self, key: OffsetCommitKey<'static>) -> Before {
-        let committed = self.get(&key.topic, key.partition).cloned();
-        let open = self.open.get(&key.topic, key.partition).to_vec();
-        Before { key, committed, open }
-    }
-
     /// Lets that hold again. Gives back whose transactions are open there.
     pub(crate) fn restore(&mut self, before: Before) -> impl Iterator<Item = ProducerId> + use<> {
         let Before { key, committed, open } = before;
-        let producers: Vec<ProducerId> = open.iter().map(Open::producer).collect();
+        let producers: Vec<ProducerId> = open.producers().collect();
         self.set(&key.topic, key.partition, committed);
-        self.open.set(&key.topic, key.partition, open);
+        self.open.restore(&key.topic, key.partition, open);
         producers.into_iter()
     }
 
@@ -160,9 +152,9 @@ impl Offsets {
         key: OffsetCommitKey<'static>,
         value: OffsetCommitValue<'static>,
     ) -> Before {
-        let before = self.before(key);
-        self.open.insert(producer, &before.key.topic, before.key.partition, value);
-        before
+        let committed = self.get(&key.topic, key.partition).cloned();
+        let open = self.open.insert(producer, &key.topic, key.partition, value);
+        Before { key, committed, open }
     }
 
     /// A transaction has ended. Gives back what held before.
@@ -172,12 +164,27 @@ impl Offsets {
         producer: ProducerId,
         is_committed: bool,
     ) -> Vec<Before> {
-        let keys = self.open.of(producer).map(|(topic, partition)| key(group, topic, partition));
-        let before = keys.map(|key| self.before(key)).collect();
-        for (topic, partition, value) in self.open.end(producer, is_committed) {
-            self.topics.entry(topic).or_default().insert(partition, value);
-        }
-        before
+        let partitions = self.open.of(producer);
+        let end = |(topic, partition): (String, i32)| {
+            let (effective, open) = self.open.end(producer, &topic, partition, is_committed);
+            let committed = match effective {
+                Some(value) => self.set(&topic, partition, Some(value)),
+                None => self.get(&topic, partition).cloned(),
+            };
+            Before { key: key(group, &topic, partition), committed, open }
+        };
+        partitions.into_iter().map(end).collect()
+    }
+
+    /// Whether a partition has offsets, committed or open, and all of them match.
+    pub(crate) fn has_only(
+        &self,
+        topic: &str,
+        partition: i32,
+        matches: impl FnMut(&OffsetCommitValue<'static>) -> bool,
+    ) -> bool {
+        let mut values = self.get(topic, partition).into_iter().chain(self.open.values(topic, partition));
+        self.has(topic, partition) && values.all(matches)
     }
 
     /// What OffsetFetch answers for one partition.
@@ -203,7 +210,8 @@ impl Offsets {
         }
     }
 
-    /// The records that take away what fits. It is asked of each partition, and told whether a transaction is open there.
+    /// Tombstones for the partitions whose offsets all fit: a tombstone removes the offsets of open transactions too. `fits` is told
+    /// whether the partition has such an offset.
     pub(crate) fn tombstones(
         &self,
         group: &str,
@@ -212,13 +220,15 @@ impl Offsets {
         let mut records = Vec::new();
         for (topic, partitions) in &self.topics {
             for (partition, value) in partitions {
-                if fits(topic, value, self.open.has(topic, *partition)) {
+                let mut open = self.open.values(topic, *partition).peekable();
+                if fits(topic, value, open.peek().is_some()) && open.all(|value| fits(topic, value, true)) {
                     records.push(tombstone(group, topic, *partition));
                 }
             }
         }
-        for (topic, partition, value) in self.open.iter() {
-            if self.get(topic, partition).is_none() && fits(topic, value, true) {
+        for (topic, partition) in self.open.partitions() {
+            let is_open_only = self.get(topic, partition).is_none();
+            if is_open_only && self.has_only(topic, partition, |value| fits(topic, value, true)) {
                 records.push(tombstone(group, topic, partition));
             }
         }
@@ -272,6 +282,7 @@ pub(crate) fn plan_commit(
         version,
     };
     let knows_missing_groups = version >= if is_transactional { 6 } else { 9 };
+    let has_topic_ids = version >= if is_transactional { 6 } else { 10 };
     let mut held = groups.held.get_mut(&*request.group_id);
     match &mut held {
         Some(held) => held.check_offsets(&access)?,
@@ -301,16 +312,26 @@ pub(crate) fn plan_commit(
     let mut offsets = Vec::new();
     let mut answers = Vec::new();
     for topic in &request.topics {
+        // The topic can be re-created while a commit waits. The late commit must not replace an offset of the new topic.
+        let is_replaced = !topic.topic_id.is_zero()
+            && world.topics.named(&topic.name).is_some_and(|current| current.id != topic.topic_id);
         let mut partitions = Vec::new();
         for partition in &topic.partitions {
             let metadata = partition.committed_metadata.as_deref().unwrap_or_default();
-            let is_too_large = is_longer(metadata, world.settings.offset_metadata_size_max);
-            let error = if is_too_large { ErrorCode::OffsetMetadataTooLarge } else { ErrorCode::None };
+            let error = if is_replaced && has_topic_ids {
+                ErrorCode::UnknownTopicId
+            } else if is_replaced {
+                ErrorCode::UnknownTopicOrPartition
+            } else if is_longer(metadata, world.settings.offset_metadata_size_max) {
+                ErrorCode::OffsetMetadataTooLarge
+            } else {
+                ErrorCode::None
+            };
             partitions.push(OffsetCommitResponsePartition {
                 partition_index: partition.partition_index,
                 error_code: error.code(),
             });
-            if is_too_large {
+            if error != ErrorCode::None {
                 continue;
             }
             if let Some(group) = &consumers {

@@ -1,9 +1,15 @@
-//! Offsets that transactions have written and that are not committed yet.
+//! Offsets that open transactions have written for one group.
 //!
-//! They hold when their transaction is committed, unless the partition has been committed anew since: the newest in the log wins, however
-//! transactions overlap. Until it ends, who wants stable offsets has to come back.
+//! An offset takes effect when its transaction commits, unless a later record of the log has taken effect for the partition: the newest in
+//! the log wins, however transactions overlap. Until the transaction ends, an OffsetFetch that requires stable offsets has to retry.
+//!
+//! Only the removal of a whole partition depends on how many producers have offsets open.
+//!
+//! Invariants:
+//! - `partitions` and `by_producer` hold the same entries, and neither has an empty level;
+//! - `sequence` is not below any sequence in `partitions`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::ProducerId;
 use protocol::group::offset_commit::OffsetCommitValue;
@@ -11,24 +17,37 @@ use protocol::group::offset_commit::OffsetCommitValue;
 /// See the module's comment.
 #[derive(Default, Debug)]
 pub struct OpenOffsets {
-    /// Of each partition, in the order of the log.
-    partitions: BTreeMap<String, BTreeMap<i32, Vec<Open>>>,
+    partitions: BTreeMap<String, BTreeMap<i32, Partition>>,
+    by_producer: BTreeMap<ProducerId, BTreeSet<(String, i32)>>,
+    /// Numbers the offsets in the order of the log, from 1.
+    sequence: u64,
 }
 
-/// What a transaction has written of a partition.
-#[derive(Clone, Debug)]
-pub struct Open {
-    producer: ProducerId,
+#[derive(Default, Debug)]
+struct Partition {
+    open: BTreeMap<ProducerId, Open>,
+    /// Offsets up to this sequence are superseded by a committed one.
+    superseded: u64,
+}
+
+#[derive(Debug)]
+struct Open {
+    sequence: u64,
     value: OffsetCommitValue<'static>,
-    /// A newer one holds already.
-    is_outdated: bool,
 }
 
-impl Open {
-    /// Whose transaction it is.
-    #[must_use]
-    pub fn producer(&self) -> ProducerId {
-        self.producer
+/// Rolls back one change to one partition. Changes are rolled back in reverse order.
+#[derive(Default, Debug)]
+pub struct Undo {
+    superseded: u64,
+    /// The previous offset of each producer that the change has touched.
+    open: Vec<(ProducerId, Option<Open>)>,
+}
+
+impl Undo {
+    /// The producers that have an open offset again after the rollback.
+    pub fn producers(&self) -> impl Iterator<Item = ProducerId> {
+        self.open.iter().filter(|(_, open)| open.is_some()).map(|(producer, _)| *producer)
     }
 }
 
@@ -41,94 +60,185 @@ impl OpenOffsets {
     /// Whether a transaction that has written to the partition is open.
     #[must_use]
     pub fn has(&self, topic: &str, partition: i32) -> bool {
-        self.partitions.get(topic).is_some_and(|partitions| partitions.contains_key(&partition))
+        self.get(topic, partition).is_some()
     }
 
-    /// What transactions have written of a partition.
+    /// The open offsets of a partition.
+    pub fn values(&self, topic: &str, partition: i32) -> impl Iterator<Item = &OffsetCommitValue<'static>> {
+        self.get(topic, partition).into_iter().flat_map(|it| it.open.values()).map(|open| &open.value)
+    }
+
+    /// The partitions that have open offsets.
+    pub fn partitions(&self) -> impl Iterator<Item = (&str, i32)> {
+        let topics = self.partitions.iter();
+        topics.flat_map(|(topic, partitions)| partitions.keys().map(move |index| (topic.as_str(), *index)))
+    }
+
+    /// The partitions that a producer's transaction has written.
     #[must_use]
-    pub fn get(&self, topic: &str, partition: i32) -> &[Open] {
-        let partitions = self.partitions.get(topic);
-        partitions.and_then(|partitions| partitions.get(&partition)).map_or(&[], Vec::as_slice)
+    pub fn of(&self, producer: ProducerId) -> Vec<(String, i32)> {
+        self.by_producer.get(&producer).into_iter().flatten().cloned().collect()
     }
 
-    /// Lets that be all that transactions have written of a partition.
-    pub fn set(&mut self, topic: &str, partition: i32, open: Vec<Open>) {
-        if open.is_empty() {
-            self.remove(topic, partition);
-        } else {
-            self.partitions.entry(topic.to_owned()).or_default().insert(partition, open);
-        }
-    }
-
-    /// The partitions that a transaction has written.
-    pub fn of(&self, producer: ProducerId) -> impl Iterator<Item = (&str, i32)> {
-        self.partitions.iter().flat_map(move |(topic, partitions)| {
-            let is_of = move |open: &&Open| open.producer == producer;
-            let has = move |(_, open): &(&i32, &Vec<Open>)| open.iter().any(|open| is_of(&open));
-            partitions.iter().filter(has).map(move |(partition, _)| (topic.as_str(), *partition))
-        })
-    }
-
-    /// Each partition with the newest that was written of it.
-    pub fn iter(&self) -> impl Iterator<Item = (&str, i32, &OffsetCommitValue<'static>)> {
-        self.partitions.iter().flat_map(|(topic, partitions)| {
-            partitions
-                .iter()
-                .filter_map(move |(partition, open)| Some((topic.as_str(), *partition, &open.last()?.value)))
-        })
-    }
-
-    /// A transaction writes.
+    /// A transaction writes an offset.
     pub fn insert(
         &mut self,
         producer: ProducerId,
         topic: &str,
         partition: i32,
         value: OffsetCommitValue<'static>,
-    ) {
-        let open = self.partitions.entry(topic.to_owned()).or_default().entry(partition).or_default();
-        open.retain(|earlier| earlier.producer != producer);
-        open.push(Open { producer, value, is_outdated: false });
+    ) -> Undo {
+        self.sequence += 1;
+        let superseded = self.get(topic, partition).map_or(0, |it| it.superseded);
+        let before = self.replace(producer, topic, partition, Some(Open { sequence: self.sequence, value }));
+        Undo { superseded, open: vec![(producer, before)] }
     }
 
-    /// The partition is committed outside of these transactions.
-    pub fn outdate(&mut self, topic: &str, partition: i32) {
-        let open = self.partitions.get_mut(topic).and_then(|partitions| partitions.get_mut(&partition));
-        for open in open.into_iter().flatten() {
-            open.is_outdated = true;
-        }
+    /// An offset is committed outside of a transaction.
+    pub fn supersede(&mut self, topic: &str, partition: i32) -> Undo {
+        Undo { superseded: self.set_superseded(topic, partition, self.sequence), open: Vec::new() }
     }
 
-    /// Nothing is to be left of the partition.
-    pub fn remove(&mut self, topic: &str, partition: i32) {
-        let Some(partitions) = self.partitions.get_mut(topic) else { return };
-        partitions.remove(&partition);
-        if partitions.is_empty() {
-            self.partitions.remove(topic);
-        }
+    /// A tombstone removes all open offsets of the partition.
+    pub fn remove(&mut self, topic: &str, partition: i32) -> Undo {
+        let Some(Partition { open, superseded }) = self.get(topic, partition) else { return Undo::default() };
+        let (producers, superseded): (Vec<ProducerId>, _) = (open.keys().copied().collect(), *superseded);
+        let remove = |producer| (producer, self.replace(producer, topic, partition, None));
+        Undo { superseded, open: producers.into_iter().map(remove).collect() }
     }
 
-    /// A transaction has ended. Gives back what holds from now on; what others had written before that is outdated.
+    /// A transaction ends in one partition. Returns its offset if that takes effect.
     pub fn end(
         &mut self,
         producer: ProducerId,
+        topic: &str,
+        partition: i32,
         is_committed: bool,
-    ) -> Vec<(String, i32, OffsetCommitValue<'static>)> {
-        let mut held = Vec::new();
-        for (topic, partitions) in &mut self.partitions {
-            for (partition, open) in partitions.iter_mut() {
-                let Some(at) = open.iter().position(|open| open.producer == producer) else { continue };
-                let ended = open.remove(at);
-                if is_committed && !ended.is_outdated {
-                    for earlier in &mut open[..at] {
-                        earlier.is_outdated = true;
-                    }
-                    held.push((topic.clone(), *partition, ended.value));
-                }
-            }
-            partitions.retain(|_, open| !open.is_empty());
+    ) -> (Option<OffsetCommitValue<'static>>, Undo) {
+        let superseded = self.get(topic, partition).map_or(0, |it| it.superseded);
+        let ended = self.replace(producer, topic, partition, None);
+        let effective = ended.as_ref().filter(|open| is_committed && open.sequence > superseded);
+        if let Some(open) = effective {
+            self.set_superseded(topic, partition, open.sequence);
         }
-        self.partitions.retain(|_, partitions| !partitions.is_empty());
-        held
+        (effective.map(|open| open.value.clone()), Undo { superseded, open: vec![(producer, ended)] })
+    }
+
+    /// Rolls a change back. The group may have been deleted since, and this value may be a new one.
+    pub fn restore(&mut self, topic: &str, partition: i32, undo: Undo) {
+        self.sequence = self.sequence.max(undo.superseded);
+        for (producer, open) in undo.open {
+            self.sequence = self.sequence.max(open.as_ref().map_or(0, |open| open.sequence));
+            self.replace(producer, topic, partition, open);
+        }
+        self.set_superseded(topic, partition, undo.superseded);
+    }
+
+    fn get(&self, topic: &str, partition: i32) -> Option<&Partition> {
+        self.partitions.get(topic)?.get(&partition)
+    }
+
+    /// Returns the previous value.
+    fn set_superseded(&mut self, topic: &str, partition: i32, sequence: u64) -> u64 {
+        let partition = self.partitions.get_mut(topic).and_then(|partitions| partitions.get_mut(&partition));
+        partition.map_or(0, |partition| std::mem::replace(&mut partition.superseded, sequence))
+    }
+
+    /// Sets or removes one producer's offset, and returns the previous one.
+    fn replace(&mut self, producer: ProducerId, topic: &str, index: i32, open: Option<Open>) -> Option<Open> {
+        let key = (topic.to_owned(), index);
+        if let Some(open) = open {
+            self.by_producer.entry(producer).or_default().insert(key);
+            let partition = self.partitions.entry(topic.to_owned()).or_default().entry(index).or_default();
+            return partition.open.insert(producer, open);
+        }
+        let partitions = self.partitions.get_mut(topic)?;
+        let partition = partitions.get_mut(&index)?;
+        let before = partition.open.remove(&producer)?;
+        if partition.open.is_empty() {
+            partitions.remove(&index);
+        }
+        if partitions.is_empty() {
+            self.partitions.remove(topic);
+        }
+        let written = self.by_producer.get_mut(&producer).expect("both maps hold the same entries");
+        written.remove(&key);
+        if written.is_empty() {
+            self.by_producer.remove(&producer);
+        }
+        Some(before)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::Rng;
+
+    use super::*;
+
+    fn value(offset: i64) -> OffsetCommitValue<'static> {
+        OffsetCommitValue { offset, ..OffsetCommitValue::default() }
+    }
+
+    #[test]
+    fn undo_of_a_change_holds_no_offset_of_another_producer() {
+        let mut offsets = OpenOffsets::default();
+        for producer in 0..100 {
+            assert_eq!(offsets.insert(ProducerId(producer), "t", 0, value(producer)).open.len(), 1);
+        }
+        assert_eq!(offsets.end(ProducerId(50), "t", 0, true).1.open.len(), 1);
+        assert!(offsets.supersede("t", 0).open.is_empty());
+    }
+
+    /// The model lists the open offsets in log order, each with whether it is superseded, and rolls back by a copy.
+    #[test]
+    fn random_changes_and_rollbacks_agree_with_a_list_in_log_order() {
+        let mut rng = Rng::new(1);
+        let (mut offsets, mut model) = (OpenOffsets::default(), Vec::<(ProducerId, i64, bool)>::new());
+        let mut history = Vec::new();
+        for offset in 0..5_000 {
+            let (producer, before) = (ProducerId(rng.below(4) as i64), model.clone());
+            let undo = match rng.below(12) {
+                0..5 => {
+                    model.retain(|open| open.0 != producer);
+                    model.push((producer, offset, false));
+                    offsets.insert(producer, "t", 0, value(offset))
+                }
+                5 => {
+                    model.iter_mut().for_each(|open| open.2 = true);
+                    offsets.supersede("t", 0)
+                }
+                6 => {
+                    model.clear();
+                    offsets.remove("t", 0)
+                }
+                7..10 => {
+                    let (is_committed, mut expected) = (rng.below(3) > 0, None);
+                    if let Some(at) = model.iter().position(|open| open.0 == producer)
+                        && let (_, offset, false) = model.remove(at)
+                        && is_committed
+                    {
+                        model[..at].iter_mut().for_each(|open| open.2 = true);
+                        expected = Some(value(offset));
+                    }
+                    let (effective, undo) = offsets.end(producer, "t", 0, is_committed);
+                    assert_eq!(effective, expected);
+                    undo
+                }
+                _ => {
+                    for (undo, before) in (0..rng.below(4)).map_while(|_| history.pop()) {
+                        if offsets.is_empty() {
+                            offsets = OpenOffsets::default();
+                        }
+                        offsets.restore("t", 0, undo);
+                        model = before;
+                    }
+                    continue;
+                }
+            };
+            history.push((undo, before));
+            assert_eq!(offsets.values("t", 0).count(), model.len());
+            assert_eq!(offsets.by_producer.len(), model.len());
+        }
     }
 }

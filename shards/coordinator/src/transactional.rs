@@ -37,7 +37,7 @@ pub fn commit(
         let error = if is_new { ErrorCode::IllegalGeneration } else { error };
         (Vec::new(), offsets::refusal(&commit, error).topics)
     });
-    groups.write_in_transaction(producer, offsets, out);
+    groups.write_in_transaction(world, producer, offsets, out);
     out.push(Output::Answer(asker, Response::CommitInTransaction(of_transaction(topics))));
 }
 
@@ -98,6 +98,7 @@ impl Groups {
     /// Takes in what a transaction commits, and has it written as one batch.
     fn write_in_transaction(
         &mut self,
+        world: &World<'_>,
         (producer, epoch): (ProducerId, ProducerEpoch),
         offsets: Vec<offsets::Planned>,
         out: &mut Vec<Output>,
@@ -105,13 +106,32 @@ impl Groups {
         if offsets.is_empty() {
             return;
         }
-        self.write(Vec::new(), out);
+        // An offset of an earlier topic with this name is deleted first. Later, its tombstone would remove the transaction's offset
+        // too; without a tombstone it would outlive an abort.
+        let replaced = offsets.iter().filter(|(key, value)| self.has_only_deleted_offsets(world, key, value));
+        let tombstones = replaced.map(|(key, _)| Record::OffsetCommit(key.clone(), None)).collect();
+        self.write_apart(tombstones, out);
         let (mut records, mut undo) = (Vec::new(), Vec::new());
         for (key, value) in offsets {
             records.push(Record::OffsetCommit(key.clone(), Some(value.clone())));
             undo.push(Before::Offset(self.apply_in_transaction(producer, key, value)));
         }
         self.put_out(Kind::OfTransaction(producer, epoch), records, undo, out);
+    }
+
+    /// Whether a partition has offsets, and all of them belong to deleted topics. `new` is an offset of the current topic.
+    fn has_only_deleted_offsets(
+        &self,
+        world: &World<'_>,
+        key: &OffsetCommitKey<'_>,
+        new: &OffsetCommitValue<'_>,
+    ) -> bool {
+        let is_deleted = |old: &OffsetCommitValue<'static>| {
+            let has_ids = !old.topic_id.is_zero() && !new.topic_id.is_zero();
+            has_ids && old.topic_id != new.topic_id || self.upkeep.is_being_deleted(world, &key.topic, old)
+        };
+        let held = self.held.get(&*key.group);
+        held.is_some_and(|held| held.offsets.has_only(&key.topic, key.partition, is_deleted))
     }
 
     /// A transaction has ended: what it has committed holds, or goes.

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;
 
+use protocol::group::offset_commit::OffsetCommitValue;
 use protocol::{Mono, Timestamp, Uuid};
 
 use crate::ask::Output;
@@ -40,14 +41,25 @@ enum What {
     /// Offsets that nobody needs any more go, and groups with nothing left.
     Expire,
     /// Topics were deleted: by name, which ids had it until when.
-    Forget(BTreeMap<String, Vec<(Uuid, Timestamp)>>),
+    Forget(DeletedTopics),
 }
+
+type DeletedTopics = BTreeMap<String, Vec<(Uuid, Timestamp)>>;
 
 impl Upkeep {
     /// When there is something to do: at once, while a walk is under way.
     #[must_use]
     pub fn deadline(&self) -> Mono {
         if self.walks.is_empty() { self.expiry.unwrap_or(Mono::NEVER) } else { Mono(0) }
+    }
+
+    /// Whether an offset belongs to a deleted topic whose offsets are still being removed.
+    #[must_use]
+    pub fn is_being_deleted(&self, world: &World<'_>, topic: &str, value: &OffsetCommitValue<'_>) -> bool {
+        self.walks.iter().any(|walk| match &walk.what {
+            What::Forget(deleted) => is_of_deleted_topic(world, deleted, topic, value),
+            What::Wake | What::Expire => false,
+        })
     }
 }
 
@@ -93,7 +105,7 @@ impl Groups {
             match &walk.what {
                 What::Wake => {}
                 What::Expire => self.expire(world, &name, out),
-                What::Forget(topics) => self.forget(&name, topics, out),
+                What::Forget(topics) => self.forget(world, &name, topics, out),
             }
             self.rearm(&name);
             walk.last = Some(name);
@@ -131,19 +143,27 @@ impl Groups {
     }
 
     /// Takes away what a group has committed of topics that are no more, but not of newer ones with their names.
-    fn forget(
-        &mut self,
-        name: &str,
-        topics: &BTreeMap<String, Vec<(Uuid, Timestamp)>>,
-        out: &mut Vec<Output>,
-    ) {
+    fn forget(&mut self, world: &World<'_>, name: &str, deleted: &DeletedTopics, out: &mut Vec<Output>) {
         let Some(held) = self.held.get(name) else { return };
-        let records = held.offsets.tombstones(name, |topic, value, _| {
-            let is_of = |(id, at): &(Uuid, Timestamp)| {
-                if value.topic_id.is_zero() { value.commit_timestamp <= at.0 } else { value.topic_id == *id }
-            };
-            topics.get(topic).is_some_and(|deleted| deleted.iter().any(is_of))
-        });
+        let records = held
+            .offsets
+            .tombstones(name, |topic, value, _| is_of_deleted_topic(world, deleted, topic, value));
         self.write_apart(records, out);
     }
+}
+
+/// The commit time decides where the topic id cannot: old records have none, and an undeleted topic keeps its id.
+fn is_of_deleted_topic(
+    world: &World<'_>,
+    deleted: &DeletedTopics,
+    topic: &str,
+    value: &OffsetCommitValue<'_>,
+) -> bool {
+    deleted.get(topic).into_iter().flatten().any(|(id, at)| {
+        let is_older = value.commit_timestamp <= at.0;
+        match value.topic_id.is_zero() {
+            true => is_older,
+            false => value.topic_id == *id && (is_older || world.topics.with_id(*id).is_none()),
+        }
+    })
 }

@@ -7,6 +7,7 @@ mod mixed;
 mod offsets;
 mod owners;
 mod records;
+mod recreated_topics;
 mod replay;
 mod script;
 mod short;
