@@ -21,7 +21,6 @@ mod log_dirs;
 mod meta_properties;
 mod node;
 mod os;
-mod providers;
 mod settings;
 mod signal;
 mod stop;

@@ -4,7 +4,6 @@
 //! Errors name the file, line and column where the fault stands. What a key means is decided in `metadata::config`; but
 //! for the keys that Kafka does not know, `corelog.*`.
 
-use crate::providers;
 use metadata::config::Props;
 use metadata::config::error::ConfigError;
 use metadata::config::properties::{self, Entry};
@@ -122,7 +121,7 @@ pub fn from_props(
     file: Option<&str>,
 ) -> Result<Settings, ConfigError> {
     props.extend(overrides.iter().cloned());
-    providers::resolve(&mut props)?;
+    tools::providers::resolve(&mut props)?;
     let runtime = own(&props, RUNTIME, "Must be ring, epoll or glommio", Runtime::parse)?;
     let shards = own(&props, SHARDS, &format!("Must be a number from 1 to {SHARDS_MAX}"), |text| {
         text.parse().ok().filter(|count| (1..=SHARDS_MAX).contains(count))

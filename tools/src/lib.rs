@@ -25,6 +25,7 @@ pub mod maintenance;
 pub mod metadata_quorum;
 pub mod options;
 pub mod pattern;
+pub mod providers;
 pub mod reassign_partitions;
 pub mod streams_application_reset;
 pub mod table;

@@ -213,7 +213,7 @@ mod tests {
                 "h:9092,\u{e9}t\u{e9}".into(),
             ),
             (format!("${{dir:{at}:a.properties}}"), "port = 9092\nname=\u{e9}t\u{e9}\n".into()),
-            ("${env:CARGO_PKG_NAME} ${env::CARGO_PKG_NAME}".into(), "corelog corelog".into()),
+            ("${env:CARGO_PKG_NAME} ${env::CARGO_PKG_NAME}".into(), "tools tools".into()),
             (format!("${{file:{at}/a.properties:none}}"), format!("${{file:{at}/a.properties:none}}")),
             (
                 format!("${{dir:{at}:../x}} ${{vault:a:b}} ${{x}} ${{"),
