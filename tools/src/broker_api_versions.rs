@@ -2,7 +2,7 @@
 
 use crate::cluster::{At, Cluster, Node, exception_of};
 use crate::failure::{Exception, Outcome, Refusal};
-use crate::options::{Opt, Options};
+use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Options};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use protocol::ApiKey;
 use protocol::client::api_versions::ApiVersionsRequest;
@@ -11,16 +11,10 @@ pub static TOOL: Tool = Tool {
     name: "broker-api-versions",
     script: "kafka-broker-api-versions.sh",
     class: "BrokerApiVersionsCommand",
-    description: "This tool helps to retrieve broker version information.",
+    description: "Print the API versions that each broker supports.",
+    examples: &["--bootstrap-server localhost:9092"],
     grammar: Grammar::Flat,
-    options: &[
-        Opt::text(&["command-config"], "command config property file", "A file with settings of the client."),
-        Opt::text(
-            &["bootstrap-server"],
-            "server(s) to use for bootstrapping",
-            "REQUIRED: any broker of the cluster.",
-        ),
-    ],
+    options: &[COMMAND_CONFIG, BOOTSTRAP_SERVER],
     uncaught: Uncaught::MessageAndTrace,
     runs_without_options: false,
     run,

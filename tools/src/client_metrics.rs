@@ -3,7 +3,7 @@
 use crate::admin::configs::{Op, Resource};
 use crate::cluster::Cluster;
 use crate::failure::{Exception, Outcome, Refusal};
-use crate::options::{Opt, Options};
+use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::{Grammar, Streams, Tool, Uncaught, calendar};
 use protocol::{Rng, Uuid};
 
@@ -11,26 +11,34 @@ pub static TOOL: Tool = Tool {
     name: "client-metrics",
     script: "kafka-client-metrics.sh",
     class: "ClientMetricsCommand",
-    description: "This tool helps to manipulate and describe client metrics configurations.",
+    description: "Manage client telemetry subscriptions (KIP-714).",
+    examples: &[
+        "--bootstrap-server localhost:9092 --alter --name producers --metrics org.apache.kafka.producer. \
+         --interval 60000",
+    ],
     grammar: Grammar::Flat,
     options: &[
-        Opt::text(&["bootstrap-server"], "server to connect to", "REQUIRED: any broker of the cluster."),
-        Opt::text(&["command-config"], "command config property file", "A file with settings of the client."),
-        Opt::flag(&["alter"], "Make or change a subscription."),
+        BOOTSTRAP_SERVER,
+        COMMAND_CONFIG,
+        Opt::flag(&["alter"], "Create or change a subscription."),
         Opt::flag(&["delete"], "Delete a subscription."),
-        Opt::flag(&["describe"], "Show subscriptions."),
-        Opt::flag(&["list"], "List the names of subscriptions."),
-        Opt::text(&["name"], "name", "The name of the subscription."),
-        Opt::flag(&["generate-name"], "With --alter: take a new id for the name."),
-        Opt::text(&["interval"], "push interval", "How often clients send, in milliseconds; empty for the default."),
+        Opt::flag(&["describe"], "Print subscriptions with their configs."),
+        Opt::flag(&["list"], "Print subscription names."),
+        Opt::text(&["name"], "name", "Name of the subscription."),
+        Opt::flag(&["generate-name"], "With --alter: use a random id as the name."),
+        Opt::text(
+            &["interval"],
+            "ms",
+            "How often clients push metrics. An empty value restores the default.",
+        ),
         Opt::text(
             &["match"],
             "k1=v1,k2=v2",
-            "Which clients send: by client_id, client_instance_id, client_software_name, client_software_version, \
-             client_source_address and client_source_port.",
+            "Select clients by client_id, client_instance_id, client_software_name, \
+             client_software_version, client_source_address or client_source_port.",
         )
         .repeated(),
-        Opt::text(&["metrics"], "m1,m2", "What names of metrics begin with.").repeated(),
+        Opt::text(&["metrics"], "a,b,...", "Prefixes of the metric names to collect.").repeated(),
     ],
     uncaught: Uncaught::Usage,
     runs_without_options: false,

@@ -11,48 +11,53 @@ use protocol::client::describe_cluster::DescribeClusterRequest;
 use protocol::client::unregister_broker::UnregisterBrokerRequest;
 use protocol::client::unregister_controller::UnregisterControllerRequest;
 
-const SERVER: Opt = Opt::text(&["bootstrap-server", "b"], "", "brokers of the cluster").one_of('A');
+const SERVER: Opt = Opt::text(&["bootstrap-server", "b"], "", "Brokers to connect to.").one_of('A');
 const CONTROLLER: Opt =
-    Opt::text(&["bootstrap-controller", "C"], "", "controllers of the cluster").one_of('A');
-const OLD_CONFIG: Opt = Opt::text(&["config"], "", "deprecated: --command-config");
-const CONFIG: Opt = Opt::text(&["command-config", "c"], "", "a file with settings of the client");
-const ID: Opt = Opt::number(&["id", "i"], "Integer", "", "the id of the node").required();
+    Opt::text(&["bootstrap-controller", "C"], "", "Controllers to connect to, instead of brokers.")
+        .one_of('A');
+const OLD_CONFIG: Opt = Opt::text(&["config"], "", "Deprecated name of --command-config.");
+const CONFIG: Opt = Opt::text(&["command-config", "c"], "", "Properties file with client configs.");
+const ID: Opt = Opt::number(&["id", "i"], "Integer", "", "Id of the node to unregister.").required();
 
 pub static TOOL: Tool = Tool {
     name: "cluster",
     script: "kafka-cluster.sh",
     class: "ClusterTool",
-    description: "The Kafka cluster tool.",
+    description: "Print the cluster id and endpoints, or unregister a node.",
+    examples: &[
+        "cluster-id --bootstrap-server localhost:9092",
+        "unregister --bootstrap-server localhost:9092 --id 3",
+    ],
     grammar: Grammar::Nested(&[
         Command {
             name: "cluster-id",
-            help: "Says the id of the cluster.",
+            help: "Print the cluster id.",
             options: &[SERVER, CONTROLLER, OLD_CONFIG, CONFIG],
         },
         Command {
             name: "unregister",
-            help: "Forgets a broker that is gone for good.",
+            help: "Remove the registration of a decommissioned broker.",
             options: &[SERVER, CONTROLLER, OLD_CONFIG, CONFIG, ID],
         },
         Command {
             name: "unregister-controller",
-            help: "Forgets a controller that is gone for good.",
+            help: "Remove the registration of a decommissioned controller.",
             options: &[SERVER, CONTROLLER, OLD_CONFIG, CONFIG, ID],
         },
         Command {
             name: "list-endpoints",
-            help: "Lists where the nodes are reached.",
+            help: "Print the host, port and rack of each node.",
             options: &[
                 SERVER,
                 CONTROLLER,
                 OLD_CONFIG,
                 CONFIG,
-                Opt::flag(&["include-fenced-brokers"], "brokers too that serve no clients now"),
+                Opt::flag(&["include-fenced-brokers"], "List fenced brokers too."),
             ],
         },
         Command {
             name: "api-versions",
-            help: "Lists the API versions of the nodes.",
+            help: "Print the API versions that each node supports.",
             options: &[SERVER, CONTROLLER, OLD_CONFIG, CONFIG],
         },
     ]),

@@ -10,7 +10,7 @@ mod scram;
 
 use crate::cluster::{Cluster, load};
 use crate::failure::{Exception, Outcome, Refusal};
-use crate::options::{Opt, Options};
+use crate::options::{COMMAND_CONFIG, Opt, Options};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use metadata::config::Props;
 use std::collections::BTreeMap;
@@ -20,43 +20,53 @@ pub static TOOL: Tool = Tool {
     name: "configs",
     script: "kafka-configs.sh",
     class: "ConfigCommand",
-    description: "This tool helps to manipulate and describe entity config for a topic, client, user, broker, ip, client-metrics or group",
+    description: "Describe and change dynamic configs, quotas and SCRAM credentials.\n\
+                  Select the entity with --entity-type and --entity-name, or with a shorthand such as \
+                  --topic or --broker.",
+    examples: &[
+        "--bootstrap-server localhost:9092 --describe --topic orders",
+        "--bootstrap-server localhost:9092 --alter --topic orders --add-config retention.ms=86400000",
+    ],
     grammar: Grammar::Flat,
     options: &[
-        Opt::text(&["bootstrap-server"], "server to connect to", "Any broker of the cluster."),
-        Opt::text(&["bootstrap-controller"], "controller to connect to", "Any controller of the cluster."),
-        Opt::text(&["command-config"], "command config property file", "A file with settings of the client."),
-        Opt::flag(&["alter"], "Change configs."),
-        Opt::flag(&["describe"], "Show configs."),
-        Opt::flag(&["all"], "With --describe: what was not set at run time too."),
+        Opt::text(&["bootstrap-server"], "host:port,...", "Brokers to connect to."),
+        Opt::text(
+            &["bootstrap-controller"],
+            "host:port,...",
+            "Controllers to connect to, instead of brokers.",
+        ),
+        COMMAND_CONFIG,
+        Opt::flag(&["alter"], "Set or remove configs of one entity."),
+        Opt::flag(&["describe"], "Print the dynamic configs."),
+        Opt::flag(&["all"], "With --describe: include static and default values."),
         Opt::text(
             &["entity-type"],
-            "",
-            "What has the configs: topics, clients, users, brokers, broker-loggers, ips, client-metrics or groups. Users and \
-             clients go together.",
+            "type",
+            "One of topics, clients, users, brokers, broker-loggers, ips, client-metrics and groups. Give \
+             users and clients together for a quota on both.",
         )
         .repeated(),
-        Opt::text(&["entity-name"], "", "The name or id of the one that has them.").repeated(),
-        Opt::flag(&["entity-default"], "What holds for all clients, users, brokers or ips without configs of their own."),
+        Opt::text(&["entity-name"], "name", "Name or id of the entity, once per --entity-type.").repeated(),
+        Opt::flag(&["entity-default"], "Select the default entity of clients, users, brokers or ips."),
         Opt::text(
             &["add-config"],
-            "",
-            "Configs to set: 'k1=v1,k2=[v1,v2,v2],k3=v3'. Brackets go around values with commas.",
+            "k1=v1,k2=[a,b]",
+            "Configs to set. Put brackets around a value that contains commas.",
         ),
-        Opt::text(&["add-config-file"], "", "A properties file with configs to set."),
-        Opt::text(&["delete-config"], "", "Configs to remove: 'k1,k2'.").repeated(),
-        Opt::text(&["topic"], "", "A topic."),
-        Opt::text(&["client"], "", "A client id."),
-        Opt::flag(&["client-defaults"], "All clients."),
-        Opt::text(&["user"], "", "A user."),
-        Opt::flag(&["user-defaults"], "All users."),
-        Opt::text(&["broker"], "", "The id of a broker."),
-        Opt::flag(&["broker-defaults"], "All brokers."),
-        Opt::text(&["broker-logger"], "", "The id of a broker whose log levels are meant."),
-        Opt::flag(&["ip-defaults"], "All addresses."),
-        Opt::text(&["ip"], "", "An address."),
-        Opt::text(&["group"], "", "A group."),
-        Opt::text(&["client-metrics"], "", "A subscription to metrics of clients."),
+        Opt::text(&["add-config-file"], "file", "Properties file with the configs to set."),
+        Opt::text(&["delete-config"], "k1,k2", "Config keys to remove.").repeated(),
+        Opt::text(&["topic"], "name", "Select this topic."),
+        Opt::text(&["client"], "id", "Select this client id."),
+        Opt::flag(&["client-defaults"], "Select the default for all client ids."),
+        Opt::text(&["user"], "name", "Select this user."),
+        Opt::flag(&["user-defaults"], "Select the default for all users."),
+        Opt::text(&["broker"], "id", "Select this broker."),
+        Opt::flag(&["broker-defaults"], "Select the cluster-wide broker default."),
+        Opt::text(&["broker-logger"], "id", "Select the log levels of this broker."),
+        Opt::flag(&["ip-defaults"], "Select the default for all IP addresses."),
+        Opt::text(&["ip"], "address", "Select this IP address."),
+        Opt::text(&["group"], "id", "Select this group."),
+        Opt::text(&["client-metrics"], "name", "Select this client metrics subscription."),
     ],
     uncaught: Uncaught::Message,
     runs_without_options: false,

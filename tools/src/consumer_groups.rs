@@ -10,7 +10,7 @@ use crate::admin::groups::{Described, Listed};
 use crate::admin::offsets::{LATEST, PartitionName};
 use crate::cluster::Cluster;
 use crate::failure::{Exception, Outcome, Refusal};
-use crate::options::{Opt, Options};
+use crate::options::{COMMAND_CONFIG, Opt, Options};
 use crate::{Grammar, Streams, Tool, Uncaught, hashed, progress};
 use regex::bytes::RegexBuilder;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,56 +20,105 @@ pub static TOOL: Tool = Tool {
     name: "consumer-groups",
     script: "kafka-consumer-groups.sh",
     class: "ConsumerGroupCommand",
-    description: "This tool helps to list, describe, delete and manage the offsets of consumer groups.",
+    description: "Show consumer groups and their lag, reset their offsets, or delete them.",
+    examples: &[
+        "--bootstrap-server localhost:9092 --describe --group billing",
+        "--bootstrap-server localhost:9092 --reset-offsets --group billing --topic orders --to-earliest \
+         --dry-run",
+    ],
     grammar: Grammar::Flat,
     options: &[
-        Opt::text(&["bootstrap-server"], "server to connect to", "REQUIRED but for --validate-regex: any broker."),
-        Opt::text(&["group"], "consumer group", "The group. May be given again.").repeated(),
+        Opt::text(
+            &["bootstrap-server"],
+            "host:port,...",
+            "Brokers to connect to. Required except with --validate-regex.",
+        ),
+        Opt::text(&["group"], "id", "A group id. Repeatable.").repeated(),
         Opt::text(
             &["topic"],
-            "topic",
-            "The topic whose offsets are deleted or set; `topic1:0,1,2` means these partitions. May be given again.",
+            "topic[:0,1]",
+            "Topic whose offsets are reset or deleted, optionally with partitions. Repeatable.",
         )
         .repeated(),
-        Opt::flag(&["all-topics"], "With --reset-offsets: all topics that the group has committed offsets of."),
-        Opt::flag(&["list"], "List groups."),
-        Opt::flag(&["describe"], "Show offsets and lag of a group, or its members, or its state."),
-        Opt::flag(&["all-groups"], "All groups."),
-        Opt::flag(&["delete"], "Delete groups with all their offsets."),
-        Opt::number(&["timeout"], "Long", "timeout (ms)", "How long each question may take.").default("30000"),
-        Opt::text(&["command-config"], "command config property file", "A file with settings of the client."),
+        Opt::flag(
+            &["all-topics"],
+            "With --reset-offsets: every topic for which the group has committed offsets.",
+        ),
+        Opt::flag(&["list"], "Print group ids, one per line."),
+        Opt::flag(&["describe"], "Print the offsets and lag of a group, or its members or state."),
+        Opt::flag(&["all-groups"], "Select every consumer group."),
+        Opt::flag(&["delete"], "Delete empty groups with their committed offsets."),
+        Opt::number(&["timeout"], "Long", "ms", "Time limit for each request, retries included.")
+            .default("30000"),
+        COMMAND_CONFIG,
         Opt::flag(
             &["reset-offsets"],
-            "Set the offsets of a group that nobody is in. What is planned is shown; it is done with --execute. Say to where: \
-             --to-datetime, --by-duration, --to-earliest, --to-latest, --shift-by, --from-file, --to-current or --to-offset; \
-             and of what: --all-topics or --topic.",
+            "Change the committed offsets of a group that has no active members. Needs a target (--to-*, \
+             --by-duration, --shift-by or --from-file) and a scope (--topic or --all-topics). Nothing \
+             changes without --execute.",
         ),
-        Opt::flag(&["delete-offsets"], "Delete the offsets that a group has committed of topics."),
-        Opt::flag(&["dry-run"], "With --reset-offsets: show the plan only."),
-        Opt::flag(&["execute"], "With --reset-offsets: do it."),
-        Opt::flag(&["export"], "With --reset-offsets: print the plan as CSV."),
-        Opt::number(&["to-offset"], "Long", "offset", "To this offset.").repeated(),
-        Opt::text(&["from-file"], "path to CSV file", "To what a file says: topic,partition,offset.").repeated(),
-        Opt::text(&["to-datetime"], "datetime", "To the first record from a time on: 'YYYY-MM-DDThh:mm:ss.sss'.").repeated(),
-        Opt::text(&["by-duration"], "duration", "To the first record of the last: 'PnDTnHnMnS'."),
-        Opt::flag(&["to-earliest"], "To the beginning."),
-        Opt::flag(&["to-latest"], "To the end."),
-        Opt::flag(&["to-current"], "To what is committed; where nothing is, to the end."),
-        Opt::number(&["shift-by"], "Long", "number-of-offsets", "By so many, forward or, below 0, back."),
-        Opt::flag(&["members"], "With --describe: the members.").only_with(&["describe"]),
-        Opt::flag(&["verbose"], "With --describe: more columns.").only_with(&["describe"]),
-        Opt::flag(&["offsets"], "With --describe: offsets and lag. This is what is shown anyway.").only_with(&["describe"]),
+        Opt::flag(&["delete-offsets"], "Delete the committed offsets of --group for --topic."),
+        Opt::flag(&["dry-run"], "With --reset-offsets: print the new offsets without committing them."),
+        Opt::flag(&["execute"], "With --reset-offsets: commit the new offsets."),
+        Opt::flag(&["export"], "With --reset-offsets: print the new offsets as CSV that --from-file reads."),
+        Opt::number(
+            &["to-offset"],
+            "Long",
+            "offset",
+            "Reset to this offset, clamped to the log start and end offsets.",
+        )
+        .repeated(),
+        Opt::text(
+            &["from-file"],
+            "file",
+            "Reset to the offsets in a CSV file, whose rows are topic,partition,offset or \
+             group,topic,partition,offset.",
+        )
+        .repeated(),
+        Opt::text(
+            &["to-datetime"],
+            "datetime",
+            "Reset to the first record at or after this time, such as 2026-01-31T23:59:59.000. It is UTC \
+             unless it ends in an offset such as +02:00.",
+        )
+        .repeated(),
+        Opt::text(
+            &["by-duration"],
+            "duration",
+            "Reset to the first record newer than this ISO 8601 duration, such as PT1H30M.",
+        ),
+        Opt::flag(&["to-earliest"], "Reset to the log start offset."),
+        Opt::flag(&["to-latest"], "Reset to the log end offset."),
+        Opt::flag(
+            &["to-current"],
+            "Keep the committed offsets. Partitions without one get the log end offset.",
+        ),
+        Opt::number(
+            &["shift-by"],
+            "Long",
+            "count",
+            "Add this number to each committed offset. A negative one rewinds.",
+        ),
+        Opt::flag(&["members"], "With --describe: print the members.").only_with(&["describe"]),
+        Opt::flag(&["verbose"], "With --describe: add epochs and assignments.").only_with(&["describe"]),
+        Opt::flag(&["offsets"], "With --describe: print offsets and lag, which is the default view.")
+            .only_with(&["describe"]),
         Opt::text(
             &["state"],
-            "",
-            "With --describe: the state. With --list: the states too, or only groups in these, such as stable,empty.",
+            "states",
+            "With --describe: print the group state. With --list: add a state column, and filter by a \
+             list such as stable,empty.",
         )
         .optional()
         .only_with(&["describe", "list"]),
-        Opt::text(&["type"], "", "With --list: the types too, or only groups of these: classic,consumer.")
-            .optional()
-            .only_with(&["list"]),
-        Opt::text(&["validate-regex"], "regex", "Say whether a regular expression is one that brokers take."),
+        Opt::text(
+            &["type"],
+            "types",
+            "With --list: add a type column, and filter by a list such as classic,consumer.",
+        )
+        .optional()
+        .only_with(&["list"]),
+        Opt::text(&["validate-regex"], "regex", "Check that a subscription pattern is valid RE2 syntax."),
     ],
     uncaught: Uncaught::Trace,
     runs_without_options: false,

@@ -4,32 +4,25 @@ use crate::admin::offsets::{PartitionName, shown};
 use crate::cluster::Cluster;
 use crate::failure::{Exception, Outcome};
 use crate::json::{self, ADMIN_COMMAND_FAILED, ADMIN_OPERATION};
-use crate::options::{Opt, Options};
+use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::{Grammar, Streams, Tool, Uncaught};
 
 pub static TOOL: Tool = Tool {
     name: "delete-records",
     script: "kafka-delete-records.sh",
     class: "DeleteRecordsCommand",
-    description: "This tool helps to delete records of the given partitions down to the specified offset.",
+    description: "Advance the log start offset of partitions, deleting the records before it.",
+    examples: &["--bootstrap-server localhost:9092 --offset-json-file offsets.json"],
     grammar: Grammar::Flat,
     options: &[
-        Opt::text(
-            &["bootstrap-server"],
-            "server(s) to use for bootstrapping",
-            "REQUIRED: any broker of the cluster.",
-        ),
+        BOOTSTRAP_SERVER,
         Opt::text(
             &["offset-json-file"],
-            "Offset json file path",
-            "REQUIRED: a file with the first offset to keep of each partition, -1 to keep nothing: \
-             {\"partitions\": [{\"topic\": \"foo\", \"partition\": 1, \"offset\": 1}], \"version\":1}",
+            "file",
+            "Required. The first offset to keep in each partition, or -1 to delete everything:\n\
+             {\"version\":1,\"partitions\":[{\"topic\":\"orders\",\"partition\":0,\"offset\":100}]}",
         ),
-        Opt::text(
-            &["command-config"],
-            "command config property file path",
-            "A file with settings of the client.",
-        ),
+        COMMAND_CONFIG,
     ],
     uncaught: Uncaught::MessageAndTrace,
     runs_without_options: false,

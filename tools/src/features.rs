@@ -14,55 +14,67 @@ use protocol::client::update_features::{FeatureUpdateKey, UpdateFeaturesRequest}
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-const UNSAFE: Opt = Opt::flag(&["unsafe"], "do it even if metadata may be lost");
-const DRY_RUN: Opt = Opt::flag(&["dry-run"], "say whether it can be done, and do not");
+const UNSAFE: Opt = Opt::flag(&["unsafe"], "Go ahead even if metadata may be lost.");
+const DRY_RUN: Opt = Opt::flag(&["dry-run"], "Validate the change without applying it.");
 const METADATA: Opt =
-    Opt::text(&["metadata"], "", "deprecated: the release whose metadata.version is meant, such as 3.3-IV3");
-const RELEASE: Opt = Opt::text(&["release-version"], "", "the release whose features are meant, such as 4.0");
+    Opt::text(&["metadata"], "", "Deprecated. The target metadata.version, such as 3.3-IV3.");
+const RELEASE: Opt =
+    Opt::text(&["release-version"], "", "Use the feature levels of this Kafka release, such as 4.0.");
 const FEATURE: Opt =
-    Opt::text(&["feature"], "", "a feature and its level: NAME=LEVEL; may be given again").repeated();
+    Opt::text(&["feature"], "", "A feature and its target level, as NAME=LEVEL. Repeatable.").repeated();
 
 pub static TOOL: Tool = Tool {
     name: "features",
     script: "kafka-features.sh",
     class: "FeatureCommand",
-    description: "This tool manages feature flags in Kafka.",
+    description: "Describe, upgrade and downgrade feature levels such as metadata.version.",
+    examples: &[
+        "--bootstrap-server localhost:9092 describe",
+        "--bootstrap-server localhost:9092 upgrade --release-version 4.4 --dry-run",
+    ],
     grammar: Grammar::Nested(&[
         Command {
             name: "describe",
-            help: "Shows the features that are on, and those that could be.",
-            options: &[Opt::number(&["node-id"], "Integer", "", "the node to ask; any without it")],
+            help: "Print the supported and finalized level of each feature.",
+            options: &[Opt::number(&["node-id"], "Integer", "", "Query this node instead of any.")],
         },
         Command {
             name: "upgrade",
-            help: "Raises features.",
+            help: "Raise feature levels.",
             options: &[METADATA, RELEASE, FEATURE, DRY_RUN],
         },
         Command {
             name: "downgrade",
-            help: "Lowers features.",
+            help: "Lower feature levels.",
             options: &[METADATA, RELEASE, FEATURE, UNSAFE, DRY_RUN],
         },
         Command {
             name: "disable",
-            help: "Switches features off.",
+            help: "Set features to level 0.",
             options: &[
-                Opt::text(&["feature"], "", "a feature; may be given again").repeated(),
+                Opt::text(&["feature"], "", "Name of a feature. Repeatable.").repeated(),
                 UNSAFE,
                 DRY_RUN,
             ],
         },
-        Command { name: "version-mapping", help: "Says which features a release has.", options: &[RELEASE] },
+        Command {
+            name: "version-mapping",
+            help: "Print the feature levels of a Kafka release.",
+            options: &[RELEASE],
+        },
         Command {
             name: "feature-dependencies",
-            help: "Says what a feature at a level needs.",
-            options: &[Opt::text(&["feature"], "", "NAME=LEVEL; may be given again").repeated().required()],
+            help: "Print what a feature level requires.",
+            options: &[Opt::text(&["feature"], "", "A feature and level, as NAME=LEVEL. Repeatable.")
+                .repeated()
+                .required()],
         },
     ]),
     options: &[
-        Opt::text(&["bootstrap-server"], "", "brokers of the cluster").one_of('a'),
-        Opt::text(&["bootstrap-controller"], "", "controllers of the cluster").one_of('a'),
-        Opt::text(&["command-config"], "", "a file with settings of the client"),
+        Opt::text(&["bootstrap-server"], "", "Brokers to connect to.").one_of('a'),
+        Opt::text(&["bootstrap-controller"], "", "Controllers to connect to, instead of brokers.")
+            .one_of('a'),
+        Opt::text(&["command-config"], "", "Properties file with client configs."),
     ],
     uncaught: Uncaught::Plain,
     runs_without_options: true,

@@ -3,7 +3,7 @@
 use crate::admin::offsets::{PartitionName, shown};
 use crate::cluster::Cluster;
 use crate::failure::{Exception, Outcome, Refusal};
-use crate::options::{Opt, Options};
+use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::pattern::{TopicPattern, is_internal};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use std::collections::BTreeMap;
@@ -12,26 +12,29 @@ pub static TOOL: Tool = Tool {
     name: "get-offsets",
     script: "kafka-get-offsets.sh",
     class: "GetOffsetShell",
-    description: "An interactive shell for getting topic-partition offsets.",
+    description: "Print partition offsets: the latest, the earliest, or by timestamp.",
+    examples: &["--bootstrap-server localhost:9092 --topic orders --time earliest"],
     grammar: Grammar::Flat,
     options: &[
-        Opt::text(&["bootstrap-server"], "HOST1:PORT1,...,HOST3:PORT3", "REQUIRED: brokers of the cluster."),
+        BOOTSTRAP_SERVER,
         Opt::text(
             &["topic-partitions"],
-            "topic1:1,topic2:0-3,topic3,topic4:5-,topic5:-3",
-            "Partitions to ask for: expressions for topics, each with a partition or a range of them, the upper end left out.",
+            "a:1,b:0-3,c,...",
+            "Topic patterns, each with an optional partition or range. The upper bound of a range is \
+             exclusive, and either bound may be omitted.",
         ),
-        Opt::text(&["topic"], "topic", "The topic, or an expression for some. Not with --topic-partitions."),
-        Opt::text(&["partitions"], "partition ids", "Only these partitions. Not with --topic-partitions."),
+        Opt::text(&["topic"], "regex", "A topic name or pattern. Excludes --topic-partitions."),
+        Opt::text(&["partitions"], "0,1,...", "Only these partitions. Excludes --topic-partitions."),
         Opt::text(
             &["time"],
-            "<timestamp> / -1 or latest / -2 or earliest / -3 or max-timestamp / -4 or earliest-local / -5 or latest-tiered / \
-             -6 or earliest-pending-upload",
-            "Which offset: the first record from a time on, or one of the names. Partitions without one are left out.",
+            "time",
+            "A timestamp in epoch milliseconds, or latest (-1), earliest (-2), max-timestamp (-3), \
+             earliest-local (-4), latest-tiered (-5) or earliest-pending-upload (-6). Partitions with no \
+             such offset are omitted.",
         )
         .default("latest"),
-        Opt::text(&["command-config"], "config file", "A file with settings of the client."),
-        Opt::flag(&["exclude-internal-topics"], "Leave out what Kafka keeps for itself."),
+        COMMAND_CONFIG,
+        Opt::flag(&["exclude-internal-topics"], "Skip internal topics such as __consumer_offsets."),
     ],
     uncaught: Uncaught::Occurred,
     runs_without_options: false,

@@ -3,23 +3,23 @@
 use crate::admin::groups::Listed;
 use crate::cluster::Cluster;
 use crate::failure::{Exception, Outcome, Refusal};
-use crate::options::{Opt, Options};
+use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::{Grammar, Streams, Tool, Uncaught};
 
 pub static TOOL: Tool = Tool {
     name: "groups",
     script: "kafka-groups.sh",
     class: "GroupsCommand",
-    description: "This tool helps to list groups of all types.",
+    description: "List classic, consumer, share and streams groups.",
+    examples: &["--bootstrap-server localhost:9092 --list"],
     grammar: Grammar::Flat,
     options: &[
-        Opt::text(&["bootstrap-server"], "server to connect to", "REQUIRED: any broker of the cluster.")
-            .required(),
-        Opt::text(&["command-config"], "command config property file", "A file with settings of the client."),
-        Opt::flag(&["list"], "List groups."),
+        BOOTSTRAP_SERVER.required(),
+        COMMAND_CONFIG,
+        Opt::flag(&["list"], "Print each group with its type and protocol."),
         Opt::text(&["group-type"], "type", "Only groups of this type: classic, consumer, share or streams."),
-        Opt::text(&["protocol"], "protocol", "Only groups of this protocol."),
-        Opt::flag(&["consumer"], "Only groups of consumers, of the classic type too."),
+        Opt::text(&["protocol"], "name", "Only groups with this protocol type."),
+        Opt::flag(&["consumer"], "Only consumer groups, classic ones included."),
         Opt::flag(&["share"], "Only share groups."),
         Opt::flag(&["streams"], "Only streams groups."),
     ],

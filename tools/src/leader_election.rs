@@ -4,7 +4,7 @@ use crate::admin::offsets::{PartitionName, shown};
 use crate::cluster::{At, Cluster, checked, load};
 use crate::failure::{Exception, Outcome};
 use crate::json::{self, ADMIN_COMMAND_FAILED, ADMIN_OPERATION};
-use crate::options::{Opt, Options};
+use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::{Grammar, Streams, Tool, Uncaught, hashed};
 use metadata::config::Props;
 use protocol::client::elect_leaders::{ElectLeadersRequest, TopicPartitions};
@@ -14,25 +14,28 @@ pub static TOOL: Tool = Tool {
     name: "leader-election",
     script: "kafka-leader-election.sh",
     class: "LeaderElectionCommand",
-    description: "This tool attempts to elect a new leader for a set of topic partitions. The type of elections supported are preferred replicas and unclean replicas.",
+    description: "Run preferred or unclean leader elections.\n\
+                  Select partitions with one of --topic, --path-to-json-file and --all-topic-partitions.",
+    examples: &["--bootstrap-server localhost:9092 --election-type preferred --all-topic-partitions"],
     grammar: Grammar::Flat,
     options: &[
-        Opt::text(&["bootstrap-server"], "host:port", "REQUIRED: brokers of the cluster."),
-        Opt::text(&["admin.config"], "config file", "Deprecated: --command-config."),
-        Opt::text(&["command-config"], "Config file", "A file with settings of the client."),
+        BOOTSTRAP_SERVER,
+        Opt::text(&["admin.config"], "file", "Deprecated name of --command-config."),
+        COMMAND_CONFIG,
         Opt::text(
             &["path-to-json-file"],
-            "Path to JSON file",
-            "A file with partitions: {\"partitions\": [{\"topic\": \"foo\", \"partition\": 1}]}",
+            "file",
+            "The partitions, as JSON:\n\
+             {\"partitions\":[{\"topic\":\"orders\",\"partition\":0}]}",
         ),
-        Opt::text(&["topic"], "topic name", "The topic of one partition."),
-        Opt::number(&["partition"], "Integer", "partition id", "With --topic: the partition."),
-        Opt::flag(&["all-topic-partitions"], "All partitions that need it."),
+        Opt::text(&["topic"], "name", "Topic of a single partition. Needs --partition."),
+        Opt::number(&["partition"], "Integer", "index", "With --topic: the partition."),
+        Opt::flag(&["all-topic-partitions"], "Every partition that needs an election of this type."),
         Opt::text(
             &["election-type"],
-            "election type",
-            "REQUIRED: preferred, where another leads than the first replica; unclean, where nobody leads. An unclean leader may \
-             lack records.",
+            "type",
+            "Required. `preferred` moves leadership to the first replica. `unclean` gives a leaderless \
+             partition any live replica, which can lose records.",
         ),
     ],
     uncaught: Uncaught::MessageAndTrace,

@@ -18,6 +18,7 @@ pub mod features;
 pub mod get_offsets;
 pub mod groups;
 pub mod hashed;
+pub mod help;
 pub mod json;
 pub mod leader_election;
 pub mod log_dirs;
@@ -70,8 +71,10 @@ pub struct Tool {
     pub script: &'static str,
     /// The class that the script runs, as its log lines name it.
     pub class: &'static str,
-    /// What it is for, above its usage.
+    /// A one-line summary, and optionally further paragraphs, one per line.
     pub description: &'static str,
+    /// Command lines without the leading `corelog NAME`.
+    pub examples: &'static [&'static str],
     pub grammar: Grammar,
     pub options: &'static [Opt],
     /// How an exception is printed that the tool itself does not catch.
@@ -79,6 +82,14 @@ pub struct Tool {
     /// It has something to do when called without any option.
     pub runs_without_options: bool,
     pub run: fn(&Options, &mut Streams<'_>) -> Outcome,
+}
+
+impl Tool {
+    /// Whether Kafka has no such script.
+    #[must_use]
+    pub fn is_own(&self) -> bool {
+        !self.script.starts_with("kafka-")
+    }
 }
 
 /// How options are read.
@@ -165,8 +176,7 @@ pub static TOOLS: &[&Tool] = &[
 #[must_use]
 pub fn find(name: &str) -> Option<&'static Tool> {
     let script = name.strip_suffix(".sh").unwrap_or(name);
-    let mut all = TOOLS.iter().chain(maintenance::TOOLS).copied();
-    all.find(|tool| tool.name == name || tool.script.trim_end_matches(".sh") == script)
+    help::all().find(|tool| tool.name == name || tool.script.trim_end_matches(".sh") == script)
 }
 
 /// Runs a tool and gives the exit code.
@@ -175,7 +185,10 @@ pub fn run(tool: &'static Tool, args: &[String], streams: &mut Streams<'_>) -> u
         [word, rest @ ..] if tool.name == "topics" && word == "undelete" => (&undelete::TOOL, rest),
         _ => (tool, args),
     };
-    let done = Options::parse(tool, args).and_then(|options| (tool.run)(&options, streams));
+    let done = Options::parse(tool, args).and_then(|options| {
+        options.warn_of_stray_words(streams);
+        (tool.run)(&options, streams)
+    });
     let flushed = streams.out.flush();
     let code = match done {
         Ok(code) => code,
@@ -194,11 +207,14 @@ fn conclude(tool: &'static Tool, refusal: Refusal, streams: &mut Streams<'_>) ->
         // As under `| head`: the reader has what it wanted.
         Refusal::Closed => return 1,
         Refusal::Usage(message) => format!("{message}\n{}", options::usage(tool)),
-        Refusal::Misused { why, .. } if tool.uncaught == Uncaught::Plain => {
-            format!("Command line error: {why}. Type --help for help.\n")
+        Refusal::Misused { why, text } if tool.uncaught == Uncaught::Plain => {
+            let suggestion = text.find("\nDid you mean").map_or("", |at| &text[at..]);
+            format!("Command line error: {why}. Type --help for help.\n{suggestion}")
         }
         Refusal::Misused { text, .. } | Refusal::Stopped(text) => text,
-        Refusal::Thrown(exception) if exception.is_of_options() && tool.uncaught == Uncaught::Usage => {
+        Refusal::Thrown(exception)
+            if exception.is_of_options() && (tool.uncaught == Uncaught::Usage || tool.is_own()) =>
+        {
             format!("{}\n{}", exception.message(), options::usage(tool))
         }
         Refusal::Thrown(exception) => uncaught(tool.uncaught, &exception),

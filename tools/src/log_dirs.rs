@@ -3,7 +3,7 @@
 use crate::cluster::{At, Cluster, checked};
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::json::quoted;
-use crate::options::{Opt, Options};
+use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::{Grammar, Streams, Tool, Uncaught, hashed};
 use protocol::client::describe_log_dirs::{
     DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsResult,
@@ -14,18 +14,15 @@ pub static TOOL: Tool = Tool {
     name: "log-dirs",
     script: "kafka-log-dirs.sh",
     class: "LogDirsCommand",
-    description: "This tool helps to query log directory usage on the specified brokers.",
+    description: "Print the size and lag of the replicas in each log directory, as JSON.",
+    examples: &["--bootstrap-server localhost:9092 --describe --topic-list orders"],
     grammar: Grammar::Flat,
     options: &[
-        Opt::text(
-            &["bootstrap-server"],
-            "The server(s) to use for bootstrapping",
-            "REQUIRED: any broker of the cluster.",
-        ),
-        Opt::text(&["command-config"], "Admin client property file", "A file with settings of the client."),
-        Opt::flag(&["describe"], "Show the log directories."),
-        Opt::text(&["topic-list"], "Topic list", "Only these topics: \"topic1,topic2\".").default(""),
-        Opt::text(&["broker-list"], "Broker list", "Only these brokers: \"0,1,2\".").default(""),
+        BOOTSTRAP_SERVER,
+        COMMAND_CONFIG,
+        Opt::flag(&["describe"], "Required. Print the log directories."),
+        Opt::text(&["topic-list"], "a,b,...", "Only these topics.").default(""),
+        Opt::text(&["broker-list"], "1,2,...", "Only these brokers.").default(""),
     ],
     uncaught: Uncaught::MessageAndTrace,
     runs_without_options: false,

@@ -15,47 +15,54 @@ use protocol::client::describe_quorum::{
 };
 use protocol::client::remove_raft_voter::RemoveRaftVoterRequest;
 
-const DRY_RUN: Opt = Opt::flag(&["dry-run"], "say what would be done, and do not");
+const DRY_RUN: Opt = Opt::flag(&["dry-run"], "Print the change without applying it.");
 
 pub static TOOL: Tool = Tool {
     name: "metadata-quorum",
     script: "kafka-metadata-quorum.sh",
     class: "MetadataQuorumCommand",
-    description: "This tool describes kraft metadata quorum status.",
+    description: "Inspect the KRaft quorum, and add or remove voters.",
+    examples: &["--bootstrap-server localhost:9092 describe --status"],
     grammar: Grammar::Nested(&[
         Command {
             name: "describe",
-            help: "Shows the quorum.",
+            help: "Print the state of the quorum.",
             options: &[
-                Opt::flag(&["status"], "a few lines about the quorum as a whole"),
-                Opt::flag(&["replication"], "a line for each replica"),
-                Opt::flag(&["human-readable"], "with --replication: how long ago instead of when"),
+                Opt::flag(&["status"], "Print the leader, epoch, high watermark, voters and observers."),
+                Opt::flag(&["replication"], "Print the log end offset and lag of each replica."),
+                Opt::flag(&["human-readable"], "With --replication: print ages instead of timestamps."),
             ],
         },
         Command {
             name: "add-controller",
-            help: "Makes a controller a voter: the one whose settings are in --command-config.",
+            help: "Make the controller configured in --command-config a voter.",
             options: &[DRY_RUN],
         },
         Command {
             name: "remove-controller",
-            help: "Takes the vote from a controller.",
+            help: "Remove a voter from the quorum.",
             options: &[
-                Opt::number(&["controller-id", "i"], "Integer", "", "the id of the controller").required(),
-                Opt::text(&["controller-directory-id", "d"], "", "the id of its metadata directory")
-                    .required(),
+                Opt::number(&["controller-id", "i"], "Integer", "", "Node id of the voter.").required(),
+                Opt::text(
+                    &["controller-directory-id", "d"],
+                    "",
+                    "Its metadata directory id, as describe prints it.",
+                )
+                .required(),
                 DRY_RUN,
-                Opt::flag(&["unregister"], "forget its registration too"),
+                Opt::flag(&["unregister"], "Also remove its controller registration."),
             ],
         },
     ]),
     options: &[
-        Opt::text(&["bootstrap-server"], "", "brokers of the cluster").one_of('A'),
-        Opt::text(&["bootstrap-controller"], "", "controllers of the cluster").one_of('A'),
+        Opt::text(&["bootstrap-server"], "", "Brokers to connect to.").one_of('A'),
+        Opt::text(&["bootstrap-controller"], "", "Controllers to connect to, instead of brokers.")
+            .one_of('A'),
         Opt::text(
             &["command-config"],
             "",
-            "a file with settings of the client; for add-controller also the controller's",
+            "Properties file with client configs. For add-controller it also holds the new controller's \
+             configs.",
         ),
     ],
     uncaught: Uncaught::MessageAndTrace,

@@ -12,8 +12,20 @@ mod flat;
 mod nested;
 
 use crate::failure::{Exception, Refusal};
-use crate::{Grammar, Tool};
+use crate::{Grammar, Streams, Tool, help};
 use std::str::FromStr;
+
+/// As most flat tools have it.
+pub const BOOTSTRAP_SERVER: Opt =
+    Opt::text(&["bootstrap-server"], "host:port,...", "Required. Brokers to connect to.");
+pub const COMMAND_CONFIG: Opt =
+    Opt::text(&["command-config"], "file", "Properties file with client configs.");
+
+/// Options that every flat tool has.
+pub(crate) static COMMON: [Opt; 2] = [
+    Opt::flag(&["help", "h"], "Print this help."),
+    Opt::flag(&["version"], "Print the Kafka version that this tool matches."),
+];
 
 /// One option of a tool or of one of its commands.
 #[derive(Debug)]
@@ -257,6 +269,22 @@ impl Options {
         &self.others
     }
 
+    /// Kafka's flat tools silently skip a word that belongs to no option, such as the second of `--topic a b`.
+    pub(crate) fn warn_of_stray_words(&self, streams: &mut Streams<'_>) {
+        // This tool also has a positional form.
+        if self.tool.name == "e2e-latency" && self.given.is_empty() {
+            return;
+        }
+        for word in self.others.iter().filter(|word| !word.trim().is_empty()) {
+            let mut known: Vec<String> = self.tool.options.iter().flat_map(Opt::flags).collect();
+            known.extend((self.tool.name == "topics").then(|| "undelete".to_owned()));
+            let hint = suggestion(word, &known);
+            streams.note(&format!(
+                "Warning: ignoring the argument {word:?}, which belongs to no option.{hint}\n"
+            ));
+        }
+    }
+
     /// The command line as it came.
     #[must_use]
     pub fn args(&self) -> &[String] {
@@ -309,10 +337,17 @@ impl Options {
     }
 }
 
+/// A line that names the closest of `known`, with the line break before it, or nothing.
+pub(crate) fn suggestion(word: &str, known: &[impl AsRef<str>]) -> String {
+    let meant = help::nearest(word, known.iter().map(AsRef::as_ref));
+    meant.map(|name| format!("\nDid you mean {name}?")).unwrap_or_default()
+}
+
 /// The usage of a tool, as its parser prints it.
 #[must_use]
 pub(crate) fn usage(tool: &'static Tool) -> String {
     match tool.grammar {
+        Grammar::Flat if tool.is_own() => help::pointer(tool),
         Grammar::Flat => flat::usage(tool),
         Grammar::Nested(_) => nested::usage(tool, None),
     }
@@ -360,7 +395,10 @@ mod tests {
         assert_eq!(options.number::<i32>("partitions").unwrap(), Some(3));
         assert!(!options.has("list") && options.value("topic").is_none());
         // No abbreviations, and one value where one is wanted.
-        assert_eq!(read("topics --top a").unwrap_err(), "top is not a recognized option");
+        assert_eq!(
+            read("topics --top a").unwrap_err(),
+            "top is not a recognized option\nDid you mean --topic?"
+        );
         let twice = "Found multiple arguments for option topic, but you asked for only one";
         assert_eq!(read("topics --topic a --topic b").unwrap_err(), twice);
     }

@@ -13,7 +13,7 @@ use crate::admin::topics::Reassignment;
 use crate::cluster::{At, Cluster, checked, load};
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::json::{self, ADMIN_COMMAND_FAILED};
-use crate::options::{Opt, Options};
+use crate::options::{COMMAND_CONFIG, Opt, Options};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use metadata::config::Props;
 use plan::{Assignment, Dirs, Replica};
@@ -31,66 +31,77 @@ pub static TOOL: Tool = Tool {
     name: "reassign-partitions",
     script: "kafka-reassign-partitions.sh",
     class: "ReassignPartitionsCommand",
-    description: "This tool helps to move topic partitions between replicas.",
+    description: "Move replicas between brokers or log directories.\n\
+                  Write a plan or --generate one, start it with --execute, then run --verify until it has \
+                  finished.",
+    examples: &[
+        "--bootstrap-server localhost:9092 --execute --reassignment-json-file plan.json --throttle \
+         50000000",
+        "--bootstrap-server localhost:9092 --verify --reassignment-json-file plan.json",
+    ],
     grammar: Grammar::Flat,
     options: &[
         Opt::flag(
             &["verify"],
-            "Say how far the moves of a file are. When all are done, throttles are taken away.",
+            "Print the progress of a plan, and remove the throttles once it has finished.",
         ),
-        Opt::flag(&["generate"], "Propose where partitions could lie. Nothing is moved."),
-        Opt::flag(&["execute"], "Begin the moves of a file."),
-        Opt::flag(&["cancel"], "Give up the moves of a file."),
-        Opt::flag(&["list"], "List the moves that are under way."),
-        Opt::text(&["bootstrap-server"], "Server(s) to use for bootstrapping", "Brokers of the cluster.")
-            .optional(),
-        Opt::text(&["command-config"], "Admin client property file", "A file with settings of the client."),
+        Opt::flag(&["generate"], "Print a proposed plan. Nothing is moved."),
+        Opt::flag(&["execute"], "Start the reassignments of a plan."),
+        Opt::flag(&["cancel"], "Cancel the reassignments of a plan."),
+        Opt::flag(&["list"], "Print the reassignments in progress."),
+        Opt::text(&["bootstrap-server"], "host:port,...", "Brokers to connect to.").optional(),
+        COMMAND_CONFIG,
         Opt::text(
             &["reassignment-json-file"],
-            "manual assignment json file path",
-            "What is to lie where: {\"partitions\": [{\"topic\": \"foo\", \"partition\": 1, \"replicas\": [1,2,3], \"log_dirs\": \
-             [\"dir1\",\"any\",\"any\"]}], \"version\":1}. The log_dirs may be left out.",
+            "file",
+            "The plan, in which log_dirs is optional:\n\
+             {\"version\":1,\"partitions\":[{\"topic\":\"orders\",\"partition\":0, \
+             \"replicas\":[1,2],\"log_dirs\":[\"/data/a\",\"any\"]}]}",
         ),
         Opt::text(
             &["topics-to-move-json-file"],
-            "topics to reassign json file path",
-            "With --generate: {\"topics\": [{\"topic\": \"foo\"}], \"version\":1}.",
+            "file",
+            "With --generate: the topics to place:\n\
+             {\"version\":1,\"topics\":[{\"topic\":\"orders\"}]}",
         ),
-        Opt::text(&["broker-list"], "brokerlist", "With --generate: the brokers to use, \"0,1,2\"."),
+        Opt::text(&["broker-list"], "1,2,...", "With --generate: the brokers that may receive replicas."),
         Opt::text(
             &["bootstrap-controller"],
-            "bootstrap controller to connect to",
-            "Controllers, for --cancel and --list.",
+            "host:port,...",
+            "With --cancel or --list: controllers to connect to, instead of brokers.",
         )
         .optional(),
-        Opt::flag(&["disable-rack-aware"], "With --generate: take no care of racks."),
+        Opt::flag(&["disable-rack-aware"], "With --generate: ignore broker.rack."),
         Opt::number(
             &["throttle"],
             "Long",
-            "throttle",
-            "Move at most so many bytes a second between brokers.",
+            "bytes/s",
+            "Limit replication traffic between brokers. -1 sets no limit.",
         )
         .default("-1"),
         Opt::number(
             &["replica-alter-log-dirs-throttle"],
             "Long",
-            "replicaAlterLogDirsThrottle",
-            "Move at most so many bytes a second between log directories.",
+            "bytes/s",
+            "Limit copying between the log directories of a broker. -1 sets no limit.",
         )
         .default("-1"),
         Opt::number(
             &["timeout"],
             "Long",
-            "timeout",
-            "How many milliseconds moves between log directories may take to begin.",
+            "ms",
+            "How long to wait for moves between log directories to start.",
         )
         .default("10000"),
         Opt::flag(
             &["additional"],
-            "With --execute: also while others are under way; changes their throttle too.",
+            "With --execute: allow other reassignments to be in progress. Also changes their throttle.",
         ),
-        Opt::flag(&["preserve-throttles"], "Leave throttles as they are."),
-        Opt::flag(&["disallow-replication-factor-change"], "Refuse to change how many replicas there are."),
+        Opt::flag(&["preserve-throttles"], "With --verify or --cancel: keep the throttles in place."),
+        Opt::flag(
+            &["disallow-replication-factor-change"],
+            "Reject a plan that changes the replica count of a partition.",
+        ),
     ],
     uncaught: Uncaught::Trace,
     runs_without_options: false,

@@ -20,7 +20,8 @@ pub static TOOL: Tool = Tool {
     name: "replica-verification",
     script: "kafka-replica-verification.sh",
     class: "ReplicaVerificationTool",
-    description: "Validate that all replicas for a set of topics have the same data.",
+    description: "Compare the replicas of partitions batch by batch, and report lag and mismatches.",
+    examples: &["--broker-list localhost:9092 --topics-include orders"],
     grammar: Grammar::Flat,
     options: OPTIONS,
     uncaught: Uncaught::MessageAndTrace,
@@ -29,24 +30,20 @@ pub static TOOL: Tool = Tool {
 };
 
 static OPTIONS: &[Opt] = &[
-    Opt::text(
-        &["broker-list"],
-        "hostname:port,...,hostname:port",
-        "REQUIRED: The list of hostname and port of the server to connect to.",
-    ),
-    Opt::number(&["fetch-size"], "Integer", "bytes", "The fetch size of each request.").default("1048576"),
-    Opt::number(&["max-wait-ms"], "Integer", "ms", "The max amount of time each fetch request waits.")
+    Opt::text(&["broker-list"], "host:port,...", "Required. Brokers to connect to."),
+    Opt::number(&["fetch-size"], "Integer", "bytes", "Limit per partition in each Fetch request.")
+        .default("1048576"),
+    Opt::number(&["max-wait-ms"], "Integer", "ms", "How long a Fetch request waits for new records.")
         .default("1000"),
-    Opt::text(&["topics-include"], "Java regex (String)", "List of topics to verify replica consistency.")
-        .default(".*"),
+    Opt::text(&["topics-include"], "regex", "Compare the topics whose whole name matches.").default(".*"),
     Opt::number(
         &["time"],
         "Long",
-        "timestamp/-1(latest)/-2(earliest)",
-        "Timestamp for getting the initial offsets.",
+        "time",
+        "Where to start: a timestamp in epoch milliseconds, -1 for the log end or -2 for the log start.",
     )
     .default("-1"),
-    Opt::number(&["report-interval-ms"], "Long", "ms", "The reporting interval.").default("30000"),
+    Opt::number(&["report-interval-ms"], "Long", "ms", "Time between lag reports.").default("30000"),
 ];
 
 /// The replica id of one who only looks: it may read followers, and nobody waits for it.

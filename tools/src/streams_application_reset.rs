@@ -5,7 +5,7 @@ use crate::admin::groups::Member;
 use crate::admin::offsets::{self, EARLIEST, LATEST, PartitionName};
 use crate::cluster::{Cluster, load};
 use crate::failure::{Exception, Outcome, Refusal};
-use crate::options::{Opt, Options};
+use crate::options::{COMMAND_CONFIG, Opt, Options};
 use crate::pattern::Whole;
 use crate::{Grammar, Streams, Tool, Uncaught, calendar, hashed, json};
 use metadata::config::{Props, java};
@@ -15,34 +15,63 @@ pub static TOOL: Tool = Tool {
     name: "streams-application-reset",
     script: "kafka-streams-application-reset.sh",
     class: "StreamsResetter",
-    description: "This tool helps to quickly reset an application in order to reprocess its data from scratch.\n\
-         It sets the offsets of the application's input topics to the beginning, or to where an option says, and deletes the \
-         topics that Kafka Streams made for it. Output topics stay.\n\
-         Stop all instances of the application first, and delete their local state before they start again.\n\
-         What is done cannot be taken back: look at it with --dry-run first.\n",
+    description: "Rewind a Kafka Streams application so that it reprocesses its input.\n\
+                  Resets the offsets of the input topics, by default to the earliest, and deletes the \
+                  internal topics. Output topics are kept. Stop every instance first, and clear its local \
+                  state before restarting it. A reset cannot be undone, so start with --dry-run.",
+    examples: &[
+        "--bootstrap-server localhost:9092 --application-id wordcount --input-topics lines --dry-run",
+    ],
     grammar: Grammar::Flat,
     options: &[
-        Opt::text(&["application-id"], "id", "The application's id.").required(),
+        Opt::text(&["application-id"], "id", "The application.id of the application.").required(),
         Opt::text(
             &["bootstrap-server"],
-            "server to connect to",
-            "Brokers of the cluster; localhost:9092 without it.",
+            "host:port,...",
+            "Brokers to connect to. Defaults to localhost:9092.",
         ),
-        Opt::text(&["input-topics"], "list", "The application's input topics: 'a,b'.").repeated(),
-        Opt::text(&["intermediate-topics"], "list", "Deprecated: topics whose end it is set to.").repeated(),
-        Opt::text(&["internal-topics"], "list", "Of the application's own topics, delete only these.")
-            .repeated(),
-        Opt::number(&["to-offset"], "Long", "", "To this offset."),
-        Opt::text(&["to-datetime"], "", "To the first record from a time on: 'YYYY-MM-DDThh:mm:ss.sss'."),
-        Opt::text(&["by-duration"], "", "To the first record of the last: 'PnDTnHnMnS'."),
-        Opt::flag(&["to-earliest"], "To the beginning."),
-        Opt::flag(&["to-latest"], "To the end."),
-        Opt::text(&["from-file"], "", "To what a file says: topic,partition,offset."),
-        Opt::number(&["shift-by"], "Long", "number-of-offsets", "By so many, forward or, below 0, back."),
-        Opt::text(&["config-file"], "file name", "Deprecated: --command-config."),
-        Opt::text(&["command-config"], "file name", "A file with settings of the client."),
-        Opt::flag(&["force"], "Remove members that are still in the application's group."),
-        Opt::flag(&["dry-run"], "Show what would be done."),
+        Opt::text(&["input-topics"], "a,b,...", "Topics whose offsets are reset.").repeated(),
+        Opt::text(
+            &["intermediate-topics"],
+            "a,b,...",
+            "Deprecated. Topics whose offsets move to the log end.",
+        )
+        .repeated(),
+        Opt::text(&["internal-topics"], "a,b,...", "Delete only these internal topics.").repeated(),
+        Opt::number(
+            &["to-offset"],
+            "Long",
+            "offset",
+            "Reset to this offset, clamped to the log start and end offsets.",
+        ),
+        Opt::text(
+            &["to-datetime"],
+            "datetime",
+            "Reset to the first record at or after this time, such as 2026-01-31T23:59:59.000. It is UTC \
+             unless it ends in an offset such as +02:00.",
+        ),
+        Opt::text(
+            &["by-duration"],
+            "duration",
+            "Reset to the first record newer than this ISO 8601 duration, such as PT1H30M.",
+        ),
+        Opt::flag(&["to-earliest"], "Reset to the log start offset."),
+        Opt::flag(&["to-latest"], "Reset to the log end offset."),
+        Opt::text(
+            &["from-file"],
+            "file",
+            "Reset to the offsets in a CSV file, whose rows are topic,partition,offset.",
+        ),
+        Opt::number(
+            &["shift-by"],
+            "Long",
+            "count",
+            "Add this number to each committed offset. A negative one rewinds.",
+        ),
+        Opt::text(&["config-file"], "file", "Deprecated name of --command-config."),
+        COMMAND_CONFIG,
+        Opt::flag(&["force"], "First remove members that are still in the group."),
+        Opt::flag(&["dry-run"], "Print the changes without applying them."),
     ],
     uncaught: Uncaught::Usage,
     runs_without_options: false,

@@ -7,6 +7,15 @@ use protocol::client::leave_group::{LeaveGroupResponse, MemberResponse};
 use protocol::{ApiKey, ErrorCode};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+/// The exit code, standard output and standard error.
+pub fn run_line(name: &str, args: &str) -> (u8, String, String) {
+    let args: Vec<String> = args.split(' ').map(str::to_owned).collect();
+    let (mut out, mut err) = (Vec::new(), Vec::new());
+    let mut streams = Streams { input: &mut &[][..], out: &mut out, err: &mut err };
+    let code = run(find(name).unwrap(), &args, &mut streams);
+    (code, String::from_utf8(out).unwrap(), String::from_utf8(err).unwrap())
+}
+
 /// The exit code and the output.
 fn tool(line: &str, script: impl Fn(&Asked<'_>) -> Reply + Send + Sync + 'static) -> (u8, String) {
     let line = format!("{line} --bootstrap-server {}", stub::brokers(1, &[0], script)[0]);

@@ -8,7 +8,7 @@ use crate::admin::row;
 use crate::admin::topics::{Described, Partition, Reassignment, simple};
 use crate::cluster::{At, Cluster};
 use crate::failure::{Exception, Outcome, Refusal};
-use crate::options::{Opt, Options};
+use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::pattern::{TopicPattern, is_internal};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use metadata::config::keys;
@@ -26,56 +26,74 @@ pub static TOOL: Tool = Tool {
     name: "topics",
     script: "kafka-topics.sh",
     class: "TopicCommand",
-    description: "This tool helps to create, delete, describe, or change a topic.",
+    description: "Create, list, describe, grow and delete topics.\n\
+                  Give exactly one of --create, --list, --describe, --alter and --delete. `corelog topics \
+                  undelete` restores a topic that was just deleted.",
+    examples: &[
+        "--bootstrap-server localhost:9092 --create --topic orders --partitions 6",
+        "--bootstrap-server localhost:9092 --describe --under-replicated-partitions",
+    ],
     grammar: Grammar::Flat,
     options: &[
-        Opt::text(&["bootstrap-server"], "server to connect to", "REQUIRED: any broker of the cluster."),
-        Opt::text(&["command-config"], "command config property file", "A file with settings of the client."),
-        Opt::flag(&["list"], "List topics."),
-        Opt::flag(&["create"], "Make a topic."),
-        Opt::flag(&["delete"], "Delete topics."),
-        Opt::flag(&["alter"], "Give topics more partitions. Their configs are changed with kafka-configs."),
-        Opt::flag(&["describe"], "Show partitions, replicas and configs of topics."),
-        Opt::text(&["topic"], "topic", "The topic. A regular expression is taken too, but for --create."),
-        Opt::text(&["topic-id"], "topic-id", "The id of the topic to describe."),
-        Opt::text(&["config"], "name=value", "With --create: a config of the topic. May be given again.")
-            .repeated(),
-        Opt::text(&["delete-config"], "name", "Has no effect since Kafka 4.0.").repeated(),
+        BOOTSTRAP_SERVER,
+        COMMAND_CONFIG,
+        Opt::flag(&["list"], "Print topic names, one per line."),
+        Opt::flag(&["create"], "Create the topic named by --topic."),
+        Opt::flag(&["delete"], "Delete the matching topics with their records."),
+        Opt::flag(
+            &["alter"],
+            "Add partitions to the matching topics. To change topic configs, use `corelog configs`.",
+        ),
+        Opt::flag(&["describe"], "Print configs, leaders, replicas and ISRs."),
+        Opt::text(
+            &["topic"],
+            "name",
+            "A topic name. Except with --create it is a regular expression that must match the whole \
+             name.",
+        ),
+        Opt::text(&["topic-id"], "id", "With --describe: select the topic by id."),
+        Opt::text(&["config"], "key=value", "With --create: a topic config. Repeatable.").repeated(),
+        Opt::text(&["delete-config"], "key", "Has no effect since Kafka 4.0.").repeated(),
         Opt::number(
             &["partitions"],
             "Integer",
-            "# of partitions",
-            "How many partitions the topic has, or shall have. Without it the cluster's default. More of them later change \
-             which partition a key belongs to.",
+            "count",
+            "The partition count. With --create it defaults to num.partitions. Adding partitions changes \
+             which partition a key maps to.",
         ),
         Opt::number(
             &["replication-factor"],
             "Integer",
-            "replication factor",
-            "How many replicas each partition of a new topic has. Without it the cluster's default.",
+            "count",
+            "With --create: replicas per partition. Defaults to default.replication.factor.",
         ),
         Opt::text(
             &["replica-assignment"],
-            "broker_id_for_part1_replica1 : broker_id_for_part1_replica2 , broker_id_for_part2_replica1 : \
-             broker_id_for_part2_replica2 , ...",
-            "Which brokers have the replicas of each partition.",
+            "1:2,2:3,...",
+            "Broker ids for each partition, with colons between replicas and commas between partitions.",
         ),
         Opt::flag(
             &["under-replicated-partitions"],
-            "With --describe: partitions that lack a replica in sync.",
+            "With --describe: only partitions with a replica outside the ISR.",
         ),
-        Opt::flag(&["unavailable-partitions"], "With --describe: partitions without a live leader."),
-        Opt::flag(&["under-min-isr-partitions"], "With --describe: partitions below min.insync.replicas."),
-        Opt::flag(&["at-min-isr-partitions"], "With --describe: partitions with just min.insync.replicas."),
-        Opt::flag(&["topics-with-overrides"], "With --describe: topics with configs of their own."),
-        Opt::flag(&["if-exists"], "Do nothing where the topic is not there."),
-        Opt::flag(&["if-not-exists"], "With --create: do nothing where the topic is there."),
-        Opt::flag(&["exclude-internal"], "Leave out what Kafka keeps for itself."),
+        Opt::flag(&["unavailable-partitions"], "With --describe: only partitions without a live leader."),
+        Opt::flag(
+            &["under-min-isr-partitions"],
+            "With --describe: only partitions whose ISR is smaller than min.insync.replicas.",
+        ),
+        Opt::flag(
+            &["at-min-isr-partitions"],
+            "With --describe: only partitions whose ISR size equals min.insync.replicas.",
+        ),
+        Opt::flag(&["topics-with-overrides"], "With --describe: only topics with non-default configs."),
+        Opt::flag(&["if-exists"], "Succeed even when no topic matches."),
+        Opt::flag(&["if-not-exists"], "With --create: succeed even when the topic already exists."),
+        Opt::flag(&["exclude-internal"], "Skip internal topics such as __consumer_offsets."),
         Opt::number(
             &["partition-size-limit-per-response"],
             "Integer",
-            "maximum number of partitions per response",
-            "How many partitions are described in one answer.",
+            "count",
+            "Page size of DescribeTopicPartitions requests, in partitions.",
         ),
     ],
     uncaught: Uncaught::MessageAndTrace,
@@ -109,7 +127,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 fn check(options: &Options, streams: &mut Streams<'_>) -> Result<(), Refusal> {
     let usage = |text: &str| Err(Refusal::Usage(text.to_owned()));
     if options.args().is_empty() {
-        return usage("Create, delete, describe, or change a topic.");
+        return usage(&crate::help::headline(options));
     }
     if ACTIONS.iter().filter(|action| options.has(action)).count() != 1 {
         return usage(

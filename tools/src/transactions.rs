@@ -19,42 +19,53 @@ use protocol::client::write_txn_markers::{
 };
 use std::collections::BTreeMap;
 
-const TOPIC: Opt = Opt::text(&["topic"], "", "the topic");
-const PARTITION: Opt = Opt::number(&["partition"], "Integer", "", "the partition");
-const BROKER: Opt = Opt::number(&["broker-id"], "Integer", "", "the replica on this broker, not the leader");
+const TOPIC: Opt = Opt::text(&["topic"], "", "Topic of the partition.");
+const PARTITION: Opt = Opt::number(&["partition"], "Integer", "", "Index of the partition.");
+const BROKER: Opt =
+    Opt::number(&["broker-id"], "Integer", "", "Query the replica on this broker instead of the leader.");
 
 pub static TOOL: Tool = Tool {
     name: "transactions",
     script: "kafka-transactions.sh",
     class: "TransactionsCommand",
-    description: "This tool is used to analyze the transactional state of producers in the cluster. It can be used to detect and recover from hanging transactions.",
+    description: "Inspect transactions and producers, and abort hanging transactions.",
+    examples: &[
+        "--bootstrap-server localhost:9092 list",
+        "--bootstrap-server localhost:9092 find-hanging --broker-id 1",
+    ],
     grammar: Grammar::Nested(&[
         Command {
             name: "list",
-            help: "lists transactions",
+            help: "Print transactional ids with their coordinator and state.",
             options: &[
                 Opt::number(
                     &["duration-filter"],
                     "Long",
                     "",
-                    "only those that have run for more milliseconds",
+                    "Only transactions open for more than this many milliseconds.",
                 ),
-                Opt::text(&["transactional-id-pattern"], "", "only those whose id matches this expression"),
+                Opt::text(
+                    &["transactional-id-pattern"],
+                    "",
+                    "Only transactional ids that match this regular expression.",
+                ),
             ],
         },
         Command {
             name: "describe",
-            help: "shows the transaction of an id",
-            options: &[Opt::text(&["transactional-id"], "", "the transactional id").required()],
+            help: "Print the current transaction of one transactional id.",
+            options: &[
+                Opt::text(&["transactional-id"], "", "The transactional.id of the producer.").required()
+            ],
         },
         Command {
             name: "describe-producers",
-            help: "shows who has written to a partition of late",
+            help: "Print the active producers of a partition.",
             options: &[BROKER, TOPIC.required(), PARTITION.required()],
         },
         Command {
             name: "abort",
-            help: "aborts a transaction that hangs in a partition",
+            help: "Write an abort marker for a hanging transaction.",
             options: &[
                 TOPIC.required(),
                 PARTITION.required(),
@@ -62,28 +73,33 @@ pub static TOOL: Tool = Tool {
                     &["start-offset"],
                     "Long",
                     "",
-                    "where the transaction begins; all that brokers from 3.0 on need",
+                    "First offset of the transaction. Brokers from 3.0 on need nothing else.",
                 ),
-                Opt::number(&["producer-id"], "Long", "", "for older brokers: the producer"),
-                Opt::number(&["producer-epoch"], "Short", "", "for older brokers: its epoch"),
+                Opt::number(&["producer-id"], "Long", "", "For brokers before 3.0: id of the producer."),
+                Opt::number(
+                    &["producer-epoch"],
+                    "Short",
+                    "",
+                    "For brokers before 3.0: epoch of the producer.",
+                ),
                 Opt::number(
                     &["coordinator-epoch"],
                     "Integer",
                     "",
-                    "for older brokers: the coordinator's epoch",
+                    "For brokers before 3.0: epoch of the coordinator.",
                 ),
             ],
         },
         Command {
             name: "find-hanging",
-            help: "looks for transactions that hang",
+            help: "Search for open transactions that no coordinator tracks.",
             options: &[
-                Opt::number(&["broker-id"], "Integer", "", "only partitions with a replica on this broker"),
+                Opt::number(&["broker-id"], "Integer", "", "Only partitions with a replica on this broker."),
                 Opt::number(
                     &["max-transaction-timeout"],
                     "Integer",
                     "",
-                    "how many minutes a transaction may take",
+                    "Minutes after which an open transaction is suspect.",
                 )
                 .default("15"),
                 TOPIC,
@@ -92,14 +108,16 @@ pub static TOOL: Tool = Tool {
         },
         Command {
             name: "forceTerminateTransaction",
-            help: "aborts the open transaction of an id",
-            options: &[Opt::text(&["transactionalId"], "", "the transactional id").required()],
+            help: "Fence a producer and abort its open transaction.",
+            options: &[
+                Opt::text(&["transactionalId"], "", "The transactional.id of the producer.").required()
+            ],
         },
     ]),
     options: &[
-        Opt::flag(&["v", "version"], "the version of Kafka that is spoken"),
-        Opt::text(&["command-config"], "FILE", "a file with settings of the client"),
-        Opt::text(&["bootstrap-server"], "host:port", "brokers of the cluster").required(),
+        Opt::flag(&["v", "version"], "Print the Kafka version that this tool matches."),
+        Opt::text(&["command-config"], "FILE", "Properties file with client configs."),
+        Opt::text(&["bootstrap-server"], "host:port", "Brokers to connect to.").required(),
     ],
     uncaught: Uncaught::Trace,
     runs_without_options: true,

@@ -3,7 +3,7 @@
 use crate::admin::offsets::{EARLIEST, LATEST, shown};
 use crate::cluster::Cluster;
 use crate::failure::{Exception, Outcome};
-use crate::options::{Opt, Options};
+use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::{Grammar, Streams, Tool, Uncaught, topics};
 use metadata::controller::undelete::UNDELETE;
 use protocol::Uuid;
@@ -13,13 +13,15 @@ pub static TOOL: Tool = Tool {
     name: "topics undelete",
     script: "corelog topics undelete",
     class: "TopicCommand",
-    description: "Brings back a deleted topic with its id, configs and records, within the brokers' log.segment.delete.delay.ms.",
+    description: "Restore a deleted topic with its id, configs and records.\n\
+                  This works until log.segment.delete.delay.ms has passed on the brokers.",
+    examples: &["--bootstrap-server localhost:9092 --topic orders"],
     grammar: Grammar::Flat,
     options: &[
-        Opt::text(&["bootstrap-server"], "server to connect to", "REQUIRED: any broker of the cluster."),
-        Opt::text(&["command-config"], "command config property file", "A file with settings of the client."),
-        Opt::text(&["topic"], "topic", "REQUIRED: the name that the topic had."),
-        Opt::text(&["topic-id"], "topic-id", "Which of several deleted topics of that name."),
+        BOOTSTRAP_SERVER,
+        COMMAND_CONFIG,
+        Opt::text(&["topic"], "name", "Required. Name of the deleted topic."),
+        Opt::text(&["topic-id"], "id", "Which one to restore, if several deleted topics had that name."),
     ],
     uncaught: Uncaught::MessageAndTrace,
     runs_without_options: true,

@@ -53,6 +53,13 @@ pub fn plain(line: &str) -> Option<String> {
     if line.starts_with('\t') && UNSERVED.iter().any(|name| line.contains(name)) {
         return None;
     }
+    // A tool that is run without options describes itself, each in its own words.
+    if ["This tool ", "An interactive shell ", "Create, delete, ", "corelog "]
+        .iter()
+        .any(|start| line.starts_with(start))
+    {
+        return Some("DESCRIPTION".to_owned());
+    }
     // Only who is at it for five seconds says so.
     if line == "In steady state." {
         return None;

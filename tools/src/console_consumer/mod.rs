@@ -4,7 +4,7 @@ mod formatter;
 
 use crate::consumer::{CLOSE_TIMEOUT, Consumer, Fetched, Wanted};
 use crate::failure::{Exception, Outcome, Refusal};
-use crate::options::{Opt, Options};
+use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::{Grammar, Streams, Tool, Uncaught, calendar, given, pattern, signals};
 use formatter::Formatter;
 use metadata::config::Props;
@@ -18,7 +18,13 @@ pub static TOOL: Tool = Tool {
     name: "console-consumer",
     script: "kafka-console-consumer.sh",
     class: CLASS,
-    description: "This tool helps to read data from Kafka topics and outputs it to standard output.",
+    description: "Consume records and print them.\n\
+                  Give either --topic or --include.",
+    examples: &[
+        "--bootstrap-server localhost:9092 --topic orders --from-beginning",
+        "--bootstrap-server localhost:9092 --topic orders --group billing --formatter-property \
+         print.key=true",
+    ],
     grammar: Grammar::Flat,
     options: OPTIONS,
     uncaught: Uncaught::Usage,
@@ -26,124 +32,65 @@ pub static TOOL: Tool = Tool {
     run,
 };
 
-/// What both options for the formatter's properties say.
-macro_rules! formatter_properties {
-    () => {
-        "The properties to initialize the message formatter. Default properties include: \n print.timestamp=true|false\n \
-         print.key=true|false\n print.offset=true|false\n print.epoch=true|false\n print.partition=true|false\n \
-         print.headers=true|false\n print.value=true|false\n key.separator=<key.separator>\n \
-         line.separator=<line.separator>\n headers.separator=<headers.separator>\n null.literal=<null.literal>\n \
-         key.deserializer=<key.deserializer>\n value.deserializer=<value.deserializer>\n \
-         header.deserializer=<header.deserializer>\n\nDeserializers are those of org.apache.kafka.common.serialization."
-    };
-}
-
 static OPTIONS: &[Opt] = &[
-    Opt::text(&["topic"], "topic", "The topic to consume from."),
+    Opt::text(&["topic"], "name", "Subscribe to this topic."),
+    Opt::text(&["include"], "regex", "Subscribe to every topic whose whole name matches."),
+    Opt::number(&["partition"], "Integer", "index", "Read only this partition, without joining a group."),
+    Opt::text(&["offset"], "offset", "With --partition: where to start, as a number, earliest or latest.")
+        .default("latest"),
+    Opt::text(&["consumer-property"], "key=value", "Deprecated name of --command-property.").repeated(),
     Opt::text(
-        &["include"],
-        "Java regex (String)",
-        "Regular expression specifying list of topics to include for consumption.",
-    ),
-    Opt::number(
-        &["partition"],
-        "Integer",
-        "partition",
-        "The partition to consume from. Consumption starts from the end of the partition unless '--offset' is specified.",
-    ),
-    Opt::text(
-        &["offset"],
-        "consume offset",
-        "The offset to consume from (a non-negative number), or 'earliest' which means from beginning, or 'latest' which means \
-         from end",
-    )
-    .default("latest"),
-    Opt::text(
-        &["consumer-property"],
-        "consumer_prop",
-        "(DEPRECATED) Consumer config properties in the form key=value. This option will be removed in a future version. Use \
-         --command-property instead.",
+        &["command-property"],
+        "key=value",
+        "One client config, which overrides --command-config. Repeatable.",
     )
     .repeated(),
-    Opt::text(&["command-property"], "consumer_prop", "Consumer config properties in the form key=value.")
-        .repeated(),
-    Opt::text(
-        &["consumer.config"],
-        "config file",
-        "(DEPRECATED) Consumer config properties file. Note that [consumer-property] takes precedence over this config. This \
-         option will be removed in a future version. Use --command-config instead.",
-    ),
-    Opt::text(
-        &["command-config"],
-        "config file",
-        "Consumer config properties file. Note that [command-property] takes precedence over this config.",
-    ),
+    Opt::text(&["consumer.config"], "file", "Deprecated name of --command-config."),
+    COMMAND_CONFIG,
     Opt::text(
         &["formatter"],
         "class",
-        "The name of a class to use for formatting kafka messages for display: one of Kafka's own.",
+        "How records are printed. Kafka's own formatter classes are built in; others cannot be loaded.",
     )
     .default(formatter::DEFAULT),
+    Opt::text(&["property"], "key=value", "Deprecated name of --formatter-property.").repeated(),
     Opt::text(
-        &["property"],
-        "prop",
-        concat!(
-            "(DEPRECATED) ",
-            formatter_properties!(),
-            " \nThis option will be removed in a future version. Use --formatter-property instead."
-        ),
+        &["formatter-property"],
+        "key=value",
+        "One formatter setting. Repeatable.\n\
+         print.timestamp, print.partition, print.offset, print.epoch, print.headers, print.key and \
+         print.value (true or false) select the fields.\n\
+         key.separator goes between fields, line.separator between records and headers.separator between \
+         headers.\n\
+         null.literal is printed for null.\n\
+         key.deserializer, value.deserializer and headers.deserializer name classes of \
+         org.apache.kafka.common.serialization.",
     )
     .repeated(),
-    Opt::text(&["formatter-property"], "prop", formatter_properties!()).repeated(),
     Opt::text(
         &["formatter-config"],
-        "config file",
-        "Config properties file to initialize the message formatter. Note that [property] takes precedence over this config.",
+        "file",
+        "Properties file with formatter settings, which --formatter-property overrides.",
     ),
-    Opt::flag(
-        &["from-beginning"],
-        "If the consumer does not already have an established offset to consume from, start with the earliest message present in \
-         the log rather than the latest message.",
-    ),
-    Opt::number(
-        &["max-messages"],
-        "Integer",
-        "num_messages",
-        "The maximum number of messages to consume before exiting. If not set, consumption is continual.",
-    ),
-    Opt::number(
-        &["timeout-ms"],
-        "Long",
-        "timeout_ms",
-        "If specified, exit if no message is available for consumption for the specified interval.",
-    ),
-    Opt::flag(
-        &["skip-message-on-error"],
-        "If there is an error when processing a message, skip it instead of halt.",
-    ),
-    Opt::text(&["bootstrap-server"], "server to connect to", "REQUIRED: The server(s) to connect to."),
-    Opt::text(
-        &["key-deserializer"],
-        "deserializer for keys",
-        "The name of the class to use for deserializing keys.",
-    ),
-    Opt::text(
-        &["value-deserializer"],
-        "deserializer for values",
-        "The name of the class to use for deserializing values.",
-    ),
-    Opt::flag(
-        &["enable-systest-events"],
-        "Log lifecycle events of the consumer in addition to logging consumed messages. (This is specific for system tests.)",
-    ),
+    Opt::flag(&["from-beginning"], "Start at the log start offset in partitions without a committed offset."),
+    Opt::number(&["max-messages"], "Integer", "count", "Exit after this many records."),
+    Opt::number(&["timeout-ms"], "Long", "ms", "Exit when no record has arrived for this long."),
+    Opt::flag(&["skip-message-on-error"], "Log a record that cannot be formatted and continue."),
+    BOOTSTRAP_SERVER,
+    Opt::text(&["key-deserializer"], "class", "Sets key.deserializer of the formatter."),
+    Opt::text(&["value-deserializer"], "class", "Sets value.deserializer of the formatter."),
+    Opt::flag(&["enable-systest-events"], "Print shutdown_complete on exit, for test harnesses."),
     Opt::text(
         &["isolation-level"],
-        "",
-        "Set to read_committed in order to filter out transactional messages which are not committed. Set to read_uncommitted to \
-         read all messages.",
+        "level",
+        "read_committed hides open and aborted transactions; read_uncommitted shows them.",
     )
     .default("read_uncommitted"),
-    Opt::text(&["group"], "consumer group id", "The consumer group id of the consumer."),
+    Opt::text(
+        &["group"],
+        "id",
+        "Join this group and commit offsets. By default the group id is random and nothing is committed.",
+    ),
 ];
 
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {

@@ -3,7 +3,7 @@
 mod lines;
 
 use crate::failure::{Exception, Outcome, Refusal};
-use crate::options::{Opt, Options};
+use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::producer::{Delivered, Outgoing, Producer};
 use crate::{Grammar, Streams, Tool, Uncaught, given, signals, sockets};
 use lines::{LineFormat, LineRecord};
@@ -16,7 +16,12 @@ pub static TOOL: Tool = Tool {
     name: "console-producer",
     script: "kafka-console-producer.sh",
     class: "ConsoleProducer",
-    description: "This tool helps to read data from standard input and publish it to Kafka.",
+    description: "Send each line of standard input as a record.",
+    examples: &[
+        "--bootstrap-server localhost:9092 --topic orders",
+        "--bootstrap-server localhost:9092 --topic orders --reader-property parse.key=true \
+         --reader-property key.separator=:",
+    ],
     grammar: Grammar::Flat,
     options: OPTIONS,
     uncaught: Uncaught::Caught,
@@ -29,165 +34,102 @@ const LINE_MAX: usize = 256 << 20;
 
 const LINE_READER: &str = "org.apache.kafka.tools.LineMessageReader";
 
-macro_rules! reader_properties {
-    () => {
-        "A mechanism to pass user-defined properties in the form key=value to the message reader.\nDefault properties include:\n \
-         parse.key=false\n parse.headers=false\n ignore.error=false\n key.separator=\\t\n headers.delimiter=\\t\n \
-         headers.separator=,\n headers.key.separator=:\n null.marker=   When set, any fields (key, value and headers) equal to \
-         this will be replaced by null\nDefault parsing pattern when:\n parse.headers=true and parse.key=true:\n  \
-         \"h1:v1,h2:v2...\\tkey\\tvalue\"\n parse.key=true:\n  \"key\\tvalue\"\n parse.headers=true:\n  \
-         \"h1:v1,h2:v2...\\tvalue\""
-    };
-}
-
 static OPTIONS: &[Opt] = &[
-    Opt::text(&["topic"], "topic", "REQUIRED: The topic name to produce messages to."),
-    Opt::text(
-        &["bootstrap-server"],
-        "server to connect to",
-        "REQUIRED: The server(s) to connect to. The broker list string in the form HOST1:PORT1,HOST2:PORT2.",
-    ),
+    Opt::text(&["topic"], "name", "Required. Topic to write to."),
+    BOOTSTRAP_SERVER,
     Opt::flag(
         &["sync"],
-        "If set message send requests to the brokers are synchronously, one at a time as they arrive.",
+        "Wait for each acknowledgement before sending the next record, and exit on the first error.",
     ),
     Opt::text(
         &["compression-codec"],
-        "compression-codec",
-        "The compression codec: either 'none', 'gzip', 'snappy', 'lz4', or 'zstd'.If specified without value, then it defaults \
-         to 'gzip'",
+        "codec",
+        "Sets compression.type to none, gzip, snappy, lz4 or zstd. The bare option means gzip.",
     )
     .optional(),
-    Opt::number(
-        &["batch-size"],
-        "Integer",
-        "size",
-        "The buffer size in bytes allocated for a partition. When records are received which are smaller than this size the \
-         producer will attempt to optimistically group them together until this size is reached. This is the option to control \
-         batch.size in producer configs. Please note that this option will be replaced if max-partition-memory-bytes is also set.",
-    )
-    .default("16384"),
+    Opt::number(&["batch-size"], "Integer", "bytes", "Sets batch.size, the target size of a record batch.")
+        .default("16384"),
     Opt::number(
         &["message-send-max-retries"],
         "Integer",
-        "",
-        "Brokers can fail receiving the message for multiple reasons, and being unavailable transiently is just one of them. \
-         This property specifies the number of retries before the producer give up and drop this message. This is the option to \
-         control `retries` in producer configs.",
+        "count",
+        "Sets retries, how often a failed batch is resent.",
     )
     .default("3"),
-    Opt::number(
-        &["retry-backoff-ms"],
-        "Long",
-        "",
-        "Before each retry, the producer refreshes the metadata of relevant topics. Since leader election takes a bit of time, \
-         this property specifies the amount of time that the producer waits before refreshing the metadata. This is the option \
-         to control `retry.backoff.ms` in producer configs.",
-    )
-    .default("100"),
-    Opt::number(
-        &["timeout"],
-        "Long",
-        "timeout_ms",
-        "If set and the producer is running in asynchronous mode, this gives the maximum amount of time a message will queue \
-         awaiting sufficient batch size. The value is given in ms. This is the option to control `linger.ms` in producer configs.",
-    )
-    .default("1000"),
-    Opt::text(
-        &["request-required-acks"],
-        "request required acks",
-        "The required `acks` of the producer requests",
-    )
-    .default("-1"),
+    Opt::number(&["retry-backoff-ms"], "Long", "ms", "Sets retry.backoff.ms, the pause before a retry.")
+        .default("100"),
+    Opt::number(&["timeout"], "Long", "ms", "Sets linger.ms, how long a batch waits for more records.")
+        .default("1000"),
+    Opt::text(&["request-required-acks"], "acks", "Sets acks to 0, 1, or all (-1).").default("-1"),
     Opt::number(
         &["request-timeout-ms"],
         "Integer",
-        "request timeout ms",
-        "The ack timeout of the producer requests. Value must be non-negative and non-zero.",
+        "ms",
+        "Sets request.timeout.ms, how long to wait for a response.",
     )
     .default("1500"),
     Opt::number(
         &["metadata-expiry-ms"],
         "Long",
-        "metadata expiration interval",
-        "The period of time in milliseconds after which we force a refresh of metadata even if we haven't seen any leadership \
-         changes. This is the option to control `metadata.max.age.ms` in producer configs.",
+        "ms",
+        "Sets metadata.max.age.ms, the interval between metadata refreshes.",
     )
     .default("300000"),
     Opt::number(
         &["max-block-ms"],
         "Long",
-        "max block on send",
-        "The max time that the producer will block for during a send request.",
+        "ms",
+        "Sets max.block.ms, how long a record waits for metadata or buffer space.",
     )
     .default("60000"),
     Opt::number(
         &["max-memory-bytes"],
         "Long",
-        "total memory in bytes",
-        "The total memory used by the producer to buffer records waiting to be sent to the server. This is the option to control \
-         `buffer.memory` in producer configs.",
+        "bytes",
+        "Sets buffer.memory, the limit on unacknowledged data.",
     )
     .default("33554432"),
     Opt::number(
         &["max-partition-memory-bytes"],
         "Integer",
-        "memory in bytes per partition",
-        "(Deprecated) The buffer size in bytes allocated for a partition. When records are received which are smaller than this \
-         size the producer will attempt to optimistically group them together until this size is reached. This is the option to \
-         control batch.size in producer configs. This option will be removed in Apache Kafka 5.0. Use --batch-size instead.",
+        "bytes",
+        "Deprecated name of --batch-size, which it overrides.",
     )
     .default("16384"),
-    Opt::text(
-        &["line-reader"],
-        "reader_class",
-        "The class name of the class to use for reading lines from standard in. Only Kafka's own is here: each line is read as a \
-         separate message.",
-    )
-    .default(LINE_READER),
+    Opt::text(&["line-reader"], "class", "Input parser. Only the default is built in.").default(LINE_READER),
     Opt::number(
         &["socket-buffer-size"],
         "Integer",
-        "size",
-        "The size of the tcp RECV size. This is the option to control `send.buffer.bytes` in producer configs.",
+        "bytes",
+        "Sets send.buffer.bytes, the socket send buffer.",
     )
     .default("102400"),
+    Opt::text(&["property"], "key=value", "Deprecated name of --reader-property.").repeated(),
     Opt::text(
-        &["property"],
-        "prop",
-        concat!(
-            "(DEPRECATED) ",
-            reader_properties!(),
-            "\n This option will be removed in a future version. Use --reader-property instead."
-        ),
+        &["reader-property"],
+        "key=value",
+        "One setting for parsing lines. Repeatable.\n\
+         With parse.key=true a line is the key, key.separator (a tab) and the value.\n\
+         With parse.headers=true it starts with headers such as a:1,b:2 and headers.delimiter (a tab); \
+         headers.separator and headers.key.separator replace the comma and the colon.\n\
+         A field equal to null.marker is sent as null.\n\
+         With ignore.error=true a line that lacks a separator is sent anyway.",
     )
     .repeated(),
-    Opt::text(&["reader-property"], "prop", reader_properties!()).repeated(),
     Opt::text(
         &["reader-config"],
-        "config file",
-        "Config properties file for the message reader. Note that [reader-property] takes precedence over this config.",
+        "file",
+        "Properties file with settings for parsing lines, which --reader-property overrides.",
     ),
+    Opt::text(&["producer-property"], "key=value", "Deprecated name of --command-property.").repeated(),
     Opt::text(
-        &["producer-property"],
-        "producer_prop",
-        "(DEPRECATED) Producer config properties in the form key=value. This option will be removed in a future version. Use \
-         --command-property instead.",
+        &["command-property"],
+        "key=value",
+        "One client config, which overrides --command-config. Repeatable.",
     )
     .repeated(),
-    Opt::text(&["command-property"], "producer_prop", "Producer config properties in the form key=value.")
-        .repeated(),
-    Opt::text(
-        &["producer.config"],
-        "config file",
-        "(DEPRECATED) Producer config properties file. Note that [producer-property] takes precedence over this config. This \
-         option will be removed in a future version. Use --command-config instead.",
-    ),
-    Opt::text(
-        &["command-config"],
-        "config file",
-        "Producer config properties file. Note that [command-property] takes precedence over this config.",
-    ),
+    Opt::text(&["producer.config"], "file", "Deprecated name of --command-config."),
+    COMMAND_CONFIG,
 ];
 
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {

@@ -22,8 +22,9 @@ pub static TOOL: Tool = Tool {
     name: "dump-log",
     script: "kafka-dump-log.sh",
     class: "DumpLogSegments",
-    description: "This tool helps to parse a log file and dump its contents to the console, useful for debugging a seemingly \
-                  corrupt log segment.",
+    description: "Print and verify log segments, indexes and snapshots on disk.\n\
+                  Reads files only, so the broker need not be running.",
+    examples: &["--files data/orders-0/00000000000000000000.log --print-data-log"],
     grammar: Grammar::Flat,
     options: OPTIONS,
     uncaught: Uncaught::Trace,
@@ -34,66 +35,45 @@ pub static TOOL: Tool = Tool {
 const STRING_DECODER: &str = "org.apache.kafka.tools.api.StringDecoder";
 
 static OPTIONS: &[Opt] = &[
-    Opt::flag(
-        &["print-data-log"],
-        "If set, printing the messages content when dumping data logs. Automatically set if any decoder option is specified.",
-    ),
-    Opt::flag(&["verify-index-only"], "If set, just verify the index log without printing its content."),
-    Opt::flag(
-        &["index-sanity-check"],
-        "If set, just checks the index sanity without printing its content. This is the same check that is executed on broker \
-         startup to determine if an index needs rebuilding or not.",
-    ),
+    Opt::flag(&["print-data-log"], "Print keys and values. The decoder options imply it."),
+    Opt::flag(&["verify-index-only"], "Check index entries against the log and print only mismatches."),
+    Opt::flag(&["index-sanity-check"], "Run only the quick index check that a broker does at startup."),
     Opt::text(
         &["files"],
-        "file1, file2, ...",
-        "REQUIRED: The comma separated list of data and index log files to be dumped.",
+        "a,b,...",
+        "Required. Paths of .log, .index, .timeindex, .txnindex, .snapshot or .checkpoint files.",
     ),
-    Opt::number(&["max-message-size"], "Integer", "size", "Size of largest message.").default("5242880"),
     Opt::number(
-        &["max-bytes"],
+        &["max-message-size"],
         "Integer",
-        "size",
-        "Limit the amount of total batches read in bytes avoiding reading the whole .log file(s).",
+        "bytes",
+        "How far to read for one batch while checking an index.",
     )
-    .default("2147483647"),
-    Opt::flag(
-        &["deep-iteration"],
-        "If set, uses deep instead of shallow iteration. Automatically set if print-data-log is enabled.",
-    ),
+    .default("5242880"),
+    Opt::number(&["max-bytes"], "Integer", "bytes", "Stop after this much of each .log file.")
+        .default("2147483647"),
+    Opt::flag(&["deep-iteration"], "Print a line per record as well as per batch."),
     Opt::text(
         &["value-decoder-class"],
-        "",
-        "If set, used to deserialize the messages. One of StringDecoder, IntegerDecoder, LongDecoder and DefaultDecoder of \
-         org.apache.kafka.tools.api; classes of your own cannot be loaded.",
+        "class",
+        "How values are printed: StringDecoder, IntegerDecoder, LongDecoder or DefaultDecoder of \
+         org.apache.kafka.tools.api. Other classes cannot be loaded.",
     )
     .optional()
     .default(STRING_DECODER),
-    Opt::text(&["key-decoder-class"], "", "If set, used to deserialize the keys. As value-decoder-class.")
-        .optional()
-        .default(STRING_DECODER),
-    Opt::flag(
-        &["offsets-decoder"],
-        "If set, log data will be parsed as offset data from the __consumer_offsets topic.",
-    ),
-    Opt::flag(
-        &["transaction-log-decoder"],
-        "If set, log data will be parsed as transaction metadata from the __transaction_state topic.",
-    ),
-    Opt::flag(&["cluster-metadata-decoder"], "If set, log data will be parsed as cluster metadata records."),
-    Opt::flag(
-        &["remote-log-metadata-decoder"],
-        "If set, log data will be parsed as TopicBasedRemoteLogMetadataManager (RLMM) metadata records. Instead, the \
-         value-decoder-class option can be used if a custom RLMM implementation is configured.",
-    ),
-    Opt::flag(
-        &["share-group-state-decoder"],
-        "If set, log data will be parsed as share group state data from the __share_group_state topic.",
-    ),
-    Opt::flag(
-        &["skip-record-metadata"],
-        "Skip metadata when printing records. This flag also skips control records.",
-    ),
+    Opt::text(
+        &["key-decoder-class"],
+        "class",
+        "How keys are printed, with the choices of --value-decoder-class.",
+    )
+    .optional()
+    .default(STRING_DECODER),
+    Opt::flag(&["offsets-decoder"], "Decode records of __consumer_offsets."),
+    Opt::flag(&["transaction-log-decoder"], "Decode records of __transaction_state."),
+    Opt::flag(&["cluster-metadata-decoder"], "Decode records of __cluster_metadata."),
+    Opt::flag(&["remote-log-metadata-decoder"], "Decode records of __remote_log_metadata."),
+    Opt::flag(&["share-group-state-decoder"], "Decode records of __share_group_state."),
+    Opt::flag(&["skip-record-metadata"], "Print only keys and values, and no control records."),
 ];
 
 /// How many findings of a kind are kept for the end of a file's dump: a compacted log has a gap at every other record.

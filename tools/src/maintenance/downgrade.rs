@@ -1,19 +1,25 @@
 //! `corelog cluster check-downgrade`: whether the cluster's feature levels can go back to those of a release, and if not,
 //! which of them forbids it. The controller itself refuses in Kafka's words, which name nothing. Changes nothing.
 
-use super::{CONFIG, SERVER, tool};
+use super::tool;
 use crate::cluster::{At, Cluster, checked};
 use crate::failure::{Exception, Outcome};
 use crate::features::parse_release;
-use crate::options::{Opt, Options};
+use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::{KAFKA_VERSION, Streams, Tool};
 use metadata::features::{KRAFT_VERSION, METADATA_VERSION, MetadataVersion, feature};
 use protocol::client::api_versions::ApiVersionsRequest;
 
 pub static TOOL: Tool = tool(
     "cluster check-downgrade",
-    "Says which feature levels are above those of a release, and which of them cannot be lowered.",
-    &[SERVER, CONFIG, Opt::text(&["release-version"], "release", "REQUIRED: such as 4.0.")],
+    "Check whether the feature levels can be lowered to those of an older release.\n\
+     Changes nothing. The exit code is 1 if a feature cannot be lowered.",
+    &["--bootstrap-server localhost:9092 --release-version 4.0"],
+    &[
+        BOOTSTRAP_SERVER,
+        COMMAND_CONFIG,
+        Opt::text(&["release-version"], "release", "Required. The target Kafka release, such as 4.0."),
+    ],
     run,
 );
 

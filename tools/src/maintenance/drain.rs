@@ -7,12 +7,12 @@
 //! - The order of a partition's replicas is in the file before it is changed.
 //! - A partition that is being reassigned, or has other replicas by now, is left as it is.
 
-use super::{BROKER, CONFIG, SERVER, cluster_and_broker, partitions, tool};
+use super::{BROKER, cluster_and_broker, partitions, tool};
 use crate::admin::offsets::{PartitionName, shown};
 use crate::cluster::{Cluster, Partition};
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::leader_election::elect;
-use crate::options::{Opt, Options};
+use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::reassign_partitions::plan::{self, Assignment, Dirs};
 use crate::reassign_partitions::reassign;
 use crate::{Streams, Tool, json};
@@ -22,26 +22,35 @@ use storage::Disk;
 use storage::jobs::disk::StdDisk;
 
 const OPTIONS: &[Opt] = &[
-    SERVER,
-    CONFIG,
+    BOOTSTRAP_SERVER,
+    COMMAND_CONFIG,
     BROKER,
-    Opt::text(
-        &["file"],
-        "file",
-        "Where the order of the replicas is kept meanwhile; drained-ID.json if not given.",
-    ),
+    Opt::text(&["file"], "file", "Where the original replica order is saved. Defaults to drained-ID.json."),
     Opt::number(
         &["timeout"],
         "Long",
         "ms",
-        "How long to wait for replicas to be in sync; 60000 if not given.",
+        "How long to wait for replicas to be in sync. Defaults to 60000.",
     ),
 ];
 
-pub static DRAIN: Tool =
-    tool("cluster drain", "Moves all leadership off a broker, and keeps it away.", OPTIONS, drain);
-pub static RESTORE: Tool =
-    tool("cluster restore", "Gives a drained broker its leadership back.", OPTIONS, restore);
+pub static DRAIN: Tool = tool(
+    "cluster drain",
+    "Move all partition leadership off a broker before maintenance.\n\
+     No records are copied: the broker moves to the end of each replica list, and the original order is \
+     saved for `corelog cluster restore`. The exit code is 1 if the broker still leads a partition.",
+    &["--bootstrap-server localhost:9092 --broker 2"],
+    OPTIONS,
+    drain,
+);
+pub static RESTORE: Tool = tool(
+    "cluster restore",
+    "Give a drained broker its partition leadership back.\n\
+     Waits for the broker to rejoin each ISR, then deletes the file that `corelog cluster drain` saved.",
+    &["--bootstrap-server localhost:9092 --broker 2"],
+    OPTIONS,
+    restore,
+);
 
 /// Partitions in one request; a controller refuses more than 10,000 changes at once.
 const PARTITIONS_MAX: usize = 2_000;

@@ -5,17 +5,19 @@
 //!
 //! Invariant: no partition lies in fewer racks than before.
 
-use super::{BROKER, CONFIG, SERVER, cluster_and_broker, partitions, tool};
+use super::{BROKER, cluster_and_broker, partitions, tool};
 use crate::failure::{Exception, Outcome};
-use crate::options::Options;
+use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Options};
 use crate::reassign_partitions::plan::{self, Assignment, Dirs};
 use crate::{Streams, Tool};
 use std::collections::BTreeMap;
 
 pub static TOOL: Tool = tool(
     "cluster fill",
-    "Prints a plan that gives a broker its share of replicas and leaders with as few moves as that takes.",
-    &[SERVER, CONFIG, BROKER],
+    "Print a reassignment plan that gives a new broker its share of replicas and leaders.\n\
+     The plan moves as few replicas as possible. Apply it with `corelog reassign-partitions --execute`.",
+    &["--bootstrap-server localhost:9092 --broker 4"],
+    &[BOOTSTRAP_SERVER, COMMAND_CONFIG, BROKER],
     run,
 );
 

@@ -15,13 +15,12 @@ use std::collections::BTreeMap;
 /// Each is named with both of its words.
 pub static TOOLS: &[&Tool] = &[&drain::DRAIN, &drain::RESTORE, &fill::TOOL, &downgrade::TOOL];
 
-const SERVER: Opt = Opt::text(&["bootstrap-server"], "host:port", "REQUIRED: brokers of the cluster.");
-const CONFIG: Opt = Opt::text(&["command-config"], "file", "A file with settings of the client.");
-const BROKER: Opt = Opt::number(&["broker"], "Integer", "id", "REQUIRED: the broker.");
+const BROKER: Opt = Opt::number(&["broker"], "Integer", "id", "Required. Id of the broker.");
 
 const fn tool(
     name: &'static str,
     description: &'static str,
+    examples: &'static [&'static str],
     options: &'static [Opt],
     run: fn(&Options, &mut Streams<'_>) -> Outcome,
 ) -> Tool {
@@ -31,6 +30,7 @@ const fn tool(
         script: name,
         class: name,
         description,
+        examples,
         grammar,
         options,
         uncaught,

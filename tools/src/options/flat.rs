@@ -3,15 +3,9 @@
 //! An option that is not known, one without its value and a value that is no number are exceptions there, which every tool prints
 //! in its own way; help and version end the tool at once.
 
-use super::{Argument, Opt, Options, dashed, pieces};
+use super::{Argument, COMMON, Opt, Options, dashed, pieces, suggestion};
 use crate::failure::{Exception, Refusal};
-use crate::{KAFKA_VERSION, Tool};
-
-/// Options that every flat tool has.
-static COMMON: [Opt; 2] = [
-    Opt::flag(&["help"], "Print this text."),
-    Opt::flag(&["version"], "Print the version of Kafka that is spoken."),
-];
+use crate::{KAFKA_VERSION, Tool, help};
 
 pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, Refusal> {
     let mut options = Options::new(tool, args);
@@ -32,10 +26,12 @@ pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, Ref
             None => (body, None),
         };
         let Some(opt) = find(tool, name) else {
+            let known: Vec<String> = tool.options.iter().chain(&COMMON).flat_map(Opt::flags).collect();
+            let hint = suggestion(name, &known);
             // One dash is a row of short options there, and the first of them is what it complains about.
             let is_row = !arg.starts_with("--");
             let name = if is_row { &body[..body.chars().next().map_or(0, char::len_utf8)] } else { name };
-            return Err(thrown("UnrecognizedOption", format!("{name} is not a recognized option")));
+            return Err(thrown("UnrecognizedOption", format!("{name} is not a recognized option{hint}")));
         };
         help |= std::ptr::eq(opt, &raw const COMMON[0]);
         version |= std::ptr::eq(opt, &raw const COMMON[1]);
@@ -57,8 +53,13 @@ pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, Ref
     if !help && !version {
         check(tool, &options)?;
     }
-    if help || (args.is_empty() && !tool.runs_without_options) {
-        return Err(Refusal::Usage(tool.description.to_owned()));
+    if help {
+        // Kafka's scripts print their help on standard error and exit with 1.
+        let text = help::text(tool);
+        return Err(if tool.is_own() { Refusal::Shown(text) } else { Refusal::Stopped(text) });
+    }
+    if args.is_empty() && !tool.runs_without_options {
+        return Err(Refusal::Usage(help::headline(&options)));
     }
     if version {
         return Err(Refusal::Shown(format!("{KAFKA_VERSION}\n")));
@@ -132,7 +133,8 @@ pub(super) fn usage(tool: &Tool) -> String {
             Argument::Several(what) => format!(" <{what}>"),
         };
         let default = opt.default.map(|value| format!(" (default: {value})")).unwrap_or_default();
-        rows.push((format!("{star}{}{argument}", names.join(", ")), format!("{}{default}", opt.help)));
+        let help = opt.help.replace('\n', " ");
+        rows.push((format!("{star}{}{argument}", names.join(", ")), format!("{help}{default}")));
     }
     let widest = |of: fn(&(String, String)) -> usize, rows: &[(String, String)]| rows.iter().map(of).max();
     let left = widest(|row| row.0.len(), &rows).unwrap_or(0).min(WIDTH / 2);

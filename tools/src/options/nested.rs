@@ -5,11 +5,9 @@
 
 use super::{Argument, Command, Opt, Options, pieces};
 use crate::failure::Refusal;
-use crate::{Grammar, KAFKA_VERSION, Tool};
+use crate::{Grammar, KAFKA_VERSION, Tool, help};
 
 const WIDTH: usize = 75;
-/// Where the texts of help begin.
-const HELP_INDENT: usize = 25;
 
 /// Scripts that call themselves otherwise in their usage.
 const NAMES: [(&str, &str); 3] = [
@@ -18,7 +16,7 @@ const NAMES: [(&str, &str); 3] = [
     ("kafka-verifiable-consumer.sh", "verifiable-consumer"),
 ];
 
-static HELP: Opt = Opt::flag(&["h", "help"], "show this text and exit");
+static HELP: Opt = Opt::flag(&["h", "help"], "Print this help.");
 
 /// The tool's own options, or those of one of its commands.
 #[derive(Clone, Copy)]
@@ -203,7 +201,13 @@ impl Parser {
             [command] => Ok(command),
             [] => {
                 let all = names(&commands.iter().collect::<Vec<_>>());
-                let near = nearest(word, all.iter().map(ToString::to_string).collect());
+                let mut known: Vec<String> = all.iter().map(ToString::to_string).collect();
+                // The binary has more commands under this name than Kafka's script.
+                if self.tool.name == "cluster" {
+                    let own = help::all().filter_map(|tool| tool.name.strip_prefix("cluster "));
+                    known.extend(own.chain(["start", "recover"]).map(str::to_owned));
+                }
+                let near = nearest(word, known);
                 let why = format!("invalid choice: '{word}' (choose from '{}')", all.join("', '"));
                 Err(self.wrong(&why, near))
             }
@@ -315,26 +319,7 @@ impl Parser {
     }
 
     fn help(self) -> String {
-        let mut out = self.usage();
-        let description = self.command.map_or(self.tool.description, |command| command.help);
-        if !description.is_empty() {
-            out += &format!("\n{}\n", wrap(description, 0));
-        }
-        if !self.commands().is_empty() {
-            out += &format!("\npositional arguments:\n{}", row(&self.choices(), ""));
-            for command in self.commands().iter().filter(|command| !command.help.is_empty()) {
-                out += &row(&format!("  {}", command.name), command.help);
-            }
-        }
-        out += "\noptional arguments:\n";
-        for opt in self.options().filter(|opt| !opt.is_hidden) {
-            let argument = metavar(opt);
-            let argument = if argument.is_empty() { argument } else { format!(" {argument}") };
-            let title: Vec<String> = opt.flags().iter().map(|flag| format!("{flag}{argument}")).collect();
-            let default = opt.default.map(|value| format!(" (default: {value})")).unwrap_or_default();
-            out += &row(&title.join(", "), &format!("{}{default}", opt.help));
-        }
-        out
+        self.command.map_or_else(|| help::text(self.tool), |command| help::command_text(self.tool, command))
     }
 }
 
@@ -364,18 +349,6 @@ fn metavar(opt: &Opt) -> String {
         Argument::Optional(_, what) => format!("[{}]", or_name(what)),
         Argument::Several(what) => format!("{0} [{0} ...]", or_name(what)),
     }
-}
-
-fn row(title: &str, help: &str) -> String {
-    if help.is_empty() {
-        return format!("  {title}\n");
-    }
-    let gap = if title.len() <= 21 {
-        " ".repeat(HELP_INDENT - title.len() - 2)
-    } else {
-        format!("\n{}", " ".repeat(HELP_INDENT))
-    };
-    format!("  {title}{gap}{}\n", wrap(help, HELP_INDENT))
 }
 
 /// Lines of at most `WIDTH`, all but the last spread to that width.

@@ -4,7 +4,7 @@ use super::dates::DateFormat;
 use crate::consumer::{CLOSE_TIMEOUT, Consumer, Event, Wanted};
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::numbers::fixed;
-use crate::options::{Opt, Options};
+use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::progress::Progress;
 use crate::{Grammar, Streams, Tool, Uncaught, calendar, given, pattern, signals};
 use metadata::config::Props;
@@ -16,7 +16,9 @@ pub static TOOL: Tool = Tool {
     name: "consumer-perf-test",
     script: "kafka-consumer-perf-test.sh",
     class: "ConsumerPerformance",
-    description: "This tool is used to verify the consumer performance.",
+    description: "Measure consumer throughput.\n\
+                  Give either --topic or --include.",
+    examples: &["--bootstrap-server localhost:9092 --topic orders --num-records 1000000"],
     grammar: Grammar::Flat,
     options: OPTIONS,
     uncaught: Uncaught::MessageAndTrace,
@@ -25,76 +27,33 @@ pub static TOOL: Tool = Tool {
 };
 
 static OPTIONS: &[Opt] = &[
-    Opt::text(&["bootstrap-server"], "server to connect to", "REQUIRED: The server(s) to connect to."),
-    Opt::text(&["topic"], "topic", "The topic to consume from."),
-    Opt::text(
-        &["include"],
-        "Java regex (String)",
-        "Regular expression specifying list of topics to include for consumption.",
-    ),
-    Opt::text(&["group"], "gid", "The group id to consume on. (default: perf-consumer- and a number)"),
-    Opt::number(
-        &["fetch-size"],
-        "Integer",
-        "size",
-        "The maximum amount of data to fetch from a single partition per request.",
-    )
-    .default("1048576"),
+    BOOTSTRAP_SERVER,
+    Opt::text(&["topic"], "name", "Subscribe to this topic."),
+    Opt::text(&["include"], "regex", "Subscribe to every topic whose whole name matches."),
+    Opt::text(&["group"], "id", "Join this group instead of one with a random id."),
+    Opt::number(&["fetch-size"], "Integer", "bytes", "Sets max.partition.fetch.bytes.").default("1048576"),
     Opt::text(
         &["command-property"],
-        "prop1=val1",
-        "Kafka consumer related configuration properties like client.id. These configs take precedence over those passed via \
-         --command-config or --consumer.config.",
+        "key=value",
+        "One client config, which overrides --command-config. Repeatable.",
     )
     .repeated(),
-    Opt::flag(
-        &["from-latest"],
-        "If the consumer does not already have an established offset to consume from, start with the latest record present in \
-         the log rather than the earliest record.",
-    ),
-    Opt::number(&["socket-buffer-size"], "Integer", "size", "The size of the tcp RECV size.").default("2097152"),
-    Opt::text(
-        &["consumer.config"],
-        "config file",
-        "(DEPRECATED) Consumer config properties file. This option will be removed in a future version. Use --command-config \
-         instead.",
-    ),
-    Opt::text(&["command-config"], "config file", "Config properties file."),
-    Opt::flag(&["print-metrics"], "Print out the metrics."),
-    Opt::flag(
-        &["show-detailed-stats"],
-        "If set, stats are reported for each reporting interval as configured by reporting-interval.",
-    ),
-    Opt::number(
-        &["timeout"],
-        "Long",
-        "milliseconds",
-        "The maximum allowed time in milliseconds between returned records.",
-    )
-    .optional()
-    .default("10000"),
-    Opt::number(
-        &["messages"],
-        "Long",
-        "count",
-        "(DEPRECATED) The number of records to consume. This option will be removed in a future version. Use --num-records \
-         instead.",
-    ),
-    Opt::number(&["num-records"], "Long", "count", "REQUIRED: The number of records to consume."),
-    Opt::number(
-        &["reporting-interval"],
-        "Long",
-        "interval_ms",
-        "Interval in milliseconds at which to print progress info.",
-    )
-    .default("5000"),
-    Opt::text(
-        &["date-format"],
-        "date format",
-        "The date format to use for formatting the time field. See java.text.SimpleDateFormat for options.",
-    )
-    .default("yyyy-MM-dd HH:mm:ss:SSS"),
-    Opt::flag(&["hide-header"], "If set, skips printing the header for the stats."),
+    Opt::flag(&["from-latest"], "Start at the log end offset in partitions without a committed offset."),
+    Opt::number(&["socket-buffer-size"], "Integer", "bytes", "Sets receive.buffer.bytes.").default("2097152"),
+    Opt::text(&["consumer.config"], "file", "Deprecated name of --command-config."),
+    COMMAND_CONFIG,
+    Opt::flag(&["print-metrics"], "Print consumer metrics after the result."),
+    Opt::flag(&["show-detailed-stats"], "Print one line per --reporting-interval instead of a total."),
+    Opt::number(&["timeout"], "Long", "ms", "Give up when no record has arrived for this long.")
+        .optional()
+        .default("10000"),
+    Opt::number(&["messages"], "Long", "count", "Deprecated name of --num-records."),
+    Opt::number(&["num-records"], "Long", "count", "Required. Stop after this many records."),
+    Opt::number(&["reporting-interval"], "Long", "ms", "Time between lines of --show-detailed-stats.")
+        .default("5000"),
+    Opt::text(&["date-format"], "pattern", "Java date pattern for the time columns.")
+        .default("yyyy-MM-dd HH:mm:ss:SSS"),
+    Opt::flag(&["hide-header"], "Omit the line of column names."),
 ];
 
 /// What has been read by some time.

@@ -4,7 +4,7 @@ use crate::cluster::Cluster;
 use crate::consumer::{CLOSE_TIMEOUT, Consumer, Incoming, Wanted};
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::numbers::{double, fixed};
-use crate::options::{Opt, Options};
+use crate::options::{BOOTSTRAP_SERVER, Opt, Options};
 use crate::producer::{Outgoing, Producer};
 use crate::{Grammar, Streams, Tool, Uncaught, cluster, signals};
 use metadata::config::Props;
@@ -16,7 +16,9 @@ pub static TOOL: Tool = Tool {
     name: "e2e-latency",
     script: "kafka-e2e-latency.sh",
     class: "EndToEndLatency",
-    description: "This tool measures end-to-end latency in Kafka by sending messages and timing their reception.",
+    description: "Measure produce-to-consume latency, one record at a time.",
+    examples: &["--bootstrap-server localhost:9092 --topic probe --num-records 10000 --producer-acks all \
+         --record-size 100"],
     grammar: Grammar::Flat,
     options: OPTIONS,
     uncaught: Uncaught::MessageAndTrace,
@@ -25,55 +27,30 @@ pub static TOOL: Tool = Tool {
 };
 
 static OPTIONS: &[Opt] = &[
-    Opt::text(
-        &["bootstrap-server"],
-        "bootstrap-server",
-        "REQUIRED: The Kafka broker list string in the form HOST1:PORT1,HOST2:PORT2.",
-    ),
-    Opt::text(&["topic"], "topic-name", "REQUIRED: The topic to use for the test."),
-    Opt::number(&["num-records"], "Integer", "count", "REQUIRED: The number of messages to send."),
-    Opt::text(
-        &["producer-acks"],
-        "producer-acks",
-        "REQUIRED: Producer acknowledgements. Must be '1' or 'all'.",
-    ),
-    Opt::number(&["record-size"], "Integer", "bytes", "REQUIRED: The size of each message payload in bytes."),
-    Opt::number(
-        &["record-key-size"],
-        "Integer",
-        "bytes",
-        "Optional: The size of the message key in bytes. If not set, messages are sent without a key.",
-    )
-    .optional()
-    .default("0"),
-    Opt::number(
-        &["record-header-key-size"],
-        "Integer",
-        "bytes",
-        "Optional: The size of the message header key in bytes. Used together with record-header-size.",
-    )
-    .optional()
-    .default("0"),
+    BOOTSTRAP_SERVER,
+    Opt::text(&["topic"], "name", "Required. Topic for the records, created if it does not exist."),
+    Opt::number(&["num-records"], "Integer", "count", "Required. How many round trips to time."),
+    Opt::text(&["producer-acks"], "acks", "Required. Either 1 or all."),
+    Opt::number(&["record-size"], "Integer", "bytes", "Required. Size of each value."),
+    Opt::number(&["record-key-size"], "Integer", "bytes", "Size of each key. With 0, records have no key.")
+        .optional()
+        .default("0"),
+    Opt::number(&["record-header-key-size"], "Integer", "bytes", "Size of each header key.")
+        .optional()
+        .default("0"),
     Opt::number(
         &["record-header-size"],
         "Integer",
         "bytes",
-        "Optional: The size of message header value in bytes. Use -1 for null header value.",
+        "Size of each header value. With -1 it is null.",
     )
     .optional()
     .default("0"),
-    Opt::number(
-        &["num-headers"],
-        "Integer",
-        "count",
-        "Optional: The number of headers to include in each message.",
-    )
-    .optional()
-    .default("0"),
+    Opt::number(&["num-headers"], "Integer", "count", "Headers per record.").optional().default("0"),
     Opt::text(
         &["command-config"],
-        "config-file",
-        "Optional: A property file for Kafka producer/consumer/admin client configuration.",
+        "file",
+        "Properties file with configs for the producer, the consumer and the admin client.",
     )
     .optional(),
 ];

@@ -14,10 +14,11 @@ pub static TOOL: Tool = Tool {
     name: "producer-perf-test",
     script: "kafka-producer-perf-test.sh",
     class: "ProducerPerformance",
-    description: "This tool is used to verify the producer performance. To enable transactions, you can specify a transactional id \
-                  or set a transaction duration using --transaction-duration-ms. There are three ways to specify the \
-                  transactional id: set transactional.id=<id> via --command-property, set transactional.id=<id> in the config \
-                  file via --command-config, or use --transactional-id <id>.",
+    description: "Measure producer throughput and latency.\n\
+                  Records are sent in transactions when --transactional-id, --transaction-duration-ms or \
+                  the config transactional.id is set.",
+    examples: &["--bootstrap-server localhost:9092 --topic orders --num-records 1000000 --record-size 100 \
+         --throughput -1"],
     grammar: Grammar::Nested(&[]),
     options: OPTIONS,
     uncaught: Uncaught::Trace,
@@ -29,120 +30,72 @@ static OPTIONS: &[Opt] = &[
     Opt::text(
         &["bootstrap-server"],
         "BOOTSTRAP-SERVER",
-        "The server(s) to connect to. This config takes precedence over bootstrap.servers specified via --command-property or \
-         --command-config.",
+        "Brokers to connect to. Overrides bootstrap.servers.",
     ),
-    Opt::text(&["topic"], "TOPIC", "Produce records to this topic.").required(),
-    Opt::number(&["num-records"], "Long", "NUM-RECORDS", "Number of records to produce.").required(),
-    Opt::text(
-        &["payload-delimiter"],
-        "PAYLOAD-DELIMITER",
-        "Provides the delimiter to be used when --payload-file is provided. Defaults to new line. Note that this parameter will \
-         be ignored if --payload-file is not provided.",
-    )
-    .default("\\n"),
+    Opt::text(&["topic"], "TOPIC", "Topic to write to.").required(),
+    Opt::number(&["num-records"], "Long", "NUM-RECORDS", "Stop after this many records.").required(),
+    Opt::text(&["payload-delimiter"], "PAYLOAD-DELIMITER", "What separates the values in --payload-file.")
+        .default("\\n"),
     Opt::number(
         &["throughput"],
         "Double",
         "THROUGHPUT",
-        "Throttle maximum record throughput to *approximately* THROUGHPUT records/sec. Set this to -1 to disable throttling.",
+        "Target rate in records per second, or -1 for no limit.",
     )
     .required(),
-    Opt::several(
-        &["producer-props"],
-        "PROP-NAME=PROP-VALUE",
-        "(DEPRECATED) Kafka producer related configuration properties like client.id. These configs take precedence over those \
-         passed via --command-config or --producer.config. This option will be removed in a future version. Use \
-         --command-property instead. Example: --command-property linger.ms=10 batch.size=32768",
-    ),
+    Opt::several(&["producer-props"], "PROP-NAME=PROP-VALUE", "Deprecated name of --command-property."),
     Opt::several(
         &["command-property"],
         "PROP-NAME=PROP-VALUE",
-        "Kafka producer related configuration properties like client.id. These configs take precedence over those passed via \
-         --command-config or --producer.config. Example: --command-property linger.ms=10 batch.size=32768",
+        "Client configs, which override --command-config.",
     ),
-    Opt::text(
-        &["producer.config"],
-        "CONFIG-FILE",
-        "(DEPRECATED) Producer config properties file. This option will be removed in a future version. Use --command-config \
-         instead.",
-    ),
-    Opt::text(&["command-config"], "CONFIG-FILE", "Producer config properties file."),
-    Opt::flag(&["print-metrics"], "Print out metrics at the end of the test."),
+    Opt::text(&["producer.config"], "CONFIG-FILE", "Deprecated name of --command-config."),
+    Opt::text(&["command-config"], "CONFIG-FILE", "Properties file with client configs."),
+    Opt::flag(&["print-metrics"], "Print producer metrics after the result."),
     Opt::text(
         &["transactional-id"],
         "TRANSACTIONAL-ID",
-        "The transactional id to use. This config takes precedence over the transactional.id specified via --command-property or \
-         --command-config. Note that if the transactional id is not specified while --transaction-duration-ms is provided, the \
-         default value for the transactional id will be performance-producer- followed by a random uuid.",
+        "Sets transactional.id. With only --transaction-duration-ms a random id is used.",
     ),
     Opt::number(
         &["transaction-duration-ms"],
         "Long",
         "TRANSACTION-DURATION",
-        "The maximum duration of each transaction. The commitTransaction will be called after this time has elapsed. The value \
-         should be greater than 0. If the transactional id is specified via --command-property, --command-config or \
-         --transactional-id but --transaction-duration-ms is not specified, the default value will be 3000.",
+        "Commit each transaction after this many milliseconds; 3000 if only an id is given.",
     ),
     Opt::number(
         &["warmup-records"],
         "Long",
         "WARMUP-RECORDS",
-        "The number of records to treat as warmup. These initial records will not be included in steady-state statistics. An \
-         additional summary line will be printed describing the steady-state statistics.",
+        "Print a second summary that leaves out this many initial records.",
     )
     .default("0"),
-    Opt::number(
-        &["reporting-interval"],
-        "Long",
-        "INTERVAL-MS",
-        "Interval in milliseconds at which to print progress info.",
-    )
-    .default("5000"),
+    Opt::number(&["reporting-interval"], "Long", "INTERVAL-MS", "Milliseconds between progress lines.")
+        .default("5000"),
     Opt::number(
         &["record-key-range"],
         "Integer",
         "KEY-RANGE",
-        "The range of keys to use when --key-distribution is 'range' or 'random'. Keys will be integers in [0, KEY-RANGE). \
-         Required for range and random distributions.",
+        "How many distinct keys to use, numbered from 0.",
     ),
     Opt::text(
         &["key-distribution"],
         "KEY-DISTRIBUTION",
-        "The key distribution to use: 'none' for null keys, 'range' for round-robin keys in [0, KEY-RANGE), or 'random' for \
-         random keys in [0, KEY-RANGE). Requires --record-key-range when set to 'range' or 'random'.",
+        "`none` sends null keys, `range` cycles through --record-key-range and `random` draws from it.",
     )
     .default("none"),
     Opt::number(
         &["random-seed"],
         "Long",
         "RANDOM-SEED",
-        "Seed for the pseudo-random number generator used by --key-distribution random and random payload generation. The \
-         default value of 0 ensures deterministic, reproducible benchmark runs. Set to a different value when non-repeating \
-         sequences are required.",
+        "Runs with the same seed send the same keys and values.",
     )
     .default("0"),
-    Opt::number(
-        &["record-size"],
-        "Integer",
-        "RECORD-SIZE",
-        "Record size in bytes. Note that you must provide exactly one of --record-size, --payload-file or --payload-monotonic.",
-    )
-    .one_of('P'),
-    Opt::text(
-        &["payload-file"],
-        "PAYLOAD-FILE",
-        "File to read the record payloads from. This works only for UTF-8 encoded text files. Payloads will be read from this \
-         file and a payload will be randomly selected when sending records. Note that you must provide exactly one of \
-         --record-size, --payload-file or --payload-monotonic.",
-    )
-    .one_of('P'),
-    Opt::flag(
-        &["payload-monotonic"],
-        "Payload is a monotonically increasing integer. Note that you must provide exactly one of --record-size, --payload-file \
-         or --payload-monotonic.",
-    )
-    .one_of('P'),
+    Opt::number(&["record-size"], "Integer", "RECORD-SIZE", "Send random values of this many bytes.")
+        .one_of('P'),
+    Opt::text(&["payload-file"], "PAYLOAD-FILE", "Send values drawn at random from this text file.")
+        .one_of('P'),
+    Opt::flag(&["payload-monotonic"], "Send the sequence number of each record as its value.").one_of('P'),
 ];
 
 /// What the values of records are.

@@ -13,8 +13,9 @@ pub static TOOL: Tool = Tool {
     name: "verifiable-consumer",
     script: "kafka-verifiable-consumer.sh",
     class: "VerifiableConsumer",
-    description: "This tool consumes messages from a specific topic and emits consumer events (e.g. group rebalances, received \
-                  messages, and offsets committed) as JSON objects to STDOUT.",
+    description: "Consume a topic and print each assignment, poll and commit as a line of JSON.\n\
+                  Meant for system tests, together with verifiable-producer.",
+    examples: &["--bootstrap-server localhost:9092 --topic orders --group-id checker --max-messages 1000"],
     grammar: Grammar::Nested(&[]),
     options: OPTIONS,
     uncaught: Uncaught::Trace,
@@ -23,72 +24,53 @@ pub static TOOL: Tool = Tool {
 };
 
 static OPTIONS: &[Opt] = &[
-    Opt::text(&["topic"], "TOPIC", "Consumes messages from this topic.").required(),
-    Opt::text(
-        &["group-protocol"],
-        "GROUP-PROTOCOL",
-        "Group protocol (must be one of CLASSIC, CONSUMER)",
-    )
-    .default("classic"),
+    Opt::text(&["topic"], "TOPIC", "Subscribe to this topic.").required(),
+    Opt::text(&["group-protocol"], "GROUP-PROTOCOL", "Sets group.protocol to classic or consumer.")
+        .default("classic"),
     Opt::text(
         &["group-remote-assignor"],
         "GROUP-REMOTE-ASSIGNOR",
-        "Group remote assignor; only used if the group protocol is CONSUMER",
+        "With the consumer protocol: sets group.remote.assignor.",
     ),
-    Opt::text(&["group-id"], "GROUP-ID", "The group id of the consumer group").required(),
-    Opt::text(&["group-instance-id"], "GROUP-INSTANCE-ID", "A unique identifier of the consumer instance"),
+    Opt::text(&["group-id"], "GROUP-ID", "Join this group.").required(),
+    Opt::text(&["group-instance-id"], "GROUP-INSTANCE-ID", "Sets group.instance.id, for static membership."),
     Opt::number(
         &["max-messages"],
         "Integer",
         "MAX-MESSAGES",
-        "Consume this many messages. If -1 (the default), the consumer will consume until the process is killed externally",
+        "Exit after this many records. With -1, run until stopped.",
     )
     .default("-1"),
     Opt::number(
         &["session-timeout"],
         "Integer",
         "TIMEOUT-MS",
-        "Set the consumer's session timeout, note that this configuration is not supported when group protocol is consumer",
+        "With the classic protocol: sets session.timeout.ms.",
     ),
-    Opt::flag(&["verbose"], "Enable to log individual consumed records"),
-    Opt::flag(&["enable-autocommit"], "Enable offset auto-commit on consumer"),
+    Opt::flag(&["verbose"], "Also print an event for every record."),
+    Opt::flag(&["enable-autocommit"], "Commit periodically instead of after each poll."),
     Opt::number(
         &["close-timeout"],
         "Integer",
         "CLOSE-TIMEOUT-MS",
-        "Timeout in milliseconds for closing the consumer (default: 30000)",
+        "Milliseconds allowed for the final commit and for leaving the group.",
     )
     .default("30000"),
-    Opt::text(
-        &["reset-policy"],
-        "RESET-POLICY",
-        "Set reset policy (must be either 'earliest', 'latest', or 'none')",
-    )
-    .default("earliest"),
+    Opt::text(&["reset-policy"], "RESET-POLICY", "Sets auto.offset.reset to earliest, latest or none.")
+        .default("earliest"),
     Opt::text(
         &["assignment-strategy"],
         "ASSIGNMENT-STRATEGY",
-        "Set assignment strategy: org.apache.kafka.clients.consumer.RangeAssignor or RoundRobinAssignor; only used if the group \
-         protocol is CLASSIC",
+        "With the classic protocol: sets partition.assignment.strategy.",
     )
     .default("org.apache.kafka.clients.consumer.RangeAssignor"),
-    Opt::text(
-        &["consumer.config"],
-        "CONFIG-FILE",
-        "(DEPRECATED) Consumer config properties file. This option will be removed in a future version. Use --command-config \
-         instead",
-    ),
+    Opt::text(&["consumer.config"], "CONFIG-FILE", "Deprecated name of --command-config."),
     Opt::text(
         &["command-config"],
         "CONFIG-FILE",
-        "Config properties file (config options shared with command line parameters will be overridden).",
+        "Properties file with client configs. Options override it.",
     ),
-    Opt::text(
-        &["bootstrap-server"],
-        "HOST1:PORT1[,HOST2:PORT2[...]]",
-        "The server(s) to connect to. Comma-separated list of Kafka brokers in the form HOST1:PORT1,HOST2:PORT2,...",
-    )
-    .one_of('C'),
+    Opt::text(&["bootstrap-server"], "HOST1:PORT1[,HOST2:PORT2[...]]", "Brokers to connect to.").one_of('C'),
 ];
 
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {

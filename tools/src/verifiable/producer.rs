@@ -14,8 +14,9 @@ pub static TOOL: Tool = Tool {
     name: "verifiable-producer",
     script: "kafka-verifiable-producer.sh",
     class: "VerifiableProducer",
-    description: "This tool produces increasing integers to the specified topic and prints JSON metadata to stdout on each \"send\" \
-                  request, making externally visible which messages have been acked and which have not.",
+    description: "Produce a sequence of numbers and print the outcome of each as a line of JSON.\n\
+                  Meant for system tests, together with verifiable-consumer.",
+    examples: &["--bootstrap-server localhost:9092 --topic orders --max-messages 1000"],
     grammar: Grammar::Nested(&[]),
     options: OPTIONS,
     uncaught: Uncaught::Trace,
@@ -24,65 +25,43 @@ pub static TOOL: Tool = Tool {
 };
 
 static OPTIONS: &[Opt] = &[
-    Opt::text(&["topic"], "TOPIC", "Produce messages to this topic.").required(),
+    Opt::text(&["topic"], "TOPIC", "Topic to write to.").required(),
     Opt::number(
         &["max-messages"],
         "Integer",
         "MAX-MESSAGES",
-        "Produce this many messages. If -1, produce messages until the process is killed externally.",
+        "Exit after this many records. With -1, run until stopped.",
     )
     .default("-1"),
     Opt::number(
         &["throughput"],
         "Integer",
         "THROUGHPUT",
-        "If set >= 0, throttle maximum message throughput to *approximately* THROUGHPUT messages/sec.",
+        "Target rate in records per second, or -1 for no limit.",
     )
     .default("-1"),
-    Opt::number(
-        &["acks"],
-        "Integer",
-        "ACKS",
-        "Acks required on each produced message. See Kafka docs on acks for details.",
-    )
-    .default("-1"),
-    Opt::text(
-        &["producer.config"],
-        "CONFIG-FILE",
-        "(DEPRECATED) Producer config properties file. This option will be removed in a future version. Use --command-config \
-         instead.",
-    ),
+    Opt::number(&["acks"], "Integer", "ACKS", "Sets acks to 0, 1 or -1 (all).").default("-1"),
+    Opt::text(&["producer.config"], "CONFIG-FILE", "Deprecated name of --command-config."),
     Opt::number(
         &["message-create-time"],
         "Long",
         "CREATE-TIME",
-        "Send messages with creation time starting at the arguments value, in milliseconds since epoch",
+        "Timestamp of the first record, in epoch milliseconds. With -1, records carry the current time.",
     )
     .default("-1"),
-    Opt::number(
-        &["value-prefix"],
-        "Integer",
-        "VALUE-PREFIX",
-        "If specified, each produced value will have this prefix with a dot separator",
-    ),
+    Opt::number(&["value-prefix"], "Integer", "VALUE-PREFIX", "Send values of the form PREFIX.NUMBER."),
     Opt::number(
         &["repeating-keys"],
         "Integer",
         "REPEATING-KEYS",
-        "If specified, each produced record will have a key starting at 0 increment by 1 up to the number specified (exclusive), \
-         then the key is set to 0 again",
+        "Cycle through this many keys, numbered from 0.",
     ),
     Opt::text(
         &["command-config"],
         "CONFIG-FILE",
-        "Config properties file (config options shared with command line parameters will be overridden).",
+        "Properties file with client configs. It overrides the options.",
     ),
-    Opt::text(
-        &["bootstrap-server"],
-        "HOST1:PORT1[,HOST2:PORT2[...]]",
-        "REQUIRED: The server(s) to connect to. Comma-separated list of Kafka brokers in the form HOST1:PORT1,HOST2:PORT2,...",
-    )
-    .one_of('C'),
+    Opt::text(&["bootstrap-server"], "HOST1:PORT1[,HOST2:PORT2[...]]", "Brokers to connect to.").one_of('C'),
 ];
 
 /// What is said of a record again when it is stored.
