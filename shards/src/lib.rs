@@ -45,6 +45,7 @@ pub use broker::{metrics, report};
 pub use disk::RealDisk;
 pub use event_loop::Notify;
 pub use files::Slowness;
+pub use listeners::listen;
 pub use node::{Pulse, Running, StillRunning, Stopper, run};
 pub use observer::{Observer, Seen};
 pub use quotas::{ConnectionLimits, ListenerLimits};

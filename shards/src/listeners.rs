@@ -5,7 +5,8 @@
 //!
 //! Decides nothing about connections.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::io;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::fd::OwnedFd;
 
 use broker::event::ListenerId;
@@ -46,14 +47,18 @@ impl Listeners {
     /// Opens those that a node is started with, and says where each listens.
     pub fn open(setup: &Setup) -> Result<(Self, Vec<SocketAddr>), StartError> {
         let sockets = Sockets { backlog: setup.backlog, receive_buffer: setup.receive_buffer };
-        let mut this = Self { all: Vec::new(), sockets };
-        let mut addresses = Vec::new();
-        for listener in &setup.listeners {
+        // An IPv6 listener may share its port with one on 0.0.0.0 (KIP-797), so it binds first.
+        let mut order: Vec<(usize, &ListenerSetup)> = setup.listeners.iter().enumerate().collect();
+        order.sort_by_key(|(_, listener)| listener.host == "0.0.0.0");
+        let mut opened = Vec::new();
+        for (number, listener) in order {
             let socket = sockets.open(listener, names::look_up)?;
-            addresses.push(sys::net::local_address(&socket).map_err(StartError::System)?);
-            this.all.push(Listening::new(listener, socket));
+            let address = sys::net::local_address(&socket).map_err(StartError::System)?;
+            opened.push((number, Listening::new(listener, socket), address));
         }
-        Ok((this, addresses))
+        opened.sort_by_key(|(number, ..)| *number);
+        let (all, addresses) = opened.into_iter().map(|(_, listening, address)| (listening, address)).unzip();
+        Ok((Self { all, sockets }, addresses))
     }
 
     /// How many numbers there are.
@@ -150,28 +155,67 @@ pub fn of(node: &NodeConfig) -> Vec<ListenerSetup> {
 
 impl Sockets {
     fn open(self, listener: &ListenerSetup, find: Find) -> Result<OwnedFd, StartError> {
-        let bind = |address: SocketAddr| sys::net::listen(address, self.backlog, self.receive_buffer);
-        let failed = |address, error| StartError::Bind { listener: listener.name.clone(), address, error };
-        if listener.host.is_empty() {
-            let both = SocketAddr::new(IpAddr::V6(Ipv6Addr::UNSPECIFIED), listener.port);
-            return match bind(both) {
-                // No IPv6 on this machine.
-                Err(error)
-                    if matches!(error.raw_os_error(), Some(libc::EAFNOSUPPORT | libc::EADDRNOTAVAIL)) =>
-                {
-                    let v4 = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), listener.port);
-                    bind(v4).map_err(|error| failed(v4, error))
-                }
-                result => result.map_err(|error| failed(both, error)),
-            };
-        }
         let unresolved = |error| StartError::Resolve {
             listener: listener.name.clone(),
             host: listener.host.clone(),
             error,
         };
-        let mut address = find(&listener.host).map_err(unresolved)?;
+        let mut address = match listener.host.as_str() {
+            "" => SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)),
+            host => find(host).map_err(unresolved)?,
+        };
         address.set_port(listener.port);
-        bind(address).map_err(|error| failed(address, error))
+        let failed = |error| StartError::Bind { listener: listener.name.clone(), address, error };
+        listen(address, self.backlog, self.receive_buffer).map_err(failed)
+    }
+}
+
+/// Opens a non-blocking listening socket. As in Java, 0.0.0.0 accepts IPv6 connections too, unless the host has no IPv6 or
+/// another socket has that port for IPv6.
+pub fn listen(address: SocketAddr, backlog: i32, receive_buffer: Option<i32>) -> io::Result<OwnedFd> {
+    let bind = |address| sys::net::listen(address, backlog, receive_buffer);
+    if address.ip() == Ipv4Addr::UNSPECIFIED
+        && let Ok(socket) = bind((Ipv6Addr::UNSPECIFIED, address.port()).into())
+    {
+        return Ok(socket);
+    }
+    bind(address)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::{TcpListener, TcpStream};
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::disk::RealDisk;
+
+    fn open(hosts: &[&str], port: u16) -> (Listeners, u16) {
+        let listener = |host: &&str| ListenerSetup {
+            name: (*host).to_owned(),
+            host: (*host).to_owned(),
+            port,
+            for_controller: false,
+            when_ready: false,
+        };
+        let mut setup = Setup::new(Arc::new(RealDisk::default()), Arc::new(|_, _| {}));
+        setup.listeners = hosts.iter().map(listener).collect();
+        let (listeners, addresses) = Listeners::open(&setup).expect("the port is free");
+        assert_eq!(listeners.names(), hosts);
+        (listeners, addresses[0].port())
+    }
+
+    #[test]
+    fn the_ipv4_wildcard_accepts_both_families_and_can_share_its_port() {
+        let has_ipv6 = TcpListener::bind("[::1]:0").is_ok();
+        let (listeners, port) = open(&["0.0.0.0"], 0);
+        assert!(TcpStream::connect(("127.0.0.1", port)).is_ok());
+        if !has_ipv6 {
+            return println!("skipped the IPv6 part: this host has no ::1");
+        }
+        assert!(TcpStream::connect(("::1", port)).is_ok());
+        drop(listeners);
+        let (_listeners, port) = open(&["0.0.0.0", "::1"], port);
+        assert!(["127.0.0.1", "::1"].iter().all(|host| TcpStream::connect((*host, port)).is_ok()));
     }
 }
