@@ -41,12 +41,15 @@ fn run(settings: &Settings) -> Result<(), String> {
         "log directories are locked",
         &[("cluster", &dirs.cluster_id), ("node", &node.id), ("dirs", &dirs.dirs.len())],
     );
+    // A start waits for a name server only if the answer is advertised.
+    let mut advertised = node.advertised_broker.iter().chain(&node.advertised_controller);
+    let needs_host_name = advertised.any(|listener| listener.host.is_none());
     let parts = Parts {
         config: settings.config.clone(),
         cluster: dirs.cluster_id.clone(),
         dirs: dirs.dirs.clone(),
         locks: dirs.locks.clone(),
-        host: os::host_name(),
+        host: if needs_host_name { os::host_name() } else { os::short_host_name() },
         runtime: settings.runtime,
         shards: settings.shards,
         cpus: settings.cpus.clone(),

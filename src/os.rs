@@ -1,10 +1,12 @@
 //! The few calls of the operating system that the standard library has no safe name for: record locks, signal masks,
-//! sending a signal, settings of the allocator. Everything unsafe of this crate is here.
+//! sending a signal, host names, settings of the allocator. Everything unsafe of this crate is here.
 //!
 //! Invariant: every function is safe to call from any thread, with any argument.
 
+use std::ffi::CStr;
 use std::fs::File;
 use std::io;
+use std::net::{IpAddr, ToSocketAddrs};
 use std::os::fd::AsRawFd;
 use std::time::Duration;
 
@@ -136,8 +138,63 @@ pub fn user_id() -> u32 {
     unsafe { libc::geteuid() }
 }
 
-/// The name of this machine, which clients are told where a listener names no host.
+/// The canonical name of this machine, which is advertised for a listener without a host. May wait for a name server.
 pub fn host_name() -> String {
+    let resolve = |name: &str| {
+        let found = (name, 0).to_socket_addrs();
+        found.map_or_else(|_| Vec::new(), |addresses| addresses.map(|address| address.ip()).collect())
+    };
+    canonical_name(short_host_name(), resolve, reverse_lookup)
+}
+
+/// Follows Java's `getCanonicalHostName`: the name of the host's first address, if that name resolves back to the address, or
+/// else the address itself. A host name without an address, with which Kafka fails to start, is kept.
+fn canonical_name(
+    name: String,
+    resolve: impl Fn(&str) -> Vec<IpAddr>,
+    reverse: impl Fn(IpAddr) -> Option<String>,
+) -> String {
+    let Some(address) = resolve(&name).into_iter().min_by_key(IpAddr::is_ipv6) else { return name };
+    reverse(address).filter(|full| resolve(full).contains(&address)).unwrap_or_else(|| address.to_string())
+}
+
+fn reverse_lookup(address: IpAddr) -> Option<String> {
+    fn look_up<T>(address: &T) -> Option<String> {
+        let mut name = [0u8; 1025];
+        // SAFETY: both the address and the buffer are as long as is said, and no service is asked for.
+        let failed = unsafe {
+            libc::getnameinfo(
+                std::ptr::from_ref(address).cast(),
+                size_of::<T>() as libc::socklen_t,
+                name.as_mut_ptr().cast(),
+                name.len() as libc::socklen_t,
+                std::ptr::null_mut(),
+                0,
+                libc::NI_NAMEREQD,
+            )
+        };
+        let name = CStr::from_bytes_until_nul(&name).ok().filter(|_| failed == 0)?;
+        name.to_str().ok().map(str::to_owned)
+    }
+    match address {
+        IpAddr::V4(v4) => look_up(&libc::sockaddr_in {
+            sin_family: libc::AF_INET as libc::sa_family_t,
+            sin_port: 0,
+            sin_addr: libc::in_addr { s_addr: u32::from_ne_bytes(v4.octets()) },
+            sin_zero: [0; 8],
+        }),
+        IpAddr::V6(v6) => look_up(&libc::sockaddr_in6 {
+            sin6_family: libc::AF_INET6 as libc::sa_family_t,
+            sin6_port: 0,
+            sin6_flowinfo: 0,
+            sin6_addr: libc::in6_addr { s6_addr: v6.octets() },
+            sin6_scope_id: 0,
+        }),
+    }
+}
+
+/// The name that `hostname` prints.
+pub fn short_host_name() -> String {
     let mut name = [0u8; 256];
     // SAFETY: the buffer is as long as is said, and the call writes nothing beyond.
     let said = unsafe { libc::gethostname(name.as_mut_ptr().cast(), name.len()) };
@@ -147,10 +204,34 @@ pub fn host_name() -> String {
         _ => "localhost".to_string(),
     }
 }
+
 /// Processor time that this process has had, threads that have ended included.
 pub fn processor_time() -> Duration {
     let mut used = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: the call writes to the place that it is given, which lives as long as the call.
     let failed = unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &raw mut used) };
     if failed == 0 { Duration::new(used.tv_sec as u64, used.tv_nsec as u32) } else { Duration::ZERO }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_advertised_host_name_is_the_one_that_its_address_resolves_to() {
+        let (v4, v6): (IpAddr, IpAddr) = ([10, 0, 0, 7].into(), [0xfd00, 0, 0, 0, 0, 0, 0, 7].into());
+        let resolve = |name: &str| match name {
+            "pod-0" | "pod-0.brokers.test" => vec![v6, v4],
+            _ => Vec::new(),
+        };
+        for (name, reverse, expected) in [
+            ("pod-0", Some("pod-0.brokers.test"), "pod-0.brokers.test"),
+            ("pod-0", Some("stale.test"), "10.0.0.7"),
+            ("pod-0", None, "10.0.0.7"),
+            ("unknown", Some("pod-0.brokers.test"), "unknown"),
+        ] {
+            let reverse = |address| reverse.filter(|_| address == v4).map(str::to_owned);
+            assert_eq!(canonical_name(name.to_owned(), resolve, reverse), expected);
+        }
+    }
 }
