@@ -68,7 +68,7 @@ pub fn write(clients: &[ClientReport], families: &mut Families) {
                 let Some(left) = room.checked_sub(name.len() + said.len()) else { return };
                 room = left;
                 let kind = if row.is_total { "counter" } else { "gauge" };
-                let family = families.at(name, kind);
+                let family = families.at(name, kind, "Reported by clients (KIP-714).");
                 line(&mut family.series, &family.name, "", &said, row.value);
             }
         }

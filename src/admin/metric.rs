@@ -13,6 +13,8 @@ pub struct Metric {
     /// The attribute of the bean that has the value, where its kind does not say that.
     pub attribute: &'static str,
     pub kind: Kind,
+    /// One line of plain text.
+    pub help: &'static str,
     /// What of the node it is found in, beside what every core tells at once.
     pub parts: Parts,
     /// Its names for Prometheus, where they do not follow from the bean's.
@@ -90,7 +92,7 @@ const PLAIN: Parts = Parts { topics: false, partitions: false, groups: false, cl
 
 impl Metric {
     const fn new(bean: &'static str, attribute: &'static str, kind: Kind, fill: Fill) -> Self {
-        Self { bean, attribute, kind, parts: PLAIN, names: &[], label: None, fill }
+        Self { bean, attribute, kind, help: "", parts: PLAIN, names: &[], label: None, fill }
     }
 
     /// Hands every value on. Only controllers have the controller's, or sums over a cluster would grow with each broker.
@@ -120,6 +122,12 @@ impl Metric {
     /// Is found in how groups stand.
     pub const fn of_groups(mut self) -> Self {
         self.parts.groups = true;
+        self
+    }
+
+    /// Sets the help text from a doc comment.
+    pub const fn described(mut self, help: &'static str) -> Self {
+        self.help = help.trim_ascii();
         self
     }
 

@@ -15,6 +15,8 @@ mod metric;
 mod names;
 mod process;
 mod prometheus;
+#[cfg(test)]
+mod reference;
 mod server;
 mod socket;
 mod table;

@@ -3,7 +3,7 @@
 //! A distribution is a summary: quantiles over the last minutes, as far as there was an earlier view, and a count of everything. The count has
 //! another name since version 1 of the exporter, and both here.
 //!
-//! Invariant: all series of a name stand together, behind its type.
+//! Invariant: all series of a name stand together, after its `# HELP` and `# TYPE` lines.
 
 use crate::admin::clients;
 use crate::admin::history::{History, QUANTILES};
@@ -17,10 +17,13 @@ use std::fmt::Write;
 /// The text's media type.
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
+const COUNT_HELP: &str = "Number of observations of the summary with the same name.";
+
 /// All series of one name.
 pub struct Family {
     pub name: String,
     kind: &'static str,
+    help: &'static str,
     /// A line for each.
     pub series: String,
 }
@@ -31,9 +34,9 @@ pub fn text(view: &View, history: &History) -> String {
     for metric in TABLE {
         let (names, labels) = (names::of(metric), names::labels(metric));
         let totals = names.first().filter(|_| metric.is_spread()).map(|name| format!("{name}_count_total"));
-        let totals = totals.map(|name| families.place(name, "counter"));
+        let totals = totals.map(|name| families.place(name, "counter", COUNT_HELP));
         let places: Vec<usize> =
-            names.into_iter().map(|name| families.place(name, kind_of(metric))).collect();
+            names.into_iter().map(|name| families.place(name, kind_of(metric), metric.help)).collect();
         let window = history.window_of(metric, view);
         metric.values(view, &mut |keys, value| {
             let mut said = String::new();
@@ -86,33 +89,35 @@ pub struct Families {
 
 impl Families {
     /// The place of a name, which is new or has had some series.
-    fn place(&mut self, name: String, kind: &'static str) -> usize {
+    fn place(&mut self, name: String, kind: &'static str, help: &'static str) -> usize {
         let next = self.list.len();
         let place = *self.places.entry(name.clone()).or_insert(next);
         if place == next {
-            self.list.push(Family { name, kind, series: String::new() });
+            self.list.push(Family { name, kind, help, series: String::new() });
         }
         place
     }
 
     /// The family of a name, which is of this kind if it is new.
-    pub fn at(&mut self, name: String, kind: &'static str) -> &mut Family {
-        let place = self.place(name, kind);
+    pub fn at(&mut self, name: String, kind: &'static str, help: &'static str) -> &mut Family {
+        let place = self.place(name, kind, help);
         &mut self.list[place]
     }
 
     fn text(self) -> String {
-        let size = self.list.iter().map(|family| family.series.len() + 2 * family.name.len() + 32).sum();
-        let mut text = String::with_capacity(size);
-        for Family { name, kind, series } in self.list.iter().filter(|family| !family.series.is_empty()) {
-            let _ = writeln!(text, "# TYPE {name} {kind}");
+        let size = |family: &Family| family.series.len() + 2 * family.name.len() + family.help.len() + 32;
+        let mut text = String::with_capacity(self.list.iter().map(size).sum());
+        for Family { name, kind, help, series } in self.list.iter().filter(|family| !family.series.is_empty())
+        {
+            let _ = writeln!(text, "# HELP {name} {help}\n# TYPE {name} {kind}");
             text.push_str(series);
         }
         text
     }
 }
 
-fn kind_of(metric: &Metric) -> &'static str {
+/// The Prometheus type of a metric.
+pub fn kind_of(metric: &Metric) -> &'static str {
     match metric.kind {
         Kind::Meter(_) | Kind::Total => "counter",
         Kind::Histogram | Kind::Timer(_) => "summary",

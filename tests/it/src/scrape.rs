@@ -24,10 +24,16 @@ impl Scrape {
 
     pub fn parse(text: &str) -> Scrape {
         let (mut all, mut families) = (Vec::new(), Vec::new());
+        let mut described = None;
         for line in text.lines() {
+            if let Some(help) = line.strip_prefix("# HELP ") {
+                described = help.split_once(' ').filter(|(_, text)| !text.is_empty()).map(|(name, _)| name);
+                continue;
+            }
             if let Some(family) = line.strip_prefix("# TYPE ") {
                 let family = family.split(' ').next().expect("a name").to_owned();
                 assert!(!families.contains(&family), "{family} has two places");
+                assert_eq!(described.take(), Some(&*family), "a help line comes before the type");
                 families.push(family);
                 continue;
             }

@@ -1,0 +1,81 @@
+//! Generates `docs/reference/metrics.md` from the table of metrics, and fails when the page is out of date.
+//!
+//! `UPDATE_EXPECT=1 cargo test --bin corelog admin::reference` rewrites the page.
+
+use crate::admin::metric::{Kind, Metric, parts_of};
+use crate::admin::table::TABLE;
+use crate::admin::{names, prometheus};
+use std::fmt::Write;
+
+const INTRODUCTION: &str = "\
+# Metrics reference
+
+<!-- Generated from src/admin/table.rs: UPDATE_EXPECT=1 cargo test --bin corelog admin::reference -->
+
+The admin listener (`corelog.admin.listener`) serves these metrics at `/metrics` for Prometheus, and as MBeans at `/jolokia/`.
+
+- Each heading is an MBean domain and type. The MBean column has the remaining keys, and the attribute after the colon. `*` stands for
+  each value of a key, and becomes a Prometheus label.
+- A meter is a Prometheus counter. Its MBean has `Count`, `MeanRate`, `OneMinuteRate`, `FiveMinuteRate` and `FifteenMinuteRate`.
+- A summary has a `quantile` label and the series `NAME_count` and `NAME_count_total`. Quantiles cover the scrapes of the last five minutes.
+- Only nodes with the controller role report the `kafka.controller` domain.
+- A *core* is an event loop thread: the shards, numbered from 0, and then the quorum thread.
+";
+
+/// The one row whose value is a word that Prometheus does not get.
+const JOLOKIA_ONLY: &str = "kafka.server:type=KafkaServer,name=ClusterId";
+
+/// `domain:type=TYPE`, which every bean of the table begins with.
+fn heading(metric: &Metric) -> &'static str {
+    metric.bean.split(',').next().unwrap_or_default()
+}
+
+fn row(metric: &Metric) -> String {
+    let quoted = |name: &String| format!("`{name}`");
+    let (names, kind) = match metric.bean {
+        JOLOKIA_ONLY => ("none".to_owned(), "text"),
+        _ => {
+            let label = metric.label.map(|(name, value)| format!("{{{name}=\"{value}\"}}"));
+            let names = names::of(metric).into_iter().map(|name| name + label.as_deref().unwrap_or(""));
+            (names.map(|name| quoted(&name)).collect::<Vec<_>>().join(", "), prometheus::kind_of(metric))
+        }
+    };
+    let keys = parts_of(metric.bean).1.skip(1).map(|(key, value)| format!("{key}={value}"));
+    let keys = keys.collect::<Vec<_>>().join(",");
+    let attribute = match metric.kind {
+        Kind::Meter(_) => "meter".to_owned(),
+        Kind::Histogram => "histogram".to_owned(),
+        Kind::Timer(_) => "timer".to_owned(),
+        Kind::Ratio | Kind::Gauge | Kind::Total | Kind::Attribute => format!("`{}`", metric.attribute),
+    };
+    let bean = if keys.is_empty() { attribute } else { format!("`{keys}`: {attribute}") };
+    format!("| {names} | {kind} | {bean} | {} |", metric.help.replace("__", "\\_\\_"))
+}
+
+fn page() -> String {
+    let mut metrics: Vec<&Metric> = TABLE.iter().collect();
+    metrics.sort_by_key(|metric| (!metric.bean.starts_with("kafka."), heading(metric).to_lowercase()));
+    let mut page = INTRODUCTION.to_owned();
+    for section in metrics.chunk_by(|one, next| heading(one) == heading(next)) {
+        let _ = writeln!(page, "\n## `{}`\n", heading(section[0]));
+        page += "| Prometheus name | Type | MBean | Description |\n|---|---|---|---|\n";
+        for metric in section {
+            let _ = writeln!(page, "{}", row(metric));
+        }
+    }
+    page
+}
+
+#[test]
+fn the_metrics_reference_is_current() {
+    expect_test::expect_file!["../../docs/reference/metrics.md"].assert_eq(&page());
+}
+
+/// Neither `/metrics` nor the page escapes these characters.
+#[test]
+fn every_help_text_is_a_sentence_that_needs_no_escaping() {
+    for metric in TABLE {
+        assert!(metric.help.ends_with('.'), "{}", metric.bean);
+        assert!(!metric.help.contains(['\\', '\n', '|', '<', '*']), "{}", metric.bean);
+    }
+}
