@@ -1,12 +1,14 @@
 //! Jolokia's protocol, as far as it reads: `read`, `search`, `list` and `version`, by GET and by POST, alone and many at once.
 //!
-//! For those who speak JMX over HTTP (Telegraf, Metricbeat, Zabbix). Names and attributes are those of Kafka's MBeans. An answer has the
-//! name of a bean with its keys in the order of the alphabet, as Jolokia's agent does.
+//! For those who speak JMX over HTTP (Telegraf, Metricbeat, Zabbix). Names and attributes are those of Kafka's MBeans. The processing
+//! parameters `ignoreErrors`, `canonicalNaming`, `includeRequest` and, for `list`, `maxDepth` are read from the query and from a
+//! request's `config`.
 //!
 //! What is wrong with a request stands in its answer; the HTTP status is 200 all the same.
 
+use crate::admin::bean::{self, KeyOrder, Pattern};
 use crate::admin::history::{Before, History, QUANTILES, count_of};
-use crate::admin::metric::{Kind, Metric, Value as Found, parts_of};
+use crate::admin::metric::{Kind, Value as Found, parts_of};
 use crate::admin::table::TABLE;
 use crate::admin::view::{Parts, View};
 use serde_json::{Map, Value, json};
@@ -21,11 +23,34 @@ const ATTRIBUTES_MAX: usize = 100;
 /// Rates are over minutes: of how many, and the attribute.
 const RATES: [(u64, &str); 3] = [(1, "OneMinuteRate"), (5, "FiveMinuteRate"), (15, "FifteenMinuteRate")];
 
+/// One request with its processing parameters.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Call {
+    pub ask: Ask,
+    options: Options,
+}
+
+/// Jolokia's processing parameters.
+#[derive(Clone, Copy, PartialEq, Default, Debug)]
+struct Options {
+    /// `ignoreErrors`: a missing attribute among several becomes an error text instead of failing the request.
+    ignores_errors: bool,
+    /// `canonicalNaming`
+    order: KeyOrder,
+    /// `includeRequest=false`
+    omits_request: bool,
+    /// `maxDepth`: levels of a `list` response; 0 for all.
+    depth_max: usize,
+}
+
 /// What is asked.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Ask {
     Version,
-    List,
+    /// The metadata of beans; `path` selects a domain, then a bean, then a part of its metadata.
+    List {
+        path: Vec<String>,
+    },
     /// Which beans there are.
     Search {
         bean: String,
@@ -49,12 +74,25 @@ pub enum Attributes {
 /// Why there is no answer: the status, the class of Java's exception, and the words.
 pub type Refusal = (u16, &'static str, String);
 
-/// Reads what stands behind `/jolokia/`.
-pub fn of_path(path: &str) -> Result<Ask, Refusal> {
-    let mut parts = split(path).into_iter().map(|part| percent_decoded(&part));
-    let ask = match parts.next().as_deref() {
+/// Parses a GET request: the path after `/jolokia/`, or the query parameter `p` in its place.
+pub fn of_get(path: &str, query: &str) -> Result<Call, Refusal> {
+    let ask = match parameters(query).find(|(name, _)| *name == "p") {
+        Some((_, path)) => of_parts(split(&path)),
+        None => of_path(path),
+    };
+    Ok(Call { ask: ask?, options: Options::of(query) })
+}
+
+fn of_path(path: &str) -> Result<Ask, Refusal> {
+    // URL encoders also encode Jolokia's escape character. An encoded slash does not separate parts.
+    of_parts(split(&path.replace("%21", "!")).iter().map(|part| percent_decoded(part)).collect())
+}
+
+fn of_parts(parts: Vec<String>) -> Result<Ask, Refusal> {
+    let mut parts = parts.into_iter();
+    let ask = match parts.next().map(|kind| kind.to_ascii_lowercase()).as_deref() {
         None | Some("" | "version") => Ok(Ask::Version),
-        Some("list") => Ok(Ask::List),
+        Some("list") => Ok(Ask::List { path: parts.collect() }),
         Some("search") => Ok(Ask::Search { bean: parts.next().ok_or_else(no_bean)? }),
         Some("read") => {
             let bean = parts.next().ok_or_else(no_bean)?;
@@ -73,12 +111,20 @@ pub fn of_path(path: &str) -> Result<Ask, Refusal> {
 }
 
 /// Reads a body: one request or a list of them.
-pub fn of_body(body: &[u8]) -> Result<(Vec<Result<Ask, Refusal>>, bool), Refusal> {
+pub fn of_body(body: &[u8], query: &str) -> Result<(Vec<Result<Call, Refusal>>, bool), Refusal> {
     let wrong = |why: String| (400, "java.lang.IllegalArgumentException", why);
+    let defaults = Options::of(query);
+    let call = |request: &Value| {
+        let mut options = defaults;
+        for (name, value) in request["config"].as_object().into_iter().flatten() {
+            options.set(name, &value.as_str().map_or_else(|| value.to_string(), str::to_owned));
+        }
+        Ok(Call { ask: of_json(request)?, options })
+    };
     match serde_json::from_slice(body) {
-        Ok(Value::Array(all)) if all.len() <= REQUESTS_MAX => Ok((all.iter().map(of_json).collect(), true)),
+        Ok(Value::Array(all)) if all.len() <= REQUESTS_MAX => Ok((all.iter().map(call).collect(), true)),
         Ok(Value::Array(_)) => Err(wrong(format!("More than {REQUESTS_MAX} requests"))),
-        Ok(one) => Ok((vec![of_json(&one)], false)),
+        Ok(one) => Ok((vec![call(&one)], false)),
         Err(error) => Err(wrong(format!("Invalid JSON request: {error}"))),
     }
 }
@@ -86,19 +132,19 @@ pub fn of_body(body: &[u8]) -> Result<(Vec<Result<Ask, Refusal>>, bool), Refusal
 fn of_json(request: &Value) -> Result<Ask, Refusal> {
     let text = |key: &str| request[key].as_str().map(str::to_owned);
     let of_type = text("type").unwrap_or_default().to_ascii_lowercase();
+    let path = text("path").map_or_else(Vec::new, |path| split(&path));
     let ask = match of_type.as_str() {
         "version" => Ok(Ask::Version),
-        "list" => Ok(Ask::List),
+        "list" => Ok(Ask::List { path }),
         "search" => Ok(Ask::Search { bean: text("mbean").ok_or_else(no_bean)? }),
         "read" => {
             let attributes = match &request["attribute"] {
                 Value::String(one) => Attributes::One(one.clone()),
-                Value::Array(some) => {
+                Value::Array(some) if !some.is_empty() => {
                     Attributes::Some(some.iter().filter_map(Value::as_str).map(str::to_owned).collect())
                 }
                 _ => Attributes::All,
             };
-            let path = text("path").map_or_else(Vec::new, |path| split(&path));
             Ok(Ask::Read { bean: text("mbean").ok_or_else(no_bean)?, attributes, path })
         }
         other => Err(unsupported(other)),
@@ -106,11 +152,37 @@ fn of_json(request: &Value) -> Result<Ask, Refusal> {
     ask.and_then(Ask::bounded)
 }
 
+impl Options {
+    fn of(query: &str) -> Options {
+        let mut options = Options::default();
+        parameters(query).for_each(|(name, value)| options.set(name, &value));
+        options
+    }
+
+    /// Ignores the parameters that have no meaning here, such as `serializeException`.
+    fn set(&mut self, name: &str, value: &str) {
+        let is_on = matches!(&*value.to_ascii_lowercase(), "true" | "yes" | "on" | "1");
+        match name {
+            "ignoreErrors" => self.ignores_errors = is_on,
+            "canonicalNaming" => self.order = if is_on { KeyOrder::Canonical } else { KeyOrder::Given },
+            "includeRequest" => self.omits_request = !is_on,
+            "maxDepth" => self.depth_max = value.parse().unwrap_or(0),
+            _ => {}
+        }
+    }
+}
+
+fn parameters(query: &str) -> impl Iterator<Item = (&str, String)> {
+    let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
+    pairs.map(|(name, value)| (name, percent_decoded(&value.replace('+', " "))))
+}
+
 impl Ask {
     /// Refuses what would take long to be compared.
     fn bounded(self) -> Result<Ask, Refusal> {
         let (size, count) = match &self {
-            Ask::Version | Ask::List => (0, 0),
+            Ask::Version => (0, 0),
+            Ask::List { path } => (listed(path).len(), 0),
             Ask::Search { bean } => (bean.len(), 0),
             Ask::Read { bean, attributes: Attributes::Some(some), .. } => (bean.len(), some.len()),
             Ask::Read { bean, .. } => (bean.len(), 1),
@@ -127,57 +199,71 @@ impl Ask {
     pub fn parts(&self) -> Parts {
         let bean = match self {
             Ask::Version => return Parts::default(),
-            Ask::List => "*:*",
+            Ask::List { path } => &listed(path),
             Ask::Search { bean } | Ask::Read { bean, .. } => bean,
         };
         let pattern = Pattern::of(bean);
         let wanted = TABLE.iter().filter(|metric| pattern.may_match(metric));
         wanted.fold(Parts::default(), |parts, metric| parts.and(metric.parts))
     }
+}
 
+impl Call {
     /// The whole answer.
     pub fn answer(&self, view: &View, history: &History) -> Value {
-        let result = match self {
+        let find = |pattern: &str| beans(pattern, self.options.order, view, history);
+        let result = match &self.ask {
             Ask::Version => Ok(version()),
-            Ask::List => Ok(list(view, history)),
-            Ask::Search { bean } => Ok(beans(bean, view, history).into_keys().collect()),
-            Ask::Read { bean, attributes, path } => read(bean, attributes, path, view, history),
+            Ask::List { path } => list(find(&listed(path)), path, self.options.depth_max),
+            Ask::Search { bean } => Ok(find(bean).into_keys().collect()),
+            Ask::Read { bean, attributes, path } => {
+                read(bean, find(bean), attributes, self.options).and_then(|value| select(value, path))
+            }
         };
         match result {
             Ok(value) => {
-                json!({ "request": self.repeated(), "value": value, "timestamp": now(), "status": 200 })
+                let mut answer = json!({ "timestamp": now(), "status": 200 });
+                answer["value"] = value;
+                self.repeat_in(&mut answer);
+                answer
             }
             Err(refusal) => refused(Some(self), &refusal),
         }
     }
 
-    fn repeated(&self) -> Value {
-        match self {
-            Ask::Version => json!({ "type": "version" }),
-            Ask::List => json!({ "type": "list" }),
-            Ask::Search { bean } => json!({ "type": "search", "mbean": canonical(bean) }),
+    fn repeat_in(&self, answer: &mut Value) {
+        if self.options.omits_request {
+            return;
+        }
+        let named = |name: &str| bean::reordered(name, self.options.order);
+        let (mut request, path) = match &self.ask {
+            Ask::Version => (json!({ "type": "version" }), &[][..]),
+            Ask::List { path } => (json!({ "type": "list" }), &path[..]),
+            Ask::Search { bean } => (json!({ "type": "search", "mbean": named(bean) }), &[][..]),
             Ask::Read { bean, attributes, path } => {
-                let mut request = json!({ "type": "read", "mbean": canonical(bean) });
+                let mut request = json!({ "type": "read", "mbean": named(bean) });
                 match attributes {
                     Attributes::All => {}
                     Attributes::One(one) => request["attribute"] = json!(one),
                     Attributes::Some(some) => request["attribute"] = json!(some),
                 }
-                if !path.is_empty() {
-                    request["path"] = json!(path.join("/"));
-                }
-                request
+                (request, &path[..])
             }
+        };
+        if !path.is_empty() {
+            let escaped = path.iter().map(|part| part.replace('!', "!!").replace('/', "!/"));
+            request["path"] = json!(escaped.collect::<Vec<_>>().join("/"));
         }
+        answer["request"] = request;
     }
 }
 
 /// The answer to what cannot be answered.
-pub fn refused(ask: Option<&Ask>, (status, class, why): &Refusal) -> Value {
+pub fn refused(call: Option<&Call>, (status, class, why): &Refusal) -> Value {
     let mut answer = json!({ "status": status, "error_type": class, "error": format!("{class} : {why}") });
     answer["timestamp"] = json!(now());
-    if let Some(ask) = ask {
-        answer["request"] = ask.repeated();
+    if let Some(call) = call {
+        call.repeat_in(&mut answer);
     }
     answer
 }
@@ -200,9 +286,24 @@ fn version() -> Value {
     })
 }
 
-fn list(view: &View, history: &History) -> Value {
+/// The attributes of beans, by the beans' names.
+type Beans = BTreeMap<String, Map<String, Value>>;
+
+/// The pattern of the beans that the path of a `list` selects.
+fn listed(path: &[String]) -> String {
+    let part = |index: usize| path.get(index).map_or("*", String::as_str);
+    format!("{}:{}", part(0), part(1))
+}
+
+fn list(found: Beans, path: &[String], depth_max: usize) -> Result<Value, Refusal> {
+    // The path may have a bean's keys in another order than the response.
+    let mut path = path.to_vec();
+    if path.len() > 1 && !Pattern::of(&listed(&path)).has_wildcard() {
+        let keys = found.keys().next().and_then(|name| name.split_once(':'));
+        keys.into_iter().for_each(|(_, keys)| keys.clone_into(&mut path[1]));
+    }
     let mut domains = Map::new();
-    for (name, attributes) in beans("*:*", view, history) {
+    for (name, attributes) in found {
         let (domain, keys) = name.split_once(':').unwrap_or((&name, ""));
         let described = attributes.iter().map(|(name, value)| {
             let class = match value {
@@ -217,38 +318,61 @@ fn list(view: &View, history: &History) -> Value {
         let known = domains.entry(domain).or_insert_with(|| json!({}));
         known[keys] = bean;
     }
-    Value::Object(domains)
+    let mut value = select(Value::Object(domains), &path)?;
+    if depth_max > 0 {
+        truncate(&mut value, depth_max);
+    }
+    Ok(value)
 }
 
-fn read(
-    bean: &str,
-    attributes: &Attributes,
-    path: &[String],
-    view: &View,
-    history: &History,
-) -> Result<Value, Refusal> {
+/// Replaces the objects below `depth` levels with 1, as Jolokia's `list` does.
+fn truncate(value: &mut Value, depth: usize) {
+    match value {
+        Value::Object(_) if depth == 0 => *value = json!(1),
+        Value::Object(all) => all.values_mut().for_each(|value| truncate(value, depth - 1)),
+        _ => {}
+    }
+}
+
+/// Follows an inner path. `*` keeps its level, with the entries in which the rest of the path exists.
+fn select(mut value: Value, path: &[String]) -> Result<Value, Refusal> {
+    let Some((part, rest)) = path.split_first() else { return Ok(value) };
+    let missing = || (404, "java.lang.IllegalArgumentException", format!("Invalid path: {part}"));
+    match value {
+        Value::Object(all) if part == "*" => {
+            let kept = all.into_iter().filter_map(|(name, value)| Some((name, select(value, rest).ok()?)));
+            Some(kept.collect::<Map<_, _>>())
+                .filter(|kept| !kept.is_empty())
+                .map(Value::Object)
+                .ok_or_else(missing)
+        }
+        _ => select(value.get_mut(part).map(Value::take).ok_or_else(missing)?, rest),
+    }
+}
+
+fn read(bean: &str, found: Beans, attributes: &Attributes, options: Options) -> Result<Value, Refusal> {
     let of_one = |all: &Map<String, Value>, name: &str| -> Result<Value, Refusal> {
         let missing =
             || (404, "javax.management.AttributeNotFoundException", format!("No such attribute: {name}"));
         all.get(name).cloned().ok_or_else(missing)
     };
-    let found = beans(bean, view, history);
-    if !is_pattern(bean) {
-        let missing = || (404, "javax.management.InstanceNotFoundException", canonical(bean));
+    let name = || bean::reordered(bean, options.order);
+    if !Pattern::of(bean).has_wildcard() {
+        let missing = || (404, "javax.management.InstanceNotFoundException", name());
         let all = found.into_values().next().ok_or_else(missing)?;
-        let mut value = match attributes {
-            Attributes::All => Value::Object(all),
-            Attributes::One(one) => of_one(&all, one)?,
+        return match attributes {
+            Attributes::All => Ok(Value::Object(all)),
+            Attributes::One(one) => of_one(&all, one),
             Attributes::Some(some) => {
-                let values = some.iter().map(|one| Ok((one.clone(), of_one(&all, one)?)));
-                Value::Object(values.collect::<Result<_, Refusal>>()?)
+                let values = some.iter().map(|one| match of_one(&all, one) {
+                    Err((_, class, why)) if options.ignores_errors => {
+                        Ok((one.clone(), json!(format!("ERROR: {why} (class {class})"))))
+                    }
+                    value => Ok((one.clone(), value?)),
+                });
+                values.collect::<Result<_, Refusal>>().map(Value::Object)
             }
         };
-        for part in path {
-            let missing = || (404, "java.lang.IllegalArgumentException", format!("Invalid path: {part}"));
-            value = value.get_mut(part).map(Value::take).ok_or_else(missing)?;
-        }
-        return Ok(value);
     }
     let wanted = |name: &String| match attributes {
         Attributes::All => true,
@@ -263,15 +387,15 @@ fn read(
         }
     }
     if all.is_empty() {
-        let why = format!("No MBean with pattern {} found", canonical(bean));
+        let why = format!("No MBean with pattern {} found", name());
         return Err((404, "javax.management.InstanceNotFoundException", why));
     }
     Ok(Value::Object(all))
 }
 
-/// The beans that a pattern means, by their names with sorted keys, and all their attributes.
-fn beans(pattern: &str, view: &View, history: &History) -> BTreeMap<String, Map<String, Value>> {
-    let mut found = BTreeMap::<String, Map<String, Value>>::new();
+/// The beans that match a pattern, with all their attributes.
+fn beans(pattern: &str, order: KeyOrder, view: &View, history: &History) -> Beans {
+    let mut found = Beans::new();
     let pattern = Pattern::of(pattern);
     for metric in TABLE.iter().filter(|metric| pattern.may_match(metric)) {
         let window = history.window_of(metric, view);
@@ -289,7 +413,7 @@ fn beans(pattern: &str, view: &View, history: &History) -> BTreeMap<String, Map<
             if !pattern.matches(domain, &keys) {
                 return;
             }
-            let attributes = found.entry(joined(domain, keys)).or_default();
+            let attributes = found.entry(bean::name(domain, &keys, order)).or_default();
             match (metric.kind, value) {
                 (Kind::Meter(unit), value) => {
                     meter(attributes, view, &rates, stars, count_of(value), unit);
@@ -350,89 +474,10 @@ fn plain(value: Found<'_>) -> Value {
     }
 }
 
-/// A pattern of JMX, taken apart once: the order of keys does not matter, and a star for a key stands for any others.
-struct Pattern<'a> {
-    domain: &'a str,
-    keys: Vec<(&'a str, &'a str)>,
-    /// There may be other keys.
-    is_open: bool,
-}
-
-impl<'a> Pattern<'a> {
-    fn of(bean: &'a str) -> Self {
-        let (domain, keys) = parts_of(bean);
-        let is_open = keys.clone().any(|(key, value)| key == "*" && value.is_empty());
-        Self { domain, keys: keys.filter(|(key, _)| *key != "*").collect(), is_open }
-    }
-
-    /// Whether some beans of a metric may be meant.
-    fn may_match(&self, metric: &Metric) -> bool {
-        let (domain, keys) = parts_of(metric.bean);
-        // A star of the metric may be anything, so it is as good as what the pattern has in its place.
-        let wanted = |key: &str| self.keys.iter().find(|(other, _)| *other == key).map(|(_, value)| *value);
-        let keys = keys.map(|(key, value)| {
-            let value = if value == "*" { wanted(key).unwrap_or("") } else { value };
-            (key, value)
-        });
-        self.matches(domain, &keys.collect::<Vec<_>>())
-    }
-
-    /// Whether a bean is meant.
-    fn matches(&self, domain: &str, keys: &[(&str, &str)]) -> bool {
-        let count = self.keys.len();
-        let is_there = |(key, like): &(&str, &str)| {
-            keys.iter().any(|(other, value)| other == key && is_like(like, value))
-        };
-        (count == keys.len() || (self.is_open && count < keys.len()))
-            && is_like(self.domain, domain)
-            && self.keys.iter().all(is_there)
-    }
-}
-
-/// Whether a text is as a pattern with stars and question marks says.
-fn is_like(pattern: &str, text: &str) -> bool {
-    let (pattern, text) = (pattern.as_bytes(), text.as_bytes());
-    let (mut p, mut t, mut star) = (0, 0, None);
-    while t < text.len() {
-        if pattern.get(p) == Some(&b'*') {
-            star = Some((p, t));
-            p += 1;
-        } else if pattern.get(p).is_some_and(|c| *c == b'?' || *c == text[t]) {
-            (p, t) = (p + 1, t + 1);
-        } else if let Some((at, from)) = star {
-            // The last star takes one more.
-            star = Some((at, from + 1));
-            (p, t) = (at + 1, from + 1);
-        } else {
-            return false;
-        }
-    }
-    pattern[p..].iter().all(|c| *c == b'*')
-}
-
-fn is_pattern(bean: &str) -> bool {
-    bean.contains(['*', '?'])
-}
-
-/// A name with its keys in the order of the alphabet.
-fn canonical(bean: &str) -> String {
-    let (domain, keys) = parts_of(bean);
-    if bean.contains(':') { joined(domain, keys.collect()) } else { bean.to_owned() }
-}
-
-fn joined(domain: &str, mut keys: Vec<(&str, &str)>) -> String {
-    // A star for other keys comes last.
-    keys.sort_unstable_by_key(|(key, _)| (*key == "*", *key));
-    let keys = keys
-        .iter()
-        .map(|(key, value)| if *key == "*" { (*key).to_owned() } else { format!("{key}={value}") });
-    format!("{domain}:{}", keys.collect::<Vec<_>>().join(","))
-}
-
-/// Takes a path apart; `!` makes the next character an ordinary one.
+/// Takes a path apart; `!` makes the next character an ordinary one. Slashes at either end are ignored.
 fn split(path: &str) -> Vec<String> {
     let mut parts = vec![String::new()];
-    let mut chars = path.chars();
+    let mut chars = path.trim_start_matches('/').chars();
     while let Some(c) = chars.next() {
         let last = parts.last_mut().expect("there is one from the beginning");
         match c {
@@ -441,6 +486,7 @@ fn split(path: &str) -> Vec<String> {
             c => last.push(c),
         }
     }
+    while parts.pop_if(|part| part.is_empty()).is_some() {}
     parts
 }
 
@@ -490,19 +536,56 @@ mod tests {
     }
 
     #[test]
-    fn a_pattern_means_what_it_means_in_java() {
-        let keys = [("type", "BrokerTopicMetrics"), ("name", "BytesInPerSec"), ("topic", "t")];
-        for (pattern, is_meant) in [
-            ("kafka.server:topic=t,name=BytesInPerSec,type=BrokerTopicMetrics", true),
-            ("kafka.server:name=BytesInPerSec,type=BrokerTopicMetrics", false),
-            ("kafka.server:name=BytesInPerSec,type=BrokerTopicMetrics,*", true),
-            ("kafka.*:type=Broker*Metrics,name=*,topic=?", true),
-            ("kafka.server:type=Broker*Metrics,name=*,topic=??", false),
-            ("*:*", true),
+    fn get_requests_may_be_url_encoded_or_in_the_query() {
+        let expected = of_path("read/a:dir=!\"!/x!\"/Value");
+        assert!(matches!(&expected, Ok(Ask::Read { bean, .. }) if bean == "a:dir=\"/x\""));
+        for (path, query) in [
+            ("read/a:dir=%21%22%21/x%21%22/Value/", ""),
+            ("read/a:dir=%22%2Fx%22/Value", "ignoreErrors=true"),
+            ("", "maxDepth=2&p=%2Fread%2Fa%3Adir%3D%22!%2Fx%22%2FValue"),
         ] {
-            assert_eq!(Pattern::of(pattern).matches("kafka.server", &keys), is_meant, "{pattern}");
+            assert_eq!(of_get(path, query).map(|call| call.ask), expected, "{path}?{query}");
         }
-        assert_eq!(canonical("a:type=B,name=C,*"), "a:name=C,type=B,*");
+    }
+
+    fn example() -> Beans {
+        let attributes = |value: Value| value.as_object().expect("an object").clone();
+        Beans::from([
+            ("a:name=x,type=T".to_owned(), attributes(json!({ "Value": 1, "Usage": { "used": 5 } }))),
+            ("b:name=y,type=T".to_owned(), attributes(json!({ "Value": 2 }))),
+        ])
+    }
+
+    #[test]
+    fn ignore_errors_keeps_the_attributes_that_exist() {
+        let body = r#"[{"type":"read","mbean":"a:name=x,type=T","attribute":["Value","Absent"]},
+            {"type":"read","mbean":"a:name=x,type=T","attribute":["Value","Absent"],"config":{"ignoreErrors":false}}]"#;
+        let (calls, _) = of_body(body.as_bytes(), "ignoreErrors=true").expect("valid JSON");
+        let result = |index: usize| {
+            let Ok(Call { ask: Ask::Read { bean, attributes, .. }, options }) = &calls[index] else {
+                panic!()
+            };
+            read(bean, example(), attributes, *options)
+        };
+        let absent = "ERROR: No such attribute: Absent (class javax.management.AttributeNotFoundException)";
+        assert_eq!(result(0), Ok(json!({ "Value": 1, "Absent": absent })));
+        assert!(result(1).is_err_and(|(status, ..)| status == 404));
+    }
+
+    #[test]
+    fn list_is_narrowed_by_its_path_and_by_max_depth() {
+        let listed = |path: &str, depth| list(example(), &split(path), depth).map_err(|(status, ..)| status);
+        assert_eq!(listed("", 1), Ok(json!({ "a": 1, "b": 1 })));
+        assert_eq!(listed("", 2), Ok(json!({ "a": { "name=x,type=T": 1 }, "b": { "name=y,type=T": 1 } })));
+        assert_eq!(listed("b", 1), Ok(json!({ "name=y,type=T": 1 })));
+        assert_eq!(listed("a/type=T,name=x/attr/Value/type", 0), Ok(json!("long")));
+        assert_eq!(listed("c", 0), Err(404));
+    }
+
+    #[test]
+    fn a_wildcard_in_an_inner_path_keeps_its_level() {
+        let all = read("*:*", example(), &Attributes::All, Options::default()).expect("two beans");
+        assert_eq!(select(all, &split("*/*/used")), Ok(json!({ "a:name=x,type=T": { "Usage": 5 } })));
     }
 
     /// Nobody else is answered while the node's series are compared with them.

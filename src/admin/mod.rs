@@ -4,10 +4,11 @@
 //! `/jolokia/` for those who speak JMX. What it says comes from a [`view::View`] of the node; which metrics there are, and their names,
 //! stands in `table.rs` alone.
 //!
-//! It asks cores and waits for none: a node serves its clients whether this plane is there or not. A port that is taken is a line in the log.
+//! It asks cores and waits for none: a node serves its clients whether this plane is there or not. A port that is in use is logged.
 //!
 //! Bounds: so many connections, one view at a time, bodies of a mebibyte.
 
+mod bean;
 mod clients;
 mod history;
 mod jolokia;
@@ -27,7 +28,7 @@ use crate::settings::Settings;
 use server::Plane;
 use shards::Observer;
 use std::io::ErrorKind;
-use std::net::{TcpListener, ToSocketAddrs};
+use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Instant;
@@ -70,31 +71,29 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> Life {
         started_ms: crate::settings::wall_clock().0,
     };
     let plane = Plane::new(observer, facts, life.clone());
+    // Several nodes of one host compete for the default port, which is no fault of their configs.
+    let is_configured = settings.config.originals().contains_key("corelog.admin.listener");
+    let log = if is_configured { log::error } else { log::warn };
+    let failed = move |address: &str, error: std::io::Error| {
+        let message = "cannot open the admin listener; running without /metrics, /live and /ready";
+        log(message, &[("at", &address), ("why", &error)]);
+    };
     let at = address.clone();
     // A name may take long to be resolved, and whoever has called hears signals.
-    let started = std::thread::Builder::new().name("admin".into()).spawn(move || serve(plane, &at));
-    if let Err(error) = started {
-        log::info("no metrics are served", &[("at", address), ("why", &error)]);
+    let work = move || serve(plane, &at).unwrap_or_else(|error| failed(&at, error));
+    if let Err(error) = std::thread::Builder::new().name("admin".into()).spawn(work) {
+        failed(address, error);
     }
     life
 }
 
-fn serve(plane: Plane, address: &str) {
-    match listen(address).and_then(|listener| Ok((listener.local_addr()?, listener))) {
-        Ok((at, listener)) => {
-            log::info("metrics and health are served", &[("at", &at)]);
-            shards::run_in_background();
-            plane.run(listener);
-        }
-        Err(error) => log::info("no metrics are served", &[("at", &address), ("why", &error)]),
-    }
+fn serve(plane: Plane, address: &str) -> std::io::Result<()> {
+    // A name may have addresses of both kinds; where one is taken, the other would be a surprise.
+    let first = address.to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6).ok_or(ErrorKind::NotFound)?;
+    let listener = TcpListener::from(shards::listen(first, BACKLOG, None)?);
+    log::info("metrics and health are served", &[("at", &listener.local_addr()?)]);
+    shards::run_in_background();
+    plane.run(listener)
 }
 
-fn listen(address: &str) -> std::io::Result<TcpListener> {
-    // A name may have addresses of both kinds; where one is taken, the other would be a surprise.
-    let all = address.to_socket_addrs()?;
-    let first = all.min_by_key(|address| address.is_ipv6()).ok_or(ErrorKind::NotFound)?;
-    let listener = TcpListener::bind(first)?;
-    listener.set_nonblocking(true)?;
-    Ok(listener)
-}
+const BACKLOG: i32 = 128;

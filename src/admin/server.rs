@@ -4,7 +4,6 @@ use crate::admin::history::History;
 use crate::admin::socket::Socket;
 use crate::admin::view::{Facts, Parts, Silent, State, View, all_answer};
 use crate::admin::{Life, jolokia, prometheus};
-use crate::log;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{CONTENT_TYPE, HeaderValue};
@@ -74,19 +73,14 @@ impl Plane {
         }
     }
 
-    /// Serves until the process ends.
-    pub fn run(self, listener: std::net::TcpListener) {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let served = runtime.map(|runtime| {
-            tokio::task::LocalSet::new().block_on(&runtime, self.accept(listener));
-        });
-        if let Err(error) = served {
-            log::warn("no metrics are served", &[("why", &error)]);
-        }
+    /// Serves until the process ends. Returns only if it cannot start.
+    pub fn run(self, listener: std::net::TcpListener) -> std::io::Result<()> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        tokio::task::LocalSet::new().block_on(&runtime, self.accept(listener))
     }
 
-    async fn accept(self, listener: std::net::TcpListener) {
-        let Ok(listener) = tokio::net::TcpListener::from_std(listener) else { return };
+    async fn accept(self, listener: std::net::TcpListener) -> std::io::Result<()> {
+        let listener = tokio::net::TcpListener::from_std(listener)?;
         let (plane, room) = (Rc::new(self), Arc::new(Semaphore::new(CONNECTIONS_MAX)));
         let mut silent: Vec<(JoinHandle<()>, Rc<Cell<bool>>)> = Vec::new();
         loop {
@@ -138,15 +132,18 @@ impl Plane {
                 State::Starting => text(StatusCode::SERVICE_UNAVAILABLE, "starting"),
                 State::Stopping => text(StatusCode::SERVICE_UNAVAILABLE, "stopping"),
             },
-            "/jolokia" if *request.method() == Method::POST => self.jolokia_body(request).await,
-            other => match other.strip_prefix("/jolokia") {
-                Some(rest) if is_get && (rest.is_empty() || rest.starts_with('/')) => {
-                    let ask = jolokia::of_path(rest.trim_start_matches('/'));
-                    let room = self.room().await;
-                    json(&self.jolokia(vec![ask]).await[0], room)
+            _ => {
+                match path.strip_prefix("/jolokia").filter(|rest| rest.is_empty() || rest.starts_with('/')) {
+                    // Telegraf posts to `/jolokia/read`; the path of a POST means nothing.
+                    Some(_) if *request.method() == Method::POST => self.jolokia_body(request).await,
+                    Some(rest) if is_get => {
+                        let call = jolokia::of_get(rest, request.uri().query().unwrap_or_default());
+                        let room = self.room().await;
+                        json(&self.jolokia(vec![call]).await[0], room)
+                    }
+                    _ => text(StatusCode::NOT_FOUND, "there are /metrics, /live, /ready and /jolokia/"),
                 }
-                _ => text(StatusCode::NOT_FOUND, "there are /metrics, /live, /ready and /jolokia/"),
-            },
+            }
         }
     }
 
@@ -173,11 +170,12 @@ impl Plane {
     }
 
     async fn jolokia_body(&self, request: Request<Incoming>) -> Answer {
+        let query = request.uri().query().unwrap_or_default().to_owned();
         let Ok(body) = Limited::new(request.into_body(), BODY_SIZE_MAX).collect().await else {
             return text(StatusCode::PAYLOAD_TOO_LARGE, "a body of at most a mebibyte");
         };
         let room = self.room().await;
-        match jolokia::of_body(&body.to_bytes()) {
+        match jolokia::of_body(&body.to_bytes(), &query) {
             Ok((asks, true)) => json(&Value::Array(self.jolokia(asks).await), room),
             Ok((asks, false)) => json(&self.jolokia(asks).await[0], room),
             Err(refusal) => json(&jolokia::refused(None, &refusal), room),
@@ -185,10 +183,10 @@ impl Plane {
     }
 
     /// Answers each, all out of one view.
-    async fn jolokia(&self, asks: Vec<Result<jolokia::Ask, jolokia::Refusal>>) -> Vec<Value> {
+    async fn jolokia(&self, asks: Vec<Result<jolokia::Call, jolokia::Refusal>>) -> Vec<Value> {
         // Rates are those of topics too.
         let first = Parts { topics: true, ..Parts::default() };
-        let parts = asks.iter().flatten().fold(first, |parts, ask| parts.and(ask.parts()));
+        let parts = asks.iter().flatten().fold(first, |parts, call| parts.and(call.ask.parts()));
         let mut history = self.history.lock().await;
         let view = self.look(&history, parts).await;
         let (mut answers, mut size) = (Vec::new(), 0);

@@ -258,6 +258,15 @@ fn who_speaks_jolokia_reads_kafkas_beans() {
         "{many}"
     );
     assert!(many.contains("javax.management.InstanceNotFoundException"), "{many}");
+    // Telegraf's path, and Metricbeat's parameter.
+    let body = r#"{"type":"read","mbean":"kafka.log:name=LogDirectoryOffline,*"}"#;
+    let (_, dirs) = ask(admin, "POST", "/jolokia/read?canonicalNaming=false", body).expect("it answers");
+    assert!(
+        dirs.contains(r#""kafka.log:type=LogManager,name=LogDirectoryOffline,logDirectory=\"/"#),
+        "{dirs}"
+    );
+    let build = [("version", env!("CARGO_PKG_VERSION"))];
+    assert_eq!(Scrape::of(admin).value("corelog_build_info", &build), 1.0);
 }
 
 #[test]
@@ -276,7 +285,10 @@ fn a_taken_port_is_a_line_in_the_log_and_nothing_more() {
     let (_first, admin) = Node::with_admin("taken", &[]);
     let mut second = Node::up("taken", &[(ADMIN, &admin.to_string())]);
     assert!(second.stop().success());
-    assert_eq!(second.log().matches("no metrics are served").count(), 1, "{}", second.log());
+    let log = second.log();
+    let lines: Vec<&str> =
+        log.lines().filter(|line| line.contains("cannot open the admin listener")).collect();
+    assert!(matches!(lines[..], [line] if line.contains("level=error")), "{log}");
 }
 
 #[test]
