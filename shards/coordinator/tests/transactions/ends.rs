@@ -278,3 +278,41 @@ fn a_topic_of_which_nothing_is_written_does_not_keep_a_transaction_from_its_end(
         "#]],
     );
 }
+
+/// kafka-clients retries an abort with the same epoch, and takes PRODUCER_FENCED and INVALID_TXN_STATE as fatal. It also aborts
+/// transactions that have added no partition, possibly while the previous one is still being completed.
+#[test]
+fn a_retried_abort_succeeds_after_lost_responses_rollbacks_reloads_and_timeouts() {
+    let previous_ends = [
+        "a commit x",
+        "a abort x",
+        "lag, a commit x, wait 20",
+        "lag, a commit x, wait 20, restart",
+        "lag, a commit x, wait 20, hold, mark, fail",
+    ];
+    let lost_attempts = [
+        "wait 1",
+        "ABORT",
+        "ABORT, restart",
+        "lag, ABORT, wait 20, ABORT, restart, ABORT",
+        "mark, hold, ABORT, fail",
+        "hold, ABORT, restart, let",
+        "lag, ABORT, hold, mark, fail, ABORT",
+        "wait 80000",
+        "wait 80000, restart",
+    ];
+    for previous in previous_ends {
+        for added in ["wait 1", "a add x t:0"] {
+            for attempts in lost_attempts {
+                let script =
+                    format!("a init x, a add x t:1, {previous}, {added}, {attempts}, mark, wait 200, ABORT");
+                let mut host = crate::script::Host::new();
+                script.split(", ").for_each(|line| host.run(&line.replace("ABORT", "a abort x epoch=1")));
+                let mut responses = host.text.lines().filter_map(|line| line.strip_prefix("  a: "));
+                assert_eq!(responses.next_back(), Some("1000/2"), "{}", host.text);
+                let is_fatal = |response: &str| response.contains("FENCED") || response.contains("INVALID");
+                assert!(!responses.any(is_fatal), "{}", host.text);
+            }
+        }
+    }
+}
