@@ -46,6 +46,10 @@ impl Transactions {
                 false => Ok((held, held.plan_end(world, request)?)),
             })
         };
+        if matches!(plan, Err(ErrorCode::ProducerFenced)) {
+            let producer = (request.producer_id, request.producer_epoch);
+            out.push(self.fenced_request("EndTxn", id, producer, client).into());
+        }
         let response = match plan {
             Ok((held, Plan::Ended)) => answer(has_epochs.then_some(held)),
             Ok((_, Plan::Decide(step))) => {

@@ -8,7 +8,7 @@ use protocol::client::init_producer_id::{InitProducerIdRequest, InitProducerIdRe
 use protocol::{ErrorCode, ProducerEpoch, ProducerId};
 
 use super::state::{NO_TIMEOUT_MS, State, Transaction, is_last};
-use super::{Settings, Transactions, World};
+use super::{Settings, Transactions, World, events};
 use crate::ask::{Client, Output};
 
 impl Transactions {
@@ -20,7 +20,13 @@ impl Transactions {
         request: &InitProducerIdRequest<'_>,
         out: &mut Vec<Output>,
     ) -> InitProducerIdResponse {
-        let (error, id, epoch) = match self.renew(world, request, out) {
+        let renewed = self.renew(world, client, request, out);
+        if renewed == Err(ErrorCode::ProducerFenced) {
+            let id = request.transactional_id.as_deref().unwrap_or_default();
+            let producer = (request.producer_id, request.producer_epoch);
+            out.push(self.fenced_request("InitProducerId", id, producer, client).into());
+        }
+        let (error, id, epoch) = match renewed {
             Ok((id, epoch)) => (ErrorCode::None, id, epoch),
             Err(ErrorCode::ProducerFenced) if client.version < 4 => {
                 (ErrorCode::InvalidProducerEpoch, ProducerId::NONE, ProducerEpoch::NONE)
@@ -38,6 +44,7 @@ impl Transactions {
     fn renew(
         &mut self,
         world: &World<'_>,
+        client: &Client,
         request: &InitProducerIdRequest<'_>,
         out: &mut Vec<Output>,
     ) -> Result<(ProducerId, ProducerEpoch), ErrorCode> {
@@ -66,7 +73,9 @@ impl Transactions {
                         return Err(ErrorCode::ConcurrentTransactions);
                     }
                     State::Ongoing => {
+                        let event = events::fenced_by_init(id, held, client);
                         self.fence(world, id, out)?;
+                        out.push(event.into());
                         return Err(ErrorCode::ConcurrentTransactions);
                     }
                     State::Empty | State::CompleteCommit | State::CompleteAbort => {}

@@ -5,7 +5,8 @@
 //! record holds as soon as it comes out, and what held before is kept until it is committed.
 //!
 //! Here is what all requests share: what is held, writes and their undoing, markers. `init.rs`, `partitions.rs` and `end.rs` have a request
-//! each, `state.rs` the steps that they take, `upkeep.rs` what time brings, `overview.rs` and `resolve.rs` what is only looked at.
+//! each, `state.rs` the steps that they take, `upkeep.rs` what time brings, `overview.rs` and `resolve.rs` what is only looked at,
+//! `events.rs` what is logged.
 //!
 //! Invariants:
 //! - nothing is decided twice, and all partitions of a transaction are owed the same;
@@ -14,6 +15,7 @@
 //! - loading the log's records again gives what the records have made of a coordinator that ran.
 
 mod end;
+mod events;
 mod init;
 pub mod overview;
 mod partitions;

@@ -39,6 +39,12 @@ impl Transactions {
                 result(&request, |_, _| ErrorCode::None)
             }
         });
+        if matches!(checked, Err(ErrorCode::ProducerFenced)) {
+            let producer = (request.producer_id, request.producer_epoch);
+            out.push(
+                self.fenced_request("AddPartitionsToTxn", &request.transactional_id, producer, client).into(),
+            );
+        }
         match checked {
             Ok(result) => {
                 if !request.verify_only {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use protocol::Mono;
 
-use super::{Transactions, World};
+use super::{Transactions, World, events};
 use crate::ask::Output;
 
 /// How many transactions are ended before others have their turn. Each writes a record, and puts out markers.
@@ -80,10 +80,12 @@ impl Transactions {
         for _ in 0..SLICE_ENDS_COUNT {
             let first = self.expiring.first().filter(|(at, _)| *at < world.now.wall);
             let Some((_, id)) = first.cloned() else { return false };
+            let event = events::timed_out(&id, &self.held[&id]);
             if self.fence(world, &id, out).is_err() {
                 // There is no producer id for it to go on with. The next look finds it again.
                 return false;
             }
+            out.push(event.into());
         }
         true
     }
@@ -92,12 +94,13 @@ impl Transactions {
     fn forget_some(&mut self, world: &World<'_>, out: &mut Vec<Output>) -> bool {
         let last = world.now.wall.0.saturating_sub(world.settings.id_expiration_ms);
         let from = self.upkeep.walk.take().map_or(Bound::Unbounded, Bound::Excluded);
-        let mut forgotten = Vec::new();
+        let (mut forgotten, mut expired) = (Vec::new(), Vec::new());
         let mut looked_at = None;
         let slice = self.held.range::<Arc<str>, _>((from, Bound::Unbounded)).take(SLICE_IDS_COUNT);
         for (count, (id, held)) in slice.enumerate() {
             if held.state.is_idle() && held.updated.0 <= last {
                 forgotten.push(id.clone());
+                expired.push(events::expired(id, held, world.settings.id_expiration_ms).into());
             }
             looked_at = (count + 1 == SLICE_IDS_COUNT).then(|| id.clone());
         }
@@ -114,6 +117,7 @@ impl Transactions {
         if !ids.is_empty() {
             self.forget(ids, out);
         }
+        out.append(&mut expired);
         self.upkeep.walk = looked_at;
         self.upkeep.walk.is_some()
     }

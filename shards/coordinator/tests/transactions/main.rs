@@ -1,6 +1,7 @@
 //! Transactional ids as their host sees them: scripts of requests, writes, markers and time, and all that comes out.
 
 mod ends;
+mod events;
 mod life;
 mod overview;
 mod producers;

@@ -53,6 +53,8 @@ pub struct Host {
     /// The producer id and epoch that a client was told.
     producers: BTreeMap<String, (i64, i16)>,
     pub text: String,
+    /// The log events, one a line.
+    pub logged: String,
 }
 
 /// A record: what is held, by whom, of which partitions.
@@ -102,6 +104,7 @@ impl Host {
             askers: Vec::new(),
             producers: BTreeMap::new(),
             text: String::new(),
+            logged: String::new(),
         };
         host.act(|transactions, world, out| transactions.loaded(world, out));
         host
@@ -138,7 +141,7 @@ impl Host {
                     );
                     self.owed.push(owed);
                 }
-                Output::Log(_) => {}
+                Output::Log(event) => self.logged += &format!("{event}\n"),
                 Output::Compute(_) => unreachable!("transactions compute nothing"),
             }
         }
@@ -193,7 +196,7 @@ impl Host {
     fn ask(&mut self, name: &str, version: i16, request: Request) {
         let asker = ask::Asker(self.askers.len() as u64);
         self.askers.push(name.to_owned());
-        let client = ask::Client { version, ..ask::Client::default() };
+        let client = ask::Client { version, id: name.to_owned(), host: format!("/{name}") };
         self.act(|transactions, world, out| transactions.request(world, asker, &client, request, out));
     }
 

@@ -1,0 +1,63 @@
+//! The log events of transactions: fenced producers, timeouts, expired transactional ids. A transaction that ends normally logs nothing.
+
+use std::collections::BTreeSet;
+
+use super::Transactions;
+use super::state::Transaction;
+use crate::ask::Client;
+use crate::log::LogEvent;
+
+/// InitProducerId has found `open` under way.
+pub fn fenced_by_init(id: &str, open: &Transaction, client: &Client) -> LogEvent {
+    let event = about("fenced a producer on InitProducerId; aborting its open transaction", id, open);
+    with_client(event.with("partitions", partitions_count(open)), client)
+}
+
+pub fn timed_out(id: &str, open: &Transaction) -> LogEvent {
+    about("transaction timed out; aborting it and fencing its producer", id, open)
+        .with("partitions", partitions_count(open))
+        .with("transaction.timeout.ms", open.timeout_ms)
+}
+
+pub fn expired(id: &str, idle: &Transaction, expiration_ms: i64) -> LogEvent {
+    about("transactional id expired; removing it", id, idle)
+        .with("transactional.id.expiration.ms", expiration_ms)
+}
+
+impl Transactions {
+    /// A request with this producer id and epoch is rejected with PRODUCER_FENCED.
+    pub(super) fn fenced_request(
+        &self,
+        api: &str,
+        id: &str,
+        (producer_id, producer_epoch): (i64, i16),
+        client: &Client,
+    ) -> LogEvent {
+        let event = LogEvent::info("rejected a request from a fenced producer")
+            .with("transactional.id", id)
+            .with("producer.id", producer_id)
+            .with("producer.epoch", producer_epoch)
+            .maybe_with("current.epoch", self.get(id).map(|held| held.producer_epoch.0))
+            .with("api", api);
+        with_client(event, client)
+    }
+}
+
+fn about(message: &'static str, id: &str, transaction: &Transaction) -> LogEvent {
+    LogEvent::info(message)
+        .with("transactional.id", id)
+        .with("producer.id", transaction.producer_id.0)
+        .with("producer.epoch", transaction.producer_epoch.0)
+}
+
+/// A partition leader on this broker has no client of its own.
+fn with_client(event: LogEvent, client: &Client) -> LogEvent {
+    match client.host.is_empty() {
+        true => event,
+        false => event.with("client.id", &client.id).with("client.host", &client.host),
+    }
+}
+
+fn partitions_count(transaction: &Transaction) -> usize {
+    transaction.partitions.values().map(BTreeSet::len).sum()
+}
