@@ -80,8 +80,9 @@ impl Workload {
         (name, self.rng.below(count as u64) as i32)
     }
 
-    /// A turn's work. A Kafka that is going to be killed is spared two things: it would forget what DeleteRecords has removed, and it may
-    /// put more into a segment of `small` than its own recovery can index (`docs/differences.md`).
+    /// A turn's work. A Kafka that is going to be killed is spared two things: it would forget what DeleteRecords has removed, and after a
+    /// restart it may put more into a segment of `small` than its own recovery can index (`docs/differences.md`). In its first life it
+    /// does write there, so that Corelog recovers a tiny index of Kafka's.
     pub fn run(&mut self, broker: &mut Broker, is_doomed_kafka: bool) {
         self.turn += 1;
         // First of all: Kafka's broker shows a config a moment after it was acknowledged.
@@ -105,7 +106,7 @@ impl Workload {
         }
         for _ in 0..30 {
             let place = match self.place(None) {
-                ("small", index) if is_doomed_kafka => ("plain", index),
+                ("small", index) if is_doomed_kafka && self.turn > 1 => ("plain", index),
                 place => place,
             };
             let batch = match self.rng.below(2) {
