@@ -50,7 +50,7 @@ public class History {
                 try {
                     transact(number << 20 | nth);
                 } catch (KafkaException e) { // it could not even abort: its successor puts an end to what is open
-                    Rig.trace(e);
+                    tellError("restart", e);
                     restarted.incrementAndGet();
                     producer.close(Duration.ZERO);
                     open();
@@ -69,9 +69,30 @@ public class History {
                 }
             } catch (KafkaException e) { // it can only be aborted
                 failed.incrementAndGet();
-                Rig.trace(e);
+                tellError("failure", e);
             }
             end(transaction, "abort", producer::abortTransaction);
+        }
+
+        /** One line with the time, the producer's identity, the coordinator that it last used, and the exception with its causes. */
+        void tellError(String kind, KafkaException e) {
+            Rig.trace(e);
+            Object manager = field(producer, "transactionManager");
+            StringBuilder line = new StringBuilder("error " + System.currentTimeMillis() + " " + kind + " transactional.id=writer-" + number
+                + " producer=" + field(manager, "producerIdAndEpoch") + " coordinator=" + field(manager, "transactionCoordinator"));
+            for (Throwable cause = e; cause != null; cause = cause.getCause()) line.append(cause == e ? ": " : "; caused by ").append(cause);
+            tell(line.toString().replace('\n', ' '));
+        }
+
+        /** No public method of the producer tells these. */
+        static Object field(Object of, String name) {
+            try {
+                var field = of.getClass().getDeclaredField(name);
+                field.setAccessible(true);
+                return field.get(of);
+            } catch (ReflectiveOperationException e) {
+                return "unknown";
+            }
         }
 
         void write(int transaction) {

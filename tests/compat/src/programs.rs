@@ -11,8 +11,8 @@ use std::fmt::Write;
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -179,6 +179,8 @@ pub struct Playing {
     /// Reads while it runs: a program that says much would wait for that.
     rest: JoinHandle<std::io::Result<String>>,
     commits: Arc<AtomicU64>,
+    /// Lines that begin with `error`, as they come. They are no part of what it has said.
+    pub errors: Arc<Mutex<Vec<String>>>,
 }
 
 impl Playing {
@@ -193,15 +195,21 @@ impl Playing {
         }
         let commits = Arc::new(AtomicU64::new(0));
         let counted = Arc::clone(&commits);
+        let errors = Arc::new(Mutex::new(Vec::new()));
+        let collected = Arc::clone(&errors);
         let rest = std::thread::spawn(move || {
             lines.try_fold(String::new(), |rest, line| {
                 let line = line?;
+                if line.starts_with("error ") {
+                    collected.lock().expect("no holder panics").push(line);
+                    return Ok(rest);
+                }
                 let is_commit = line.starts_with("ended ") && line.ends_with(" commit");
                 counted.fetch_add(u64::from(is_commit), Ordering::Relaxed);
                 Ok(rest + &line + "\n")
             })
         });
-        Ok(Playing { child, rest, commits })
+        Ok(Playing { child, rest, commits, errors })
     }
 
     /// How many transactions it has committed by now, if it tells a history.

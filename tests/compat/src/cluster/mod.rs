@@ -3,6 +3,7 @@
 //! A scenario is a list of steps. Through all of them kafka-clients and librdkafka tell histories of transactions, and a group consumes, transforms
 //! and produces what an idempotent producer feeds it. In the end nothing may be lost, twice or out of order, and all replicas have the same bytes.
 
+mod evidence;
 mod stage;
 
 use crate::report::Report;

@@ -2,12 +2,14 @@
 //!
 //! Invariant: between two steps all nodes run, all replicas are in sync and led by the preferred one, and clients have committed since.
 
+use super::evidence::Evidence;
 use crate::programs::Playing;
 use crate::{here, told};
 use it::cluster::{BROKER, CONTROLLER, Cluster, Voters, connect, eventually};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 
 const SETTINGS: [(&str, &str); 12] = [
     ("default.replication.factor", "3"),
@@ -26,7 +28,7 @@ const SETTINGS: [(&str, &str); 12] = [
 ];
 
 /// What runs as a node.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Program {
     Corelog,
     /// The binary that `CORELOG_EARLIER` names; without that the tested one.
@@ -35,7 +37,7 @@ pub enum Program {
     Kafka(&'static str),
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub enum End {
     Stop,
     Kill,
@@ -44,6 +46,8 @@ pub enum End {
 pub struct Stage {
     /// Those that tell histories, then the pipeline.
     clients: Vec<Playing>,
+    /// Dropped before the cluster, whose files it copies.
+    evidence: Evidence,
     cluster: Cluster,
     nodes: Vec<(&'static str, Program)>,
     pub kills_count: u32,
@@ -53,7 +57,10 @@ impl Stage {
     pub fn up(word: &str, nodes: &[(&'static str, Program)], voters: Voters) -> Result<Self, String> {
         let roles: Vec<&str> = nodes.iter().map(|(roles, _)| *roles).collect();
         let cluster = Cluster::format(word, &roles, voters, &SETTINGS);
-        let mut stage = Self { clients: Vec::new(), cluster, nodes: nodes.to_vec(), kills_count: 0 };
+        let evidence =
+            Evidence::new(word, cluster.ids().map(|id| (cluster[id].log_file(), cluster[id].data())));
+        let mut stage =
+            Self { clients: Vec::new(), evidence, cluster, nodes: nodes.to_vec(), kills_count: 0 };
         stage.cluster.ids().for_each(|id| stage.prepare(id, voters));
         stage.cluster.ids().for_each(|id| stage.start(id));
         stage.settle();
@@ -61,7 +68,9 @@ impl Stage {
         for (name, more) in [("history", None), ("history-librdkafka", None), ("pipeline", Some("classic"))] {
             let words = more.into_iter().chain(["endless"]).map(str::to_owned);
             let words: Vec<String> = [brokers.join(",")].into_iter().chain(words).collect();
-            stage.clients.push(Playing::start(name, &words)?);
+            let client = Playing::start(name, &words)?;
+            stage.evidence.client_errors.push(Arc::clone(&client.errors));
+            stage.clients.push(client);
         }
         // The groups' topic needs three brokers to be made.
         stage.cluster.wait_for("__consumer_offsets", "it is there", |_| true);
@@ -115,6 +124,7 @@ impl Stage {
         });
         let size: usize = logs.values().map(Vec::len).sum();
         assert!(size > 0, "there are logs to be compared");
+        self.evidence.discard();
         Ok(format!("{}; {} logs of {size} bytes equal on all brokers", remarks.join("; "), logs.len()))
     }
 
@@ -139,6 +149,7 @@ impl Stage {
     }
 
     fn start(&mut self, id: i32) {
+        self.evidence.note(&format!("node {id} starts as {:?}", self.program(id)));
         if let (Program::Earlier, Some(binary)) = (self.program(id), std::env::var_os("CORELOG_EARLIER")) {
             let mut command = Command::new(binary);
             command.arg("start").arg(self.cluster[id].properties());
@@ -151,6 +162,7 @@ impl Stage {
     }
 
     fn end(&mut self, id: i32, end: End) {
+        self.evidence.note(&format!("node {id} ends: {end:?}"));
         match end {
             End::Stop => {
                 let status = self.cluster[id].stop();
