@@ -366,7 +366,7 @@ impl Seen {
 
 impl report::Report for Report {
     const TITLE: &'static str = "Compaction";
-    const FILE_PREFIX: &'static str = "compaction-";
+    const FILE_STEM: &'static str = "compaction";
 
     fn frame(&self) -> &Frame {
         &self.frame

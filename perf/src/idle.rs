@@ -128,7 +128,7 @@ impl Subject {
 
 impl report::Report for Report {
     const TITLE: &'static str = "Idle clients";
-    const FILE_PREFIX: &'static str = "idle-";
+    const FILE_STEM: &'static str = "idle";
 
     fn frame(&self) -> &Frame {
         &self.frame

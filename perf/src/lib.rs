@@ -13,6 +13,7 @@ pub mod compaction;
 pub mod end_to_end;
 pub mod fetch;
 pub mod groups;
+pub mod growth;
 pub mod idle;
 pub mod machine;
 pub mod many;

@@ -15,7 +15,7 @@ use perf::servers::{self, Server};
 use perf::sys::Cpus;
 use perf::transactions;
 use perf::work::{self, Shape, Work};
-use perf::{idle, recovery, runtimes, scrape};
+use perf::{growth, idle, recovery, runtimes, scrape};
 
 const HELP: &str = "\
 perf side-by-side [--quick] [--rounds N] [--seconds S] [--servers bare,corelog,kafka] [--works LIST]
@@ -49,6 +49,9 @@ perf scrape [--rounds N] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
         what a scrape of 10,000 partitions costs a core, and what a client feels of it
 perf idle [--seconds S] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
         what 1,000 silent connections and the heartbeats of 200 groups cost
+perf growth [--rounds N] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
+        how CPU time and bytes written grow at ten times the size: partitions in a transaction, producers with open
+        offsets in a group, aborted transactions in a segment, members of a classic group
 perf replicated [--servers corelog,kafka] [--rounds N] [--seconds S] [--warm-seconds S] [--binary FILE] [--dir DIR]
                   [--no-preheat] [--no-save] [--note TEXT]
         acks=all over three nodes: throughput, and latencies at a steady rate
@@ -84,6 +87,7 @@ fn main() -> ExitCode {
             "failover" => failover(&options),
             "controllers" => controllers(&options),
             "idle" => idle(&options),
+            "growth" => growth(&options),
             "beside" => beside(&options),
             "many" => many(&options),
             "transactions" => small_transactions(&options),
@@ -284,6 +288,11 @@ fn scrape(options: &Options<'_>) -> io::Result<()> {
 fn idle(options: &Options<'_>) -> io::Result<()> {
     let setup = options.setup()?;
     options.conclude(&setup, idle::measure(&setup, options.number("--seconds")?.unwrap_or(30.0)))
+}
+
+fn growth(options: &Options<'_>) -> io::Result<()> {
+    let setup = options.setup()?;
+    options.conclude(&setup, growth::measure(&setup, options.number("--rounds")?.unwrap_or(5)))
 }
 
 fn replicated(options: &Options<'_>) -> io::Result<()> {

@@ -267,7 +267,7 @@ impl Seen {
 
 impl report::Report for Report {
     const TITLE: &'static str = "Many partitions";
-    const FILE_PREFIX: &'static str = "many-";
+    const FILE_STEM: &'static str = "many";
 
     fn frame(&self) -> &Frame {
         &self.frame

@@ -172,7 +172,7 @@ impl Killed {
 
 impl report::Report for Report {
     const TITLE: &'static str = "Recovery";
-    const FILE_PREFIX: &'static str = "recovery-";
+    const FILE_STEM: &'static str = "recovery";
 
     fn frame(&self) -> &Frame {
         &self.frame

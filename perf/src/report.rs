@@ -32,8 +32,8 @@ impl Frame {
 pub trait Report {
     /// What was measured.
     const TITLE: &'static str;
-    /// What the names of its files begin with.
-    const FILE_PREFIX: &'static str;
+    /// The name of its files, without the extension.
+    const FILE_STEM: &'static str;
 
     /// Its begin and end.
     fn frame(&self) -> &Frame;
@@ -65,12 +65,11 @@ pub trait Report {
         writeln!(out, "\n## The machine\n\n```json\n{environment:#}\n```")
     }
 
-    /// Writes its files, named after the minute; where the tables are.
+    /// Replaces the files of the previous run. Returns the path of the tables.
     fn save(&self, folder: &Path) -> io::Result<PathBuf> {
         fs::create_dir_all(folder)?;
         let Frame { began_ms, environment, note } = self.frame();
-        let (year, month, day, hour, minute) = machine::date(began_ms / 1000);
-        let stem = format!("{}{year}-{month:02}-{day:02}-{hour:02}{minute:02}", Self::FILE_PREFIX);
+        let stem = Self::FILE_STEM;
         if let Some(mut figures) = self.figures() {
             figures["began_ms"] = json!(began_ms);
             figures["note"] = json!(note);

@@ -69,7 +69,7 @@ impl Report {
 
 impl report::Report for Report {
     const TITLE: &'static str = "The three backends";
-    const FILE_PREFIX: &'static str = "runtimes-";
+    const FILE_STEM: &'static str = "runtimes";
 
     fn frame(&self) -> &Frame {
         &self.frame

@@ -110,7 +110,7 @@ fn longest_wait<T: Send>(at: SocketAddr, during: impl FnOnce() -> T + Send) -> i
 
 impl report::Report for Report {
     const TITLE: &'static str = "A scrape";
-    const FILE_PREFIX: &'static str = "scrape-";
+    const FILE_STEM: &'static str = "scrape";
 
     fn frame(&self) -> &Frame {
         &self.frame

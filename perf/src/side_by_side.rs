@@ -189,7 +189,7 @@ impl Report {
 
 impl report::Report for Report {
     const TITLE: &'static str = "Side by side";
-    const FILE_PREFIX: &'static str = "";
+    const FILE_STEM: &'static str = "side-by-side";
 
     fn frame(&self) -> &Frame {
         &self.frame

@@ -193,12 +193,12 @@ impl<'a> Producer<'a> {
     }
 }
 
-fn of_code(code: i16) -> Result<(), Error> {
+pub(crate) fn of_code(code: i16) -> Result<(), Error> {
     if code == 0 { Ok(()) } else { Err(Error::Kafka { code, message: None }) }
 }
 
 /// Asks again while the answer is that it is too early.
-fn persist<T>(mut ask: impl FnMut() -> Result<T, Error>) -> io::Result<T> {
+pub(crate) fn persist<T>(mut ask: impl FnMut() -> Result<T, Error>) -> io::Result<T> {
     const EARLY: [ErrorCode; 5] = [
         ErrorCode::ConcurrentTransactions,
         ErrorCode::CoordinatorLoadInProgress,
@@ -238,7 +238,7 @@ impl Seen {
 
 impl report::Report for Report {
     const TITLE: &'static str = "Small transactions";
-    const FILE_PREFIX: &'static str = "transactions-";
+    const FILE_STEM: &'static str = "transactions";
 
     fn frame(&self) -> &Frame {
         &self.frame

@@ -380,7 +380,7 @@ struct Medians {
 
 impl report::Report for Report {
     const TITLE: &'static str = "Small produces beside other work";
-    const FILE_PREFIX: &'static str = "beside-";
+    const FILE_STEM: &'static str = "beside";
 
     fn frame(&self) -> &Frame {
         &self.frame

@@ -106,7 +106,7 @@ fn sweep(cluster: &Cluster, partitions: i64, lose: impl FnOnce() -> io::Result<(
 
 impl report::Report for Report {
     const TITLE: &'static str = "Controllers of many partitions";
-    const FILE_PREFIX: &'static str = "controllers-";
+    const FILE_STEM: &'static str = "controllers";
 
     fn frame(&self) -> &Frame {
         &self.frame

@@ -102,7 +102,7 @@ fn produce_to_all(cluster: &Cluster, topic: &Topic, victim: Option<usize>) -> io
 
 impl report::Report for Report {
     const TITLE: &'static str = "Fail-over";
-    const FILE_PREFIX: &'static str = "failover-";
+    const FILE_STEM: &'static str = "failover";
 
     fn frame(&self) -> &Frame {
         &self.frame

@@ -131,7 +131,7 @@ impl Load {
 
 impl report::Report for Report {
     const TITLE: &'static str = "Three replicas";
-    const FILE_PREFIX: &'static str = "replicated-";
+    const FILE_STEM: &'static str = "replicated";
 
     fn frame(&self) -> &Frame {
         &self.frame

@@ -213,7 +213,7 @@ impl Report {
 
 impl report::Report for Report {
     const TITLE: &'static str = "Groups";
-    const FILE_PREFIX: &'static str = "groups-";
+    const FILE_STEM: &'static str = "groups";
 
     fn frame(&self) -> &Frame {
         &self.frame
