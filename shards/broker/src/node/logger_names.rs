@@ -196,3 +196,20 @@ pub(super) const LOGGERS: [(&str, &str); 181] = [
     ("state.change.logger", "partitions/"),
     ("storage", "-"),
 ];
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::LOGGERS;
+
+    /// A logger whose file has moved would silently stop controlling that file's messages.
+    #[test]
+    fn every_logger_path_exists() {
+        let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+        for (name, prefix) in LOGGERS.iter().filter(|(_, prefix)| *prefix != "-") {
+            let exists = sources.join(prefix).is_dir() || sources.join(format!("{prefix}.rs")).is_file();
+            assert!(exists, "{name} is bound to {prefix}, which does not exist");
+        }
+    }
+}
