@@ -41,8 +41,8 @@ const ARROWS: &[(&str, &[&str])] = &[
 /// What the tests of any crate may use.
 const TESTING: &[&str] = &["client", "bodies", "protocol-codegen", "history"];
 
-/// For each room of `broker`, the rooms it may name. What their events and effects carry is named by the vocabulary, the files
-/// beside the rooms; `shard` puts the rooms together.
+/// For each room of `broker`, the rooms it may name. All may name `messages`, which has a rule of its own; `shard` puts
+/// the rooms together.
 const ROOMS: &[(&str, &[&str])] = &[
     ("node", &[]),
     ("connections", &["node"]),
@@ -239,6 +239,9 @@ fn rooms_of_the_broker_name_only_rooms_below_them() {
         else {
             continue;
         };
+        if room == "messages" {
+            continue;
+        }
         let Some((_, allowed)) = ROOMS.iter().find(|(known, _)| *known == room) else {
             found.push(format!("{name}: `{room}` is in no row of ROOMS"));
             continue;
@@ -255,6 +258,23 @@ fn rooms_of_the_broker_name_only_rooms_below_them() {
         }
     }
     report("rooms of the broker", found);
+}
+
+#[test]
+fn broker_messages_import_nothing_from_the_rest_of_the_crate() {
+    let mut messages = files(".rs");
+    messages.retain(|(name, _)| under(name, &["shards/broker/src/messages"]));
+    assert!(!messages.is_empty(), "the folder has moved");
+    let mut found = Vec::new();
+    for (name, text) in messages {
+        let parent = if name.ends_with("messages/mod.rs") { "super::" } else { "super::super" };
+        for (line, code) in code_lines(&text) {
+            if code.contains("crate::") || code.contains(parent) {
+                found.push(format!("{name}:{line}: {}", code.trim()));
+            }
+        }
+    }
+    report("`messages` names its siblings by `super::` and nothing else of the crate", found);
 }
 
 #[test]

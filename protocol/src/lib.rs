@@ -30,6 +30,7 @@ pub use map::{Map, Set};
 pub use message::{Message, Request};
 pub use rng::Rng;
 pub use types::{
-    BrokerId, LeaderEpoch, Mono, Now, Offset, PartitionIndex, ProducerEpoch, ProducerId, Timestamp, Uuid,
+    BrokerEpoch, BrokerId, LeaderEpoch, Mono, Now, Offset, PartitionIndex, ProducerEpoch, ProducerId,
+    Timestamp, Uuid,
 };
 pub use wire::{DecodeError, EncodeError, Reader};

@@ -47,6 +47,10 @@ number!(
     BrokerId(i32)
 );
 number!(
+    /// Identifies one registration of a broker (KIP-380); a later one is larger. -1 is "not registered".
+    BrokerEpoch(i64)
+);
+number!(
     /// The number of a partition within its topic.
     PartitionIndex(i32)
 );
@@ -84,6 +88,16 @@ impl LeaderEpoch {
 impl BrokerId {
     /// "No broker": what Kafka writes as -1.
     pub const NONE: Self = Self(-1);
+}
+
+impl BrokerEpoch {
+    pub const NONE: Self = Self(-1);
+
+    /// The offset of the registration in the metadata log, from which the controller derives the epoch.
+    #[must_use]
+    pub fn offset(self) -> Offset {
+        Offset(self.0)
+    }
 }
 
 impl ProducerId {

@@ -16,8 +16,8 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use broker::effect::{Level, LogLine};
-use broker::event::{CoreId, ListenerId};
+use broker::messages::ids::{CoreId, ListenerId};
+use broker::messages::log::{Level, LogLine};
 use protocol::Mono;
 
 use crate::backend::Bell;

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::effect::LogLine;
-use broker::event::{CoreId, ListenerId};
 use broker::machine::Machine;
+use broker::messages::ids::{CoreId, ListenerId};
+use broker::messages::log::LogLine;
 use broker::node::identity::{self, Origin, Refusal};
 use broker::quorum::tiered;
 use broker::report::{Question, Report};

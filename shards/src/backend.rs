@@ -20,7 +20,7 @@ use std::io::{self, IoSlice};
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 
-use broker::event::Token;
+use broker::messages::ids::Token;
 use bytes::BytesMut;
 use protocol::{Mono, Now};
 use storage::FileRef;

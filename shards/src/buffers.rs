@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
-use broker::event::ConnId;
+use broker::messages::ids::ConnId;
 use bytes::BytesMut;
 
 /// Bytes that all cores together may hold in received and unanswered requests.

@@ -14,7 +14,8 @@ use std::io::{self, IoSlice};
 use std::net::SocketAddr;
 use std::os::fd::{AsFd, OwnedFd};
 
-use broker::event::{ConnId, Event, ListenerId};
+use broker::messages::event::Event;
+use broker::messages::ids::{ConnId, ListenerId};
 use bytes::{Buf, Bytes};
 use protocol::Mono;
 use storage::FileRef;

@@ -11,8 +11,8 @@ use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::event::Token;
-use broker::peers::{Address, DialError};
+use broker::messages::ids::Token;
+use broker::messages::peer::{Address, DialError};
 
 use crate::inbox::{Command, Inbox};
 use crate::sys;

@@ -19,19 +19,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::effect::Effects;
-use broker::event::{CoreId, Event};
 use broker::machine::Machine;
-use broker::peers::DialError;
+use broker::messages::effect::Effects;
+use broker::messages::event::Event;
+use broker::messages::ids::CoreId;
+use broker::messages::peer::DialError;
 use broker::turn;
 use protocol::{Mono, Now};
 
 use crate::backend::{Backend, Ready, Wait};
+use crate::channels::Channels;
 use crate::dialer::Dialer;
 use crate::files::Files;
 use crate::inbox::{Command, Inbox};
 use crate::jobs::Jobs;
-use crate::lanes::Lanes;
 use crate::observer::Seen;
 use crate::sockets::Sockets;
 use crate::stats::{Snapshot, Stats};
@@ -68,7 +69,7 @@ pub struct Parts<M, B> {
     /// File effects.
     pub files: Files,
     /// Lanes to the other cores.
-    pub lanes: Lanes,
+    pub channels: Channels,
     /// The lanes of jobs.
     pub jobs: Jobs,
     /// Commands of other threads.
@@ -89,7 +90,7 @@ pub struct Loop<M, B> {
     pub(crate) backend: B,
     pub(crate) sockets: Sockets,
     pub(crate) files: Files,
-    pub(crate) lanes: Lanes,
+    pub(crate) channels: Channels,
     pub(crate) jobs: Jobs,
     pub(crate) dialer: Dialer,
     pub(crate) notify: Notify,
@@ -119,7 +120,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             backend: parts.backend,
             sockets: parts.sockets,
             files: parts.files,
-            lanes: parts.lanes,
+            channels: parts.channels,
             jobs: parts.jobs,
             dialer: Dialer::new(Arc::clone(&parts.inbox)),
             notify: parts.notify,
@@ -167,10 +168,10 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         self.now = self.backend.now();
         self.spin.woke(self.now.mono);
         self.take_ready();
-        if !self.lanes.is_backed_up() {
+        if !self.channels.is_backed_up() {
             self.sockets.read(self.now.mono, &mut self.backend, &mut self.events);
         }
-        self.lanes.drain(&mut self.events, &mut self.backend);
+        self.channels.drain(&mut self.events, &mut self.backend);
         self.take_commands();
         if self.life != Life::Running {
             // Whoever was handed over meanwhile is sent away.
@@ -181,9 +182,9 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         self.sockets.flush(self.now.mono, &mut self.backend, &mut self.events);
         self.files.start_reads(&mut self.backend, &mut self.events);
         self.files.expire(self.now.mono);
-        self.lanes.move_on();
-        self.lane_pauses += u64::from(self.lanes.is_backed_up());
-        self.lanes.ring(&mut self.backend);
+        self.channels.move_on();
+        self.lane_pauses += u64::from(self.channels.is_backed_up());
+        self.channels.ring(&mut self.backend);
         self.publish();
     }
 
@@ -225,7 +226,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 }
                 Command::Listens { listener, name } => {
                     self.sockets.begin(listener);
-                    events.push(Event::Listens { listener, name: name.into() });
+                    events.push(Event::ListenerAdded { listener, name: name.into() });
                 }
                 Command::Leave { listener } => self.sockets.leave(listener),
                 Command::Evict { spared } => self.sockets.evict(spared, backend, events),
@@ -289,7 +290,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         let is_quiet = self.sockets.len() == 0
             && self.backend.in_flight() == 0
             && self.files.is_idle()
-            && (self.lanes.waiting_count() == 0 || flush_until <= self.now.mono);
+            && (self.channels.waiting_count() == 0 || flush_until <= self.now.mono);
         is_quiet || drain_until <= self.now.mono
     }
 
@@ -309,7 +310,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             return Wait::No;
         }
         self.backend.bell().lie_down();
-        if self.lanes.has_work() || self.inbox.any() {
+        if self.channels.has_work() || self.inbox.any() {
             return Wait::No;
         }
         self.spin.sleeps(self.now.mono);
@@ -318,11 +319,11 @@ impl<M: Machine, B: Backend> Loop<M, B> {
 
     fn has_work(&mut self) -> bool {
         // The core that has to make room rings when it has.
-        let may_read = !self.lanes.is_backed_up();
+        let may_read = !self.channels.is_backed_up();
         !self.events.is_empty()
             || self.sockets.has_work(may_read)
             || self.files.has_work()
-            || self.lanes.has_work()
+            || self.channels.has_work()
             || self.inbox.any()
     }
 
@@ -330,7 +331,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
     fn spin_until_work(&mut self, until: Mono) -> bool {
         let end = self.backend.mono().after(self.spin.limit).min(until);
         while self.backend.mono() < end {
-            if self.lanes.has_work() || self.inbox.any() || self.backend.peek() {
+            if self.channels.has_work() || self.inbox.any() || self.backend.peek() {
                 self.spin.found(true);
                 return true;
             }
@@ -345,8 +346,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             turns: self.turns,
             calls: *self.backend.calls(),
             connections: self.sockets.len() as u64,
-            lane_backlog: self.lanes.waiting_count() as u64,
-            lane_backlog_max: self.lanes.backlog_max() as u64,
+            lane_backlog: self.channels.waiting_count() as u64,
+            lane_backlog_max: self.channels.backlog_max() as u64,
             lane_pauses: self.lane_pauses,
             closed_idle: self.sockets.closed_idle,
             closed_bad_length: self.sockets.closed_bad_length,

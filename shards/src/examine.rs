@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use broker::Quorum;
-use broker::effect::LogLine;
+use broker::messages::log::LogLine;
 use broker::node::identity::{self, Origin};
 use broker::quorum::offline;
 use metadata::config::static_config::StaticConfig;

@@ -16,8 +16,9 @@ use std::io::{self, IoSlice};
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::effect::{io_failure, sync_result};
-use broker::event::{Event, IoFailure, IoResult, Token};
+use broker::messages::event::Event;
+use broker::messages::ids::Token;
+use broker::messages::io::{IoFailure, IoResult, io_failure, sync_result};
 use bytes::BytesMut;
 use protocol::{Map, Mono};
 use storage::{Disk, FileRef};

@@ -7,9 +7,9 @@ use std::os::fd::OwnedFd;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 
-use broker::Done;
-use broker::event::{ListenerId, Token};
-use broker::peers::DialError;
+use broker::JobResult;
+use broker::messages::ids::{ListenerId, Token};
+use broker::messages::peer::DialError;
 
 use crate::backend::Bell;
 use crate::observer::Look;
@@ -27,7 +27,7 @@ pub enum Command {
     /// Close the connection that was idle longest, of those that did not come in by that listener.
     Evict { spared: Option<ListenerId> },
     /// A job ended, or was cancelled.
-    JobDone(Option<Done>),
+    JobDone(Option<JobResult>),
     /// Say that you turn.
     Pulse(mpsc::Sender<()>),
     /// Tell whoever looks at the node.

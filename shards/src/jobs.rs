@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
-use broker::effect::{Job, Lane};
+use broker::messages::job::{Job, JobQueue};
 use storage::Disk;
 
 use crate::inbox::{Command, Inbox};
@@ -127,14 +127,14 @@ impl Jobs {
     }
 
     /// Takes a job.
-    pub fn run(&mut self, lane: Lane, job: Job) {
+    pub fn run(&mut self, lane: JobQueue, job: Job) {
         self.running += 1;
         let epoch = self.epoch.load(Ordering::Relaxed);
         let order = Order { job, inbox: Arc::clone(&self.inbox), epoch, current: Arc::clone(&self.epoch) };
         match lane {
-            Lane::Compute => self.compute.put(order),
-            Lane::File => self.files.put(order),
-            Lane::Long => self.long.put(order),
+            JobQueue::Compute => self.compute.put(order),
+            JobQueue::File => self.files.put(order),
+            JobQueue::Long => self.long.put(order),
         }
     }
 

@@ -13,8 +13,8 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use broker::event::CoreId;
 use broker::machine::Machine;
+use broker::messages::ids::CoreId;
 use metadata::config::static_config::QUEUED_REQUEST_BYTES_DEFAULT;
 
 use crate::acceptor::{Controls, Host, Load, TurnedAway};
@@ -23,11 +23,11 @@ use crate::backend::pool::FilePool;
 use crate::backend::ring::Ring;
 use crate::backend::{Backend, Bell, glommio};
 use crate::buffers::{Budget, Buffers};
+use crate::channels::Channels;
 use crate::event_loop::{Loop, Notify, Parts};
 use crate::files::Files;
 use crate::inbox::Inbox;
 use crate::jobs::{self, Jobs};
-use crate::lanes::Lanes;
 use crate::setup::{Notice, Runtime, Seat, Setup, StartError};
 use crate::sockets::{Releases, SocketLimits, Sockets};
 use crate::stats::Stats;
@@ -133,7 +133,7 @@ type Run<M, B> = fn(&mut Loop<M, B>) -> std::io::Result<()>;
 /// What one core's thread is given.
 struct Post {
     core: CoreId,
-    lanes: Lanes,
+    channels: Channels,
     inbox: Arc<Inbox>,
     bell: Arc<Bell>,
     load: Arc<Load>,
@@ -221,12 +221,12 @@ where
         releases: shared.releases.clone(),
     };
     let mut failure = None;
-    for (index, lanes) in Lanes::between(&bells).into_iter().enumerate() {
+    for (index, channels) in Channels::between(&bells).into_iter().enumerate() {
         let bell = bells[index].clone();
         let host = Host { inbox: Inbox::new(bell.clone()), load: Arc::default() };
         let post = Post {
             core: CoreId(index as u16),
-            lanes,
+            channels,
             inbox: host.inbox.clone(),
             bell,
             load: host.load.clone(),
@@ -347,7 +347,7 @@ impl<M: Machine, F: Fn(Seat) -> M> Shared<F> {
                 post.load,
             ),
             files: Files::new(setup.disk.clone(), setup.tuning.slowness),
-            lanes: post.lanes,
+            channels: post.channels,
             jobs,
             inbox: post.inbox,
             stats: post.stats,

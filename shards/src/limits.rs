@@ -4,7 +4,7 @@
 
 use std::net::IpAddr;
 
-use broker::effect::AddressRate;
+use broker::messages::effect::AddressRate;
 use broker::node::quotas::Window;
 use metadata::config::broker_config::BrokerConfig;
 use metadata::config::dynamic::Layers;

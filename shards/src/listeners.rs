@@ -9,7 +9,7 @@ use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::fd::OwnedFd;
 
-use broker::event::ListenerId;
+use broker::messages::ids::ListenerId;
 use metadata::config::relations::NodeConfig;
 
 use crate::names::{self, Find};

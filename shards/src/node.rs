@@ -13,8 +13,8 @@ use std::sync::mpsc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use broker::event::CoreId;
 use broker::machine::Machine;
+use broker::messages::ids::CoreId;
 use broker::node::Identity;
 
 use crate::acceptor::{Acceptor, Controls};

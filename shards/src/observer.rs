@@ -8,7 +8,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError};
 
-use broker::event::CoreId;
+use broker::messages::ids::CoreId;
 use broker::node::Identity;
 use broker::report::{self, Question, Report};
 use metadata::image::Image;

@@ -5,14 +5,16 @@
 
 use std::time::Duration;
 
-use broker::effect::{Effect, LogLine};
-use broker::event::{CoreId, Event, Token};
 use broker::machine::Machine;
-use broker::peers::{Peer, PeerError, PeerRequest};
+use broker::messages::effect::Effect;
+use broker::messages::event::Event;
+use broker::messages::ids::{CoreId, Token};
+use broker::messages::log::LogLine;
+use broker::messages::peer::{Peer, PeerError, PeerRequest};
 
 use crate::backend::Backend;
+use crate::channels::Parcel;
 use crate::event_loop::Loop;
-use crate::lanes::Parcel;
 use crate::setup::{Configured, Notice};
 use crate::{limits, listeners};
 
@@ -51,7 +53,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             },
             Effect::Close { conn } => self.sockets.close_when_flushed(conn, now),
             Effect::Drain { conn } => self.sockets.tell_drained(conn, &mut self.events),
-            Effect::Reading { conn, on } => self.sockets.set_reading(conn, on),
+            Effect::SetReading { conn, on } => self.sockets.set_reading(conn, on),
             Effect::Append { token, file, position, buffers } => {
                 self.files.append(token, file, position, buffers);
             }
@@ -65,28 +67,28 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 // What was appended before it is seen, since reads begin when the turn ends.
                 self.files.read(token, file, position, len);
             }
-            Effect::Job { lane, job } => self.jobs.run(lane, job),
-            Effect::Mesh { to, message } if to == self.lanes.me() => {
+            Effect::Job { queue: lane, job } => self.jobs.run(lane, job),
+            Effect::Mesh { to, message } if to == self.channels.me() => {
                 self.events.push(Event::Mesh { from: to, message });
             }
             Effect::Mesh { to, message } => {
-                let is_known = self.lanes.send(to, Parcel::Mesh(message));
+                let is_known = self.channels.send(to, Parcel::Mesh(message));
                 debug_assert!(is_known, "a message to a core that does not exist");
             }
-            Effect::Ask { token, peer, request } => self.ask(token, peer, request),
-            Effect::Answer { to, token, result } if to == self.lanes.me() => {
-                self.events.push(Event::Answer { token, result });
+            Effect::PeerRequest { token, peer, request } => self.ask(token, peer, request),
+            Effect::PeerResponse { to, token, result } if to == self.channels.me() => {
+                self.events.push(Event::PeerResponse { token, result });
             }
-            Effect::Answer { to, token, result } => {
-                self.lanes.send(to, Parcel::Answer(token, result));
+            Effect::PeerResponse { to, token, result } => {
+                self.channels.send(to, Parcel::PeerResponse(token, result));
             }
             Effect::Log(line) => self.tell(Notice::Log(line)),
-            Effect::Configured(layers, rates) => {
+            Effect::Reconfigure(layers, rates) => {
                 let listeners = Some(listeners::of(&layers.node));
                 let configured = Configured { limits: limits::of(&layers, rates), listeners };
                 self.tell(Notice::Configured(Box::new(configured)));
             }
-            Effect::LogLevel(level) => self.tell(Notice::LogLevel(level)),
+            Effect::SetLogLevel(level) => self.tell(Notice::LogLevel(level)),
             Effect::Ready => self.tell(Notice::Ready),
             Effect::Stopped => {
                 self.stopped = true;
@@ -102,16 +104,16 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             Peer::Controller => self.quorum,
             Peer::Broker(_) | Peer::Voter(_) => None,
         };
-        let me = self.lanes.me();
+        let me = self.channels.me();
         match to {
-            Some(to) if to == me => self.events.push(Event::Asked { from: me, token, request }),
-            Some(to) if self.lanes.send(to, Parcel::Asked(token, request)) => {}
-            _ => self.events.push(Event::Answer { token, result: Err(PeerError::Unreachable) }),
+            Some(to) if to == me => self.events.push(Event::PeerRequest { from: me, token, request }),
+            Some(to) if self.channels.send(to, Parcel::PeerRequest(token, request)) => {}
+            _ => self.events.push(Event::PeerResponse { token, result: Err(PeerError::Unreachable) }),
         }
     }
 
     fn tell(&self, notice: Notice) {
-        (self.notify)(self.lanes.me(), notice);
+        (self.notify)(self.channels.me(), notice);
     }
 }
 

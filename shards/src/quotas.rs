@@ -14,7 +14,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use broker::event::ListenerId;
+use broker::messages::ids::ListenerId;
 use protocol::{Map, Mono};
 
 use crate::rates::AddressLimits;

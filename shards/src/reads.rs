@@ -6,8 +6,9 @@
 use std::collections::VecDeque;
 use std::io;
 
-use broker::effect::io_failure;
-use broker::event::{Event, Token};
+use broker::messages::event::Event;
+use broker::messages::ids::Token;
+use broker::messages::io::io_failure;
 use protocol::Mono;
 use storage::batch::HEADER_BYTES;
 use storage::{Disk, FileRef};

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::effect::{Level, LogLine};
-use broker::event::{CoreId, ListenerId};
+use broker::messages::ids::{CoreId, ListenerId};
+use broker::messages::log::{Level, LogLine};
 use protocol::Now;
 use storage::Disk;
 

@@ -18,7 +18,8 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use broker::event::{ConnId, Event, ListenerId};
+use broker::messages::event::Event;
+use broker::messages::ids::{ConnId, ListenerId};
 use bytes::Bytes;
 use protocol::Mono;
 use storage::FileRef;
@@ -191,7 +192,7 @@ impl Sockets {
             self.traffic.resize(place + 1, Traffic::default());
         }
         self.traffic[place].opened += 1;
-        events.push(Event::Opened { conn, listener, address });
+        events.push(Event::Accepted { conn, listener, address });
     }
 
     /// Takes a connection of a listener, or one that was dialed. None where the kernel will not watch it.
@@ -323,7 +324,7 @@ impl Sockets {
                 Received::Over(Ended::ByPeer) => {
                     // It may still wait for answers; who decides knows whether any are owed.
                     conn.finish(&mut self.buffers);
-                    events.push(Event::Finished { conn: id });
+                    events.push(Event::InputClosed { conn: id });
                 }
                 Received::Over(ended) => self.end(id, ended, backend, events),
             }

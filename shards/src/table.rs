@@ -1,6 +1,6 @@
 //! The connections of one core by number. A slot is used again, its number is not.
 
-use broker::event::ConnId;
+use broker::messages::ids::ConnId;
 
 use crate::conn::Conn;
 

@@ -204,7 +204,7 @@ fn a_second_stop_forces_a_machine_that_does_not_end() {
         let core = u16::from_be_bytes(client.call(b'W', b"").try_into().expect("a core"));
         assert_eq!(client.call(b'H', b""), b"held");
         let Err(still) = node.running.stop(Duration::from_millis(300)) else { panic!("one core stays") };
-        assert_eq!(still.0, [broker::event::CoreId(core)]);
+        assert_eq!(still.0, [broker::messages::ids::CoreId(core)]);
         assert_eq!(client.call(b'E', b"served meanwhile"), b"served meanwhile");
         node.running.stop(Duration::from_secs(20)).expect("forced");
         assert!(client.is_closed());

@@ -6,7 +6,7 @@ use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
-use broker::event::ListenerId;
+use broker::messages::ids::ListenerId;
 use shards::{Configured, ConnectionLimits, ListenerLimits, ListenerSetup};
 use support::*;
 

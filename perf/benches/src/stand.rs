@@ -8,9 +8,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use broker::effect::Effect;
 use broker::machine::Machine;
-use broker::mesh::{Mesh, PartitionKey, Published};
+use broker::messages::effect::Effect;
+use broker::messages::ids::PartitionKey;
+use broker::messages::mesh::{Mesh, MetadataUpdate};
 use broker::node::found::FoundPartitions;
 use broker::node::{Identity, Listener, ListenerKind, LogDir};
 use broker::report::{Question, Report};
@@ -28,7 +29,9 @@ use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::header::put_request_header;
 use protocol::records::BatchBuilder;
-use protocol::{ApiKey, BrokerId, LeaderEpoch, Mono, Now, Offset, PartitionIndex, Rng, Timestamp, Uuid};
+use protocol::{
+    ApiKey, BrokerEpoch, BrokerId, LeaderEpoch, Mono, Now, Offset, PartitionIndex, Rng, Timestamp, Uuid,
+};
 use storage::LogConfig;
 use storage::jobs::disk::StdDisk;
 
@@ -89,7 +92,7 @@ impl Stand {
         stand.publish(partitions);
         let address = SocketAddr::from(([127, 0, 0, 1], 50_000));
         for connection in 0..connections {
-            stand.push(Event::Opened { conn: ConnId(connection), listener: ListenerId(0), address });
+            stand.push(Event::Accepted { conn: ConnId(connection), listener: ListenerId(0), address });
         }
         stand.run();
         stand
@@ -113,8 +116,8 @@ impl Stand {
         let offset = Offset(records.len() as i64);
         replay.advance(Provenance { last: offset, epoch: LeaderEpoch(1), timestamp: self.now.wall });
         let (image, delta) = replay.publish().expect("there is something to publish");
-        let published = Arc::new(Published { image: Arc::new(image), delta, offset });
-        self.push(Event::Mesh { from: CoreId(1), message: Mesh::Published(published) });
+        let published = Arc::new(MetadataUpdate { image: Arc::new(image), delta, offset });
+        self.push(Event::Mesh { from: CoreId(1), message: Mesh::MetadataPublished(published) });
         self.run();
     }
 
@@ -244,7 +247,7 @@ pub fn received(frame: &[u8], count: usize) -> Vec<BytesMut> {
 fn broker() -> Broker {
     Broker {
         id: ID,
-        epoch: Offset(1),
+        epoch: BrokerEpoch(1),
         incarnation: Uuid([1; 16]),
         endpoints: vec![Endpoint {
             listener: "PLAINTEXT".to_owned(),
@@ -311,7 +314,7 @@ fn identity(dir: &Path) -> Identity {
         takes_telemetry: false,
         incarnation: Uuid([1; 16]),
         controller_incarnation: Uuid([3; 16]),
-        previous_epoch: Offset::NONE,
+        previous_epoch: BrokerEpoch::NONE,
         metadata_dir: dir.join("__cluster_metadata-0"),
         metadata_restarted: None,
         metadata_log: LogConfig::default(),

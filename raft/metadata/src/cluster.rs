@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use protocol::{BrokerId, Offset, Uuid};
+use protocol::{BrokerEpoch, BrokerId, Uuid};
 
 /// One address a node listens on.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +36,7 @@ pub struct Broker {
     /// `node.id`.
     pub id: BrokerId,
     /// The offset of the record that registered this incarnation; what the broker shows as `brokerEpoch`.
-    pub epoch: Offset,
+    pub epoch: BrokerEpoch,
     /// Drawn by the broker at each start.
     pub incarnation: Uuid,
     /// In the order the broker gave.
@@ -124,7 +124,7 @@ pub struct BrokerChange {
     /// The broker.
     pub id: BrokerId,
     /// Its epoch; a change for another epoch is refused.
-    pub epoch: Offset,
+    pub epoch: BrokerEpoch,
     /// The new fencing.
     pub fenced: Option<bool>,
     /// The new state of controlled shutdown.
@@ -138,7 +138,7 @@ pub struct BrokerChange {
 impl BrokerChange {
     /// A change that changes nothing yet.
     #[must_use]
-    pub fn of(id: BrokerId, epoch: Offset) -> Self {
+    pub fn of(id: BrokerId, epoch: BrokerEpoch) -> Self {
         Self { id, epoch, fenced: None, in_controlled_shutdown: None, log_dirs: None, cordoned: None }
     }
 }
@@ -176,7 +176,7 @@ mod tests {
         let dirs: Vec<Uuid> = (0..200_000_u128).map(|n| Uuid(n.to_be_bytes())).collect();
         let mut broker = Broker {
             id: BrokerId(1),
-            epoch: Offset(1),
+            epoch: BrokerEpoch(1),
             incarnation: Uuid::ZERO,
             endpoints: Vec::new(),
             features: Vec::new(),

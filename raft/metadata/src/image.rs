@@ -11,7 +11,7 @@ use crate::features::{Features, METADATA_VERSION, MetadataVersion};
 use crate::records::{Record, Resource, ResourceKind};
 use crate::shared::SharedMap;
 use crate::topics::{Partition, PartitionChange, Topic};
-use protocol::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId, Timestamp, Uuid};
+use protocol::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId, Timestamp, Uuid};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -80,7 +80,7 @@ pub enum ApplyError {
     /// The topic has no such partition.
     UnknownPartition(Uuid, PartitionIndex),
     /// No broker has registered with that id and epoch.
-    UnknownBroker(BrokerId, Offset),
+    UnknownBroker(BrokerId, BrokerEpoch),
     /// No controller has registered with that id.
     UnknownController(BrokerId),
     /// No access control entry has that id.
@@ -367,7 +367,7 @@ impl Image {
         Ok(())
     }
 
-    fn check_broker(&self, id: BrokerId, epoch: Offset) -> Result<&Arc<Broker>, ApplyError> {
+    fn check_broker(&self, id: BrokerId, epoch: BrokerEpoch) -> Result<&Arc<Broker>, ApplyError> {
         self.brokers.get(&id).filter(|b| b.epoch == epoch).ok_or(ApplyError::UnknownBroker(id, epoch))
     }
 

@@ -7,7 +7,7 @@ use crate::access::{Acl, DelegationToken, QuotaEntity, ScramCredential, ScramKey
 use crate::cluster::{Broker, BrokerChange, Controller};
 use crate::features::MetadataVersion;
 use crate::topics::{Partition, PartitionChange};
-use protocol::{BrokerId, Offset, PartitionIndex, ProducerId, Uuid};
+use protocol::{BrokerEpoch, BrokerId, PartitionIndex, ProducerId, Uuid};
 use std::fmt;
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ pub enum Record {
         /// The broker.
         id: BrokerId,
         /// Its epoch.
-        epoch: Offset,
+        epoch: BrokerEpoch,
     },
     /// A topic, its partitions to follow.
     Topic {
@@ -55,14 +55,14 @@ pub enum Record {
         /// The broker.
         id: BrokerId,
         /// Its epoch.
-        epoch: Offset,
+        epoch: BrokerEpoch,
     },
     /// The form of old versions.
     UnfenceBroker {
         /// The broker.
         id: BrokerId,
         /// Its epoch.
-        epoch: Offset,
+        epoch: BrokerEpoch,
     },
     /// A topic is gone with its partitions and configs.
     RemoveTopic {
@@ -99,7 +99,7 @@ pub enum Record {
         /// To whom the block went; -1 in a snapshot.
         broker: BrokerId,
         /// Its epoch.
-        epoch: Offset,
+        epoch: BrokerEpoch,
         /// The first id not given out.
         next: ProducerId,
     },

@@ -8,7 +8,7 @@
 use crate::features::METADATA_VERSION;
 use crate::image::Image;
 use crate::records::{Record, Resource, ResourceKind};
-use protocol::{BrokerId, Offset, ProducerId};
+use protocol::{BrokerEpoch, BrokerId, ProducerId};
 use std::sync::Arc;
 
 impl Image {
@@ -60,7 +60,7 @@ impl Image {
         }
         if self.next_producer_id >= ProducerId(0) {
             let next = self.next_producer_id;
-            records.push(Record::ProducerIds { broker: BrokerId::NONE, epoch: Offset::NONE, next });
+            records.push(Record::ProducerIds { broker: BrokerId::NONE, epoch: BrokerEpoch::NONE, next });
         }
         records.extend(self.acls.iter().map(|(id, acl)| Record::Acl { id: *id, acl: Arc::clone(acl) }));
         if level.has_scram() {

@@ -11,7 +11,7 @@ use crate::topics::{LeaderRecovery, Partition, PartitionChange, directory};
 use protocol::metadata as wire;
 use protocol::metadata::Record as Wire;
 use protocol::{
-    BrokerId, DecodeError, EncodeError, LeaderEpoch, Offset, PartitionIndex, ProducerId, Timestamp, Uuid,
+    BrokerEpoch, BrokerId, DecodeError, EncodeError, LeaderEpoch, PartitionIndex, ProducerId, Timestamp, Uuid,
 };
 use std::borrow::Cow;
 use std::fmt;
@@ -80,7 +80,7 @@ fn from_wire(record: Wire<'_>) -> Result<Record, RecordError> {
     Ok(match record {
         Wire::RegisterBrokerRecord(r) => Record::RegisterBroker(Arc::new(Broker {
             id: BrokerId(r.broker_id),
-            epoch: Offset(r.broker_epoch),
+            epoch: BrokerEpoch(r.broker_epoch),
             incarnation: r.incarnation_id,
             endpoints: (r.end_points.into_iter())
                 .map(|e| endpoint(e.name, e.host, e.port, e.security_protocol))
@@ -96,7 +96,7 @@ fn from_wire(record: Wire<'_>) -> Result<Record, RecordError> {
             migrating_zk: r.is_migrating_zk_broker,
         })),
         Wire::UnregisterBrokerRecord(r) => {
-            Record::UnregisterBroker { id: BrokerId(r.broker_id), epoch: Offset(r.broker_epoch) }
+            Record::UnregisterBroker { id: BrokerId(r.broker_id), epoch: BrokerEpoch(r.broker_epoch) }
         }
         Wire::TopicRecord(r) => Record::Topic { name: r.name.into(), id: r.topic_id },
         Wire::PartitionRecord(r) => {
@@ -142,8 +142,10 @@ fn from_wire(record: Wire<'_>) -> Result<Record, RecordError> {
             elr: r.eligible_leader_replicas.map(brokers),
             last_known_elr: r.last_known_elr.map(brokers),
         })),
-        Wire::FenceBrokerRecord(r) => Record::FenceBroker { id: BrokerId(r.id), epoch: Offset(r.epoch) },
-        Wire::UnfenceBrokerRecord(r) => Record::UnfenceBroker { id: BrokerId(r.id), epoch: Offset(r.epoch) },
+        Wire::FenceBrokerRecord(r) => Record::FenceBroker { id: BrokerId(r.id), epoch: BrokerEpoch(r.epoch) },
+        Wire::UnfenceBrokerRecord(r) => {
+            Record::UnfenceBroker { id: BrokerId(r.id), epoch: BrokerEpoch(r.epoch) }
+        }
         Wire::RemoveTopicRecord(r) => Record::RemoveTopic { id: r.topic_id },
         Wire::DelegationTokenRecord(r) => Record::DelegationToken(Arc::new(DelegationToken {
             owner: r.owner.into_owned(),
@@ -177,12 +179,12 @@ fn from_wire(record: Wire<'_>) -> Result<Record, RecordError> {
         },
         Wire::ProducerIdsRecord(r) => Record::ProducerIds {
             broker: BrokerId(r.broker_id),
-            epoch: Offset(r.broker_epoch),
+            epoch: BrokerEpoch(r.broker_epoch),
             next: ProducerId(r.next_producer_id),
         },
         Wire::BrokerRegistrationChangeRecord(r) => Record::BrokerChange(Box::new(BrokerChange {
             id: BrokerId(r.broker_id),
-            epoch: Offset(r.broker_epoch),
+            epoch: BrokerEpoch(r.broker_epoch),
             fenced: match r.fenced {
                 0 => None,
                 1 => Some(true),

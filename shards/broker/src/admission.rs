@@ -15,8 +15,7 @@ use std::collections::{BTreeMap, VecDeque};
 use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnResult, AddPartitionsToTxnTransaction};
 use protocol::{ErrorCode, Map, Mono, ProducerEpoch, ProducerId};
 
-use crate::event::Token;
-use crate::mesh::PartitionKey;
+use crate::messages::ids::{PartitionKey, Token};
 use crate::node::Identity;
 
 /// A producer in a partition.
@@ -284,7 +283,7 @@ mod tests {
     use protocol::{PartitionIndex, Uuid};
 
     use super::*;
-    use crate::event::Issuer;
+    use crate::messages::ids::Issuer;
 
     fn place(partition: i32) -> Place {
         let partition = PartitionKey { topic: Uuid::ZERO, partition: PartitionIndex(partition) };

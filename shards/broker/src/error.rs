@@ -5,11 +5,11 @@ use protocol::client::produce::BatchIndexAndErrorMessage;
 use protocol::records::{BatchError, Invalid, RecordReject, RecordRejects, Reject, Unknown};
 use storage::AppendError;
 
-use crate::mesh::Why;
+use crate::messages::partition::ErrorDetails;
 
 /// What a log's refusal of a batch is called.
 #[must_use]
-pub fn of_append(error: &AppendError) -> (ErrorCode, Option<Box<Why>>) {
+pub fn of_append(error: &AppendError) -> (ErrorCode, Option<Box<ErrorDetails>>) {
     let code = match error {
         AppendError::Duplicate(_) => ErrorCode::None,
         AppendError::OutOfOrderSequence => ErrorCode::OutOfOrderSequenceNumber,
@@ -25,7 +25,7 @@ pub fn of_append(error: &AppendError) -> (ErrorCode, Option<Box<Why>>) {
 /// What a Produce of this version is told where the coordinator of its transaction has not let a partition in. Clients before version 11 do not know
 /// TRANSACTION_ABORTABLE, and those before 12 would not try again after what passes with time: they do after NOT_ENOUGH_REPLICAS.
 #[must_use]
-pub fn of_admission(code: ErrorCode, version: i16) -> (ErrorCode, Option<Box<Why>>) {
+pub fn of_admission(code: ErrorCode, version: i16) -> (ErrorCode, Option<Box<ErrorDetails>>) {
     let code = match code {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
         ErrorCode::TransactionAbortable if version < 11 => ErrorCode::InvalidTxnState,
@@ -47,16 +47,19 @@ pub fn of_admission(code: ErrorCode, version: i16) -> (ErrorCode, Option<Box<Why
         }
         code => return (code, None),
     };
-    (code, Some(Box::new(Why { message: Some(message), records: Vec::new() })))
+    (code, Some(Box::new(ErrorDetails { message: Some(message), records: Vec::new() })))
 }
 
 /// What validation's refusal of a batch is called. Kafka has words of its own only where it names records.
 #[must_use]
-pub fn of_reject(reject: &Reject) -> (ErrorCode, Option<Box<Why>>) {
+pub fn of_reject(reject: &Reject) -> (ErrorCode, Option<Box<ErrorDetails>>) {
     match reject {
         Reject::Corrupt(BatchError::Magic(magic)) => {
             let message = format!("A record batch has magic {magic}, which is unknown.");
-            (ErrorCode::CorruptMessage, Some(Box::new(Why { message: Some(message), records: Vec::new() })))
+            (
+                ErrorCode::CorruptMessage,
+                Some(Box::new(ErrorDetails { message: Some(message), records: Vec::new() })),
+            )
         }
         Reject::Corrupt(_) => (ErrorCode::CorruptMessage, None),
         Reject::TooLarge(_) | Reject::UnpackedTooLarge => (ErrorCode::MessageTooLarge, None),
@@ -84,7 +87,7 @@ pub fn names_log_start(reject: &Reject, version: i16) -> bool {
     }
 }
 
-fn of_records(rejects: &RecordRejects) -> (ErrorCode, Why) {
+fn of_records(rejects: &RecordRejects) -> (ErrorCode, ErrorDetails) {
     let code = if rejects.any_timestamp { ErrorCode::InvalidTimestamp } else { ErrorCode::InvalidRecord };
     let records = rejects
         .first
@@ -99,7 +102,7 @@ fn of_records(rejects: &RecordRejects) -> (ErrorCode, Why) {
     } else {
         format!("One or more records have been rejected due to {} record errors in total", rejects.count)
     };
-    (code, Why { message: Some(message), records })
+    (code, ErrorDetails { message: Some(message), records })
 }
 
 fn of_record(reject: &RecordReject) -> String {

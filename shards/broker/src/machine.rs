@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use protocol::{Mono, Now};
 
-use crate::effect::Effects;
-use crate::event::Event;
+use crate::messages::effect::Effects;
+use crate::messages::event::Event;
 use crate::report::{Question, Report};
 
 /// A core's deciding part. The loop is the only owner of the `&mut`.

@@ -10,11 +10,10 @@ use metadata::image::Image;
 use protocol::{ApiKey, BrokerId, LeaderEpoch, Mono, Offset, Timestamp};
 
 use crate::api::requests::Requests;
-use crate::api::telemetry::Traits;
-use crate::api::telemetry::series::Series;
 use crate::coordinators::Coordinators;
-use crate::event::{ConnId, CoreId};
-use crate::mesh::PartitionKey;
+use crate::messages::ids::{ConnId, CoreId, PartitionKey};
+use crate::messages::series::Series;
+use crate::messages::telemetry::ClientAttributes;
 use crate::metrics::{
     ApiCounts, FaultCounts, Histogram, LoadTimes, Metrics, RefusedCounts, ReplicationCounts, TopicCounts,
 };
@@ -143,7 +142,7 @@ pub struct CleanerReport {
 /// What a client has told of itself.
 pub struct ClientReport {
     /// Who it is.
-    pub traits: Arc<Traits>,
+    pub traits: Arc<ClientAttributes>,
     /// What it measures.
     pub series: Arc<Series>,
     /// When it has told that.

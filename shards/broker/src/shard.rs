@@ -14,23 +14,23 @@ use protocol::{Mono, Now, Rng};
 use crate::api::requests::Requests;
 use crate::api::waiting::Wake;
 use crate::coordinators::Coordinators;
-use crate::done::Done;
-use crate::effect::{Effect, Effects};
-use crate::event::{CoreId, Event, Issuer, Token};
 use crate::life::Lifecycle;
 use crate::life::producer_ids::ProducerIds;
 use crate::machine::Machine;
-use crate::mesh::{Asker, RequestRef};
-use crate::node::quotas::Kind;
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::event::Event;
+use crate::messages::ids::{CoreId, Issuer, RequestRef, Requester, Token};
+use crate::messages::job::JobResult;
+use crate::messages::peer::PeerError;
+use crate::messages::quota::QuotaKind;
+use crate::messages::timer::Timer;
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
 use crate::partitions::checkpoints::Dirs;
 use crate::partitions::partition::Answers;
-use crate::peers::PeerError;
 use crate::peers::links::Links;
 use crate::replicas::Replicas;
 use crate::report::{Question, Report};
-use crate::timer::Due;
 use crate::turn::Turn;
 
 /// See the module's comment.
@@ -44,9 +44,9 @@ pub struct Shard {
     dirs: Dirs,
     links: Links,
     lifecycle: Option<Lifecycle>,
-    due: Vec<Due>,
+    due: Vec<Timer>,
     answers: Answers,
-    fired: Vec<Asker>,
+    fired: Vec<Requester>,
 }
 
 impl Shard {
@@ -114,49 +114,59 @@ impl Shard {
         requests.wake(&mut turn, request, wake);
     }
 
-    fn on_job(&mut self, now: Now, done: Done, effects: &mut Effects) {
+    fn on_job(&mut self, now: Now, done: JobResult, effects: &mut Effects) {
         match done {
-            Done::Validated(validated) => {
+            JobResult::Validated(validated) => {
                 self.wake(now, validated.request, Wake::Validated(validated), effects);
             }
-            Done::Subscribed(found) => self.wake(now, found.request, Wake::Subscribed(found), effects),
-            Done::Pushed(pushed) => self.wake(now, pushed.request, Wake::Pushed(pushed), effects),
-            Done::Body(request, body) => self.wake(now, request, Wake::Body(body), effects),
-            Done::Files(token, result) => {
+            JobResult::TelemetrySubscribed(found) => {
+                self.wake(now, found.request, Wake::Subscribed(found), effects)
+            }
+            JobResult::TelemetryPushed(pushed) => {
+                self.wake(now, pushed.request, Wake::Pushed(pushed), effects)
+            }
+            JobResult::ResponseBody(request, body) => self.wake(now, request, Wake::Body(body), effects),
+            JobResult::FileWork(token, result) => {
                 self.partitions.worked(now, &mut self.node, token, result, effects);
             }
-            Done::Surveyed(token, hole) => self.partitions.surveyed(&mut self.node, token, hole, effects),
-            Done::Found(token, found) => self.partitions.found(&mut self.node, token, found, effects),
-            Done::Cleaned(token, stepped) => {
+            JobResult::HoleMeasured(token, hole) => {
+                self.partitions.surveyed(&mut self.node, token, hole, effects)
+            }
+            JobResult::RecordSearched(token, found) => {
+                self.partitions.found(&mut self.node, token, found, effects)
+            }
+            JobResult::Cleaned(token, stepped) => {
                 self.partitions.cleaned(now, &mut self.node, token, *stepped, effects);
             }
-            Done::Moved(token, moved) => self.partitions.moved(now, &mut self.node, token, *moved, effects),
-            Done::Truncated(token, left) => {
+            JobResult::Moved(token, moved) => {
+                self.partitions.moved(now, &mut self.node, token, *moved, effects)
+            }
+            JobResult::Truncated(token, left) => {
                 self.partitions.truncated(now, &mut self.node, token, left, effects);
             }
-            Done::Opened(opened) => self.partitions.opened(now, &mut self.node, opened, effects),
-            Done::Closed(closed) => self.partitions.closed(&mut self.node, closed, effects),
-            Done::Left(left) => self.partitions.left(now, &mut self.node, left, effects),
-            Done::SetAside(_) => self.partitions.set_aside(&mut self.node),
-            Done::Room(dir, room) => self.partitions.measured(&mut self.node, dir, room),
-            Done::Checkpoints(dir, result, table) => {
+            JobResult::LogsOpened(opened) => self.partitions.opened(now, &mut self.node, opened, effects),
+            JobResult::LogsClosed(closed) => self.partitions.closed(&mut self.node, closed, effects),
+            JobResult::DirsRenamed(left) => self.partitions.left(now, &mut self.node, left, effects),
+            JobResult::SetAside(_) => self.partitions.set_aside(&mut self.node),
+            JobResult::FreeSpace(dir, room) => self.partitions.measured(&mut self.node, dir, room),
+            JobResult::CheckpointsWritten(dir, result, table) => {
                 self.dirs.written(&mut self.node, dir, result, table, effects);
             }
-            Done::Loaded(loaded) => {
+            JobResult::CoordinatorLoaded(loaded) => {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.loaded(&mut turn, *loaded);
             }
-            Done::Computed(computed) => {
+            JobResult::CoordinatorComputed(computed) => {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.computed(&mut turn, *computed);
             }
-            Done::Quorum(_) | Done::Nothing => {}
+            JobResult::Quorum(_) | JobResult::Untracked => {}
         }
     }
 
     fn on_answer(&mut self, now: Now, token: Token, result: Result<Bytes, PeerError>, effects: &mut Effects) {
         match token.issuer() {
-            Issuer::Life | Issuer::Assignments => {
+            Issuer::Lifecycle | Issuer::Assignments => {
                 if let Some(lifecycle) = &mut self.lifecycle {
                     lifecycle.answered(now, &mut self.node, token, &result, effects);
                 }
@@ -174,7 +184,7 @@ impl Shard {
                 let (replicas, mut turn) = self.replicas(now, effects);
                 replicas.answered(&mut turn, token, &result);
             }
-            Issuer::Nobody | Issuer::Partition | Issuer::Quorum | Issuer::Links => {}
+            Issuer::Untracked | Issuer::Partition | Issuer::Quorum | Issuer::Links => {}
         }
     }
 }
@@ -184,13 +194,13 @@ impl Machine for Shard {
         match event {
             event if self.links.owns(&event) => self.links.handle(now.mono, &mut self.node, event, effects),
             Event::Dialed { .. } => {}
-            Event::Listens { listener, name } => self.node.listens(listener, &name),
-            Event::Opened { conn, listener, address } => self.requests.opened(conn, listener, address),
+            Event::ListenerAdded { listener, name } => self.node.listens(listener, &name),
+            Event::Accepted { conn, listener, address } => self.requests.opened(conn, listener, address),
             Event::Frame { conn, frame } => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.arrived(&mut turn, conn, frame);
             }
-            Event::Finished { conn } => self.tell_requests(now, effects, conn, Requests::finished),
+            Event::InputClosed { conn } => self.tell_requests(now, effects, conn, Requests::finished),
             Event::Closed { conn } => self.tell_requests(now, effects, conn, Requests::closed),
             Event::Drained { conn } => self.tell_requests(now, effects, conn, Requests::drained),
             Event::Appended { token, result, buffers } => {
@@ -208,10 +218,10 @@ impl Machine for Shard {
             }
             Event::Job(done) => self.on_job(now, done, effects),
             Event::Mesh { from, message } => self.on_mesh(now, from, message, effects),
-            Event::Asked { from, token, .. } => {
-                effects.push(Effect::Answer { to: from, token, result: Err(PeerError::Unsupported) });
+            Event::PeerRequest { from, token, .. } => {
+                effects.push(Effect::PeerResponse { to: from, token, result: Err(PeerError::Unsupported) });
             }
-            Event::Answer { token, result } => self.on_answer(now, token, result, effects),
+            Event::PeerResponse { token, result } => self.on_answer(now, token, result, effects),
             Event::Stop => {
                 if let Some(lifecycle) = &mut self.lifecycle {
                     lifecycle.stop(now, &mut self.node);
@@ -226,21 +236,21 @@ impl Machine for Shard {
         self.node.timers.expire(now.mono, &mut due);
         for due in due.drain(..) {
             match due {
-                Due::Request(request) => self.wake(now, request, Wake::Due, effects),
-                Due::Admission => {
+                Timer::Request(request) => self.wake(now, request, Wake::Due, effects),
+                Timer::RetryVerification => {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
                     coordinators.ask_again(&mut turn);
                     self.partitions.on_due(now, &mut self.node, due, effects);
                 }
-                Due::Unmute(conn) => {
+                Timer::Unmute(conn) => {
                     let (requests, mut turn) = self.requests(now, effects);
                     requests.unmuted(&mut turn, conn);
                 }
-                Due::Listings => {
+                Timer::Listings => {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
                     coordinators.list_on(&mut turn);
                 }
-                Due::Coordinator(key) => {
+                Timer::Coordinator(key) => {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
                     coordinators.due(&mut turn, key);
                 }
@@ -275,7 +285,7 @@ impl Machine for Shard {
     }
 
     fn is_timed(&self) -> bool {
-        self.node.quotas.are_set(Kind::Request)
+        self.node.quotas.are_set(QuotaKind::Request)
     }
 
     fn look(&self, question: &Question) -> Option<Report> {

@@ -7,10 +7,10 @@
 
 use protocol::Now;
 
-use crate::effect::Effects;
-use crate::event::Event;
 use crate::life::producer_ids::ProducerIds;
 use crate::machine::Machine;
+use crate::messages::effect::Effects;
+use crate::messages::event::Event;
 use crate::node::Node;
 use crate::partitions::Partitions;
 

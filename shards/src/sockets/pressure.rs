@@ -10,7 +10,8 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use broker::event::{ConnId, Event};
+use broker::messages::event::Event;
+use broker::messages::ids::ConnId;
 use protocol::{ApiKey, Map, Mono};
 
 use super::Sockets;

@@ -13,12 +13,14 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use broker::Done;
-use broker::effect::{Effect, Effects, Lane};
-use broker::event::{ConnId, CoreId, Event, Issuer, Token};
+use broker::JobResult;
 use broker::machine::Machine;
-use broker::mesh::Mesh;
-use broker::peers::{Peer, PeerError, PeerRequest};
+use broker::messages::effect::{Effect, Effects};
+use broker::messages::event::Event;
+use broker::messages::ids::{ConnId, CoreId, Issuer, Token};
+use broker::messages::job::JobQueue;
+use broker::messages::mesh::Mesh;
+use broker::messages::peer::{Peer, PeerError, PeerRequest};
 use bytes::{Bytes, BytesMut};
 use protocol::{BrokerId, Mono, Now};
 use shards::{ListenerSetup, Notice, RealDisk, Running, Runtime, Seat, Setup, run};
@@ -163,29 +165,29 @@ impl TestMachine {
                 let number = self.next_token as u32;
                 self.next_token += 1;
                 self.mesh_asked.insert(number, conn);
-                effects.push(Effect::Mesh { to, message: Mesh::LogsOpen(number) });
+                effects.push(Effect::Mesh { to, message: Mesh::LogsOpened(number) });
             }
             b'Q' | b'B' => {
                 let token = self.token(Waiting::Reply(conn));
                 let peer = if command == b'Q' { Peer::Controller } else { Peer::Broker(BrokerId(7)) };
                 let body = rest.freeze();
                 let request = Box::new(PeerRequest { key: 1, version: 0, body, client: None });
-                effects.push(Effect::Ask { token, peer, request });
+                effects.push(Effect::PeerRequest { token, peer, request });
             }
             b'J' => {
                 let token = self.token(Waiting::Reply(conn));
                 let (path, read) = (self.file.path().to_owned(), Arc::clone(&self.read));
-                effects.job(Lane::File, move |disk| {
+                effects.job(JobQueue::File, move |disk| {
                     let mut bytes = disk.read_all(&path, 1 << 20).unwrap_or_default();
                     bytes.extend_from_slice(&rest);
                     read.lock().expect("no job has panicked").push_back(bytes);
-                    Done::Files(token, Ok(()))
+                    JobResult::FileWork(token, Ok(()))
                 });
             }
             b'L' => {
                 let token = self.token(Waiting::Reply(conn));
                 let read = Arc::clone(&self.read);
-                effects.job(Lane::Long, move |_| {
+                effects.job(JobQueue::Long, move |_| {
                     let pair = LONG_JOBS.fetch_add(1, Ordering::AcqRel) / 2;
                     let begin = Instant::now();
                     let has_company = || LONG_JOBS.load(Ordering::Acquire) >= pair * 2 + 2;
@@ -194,7 +196,7 @@ impl TestMachine {
                     }
                     let said: &[u8] = if has_company() { b"together" } else { b"alone" };
                     read.lock().expect("no job has panicked").push_back(said.to_vec());
-                    Done::Files(token, Ok(()))
+                    JobResult::FileWork(token, Ok(()))
                 });
             }
             b'Z' => {
@@ -213,7 +215,7 @@ impl TestMachine {
             }
             b'P' => {
                 let ms = u32::from_be_bytes(rest[..4].try_into().expect("four bytes"));
-                effects.push(Effect::Reading { conn, on: false });
+                effects.push(Effect::SetReading { conn, on: false });
                 self.paused.push((self.now.after_ms(i64::from(ms)), conn));
                 reply(effects, conn, b"paused");
             }
@@ -235,7 +237,7 @@ impl TestMachine {
                 reply(effects, conn, b"ready");
             }
             b'K' => {
-                effects.job(Lane::Compute, |_| panic!("a job that fails"));
+                effects.job(JobQueue::Compute, |_| panic!("a job that fails"));
             }
             b'H' => {
                 self.ignores_stop = true;
@@ -288,7 +290,7 @@ impl Machine for TestMachine {
                 result.expect("the file can be synced");
                 reply(effects, conn, b"synced");
             }
-            Event::Answer { token, result } => {
+            Event::PeerResponse { token, result } => {
                 let Some(Waiting::Reply(conn)) = self.waiting.remove(&token) else { panic!("not asked") };
                 match result {
                     Ok(body) => reply(effects, conn, &body),
@@ -297,30 +299,30 @@ impl Machine for TestMachine {
                 }
             }
             Event::Dialed { .. } => panic!("nobody dials"),
-            Event::Asked { from, token, request } => {
+            Event::PeerRequest { from, token, request } => {
                 assert_eq!(Some(self.seat.core), self.seat.quorum);
-                effects.push(Effect::Answer { to: from, token, result: Ok(request.body) });
+                effects.push(Effect::PeerResponse { to: from, token, result: Ok(request.body) });
             }
             Event::Job(done) => {
-                let Done::Files(token, Ok(())) = done else { panic!("no such job is given") };
+                let JobResult::FileWork(token, Ok(())) = done else { panic!("no such job is given") };
                 let Some(Waiting::Reply(conn)) = self.waiting.remove(&token) else { panic!("not asked") };
                 let bytes = self.read.lock().expect("no job has panicked").pop_front().expect("it was read");
                 reply(effects, conn, &bytes);
             }
-            Event::Mesh { from, message: Mesh::LogsOpen(number) } => {
+            Event::Mesh { from, message: Mesh::LogsOpened(number) } => {
                 if number & MESH_ANSWER != 0 {
                     let conn = self.mesh_asked.remove(&(number & !MESH_ANSWER)).expect("asked");
                     reply(effects, conn, &from.0.to_be_bytes());
                 } else {
-                    effects.push(Effect::Mesh { to: from, message: Mesh::LogsOpen(number | MESH_ANSWER) });
+                    effects.push(Effect::Mesh { to: from, message: Mesh::LogsOpened(number | MESH_ANSWER) });
                 }
             }
             Event::Mesh { .. } => panic!("nobody says this here"),
-            Event::Opened { conn, .. } => assert!(self.open.insert(conn), "opened twice"),
-            Event::Finished { conn } => effects.push(Effect::Close { conn }),
+            Event::Accepted { conn, .. } => assert!(self.open.insert(conn), "opened twice"),
+            Event::InputClosed { conn } => effects.push(Effect::Close { conn }),
             Event::Closed { conn } => assert!(self.open.remove(&conn), "closed without being open"),
             Event::Stop if self.ignores_stop => {}
-            Event::Listens { .. } => {}
+            Event::ListenerAdded { .. } => {}
             Event::Stop => effects.push(Effect::Stopped),
         }
     }
@@ -334,7 +336,7 @@ impl Machine for TestMachine {
         });
         self.paused.retain(|&(due, conn)| {
             if due <= now.mono {
-                effects.push(Effect::Reading { conn, on: true });
+                effects.push(Effect::SetReading { conn, on: true });
             }
             due > now.mono
         });

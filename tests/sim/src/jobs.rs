@@ -8,8 +8,8 @@ use std::cell::RefCell;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 
-use broker::Done;
-use broker::effect::Job;
+use broker::JobResult;
+use broker::messages::job::Job;
 use protocol::Rng;
 
 use crate::disk::SimDisk;
@@ -19,7 +19,7 @@ pub enum Progress {
     /// It waits before a file operation.
     Paused,
     /// It has ended.
-    Done(Done),
+    Done(JobResult),
 }
 
 /// A job under way.

@@ -5,7 +5,8 @@
 
 use std::collections::VecDeque;
 
-use broker::event::{ConnId, Event, ListenerId};
+use broker::messages::event::Event;
+use broker::messages::ids::{ConnId, ListenerId};
 use bytes::{Bytes, BytesMut};
 use protocol::Map;
 use storage::FileRef;
@@ -95,7 +96,7 @@ impl Net {
         });
         self.by_id.insert((run, core, id), number);
         let address = std::net::SocketAddr::from(([127, 0, 0, 9], 1024 + (number % 60_000) as u16));
-        let event = Event::Opened { conn: id, listener: ListenerId(listener), address };
+        let event = Event::Accepted { conn: id, listener: ListenerId(listener), address };
         queue.push_of(run, up_at, Thing::Opened(number, event));
         number
     }
@@ -179,7 +180,7 @@ impl Net {
     pub fn finished(&self, number: usize) -> Option<(u16, Event)> {
         let conn = &self.conns[number];
         let is_read = conn.server_open && !conn.closing && !conn.paused;
-        is_read.then_some((conn.core, Event::Finished { conn: conn.id }))
+        is_read.then_some((conn.core, Event::InputClosed { conn: conn.id }))
     }
 
     /// The core stops or goes on reading; what waited comes out.

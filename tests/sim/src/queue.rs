@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use broker::effect::Lane;
-use broker::event::Event;
+use broker::messages::event::Event;
+use broker::messages::job::JobQueue;
 use bytes::BytesMut;
 use protocol::{Mono, Now, Timestamp};
 
@@ -24,7 +24,7 @@ pub enum Thing {
     /// A core gets an event.
     Deliver(u16, Event),
     /// A core's job goes on.
-    JobStep(u16, Lane),
+    JobStep(u16, JobQueue),
     /// A file operation is carried out.
     File(u16, FileOp),
     /// A connection reaches the node, with the event for its core.

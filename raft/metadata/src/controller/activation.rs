@@ -40,7 +40,7 @@ impl Controller {
             sessions: (state.brokers.values().filter(|b| !b.fenced))
                 .map(|b| (b.id, Session::at(now.mono)))
                 .collect(),
-            registered_at: state.brokers.values().map(|b| (b.id, b.epoch)).collect(),
+            registered_at: state.brokers.values().map(|b| (b.id, b.epoch.offset())).collect(),
             waiting: VecDeque::new(),
             uncommitted: VecDeque::new(),
             uncommitted_size: 0,

@@ -21,7 +21,7 @@ use protocol::client::controller_registration::{
 };
 use protocol::client::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use protocol::client::unregister_controller::{UnregisterControllerRequest, UnregisterControllerResponse};
-use protocol::{BrokerId, ErrorCode, Mono, Offset, PartitionIndex, Uuid};
+use protocol::{BrokerEpoch, BrokerId, ErrorCode, Mono, Offset, PartitionIndex, Uuid};
 use raft::bugs;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -84,7 +84,7 @@ impl Turn<'_> {
     }
 
     /// Refuses a request in the name of another incarnation.
-    pub(super) fn check_epoch(&self, id: BrokerId, epoch: Offset) -> Result<&Arc<Broker>, Refusal> {
+    pub(super) fn check_epoch(&self, id: BrokerId, epoch: BrokerEpoch) -> Result<&Arc<Broker>, Refusal> {
         let stale = |text| Refusal::new(ErrorCode::StaleBrokerEpoch, text);
         match self.active.broker(id) {
             None => Err(stale(format!("No broker registration found for broker id {id}"))),
@@ -137,7 +137,7 @@ impl Turn<'_> {
         let mut records = Vec::new();
         let mut broker = Broker {
             id,
-            epoch: self.active.next,
+            epoch: BrokerEpoch(self.active.next.0),
             incarnation: request.incarnation_id,
             endpoints: (request.listeners.iter())
                 .map(|l| Endpoint {
@@ -164,7 +164,7 @@ impl Turn<'_> {
             }
             _ => {
                 let clean =
-                    existing.as_ref().is_some_and(|b| b.epoch == Offset(request.previous_broker_epoch));
+                    existing.as_ref().is_some_and(|b| b.epoch == BrokerEpoch(request.previous_broker_epoch));
                 records = self.new_incarnation(id, clean || bugs::is_back("KAFKA-15586"), &request.log_dirs);
                 self.active.sessions.remove(&id);
             }
@@ -263,7 +263,7 @@ impl Turn<'_> {
 
     pub(super) fn broker_heartbeat(&mut self, request: &BrokerHeartbeatRequest) -> Result<Outcome, Refusal> {
         let id = BrokerId(request.broker_id);
-        let broker = Arc::clone(self.check_epoch(id, Offset(request.broker_epoch))?);
+        let broker = Arc::clone(self.check_epoch(id, BrokerEpoch(request.broker_epoch))?);
         let registered_at = *self.active.registered_at.get(&id).ok_or_else(|| {
             let text = format!("Receive a heartbeat from broker {id} before registration");
             Refusal::new(ErrorCode::StaleBrokerEpoch, text)

@@ -49,7 +49,7 @@ use crate::records::Record;
 use brokers::Session;
 use bytes::Bytes;
 use mutations::Buckets;
-use protocol::{BrokerId, ErrorCode, LeaderEpoch, Mono, Now, Offset, Rng};
+use protocol::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Mono, Now, Offset, Rng};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -172,7 +172,7 @@ pub enum Event<'a> {
         /// The broker.
         id: BrokerId,
         /// Its epoch.
-        epoch: Offset,
+        epoch: BrokerEpoch,
     },
     /// The node that led the quorum before was last heard then. Its broker's session counts from there, but has a quarter of its time at least.
     LastHeard {

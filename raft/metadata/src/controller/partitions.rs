@@ -23,7 +23,7 @@ use protocol::client::elect_leaders::{
     ElectLeadersRequest, ElectLeadersResponse, PartitionResult, ReplicaElectionResult,
 };
 use protocol::enums::{AclOperation, ResourceType};
-use protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, Uuid};
+use protocol::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, Uuid};
 use raft::bugs;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -211,7 +211,7 @@ impl Turn<'_> {
             return Ok(Outcome::read(Response::AlterPartition(AlterPartitionResponse::default())));
         }
         let broker = BrokerId(request.broker_id);
-        self.check_epoch(broker, Offset(request.broker_epoch))?;
+        self.check_epoch(broker, BrokerEpoch(request.broker_epoch))?;
         let mut records = Vec::new();
         let mut topics = Vec::with_capacity(request.topics.len());
         for asked in &request.topics {
@@ -258,13 +258,13 @@ impl Turn<'_> {
     ) -> Result<Partition, ErrorCode> {
         let index = PartitionIndex(asked.partition_index);
         let partition = topic.partitions.get(&index).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        let isr: Vec<(BrokerId, Offset)> = if version < 3 {
-            asked.new_isr.iter().map(|id| (BrokerId(*id), Offset::NONE)).collect()
+        let isr: Vec<(BrokerId, BrokerEpoch)> = if version < 3 {
+            asked.new_isr.iter().map(|id| (BrokerId(*id), BrokerEpoch::NONE)).collect()
         } else {
             asked
                 .new_isr_with_epochs
                 .iter()
-                .map(|s| (BrokerId(s.broker_id), Offset(s.broker_epoch)))
+                .map(|s| (BrokerId(s.broker_id), BrokerEpoch(s.broker_epoch)))
                 .collect()
         };
         let recovery = self.check_alter(broker, partition, asked, &isr)?;
@@ -289,7 +289,7 @@ impl Turn<'_> {
         broker: BrokerId,
         partition: &Partition,
         asked: &RequestPartitionData,
-        isr: &[(BrokerId, Offset)],
+        isr: &[(BrokerId, BrokerEpoch)],
     ) -> Result<LeaderRecovery, ErrorCode> {
         let epoch = LeaderEpoch(asked.leader_epoch);
         // Who knows a later epoch than we do has heard of a later controller.
@@ -321,10 +321,10 @@ impl Turn<'_> {
         {
             return Err(ErrorCode::InvalidRequest);
         }
-        let eligible = |(id, epoch): &(BrokerId, Offset)| {
+        let eligible = |(id, epoch): &(BrokerId, BrokerEpoch)| {
             self.active.broker(*id).is_some_and(|b| {
                 (b.is_active() || bugs::is_back("KAFKA-13916"))
-                    && (*epoch == Offset::NONE || *epoch == b.epoch || bugs::is_back("KAFKA-14617"))
+                    && (*epoch == BrokerEpoch::NONE || *epoch == b.epoch || bugs::is_back("KAFKA-14617"))
             })
         };
         if !isr.iter().all(eligible) {
@@ -448,7 +448,7 @@ impl Turn<'_> {
             ));
         }
         let id = BrokerId(request.broker_id);
-        let broker = Arc::clone(self.check_epoch(id, Offset(request.broker_epoch))?);
+        let broker = Arc::clone(self.check_epoch(id, BrokerEpoch(request.broker_epoch))?);
         let mut records = Vec::new();
         let mut offline = BTreeSet::new();
         let mut directories = Vec::with_capacity(request.directories.len());

@@ -10,7 +10,7 @@ use protocol::client::allocate_producer_ids::{AllocateProducerIdsRequest, Alloca
 use protocol::client::alter_client_quotas::{
     AlterClientQuotasRequest, AlterClientQuotasResponse, EntityData, RequestEntryData, ResponseEntryData,
 };
-use protocol::{BrokerId, ErrorCode, Offset, ProducerId};
+use protocol::{BrokerEpoch, BrokerId, ErrorCode, ProducerId};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -23,7 +23,7 @@ impl Turn<'_> {
         request: &AllocateProducerIdsRequest,
     ) -> Result<Outcome, Refusal> {
         let broker = BrokerId(request.broker_id);
-        let epoch = Offset(request.broker_epoch);
+        let epoch = BrokerEpoch(request.broker_epoch);
         self.check_epoch(broker, epoch)?;
         let first = self.state().next_producer_id.0.max(0);
         let next = first

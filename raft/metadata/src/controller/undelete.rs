@@ -86,7 +86,7 @@ impl Turn<'_> {
             isr.retain(|replica| self.active.is_active(*replica) && self.has_online_replica(was, *replica));
             // One that was started anew may have lost the end of its log, or set all of it aside.
             isr.retain(|replica| {
-                self.active.broker(*replica).is_some_and(|broker| broker.epoch < *deleted_at)
+                self.active.broker(*replica).is_some_and(|broker| broker.epoch.offset() < *deleted_at)
             });
             let Some(&leader) = was.replicas.iter().find(|replica| isr.contains(replica)) else {
                 let text = format!(

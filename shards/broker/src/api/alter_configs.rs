@@ -20,8 +20,8 @@ use protocol::wire::Reader;
 use protocol::{ApiKey, ErrorCode, Map};
 
 use super::{Cx, Outcome, forward};
-use crate::connections::client::Client;
-use crate::effect::Effects;
+use crate::messages::client::Client;
+use crate::messages::effect::Effects;
 use crate::node::{Node, loggers};
 
 /// A resource of a request, with what the broker has to say of it; `None` leaves it to the controller.

@@ -21,8 +21,9 @@ use storage::names::{DirKind, DirName};
 
 use super::{Cx, Outcome};
 use crate::api::gather::Gather;
-use crate::event::CoreId;
-use crate::mesh::{Answer, Ask, Mesh, PartitionKey};
+use crate::messages::ids::{CoreId, PartitionKey};
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::node::Node;
 use crate::partitions::moving::PREFERRED_MAX;
 use crate::report::log_dir_name;
@@ -66,12 +67,12 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 preferred.push((Arc::clone(&topic), partition, dir));
             }
             let answer = match (place, known) {
-                (Err(code), _) => Some(Answer::Moved(code)),
+                (Err(code), _) => Some(ShardResponse::AlterLogDir(code)),
                 (Ok(to), Some((topic, _))) => {
                     let key = PartitionKey { topic, partition: PartitionIndex(partition) };
-                    cx.ask_owner(row, key, Ask::Move { to })
+                    cx.ask_owner(row, key, PartitionRequest::AlterLogDir { to })
                 }
-                (Ok(_), None) => Some(Answer::Moved(ErrorCode::UnknownTopicOrPartition)),
+                (Ok(_), None) => Some(ShardResponse::AlterLogDir(ErrorCode::UnknownTopicOrPartition)),
             };
             if let Some(answer) = answer {
                 gather.fill(row, answer);
@@ -82,7 +83,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         // Which core will own them is not known before they have a topic id.
         let preferred: Arc<[_]> = preferred.into();
         for core in (0..cx.node.identity.shards).map(CoreId) {
-            cx.node.send(core, Mesh::Prefer(Arc::clone(&preferred)));
+            cx.node.send(core, Mesh::PreferLogDirs(Arc::clone(&preferred)));
         }
     }
     cx.wait_for(gather)
@@ -110,7 +111,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         partitions: rows
             .iter()
             .filter_map(|row| match row.answer {
-                Some(Answer::Moved(error)) => Some(AlterReplicaLogDirPartitionResult {
+                Some(ShardResponse::AlterLogDir(error)) => Some(AlterReplicaLogDirPartitionResult {
                     partition_index: row.partition,
                     error_code: error.code(),
                 }),

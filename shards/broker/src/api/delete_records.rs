@@ -19,7 +19,8 @@ use protocol::{ErrorCode, Offset, PartitionIndex, Uuid};
 
 use super::{Cx, Outcome};
 use crate::api::gather::Gather;
-use crate::mesh::{Answer, Ask, PartitionKey};
+use crate::messages::ids::PartitionKey;
+use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::partitions::partition::not_deleted;
 
 /// Starts a request.
@@ -48,7 +49,11 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 Some(_) if topics::is_internal(name) => Some(not_deleted(ErrorCode::InvalidTopicException)),
                 Some((topic, _)) => {
                     let key = PartitionKey { topic, partition: PartitionIndex(partition) };
-                    cx.ask_owner(row, key, Ask::DeleteRecords { before: Offset(offset), deadline })
+                    cx.ask_owner(
+                        row,
+                        key,
+                        PartitionRequest::DeleteRecords { before: Offset(offset), deadline },
+                    )
                 }
             };
             if let Some(answer) = answer {
@@ -66,11 +71,13 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         partitions: rows
             .iter()
             .filter_map(|row| match row.answer {
-                Some(Answer::Deleted { error, log_start }) => Some(DeleteRecordsPartitionResult {
-                    partition_index: row.partition,
-                    low_watermark: log_start.0,
-                    error_code: error.code(),
-                }),
+                Some(ShardResponse::DeleteRecords { error, log_start }) => {
+                    Some(DeleteRecordsPartitionResult {
+                        partition_index: row.partition,
+                        low_watermark: log_start.0,
+                        error_code: error.code(),
+                    })
+                }
                 _ => None,
             })
             .collect(),

@@ -20,7 +20,7 @@ use protocol::enums::AclOperation;
 use protocol::wire::Reader;
 
 use super::{Cx, Outcome};
-use crate::effect::Lane;
+use crate::messages::job::JobQueue;
 
 /// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
@@ -36,7 +36,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     };
     let (image, throttle_time_ms) = (Arc::clone(&cx.node.image), cx.client.throttle_ms());
     // All of them are looked at, and there may be one for each of thousands of users.
-    cx.answer_by_job(Lane::Compute, move |_, out, version| {
+    cx.answer_by_job(JobQueue::Compute, move |_, out, version| {
         let found = image.quotas.iter().filter(|(entity, _)| filter.matches(entity));
         let entries = found.map(|(entity, quotas)| EntryData {
             entity: entity.parts().iter().map(of_part).collect(),

@@ -22,10 +22,9 @@ use storage::Disk;
 
 use super::{Cx, Outcome};
 use crate::api::gather::Gather;
-use crate::effect::Lane;
-use crate::event::CoreId;
-use crate::mesh::{Answer, PartitionKey};
-use crate::partitions::sizes::LogSize;
+use crate::messages::ids::{CoreId, PartitionKey};
+use crate::messages::job::JobQueue;
+use crate::messages::partition::{LogSize, ShardResponse};
 use crate::report::log_dir_name;
 
 /// Starts a request.
@@ -71,7 +70,7 @@ struct Dir {
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let mut logs = Vec::new();
     for answer in gather.take_answers() {
-        if let Answer::Sizes(sizes) = answer {
+        if let ShardResponse::LogSizes(sizes) = answer {
             logs.extend(sizes);
         }
     }
@@ -82,7 +81,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     });
     let dirs: Vec<Dir> = dirs.collect();
     let throttle_time_ms = cx.client.throttle_ms();
-    cx.answer_by_job(Lane::File, move |disk, out, version| {
+    cx.answer_by_job(JobQueue::File, move |disk, out, version| {
         let results = results(disk, &dirs, &mut logs);
         DescribeLogDirsResponse { throttle_time_ms, results, ..Default::default() }.encode(out, version)
     })

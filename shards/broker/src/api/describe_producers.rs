@@ -18,7 +18,8 @@ use protocol::{ErrorCode, PartitionIndex, Uuid};
 use super::{Cx, Outcome};
 use crate::api::gather::{Gather, Row};
 use crate::api::groups::{REPEATS_COUNT_MAX, repeated_partitions_count};
-use crate::mesh::{Answer, Ask, PartitionKey};
+use crate::messages::ids::PartitionKey;
+use crate::messages::partition::{PartitionRequest, ShardResponse};
 
 /// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
@@ -39,10 +40,12 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             let answer = match &found {
                 Ok((topic, count)) if (0..*count).contains(&partition) => {
                     let key = PartitionKey { topic: *topic, partition: PartitionIndex(partition) };
-                    cx.ask_owner(row, key, Ask::Producers)
+                    cx.ask_owner(row, key, PartitionRequest::DescribeProducers)
                 }
-                Ok(_) => Some(Answer::Producers(Err(Refusal::bare(ErrorCode::UnknownTopicOrPartition)))),
-                Err(refusal) => Some(Answer::Producers(Err(Refusal {
+                Ok(_) => Some(ShardResponse::DescribeProducers(Err(Refusal::bare(
+                    ErrorCode::UnknownTopicOrPartition,
+                )))),
+                Err(refusal) => Some(ShardResponse::DescribeProducers(Err(Refusal {
                     code: refusal.code,
                     message: texts.of(Some(refusal)),
                 }))),
@@ -80,7 +83,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
 }
 
 fn partition(row: &Row) -> Option<PartitionResponse<'_>> {
-    let Some(Answer::Producers(told)) = &row.answer else { return None };
+    let Some(ShardResponse::DescribeProducers(told)) = &row.answer else { return None };
     let partition = PartitionResponse { partition_index: row.partition, ..Default::default() };
     Some(match told {
         Ok(producers) => PartitionResponse { active_producers: producers.clone(), ..partition },

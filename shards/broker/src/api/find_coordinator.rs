@@ -19,7 +19,7 @@ use protocol::{BrokerId, ErrorCode};
 
 use super::{Cx, Outcome};
 use crate::coordinators;
-use crate::effect::Level;
+use crate::messages::log::Level;
 use crate::node::Once;
 
 /// The kinds of coordinators.

@@ -14,10 +14,10 @@ use super::table::{self, By};
 use super::{Cx, Outcome};
 use crate::api::waiting::Wait;
 use crate::connections::reply::RequestHead;
-use crate::effect::Effect;
-use crate::event::Issuer;
+use crate::messages::effect::Effect;
+use crate::messages::ids::Issuer;
+use crate::messages::peer::{Peer, PeerError, PeerRequest};
 use crate::node::ListenerKind;
-use crate::peers::{Peer, PeerError, PeerRequest};
 
 /// How long a request is tried.
 const TRY_MS: i64 = 60_000;
@@ -63,7 +63,7 @@ pub fn send(cx: &mut Cx<'_>, mut forward: Box<Forward>) -> Outcome {
     let token = cx.node.token(Issuer::Request);
     cx.waiting.own(token, cx.request);
     let request = Box::new(forward.request.clone());
-    cx.effects.push(Effect::Ask { token, peer: Peer::Controller, request });
+    cx.effects.push(Effect::PeerRequest { token, peer: Peer::Controller, request });
     cx.wait(Wait::Forward(forward))
 }
 

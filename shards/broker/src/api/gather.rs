@@ -12,7 +12,7 @@ use protocol::{ErrorCode, Mono, Set, Uuid};
 
 use super::{Cx, Outcome};
 use crate::connections::reply::RequestHead;
-use crate::mesh::{Acks, Answer, Transactional};
+use crate::messages::partition::{Acks, ShardResponse, Transactional};
 
 /// How many rows, and bytes of names, a request may have had room for whose memory is kept for others.
 const ROWS_KEPT_MAX: usize = 128;
@@ -39,7 +39,7 @@ pub struct Row {
     /// Its number, as asked for.
     pub partition: i32,
     /// What came in for it.
-    pub answer: Option<Answer>,
+    pub answer: Option<ShardResponse>,
 }
 
 /// The function of an API that makes an answer of the rows.
@@ -133,7 +133,7 @@ impl Gather {
     }
 
     /// Fills a row. Returns whether none is missing any more.
-    pub fn fill(&mut self, row: u32, answer: Answer) -> bool {
+    pub fn fill(&mut self, row: u32, answer: ShardResponse) -> bool {
         let Some(row) = self.rows.get_mut(row as usize) else { return self.missing == 0 };
         if row.answer.replace(answer).is_none() {
             self.missing -= 1;
@@ -142,7 +142,7 @@ impl Gather {
     }
 
     /// Fills every row anew.
-    pub fn refill(&mut self, answer: impl Fn() -> Answer) {
+    pub fn refill(&mut self, answer: impl Fn() -> ShardResponse) {
         for row in &mut self.rows {
             row.answer = Some(answer());
         }
@@ -186,19 +186,23 @@ impl Gather {
     #[must_use]
     pub fn all_produced(&self) -> bool {
         self.rows.iter().all(|row| {
-            matches!(row.answer, Some(Answer::Produced { error: ErrorCode::None, .. } | Answer::Replaced))
+            matches!(
+                row.answer,
+                Some(ShardResponse::Produce { error: ErrorCode::None, .. } | ShardResponse::Superseded)
+            )
         })
     }
 
     /// Takes out what came in, in the order of the rows.
-    pub fn take_answers(&mut self) -> impl Iterator<Item = Answer> + '_ {
+    pub fn take_answers(&mut self) -> impl Iterator<Item = ShardResponse> + '_ {
         self.rows.iter_mut().filter_map(|row| row.answer.take())
     }
 
     /// Takes out what coordinators have answered, in the order of the rows.
     pub fn take_responses(&mut self) -> Vec<Response> {
         let answers = self.take_answers();
-        let response = |answer| if let Answer::Group(response) = answer { Some(*response) } else { None };
+        let response =
+            |answer| if let ShardResponse::Coordinator(response) = answer { Some(*response) } else { None };
         answers.filter_map(response).collect()
     }
 

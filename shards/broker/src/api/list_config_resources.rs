@@ -18,7 +18,7 @@ use protocol::enums::AclOperation;
 use protocol::wire::Reader;
 
 use super::{Cx, Outcome};
-use crate::effect::Lane;
+use crate::messages::job::JobQueue;
 
 const ALL: [ResourceKind; 5] = [
     ResourceKind::TOPIC,
@@ -50,7 +50,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         kinds.extend(served);
     }
     let (image, throttle_time_ms) = (Arc::clone(&cx.node.image), cx.client.throttle_ms());
-    cx.answer_by_job(Lane::Compute, move |_, out, version| {
+    cx.answer_by_job(JobQueue::Compute, move |_, out, version| {
         let config_resources = kinds.iter().flat_map(|kind| named(&image, *kind)).collect();
         let response =
             ListConfigResourcesResponse { throttle_time_ms, config_resources, ..Default::default() };

@@ -24,7 +24,8 @@ use protocol::{ErrorCode, LeaderEpoch, Map, PartitionIndex, Timestamp, Uuid};
 
 use super::{Cx, Outcome};
 use crate::api::gather::Gather;
-use crate::mesh::{Answer, Ask, PartitionKey, ReadEnd};
+use crate::messages::ids::PartitionKey;
+use crate::messages::partition::{PartitionRequest, ReadEnd, ShardResponse};
 use crate::partitions::partition::no_offset;
 use crate::partitions::search::special;
 
@@ -73,7 +74,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 (Some(code), _) => drop(gather.fill(row, no_offset(code))),
                 (None, None) => drop(gather.fill(row, no_offset(ErrorCode::UnknownTopicOrPartition))),
                 (None, Some(key)) => {
-                    let ask = Ask::Offset {
+                    let ask = PartitionRequest::ListOffset {
                         timestamp: Timestamp(partition.timestamp),
                         end,
                         any_replica,
@@ -180,7 +181,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         partitions: rows
             .iter()
             .filter_map(|row| match row.answer {
-                Some(Answer::Offset { error, timestamp, offset, leader_epoch }) => {
+                Some(ShardResponse::ListOffset { error, timestamp, offset, leader_epoch }) => {
                     Some(ListOffsetsPartitionResponse {
                         partition_index: row.partition,
                         error_code: of_version(error, version).code(),

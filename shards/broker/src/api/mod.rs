@@ -48,12 +48,13 @@ use crate::api::fetch::session::SessionCache;
 use crate::api::gather::Gather;
 use crate::api::table::By;
 use crate::api::waiting::{Wait, Waiting};
-use crate::connections::client::Client;
 use crate::connections::reply::{self, FileRange, RequestHead};
-use crate::done::Done;
-use crate::effect::{Effect, Effects, Lane};
-use crate::event::CoreId;
-use crate::mesh::{Answer, Ask, Asker, Mesh, PartitionKey, RequestRef};
+use crate::messages::client::Client;
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::{CoreId, PartitionKey, RequestRef, Requester};
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::node::{ListenerKind, Node};
 use crate::partitions::Partitions;
 
@@ -147,23 +148,31 @@ impl Cx<'_> {
     }
 
     /// Asks the owner of a partition; `None` when its answer comes later, for that row of the gather.
-    pub fn ask_owner(&mut self, row: u32, key: PartitionKey, ask: Ask) -> Option<Answer> {
+    pub fn ask_owner(&mut self, row: u32, key: PartitionKey, ask: PartitionRequest) -> Option<ShardResponse> {
         let to = self.node.identity.owner(key);
-        let asker = Asker::row_of(self.node.core, self.request, row);
+        let requester = Requester::row_of(self.node.core, self.request, row);
         if to == self.node.core {
-            return self.partitions.ask(self.now, self.node, asker, key, ask, self.effects);
+            return self.partitions.ask(self.now, self.node, requester, key, ask, self.effects);
         }
-        let message = Mesh::Ask { asker, key, ask };
+        let message = Mesh::PartitionRequest { requester, key, request: ask };
         self.effects.push(Effect::Mesh { to, message });
         None
     }
 
     /// Asks a core what some of its logs take, or all; `None` when its answer comes later, for that row of the gather.
-    pub fn ask_sizes(&mut self, row: u32, to: CoreId, wanted: Option<Vec<PartitionKey>>) -> Option<Answer> {
+    pub fn ask_sizes(
+        &mut self,
+        row: u32,
+        to: CoreId,
+        wanted: Option<Vec<PartitionKey>>,
+    ) -> Option<ShardResponse> {
         if to == self.node.core {
-            return Some(Answer::Sizes(self.partitions.sizes(wanted.as_deref())));
+            return Some(ShardResponse::LogSizes(self.partitions.sizes(wanted.as_deref())));
         }
-        let message = Mesh::Sizes { asker: Asker::row_of(self.node.core, self.request, row), wanted };
+        let message = Mesh::LogSizesRequest {
+            requester: Requester::row_of(self.node.core, self.request, row),
+            partitions: wanted,
+        };
         self.effects.push(Effect::Mesh { to, message });
         None
     }
@@ -184,14 +193,14 @@ impl Cx<'_> {
     /// Has a job write the body of the answer, in the version that it is given: whatever takes long, or asks a disk.
     pub fn answer_by_job(
         &mut self,
-        lane: Lane,
+        lane: JobQueue,
         write: impl FnOnce(&dyn Disk, &mut Vec<u8>, i16) -> Result<(), EncodeError> + Send + 'static,
     ) -> Outcome {
         let (request, version) = (self.request, self.head.version);
         self.effects.job(lane, move |disk| {
             let mut body = Vec::new();
             let written = write(disk, &mut body, version);
-            Done::Body(request, written.map(|()| body.into()))
+            JobResult::ResponseBody(request, written.map(|()| body.into()))
         });
         self.wait(Wait::Body(self.head))
     }

@@ -17,7 +17,8 @@ use protocol::{ErrorCode, LeaderEpoch, PartitionIndex, Uuid};
 
 use super::{Cx, Outcome};
 use crate::api::gather::Gather;
-use crate::mesh::{Answer, Ask, PartitionKey};
+use crate::messages::ids::PartitionKey;
+use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::partitions::partition::no_epoch_end;
 
 /// Starts a request.
@@ -44,7 +45,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 gather.fill(row, no_epoch_end(ErrorCode::UnknownTopicOrPartition));
                 continue;
             };
-            let ask = Ask::EpochEnd {
+            let ask = PartitionRequest::OffsetForLeaderEpoch {
                 current: LeaderEpoch(partition.current_leader_epoch),
                 epoch: LeaderEpoch(partition.leader_epoch),
             };
@@ -70,12 +71,14 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         partitions: rows
             .iter()
             .filter_map(|row| match row.answer {
-                Some(Answer::EpochEnd { error, leader_epoch, end_offset }) => Some(EpochEndOffset {
-                    error_code: error.code(),
-                    partition: row.partition,
-                    leader_epoch: leader_epoch.0,
-                    end_offset: end_offset.0,
-                }),
+                Some(ShardResponse::OffsetForLeaderEpoch { error, leader_epoch, end_offset }) => {
+                    Some(EpochEndOffset {
+                        error_code: error.code(),
+                        partition: row.partition,
+                        leader_epoch: leader_epoch.0,
+                        end_offset: end_offset.0,
+                    })
+                }
                 _ => None,
             })
             .collect(),

@@ -29,9 +29,9 @@ use storage::batch::BatchInfo;
 use super::{Cx, Outcome};
 use crate::api::gather::{Gather, Row};
 use crate::api::leaders::Leaders;
-use crate::done::Done;
-use crate::effect::Lane;
-use crate::mesh::{Answer, Ask, PartitionKey, RequestRef};
+use crate::messages::ids::PartitionKey;
+use crate::messages::job::{JobQueue, JobResult, ValidatedBatch};
+use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::metrics::TopicPlace;
 use crate::node::{Node, TopicEntry};
 use crate::partitions::partition::refused;
@@ -174,16 +174,6 @@ fn refusal(
     None
 }
 
-/// A batch that a job has validated.
-pub struct Validated {
-    /// The request it belongs to.
-    pub request: RequestRef,
-    row: u32,
-    key: PartitionKey,
-    records: BytesMut,
-    verdict: Result<Verdict, Reject>,
-}
-
 /// Batches whose walk may take longer than a core should be held: a compressed one from this size on, and one of this size
 /// that has to be repacked.
 const HEAVY_BYTES: usize = 32 << 10;
@@ -204,7 +194,7 @@ fn ask(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &[Plan
         let mut records = body.split_to(len);
         consumed = at + len;
         if last_of.as_ref().is_some_and(|last_of| last_of.get(&key) != Some(&row)) {
-            gather.fill(row, Answer::Replaced);
+            gather.fill(row, ShardResponse::Superseded);
             continue;
         }
         let rules = ValidateRules { produce_version: cx.head.version, now: cx.now.wall, ..topic.rules };
@@ -216,9 +206,9 @@ fn ask(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &[Plan
         let Some(verdict) = verdict else {
             let request = cx.request;
             cx.validating += 1;
-            cx.effects.job(Lane::Compute, move |_| {
+            cx.effects.job(JobQueue::Compute, move |_| {
                 let verdict = validate(&mut records, &rules, &mut Scratch::default());
-                Done::Validated(Box::new(Validated { request, row, key, records, verdict }))
+                JobResult::Validated(Box::new(ValidatedBatch { request, row, key, records, verdict }))
             });
             continue;
         };
@@ -236,7 +226,7 @@ fn admit(
     key: PartitionKey,
     mut records: BytesMut,
     verdict: Result<Verdict, Reject>,
-) -> Option<Answer> {
+) -> Option<ShardResponse> {
     let verdict = match verdict {
         Ok(verdict) => verdict,
         Err(reject) => {
@@ -245,7 +235,7 @@ fn admit(
             if !crate::error::names_log_start(&reject, cx.head.version) {
                 return Some(refused(error, why));
             }
-            return cx.ask_owner(row, key, Ask::Refused { error, why });
+            return cx.ask_owner(row, key, PartitionRequest::Rejected { error, details: why });
         }
     };
     records.truncate(verdict.batch_size);
@@ -253,12 +243,16 @@ fn admit(
         return Some(refused(ErrorCode::CorruptMessage, None));
     };
     let (acks, transaction) = (gather.produce_acks(), gather.transaction.clone());
-    cx.ask_owner(row, key, Ask::Produce { records, info, acks, timeout_ms: gather.timeout_ms, transaction })
+    cx.ask_owner(
+        row,
+        key,
+        PartitionRequest::Produce { records, info, acks, timeout_ms: gather.timeout_ms, transaction },
+    )
 }
 
 /// A job has validated a batch: it goes on as the others did.
-pub fn validated(cx: &mut Cx<'_>, mut gather: Box<Gather>, validated: Validated) -> Outcome {
-    let Validated { row, key, records, verdict, .. } = validated;
+pub fn validated(cx: &mut Cx<'_>, mut gather: Box<Gather>, validated: ValidatedBatch) -> Outcome {
+    let ValidatedBatch { row, key, records, verdict, .. } = validated;
     let answer = admit(cx, &gather, row, key, records, verdict);
     if let Some(answer) = answer {
         gather.fill(row, answer);
@@ -355,8 +349,8 @@ fn count(node: &mut Node, gather: &Gather) {
         let place = entry.map_or_else(TopicPlace::default, |entry| entry.place);
         for row in rows {
             match row.answer {
-                Some(Answer::Produced { error: ErrorCode::None, .. }) => node.metrics.produce_rows += 1,
-                Some(Answer::Produced { error, .. }) => node.metrics.produce_failed(place, error),
+                Some(ShardResponse::Produce { error: ErrorCode::None, .. }) => node.metrics.produce_rows += 1,
+                Some(ShardResponse::Produce { error, .. }) => node.metrics.produce_failed(place, error),
                 _ => {}
             }
         }
@@ -374,7 +368,8 @@ fn put_merged(
     let mut merged: Vec<(&str, Uuid, Vec<&Row>)> = Vec::new();
     let mut said: Set<(usize, i32)> = Set::default();
     for (name, id, rows) in gather.topics() {
-        let mut rows = rows.iter().filter(|row| !matches!(row.answer, Some(Answer::Replaced))).peekable();
+        let mut rows =
+            rows.iter().filter(|row| !matches!(row.answer, Some(ShardResponse::Superseded))).peekable();
         if rows.peek().is_none() {
             continue;
         }
@@ -402,7 +397,9 @@ fn put_row(
     row: &Row,
     leader: impl FnOnce() -> Option<(i32, i32)>,
 ) -> Result<(), EncodeError> {
-    let Some(Answer::Produced { error, base_offset, log_append_time, log_start, why }) = &row.answer else {
+    let Some(ShardResponse::Produce { error, base_offset, log_append_time, log_start, details: why }) =
+        &row.answer
+    else {
         return Ok(());
     };
     let mut said = ProduceRow {

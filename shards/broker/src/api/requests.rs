@@ -12,25 +12,27 @@ use bytes::{Buf, Bytes, BytesMut};
 use metadata::delta::Delta;
 use protocol::{ApiKey, Mono, Rng};
 
-use super::fetch::session::{Loan, SessionCache};
+use super::fetch::session::SessionCache;
 use super::fetch::standing;
 use super::fetch::stream::ColdMemory;
 use super::telemetry::Instances;
 use super::waiting::{Wait, Waiting, Wake};
 use super::{Cx, Outcome, Scratch, fetch};
-use crate::connections::client::Client;
 use crate::connections::reply::RequestHead;
 use crate::connections::{Connections, Reply};
-use crate::effect::Level;
-use crate::event::{ConnId, CoreId, IoResult, Issuer, ListenerId, Token};
 use crate::life::auto_create::AutoCreate;
-use crate::mesh::{Asker, Mesh, RequestRef, Who};
-use crate::node::quotas::Kind;
+use crate::messages::client::Client;
+use crate::messages::fetch_session::SessionTransfer;
+use crate::messages::ids::{ConnId, CoreId, Issuer, ListenerId, RequestRef, Requester, RequesterKind, Token};
+use crate::messages::io::IoResult;
+use crate::messages::log::Level;
+use crate::messages::mesh::Mesh;
+use crate::messages::peer::PeerError;
+use crate::messages::quota::QuotaKind;
+use crate::messages::timer::Timer;
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
-use crate::peers::PeerError;
 use crate::report::{Report, ShardReport};
-use crate::timer::Due;
 use crate::turn::Turn;
 
 /// See the module's comment.
@@ -106,8 +108,8 @@ impl Requests {
             count += 1;
         }
         assert_eq!(waiting.len(), count, "whoever waits has asked");
-        for Asker { who, row, .. } in partitions.watchers().filter(|asker| asker.core == core) {
-            let Who::Request { conn, sequence } = who else { continue };
+        for Requester { kind, row, .. } in partitions.watchers().filter(|requester| requester.core == core) {
+            let RequesterKind::Client { conn, sequence } = kind else { continue };
             let request = RequestRef { conn, sequence };
             assert!(waiting.watches(request, row), "{request:?} has left a watch and is over");
         }
@@ -231,22 +233,23 @@ impl Requests {
     }
 
     /// Another core speaks of a fetch session.
-    pub fn on_loan(&mut self, turn: &mut Turn<'_>, from: CoreId, loan: Loan) {
+    pub fn on_loan(&mut self, turn: &mut Turn<'_>, from: CoreId, loan: SessionTransfer) {
         match loan {
-            Loan::Take { request, id, epoch, by_id } => {
+            SessionTransfer::BorrowRequest { request, id, epoch, by_id } => {
                 let session = self.shared.fetch_sessions.lend(id, epoch, by_id, turn.now.mono).map(Box::new);
-                turn.node.send(from, Mesh::Loan(Loan::Taken { request, id, session }));
+                turn.node
+                    .send(from, Mesh::FetchSession(SessionTransfer::BorrowResponse { request, id, session }));
             }
-            Loan::Taken { request, id, session } => {
+            SessionTransfer::BorrowResponse { request, id, session } => {
                 if matches!(self.shared.waiting.get(request), Some(Wait::Session(..))) {
                     self.wake(turn, request, Wake::Session(id, session));
                 } else if let Ok(session) = session {
                     // Nobody waits for it any more.
-                    turn.node.send(from, Mesh::Loan(Loan::Back { id, session }));
+                    turn.node.send(from, Mesh::FetchSession(SessionTransfer::Return { id, session }));
                 }
             }
-            Loan::Back { id, session } => self.shared.fetch_sessions.take_back(id, *session),
-            Loan::Drop(id) => self.shared.fetch_sessions.remove(id),
+            SessionTransfer::Return { id, session } => self.shared.fetch_sessions.take_back(id, *session),
+            SessionTransfer::Close(id) => self.shared.fetch_sessions.remove(id),
         }
     }
 
@@ -284,7 +287,7 @@ impl Requests {
         for conn in self.timed.drain(..) {
             if let Some(client) = self.connections.client(conn) {
                 // Whoever has used too much is told with its next answer.
-                client.use_up(node, Kind::Request, now, share);
+                client.use_up(node, QuotaKind::Request, now, share);
             }
         }
     }
@@ -305,13 +308,13 @@ impl Requests {
             let outcome = match super::head(&frame, client, kind, has_unstable, &mut turn.effects.bytes) {
                 Ok((head, body_at)) => {
                     if head.key == ApiKey::Produce {
-                        client.charge(turn.node, Kind::Produce, now, size as f64);
+                        client.charge(turn.node, QuotaKind::Produce, now, size as f64);
                     }
-                    if turn.node.quotas.are_set(Kind::Request)
+                    if turn.node.quotas.are_set(QuotaKind::Request)
                         && !head.key.info().cluster_action
                         && !client.replicates(head.key)
                     {
-                        client.charge(turn.node, Kind::Request, now, 0.0);
+                        client.charge(turn.node, QuotaKind::Request, now, 0.0);
                         self.timed.push(conn);
                     }
                     frame.advance(body_at);
@@ -340,7 +343,7 @@ impl Requests {
             && let Some(until) = self.connections.mute(turn.now.mono, request.conn, effects)
         {
             turn.node.metrics.throttled(until.since(turn.now.mono).as_millis() as u64);
-            turn.node.timers.insert(until, Due::Unmute(request.conn));
+            turn.node.timers.insert(until, Timer::Unmute(request.conn));
         }
         match outcome {
             Outcome::Waiting => false,

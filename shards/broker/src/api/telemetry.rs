@@ -8,8 +8,6 @@
 //! - what is known of a client is gone with its connection;
 //! - what clients have told takes no more memory than [`Instances`] has room for; who takes most gives way, and what finds none is counted.
 
-pub mod series;
-
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
@@ -27,16 +25,17 @@ use protocol::client::get_telemetry_subscriptions::{
 use protocol::client::push_telemetry::{PushTelemetryRequest, PushTelemetryResponse};
 use protocol::compress::{self, Codec, UnpackError};
 use protocol::wire::Reader;
-use protocol::{ApiKey, ErrorCode, Mono, Offset, Uuid};
+use protocol::{ApiKey, ErrorCode, Mono, Uuid};
 
-use self::series::Series;
 use super::{Cx, Outcome};
 use crate::api::waiting::Wait;
-use crate::connections::client::Client;
-use crate::done::Done;
-use crate::effect::Lane;
-use crate::event::ConnId;
-use crate::mesh::RequestRef;
+use crate::messages::client::Client;
+use crate::messages::ids::ConnId;
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::series::Series;
+use crate::messages::telemetry::{
+    ClientAttributes, ClientInstance, NewSubscription, PushedMetrics, Subscription,
+};
 use crate::report::{ClientReport, Report, SLICE_COUNT};
 
 /// zstd, lz4, gzip, snappy: best first.
@@ -52,7 +51,7 @@ const SIZE_MAX: u64 = 16 << 20;
 
 /// The clients of a core that have asked what they are to tell.
 pub struct Instances {
-    of: BTreeMap<ConnId, Instance>,
+    of: BTreeMap<ConnId, ClientInstance>,
     /// Bytes that their series take, and may take.
     held: usize,
     room: usize,
@@ -64,46 +63,6 @@ pub struct Instances {
     pub left_out: u64,
     /// Messages for other subscriptions than those that hold.
     pub unknown_subscriptions: u64,
-}
-
-/// One of them.
-pub struct Instance {
-    id: Uuid,
-    traits: Arc<Traits>,
-    subscription: Arc<Subscription>,
-    /// What it has told last, and when.
-    series: Option<Arc<Series>>,
-    series_at: Mono,
-    /// The offset of the metadata log at which subscriptions had last changed.
-    version: Offset,
-    asked_at: Option<Mono>,
-    told_at: Option<Mono>,
-    /// It has told its last.
-    is_over: bool,
-    /// Its last metrics were for another subscription, or in a codec that nobody reads: it is to ask again at once.
-    must_ask: bool,
-}
-
-/// What a client is to tell.
-struct Subscription {
-    id: i32,
-    metrics: BTreeSet<String>,
-    interval_ms: i32,
-}
-
-/// A job has read what a client tells, or says why that cannot be read.
-pub struct Pushed {
-    /// The request that waits for it.
-    pub request: RequestRef,
-    /// What it tells.
-    pub series: Result<Series, ErrorCode>,
-}
-
-/// A job has found what a client is to tell.
-pub struct Subscribed {
-    /// The request that waits for it.
-    pub request: RequestRef,
-    instance: Instance,
 }
 
 /// Starts a request.
@@ -129,9 +88,9 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return answer(cx, body);
     }
     let (image, traits, request) = (Arc::clone(&cx.node.image), traits(id, cx.client), cx.request);
-    cx.effects.job(Lane::Compute, move |_| {
+    cx.effects.job(JobQueue::Compute, move |_| {
         let subscription = Subscription::of(&image, id, &traits);
-        let instance = Instance {
+        let instance = ClientInstance {
             id,
             traits: Arc::new(traits),
             subscription: Arc::new(subscription),
@@ -143,13 +102,13 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             is_over: false,
             must_ask: false,
         };
-        Done::Subscribed(Box::new(Subscribed { request, instance }))
+        JobResult::TelemetrySubscribed(Box::new(NewSubscription { request, instance }))
     });
     cx.wait(Wait::Subscription(cx.head, body))
 }
 
 /// It is known what the client is to tell.
-pub fn subscribed(cx: &mut Cx<'_>, body: BytesMut, found: Subscribed) -> Outcome {
+pub fn subscribed(cx: &mut Cx<'_>, body: BytesMut, found: NewSubscription) -> Outcome {
     cx.telemetry.enter(cx.request.conn, found.instance);
     answer(cx, body)
 }
@@ -168,9 +127,9 @@ fn answer(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             return respond(cx, code);
         }
         let (asked, before) = (Arc::clone(&instance.subscription), instance.series.clone());
-        cx.effects.job(Lane::Compute, move |_| {
+        cx.effects.job(JobQueue::Compute, move |_| {
             let series = read(&body, version, size_max, &asked, before.as_deref());
-            Done::Pushed(Box::new(Pushed { request, series }))
+            JobResult::TelemetryPushed(Box::new(PushedMetrics { request, series }))
         });
         return cx.wait(Wait::Pushed(cx.head));
     }
@@ -249,7 +208,7 @@ impl Instances {
     }
 
     /// It is known anew what a client is to tell. What it has told stays if that is still what it is to tell.
-    fn enter(&mut self, conn: ConnId, mut instance: Instance) {
+    fn enter(&mut self, conn: ConnId, mut instance: ClientInstance) {
         if let Some(old) = self.of.get_mut(&conn)
             && (old.id, old.subscription.id) == (instance.id, instance.subscription.id)
         {
@@ -307,7 +266,7 @@ impl Instances {
     }
 }
 
-impl Instance {
+impl ClientInstance {
     fn is_due(&self, now: Mono, last: Option<Mono>) -> bool {
         last.is_none_or(|last| last.after_ms(i64::from(self.subscription.interval_ms)) <= now)
     }
@@ -351,10 +310,7 @@ impl Instance {
     }
 }
 
-/// What subscriptions know a client by, and those who are shown what it has told.
-pub type Traits = [(&'static str, String); 6];
-
-fn traits(id: Uuid, client: &Client) -> Traits {
+fn traits(id: Uuid, client: &Client) -> ClientAttributes {
     let (software, version) = &client.software;
     [
         ("client_instance_id", id.to_string()),
@@ -368,7 +324,7 @@ fn traits(id: Uuid, client: &Client) -> Traits {
 
 impl Subscription {
     /// All that is asked of a client, as often as any subscription wants it.
-    fn of(image: &Image, id: Uuid, traits: &Traits) -> Self {
+    fn of(image: &Image, id: Uuid, traits: &ClientAttributes) -> Self {
         let (mut metrics, mut interval_ms) = (BTreeSet::new(), INTERVAL_MS);
         for (_, props) in image.configured(ResourceKind::CLIENT_METRICS) {
             let Some(config) = ClientMetricsConfig::of(props) else { continue };
@@ -395,7 +351,7 @@ impl Subscription {
 }
 
 /// Whether a client is meant by `parameter=pattern`. A pattern that is none means nobody.
-fn matches(pattern: &str, traits: &Traits) -> bool {
+fn matches(pattern: &str, traits: &ClientAttributes) -> bool {
     let Some((parameter, pattern)) = pattern.split_once('=') else { return false };
     let found = traits.iter().find(|(name, value)| *name == java::trim(parameter) && !value.is_empty());
     let Some((_, value)) = found else { return false };

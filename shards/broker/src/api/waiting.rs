@@ -6,19 +6,22 @@ use bytes::{Bytes, BytesMut};
 use metadata::config::static_config::QUEUED_REQUEST_BYTES_DEFAULT;
 use protocol::{EncodeError, ErrorCode, Map, Mono};
 
-use crate::api::fetch::session::Session;
 use crate::api::fetch::stream::{self, ColdMemory, Stream};
 use crate::api::fetch::wait::FetchWait;
 use crate::api::forward::Forward;
 use crate::api::gather::{Finish, Gather};
-use crate::api::produce::{self, Validated};
-use crate::api::telemetry::{self, Pushed, Subscribed};
+use crate::api::produce;
+use crate::api::telemetry;
 use crate::api::{Cx, Outcome, encode, fetch, forward, init_producer_id};
 use crate::connections::reply::RequestHead;
-use crate::event::{IoResult, Token};
-use crate::mesh::{Answer, RequestRef};
-use crate::peers::PeerError;
-use crate::timer::{Due, Wheel};
+use crate::messages::fetch_session::FetchSession;
+use crate::messages::ids::{RequestRef, Token};
+use crate::messages::io::IoResult;
+use crate::messages::job::ValidatedBatch;
+use crate::messages::partition::ShardResponse;
+use crate::messages::peer::PeerError;
+use crate::messages::telemetry::{NewSubscription, PushedMetrics};
+use crate::messages::timer::{Timer, Wheel};
 
 /// What a request waits for.
 pub enum Wait {
@@ -45,7 +48,7 @@ pub enum Wait {
 /// What a request that waits may hear.
 pub enum Wake {
     /// The owner of a row's partition has answered.
-    Answer(u32, Answer),
+    Answer(u32, ShardResponse),
     /// There is more to read in a row's partition than there was.
     Fired(u32),
     /// The same for the member in this place of a follower's session, which has no row.
@@ -53,7 +56,7 @@ pub enum Wake {
     /// A follower may have more to ask for, or the client has left.
     Hurry,
     /// A job has validated a batch.
-    Validated(Box<Validated>),
+    Validated(Box<ValidatedBatch>),
     /// Cold bytes are read.
     Read(Token, IoResult<Bytes>),
     /// The client has taken what it was sent.
@@ -61,15 +64,15 @@ pub enum Wake {
     /// A peer has answered, or nobody did.
     Peer(Result<Bytes, PeerError>),
     /// The fetch session came that another core holds, or word that there is none.
-    Session(i32, Result<Box<Session>, ErrorCode>),
+    Session(i32, Result<Box<FetchSession>, ErrorCode>),
     /// A block of producer ids came, or none.
     ProducerIds,
     /// The body of its answer is written.
     Body(Result<Box<[u8]>, EncodeError>),
     /// It is known what a client is to tell of itself.
-    Subscribed(Box<Subscribed>),
+    Subscribed(Box<NewSubscription>),
     /// What a client tells of itself is read.
-    Pushed(Box<Pushed>),
+    Pushed(Box<PushedMetrics>),
     /// Its time is up.
     Due,
     /// All that it was to be told is there.
@@ -109,7 +112,7 @@ impl Wait {
             (Self::Gather(gather), Wake::Answer(row, answer)) => {
                 gather.fill(row, answer).then_some(Wake::Complete)
             }
-            (Self::Fetch(fetch), Wake::Answer(row, Answer::Fetched(answer))) => {
+            (Self::Fetch(fetch), Wake::Answer(row, ShardResponse::Fetch(answer))) => {
                 fetch.fill(row, answer);
                 (fetch.reading == 0 && fetch.is_due(now)).then_some(Wake::Complete)
             }
@@ -207,7 +210,7 @@ impl Waiting {
     }
 
     /// A request waits. If it waits for time as well, it is woken when that is up.
-    pub fn insert(&mut self, now: Mono, timers: &mut Wheel<Due>, request: RequestRef, mut wait: Wait) {
+    pub fn insert(&mut self, now: Mono, timers: &mut Wheel<Timer>, request: RequestRef, mut wait: Wait) {
         let due = match &mut wait {
             Wait::Fetch(fetch) if !fetch.timed && fetch.deadline > now => {
                 fetch.timed = true;
@@ -217,7 +220,7 @@ impl Waiting {
             _ => None,
         };
         if let Some(due) = due {
-            timers.insert(due, Due::Request(request));
+            timers.insert(due, Timer::Request(request));
         }
         let before = self.requests.insert(request, wait);
         debug_assert!(before.is_none(), "a request waits for one thing");
@@ -297,12 +300,17 @@ impl Waiting {
     }
 
     /// A fetch is over. It leaves no timer, however long it was ready to wait. Whether it was small.
-    pub fn end_fetch(&mut self, timers: &mut Wheel<Due>, request: RequestRef, fetch: Box<FetchWait>) -> bool {
+    pub fn end_fetch(
+        &mut self,
+        timers: &mut Wheel<Timer>,
+        request: RequestRef,
+        fetch: Box<FetchWait>,
+    ) -> bool {
         self.cold.give(fetch.held);
         self.absent_size -= fetch.absent_size;
         self.fetches_size -= fetch.size;
         if fetch.timed {
-            timers.remove(fetch.deadline, &Due::Request(request));
+            timers.remove(fetch.deadline, &Timer::Request(request));
         }
         let is_small = fetch.is_small();
         if is_small && self.spare_fetches.len() < SPARE_MAX {
@@ -343,7 +351,7 @@ mod tests {
 
     use super::*;
     use crate::api::fetch::session::tests::WANTED;
-    use crate::event::ConnId;
+    use crate::messages::ids::ConnId;
     use crate::metrics::TopicPlace;
 
     #[test]

@@ -23,8 +23,11 @@ use protocol::{ErrorCode, PartitionIndex, ProducerEpoch, ProducerId, Set, Uuid};
 
 use super::{Cx, Outcome, list_offsets};
 use crate::api::gather::Gather;
-use crate::coordinators::{self, Question};
-use crate::mesh::{Answer, Ask, Asker, Mesh, PartitionKey};
+use crate::coordinators;
+use crate::messages::coordinator::CoordinatorRequest;
+use crate::messages::ids::{PartitionKey, Requester};
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::{PartitionRequest, ShardResponse};
 
 /// Of one producer, by topic and partition.
 type Results<'a> = BTreeMap<&'a str, BTreeMap<i32, ErrorCode>>;
@@ -56,8 +59,10 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 }
                 let row = gather.row(partition);
                 let answer = match known {
-                    _ if !is_allowed => Some(Answer::Marked(ErrorCode::ClusterAuthorizationFailed)),
-                    None => Some(Answer::Marked(ErrorCode::UnknownTopicOrPartition)),
+                    _ if !is_allowed => {
+                        Some(ShardResponse::WriteMarker(ErrorCode::ClusterAuthorizationFailed))
+                    }
+                    None => Some(ShardResponse::WriteMarker(ErrorCode::UnknownTopicOrPartition)),
                     Some((id, _)) => {
                         let key = PartitionKey { topic: id, partition: PartitionIndex(partition) };
                         mark(cx, row, key, &topic.name, marker)
@@ -73,17 +78,17 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 }
 
 /// Has a marker written; `None` when the answer comes later.
-fn mark(cx: &mut Cx<'_>, row: u32, key: PartitionKey, topic: &str, marker: Marker) -> Option<Answer> {
+fn mark(cx: &mut Cx<'_>, row: u32, key: PartitionKey, topic: &str, marker: Marker) -> Option<ShardResponse> {
     if marker.producer_id == ProducerId::NONE || marker.producer_epoch == ProducerEpoch::NONE {
-        return Some(Answer::Marked(ErrorCode::UnknownServerError));
+        return Some(ShardResponse::WriteMarker(ErrorCode::UnknownServerError));
     }
     if topic != coordinators::TOPIC {
-        return cx.ask_owner(row, key, Ask::Mark { marker });
+        return cx.ask_owner(row, key, PartitionRequest::WriteMarker { marker });
     }
     let client = Client { version: cx.head.version, id: String::new(), host: String::new() };
-    let question = Box::new(Question { client, request: Request::Mark(marker) });
-    let asker = Asker::row_of(cx.node.core, cx.request, row);
-    cx.node.send(cx.node.identity.owner(key), Mesh::Coordinate { asker, key, question });
+    let question = Box::new(CoordinatorRequest { client, request: Request::Mark(marker) });
+    let requester = Requester::row_of(cx.node.core, cx.request, row);
+    cx.node.send(cx.node.identity.owner(key), Mesh::CoordinatorRequest { requester, key, request: question });
     None
 }
 
@@ -133,10 +138,10 @@ fn by_topic(results: Results<'_>) -> Vec<WritableTxnMarkerTopicResult<'static>> 
 }
 
 /// What became of a marker. A coordinator that is not ready counts as a leader that is elsewhere: whoever asks tries again.
-fn result(answer: Option<&Answer>) -> ErrorCode {
+fn result(answer: Option<&ShardResponse>) -> ErrorCode {
     let code = match answer {
-        Some(Answer::Marked(code)) => *code,
-        Some(Answer::Group(response)) if let Response::Mark(code) = **response => code,
+        Some(ShardResponse::WriteMarker(code)) => *code,
+        Some(ShardResponse::Coordinator(response)) if let Response::Mark(code) = **response => code,
         _ => ErrorCode::UnknownServerError,
     };
     match code {

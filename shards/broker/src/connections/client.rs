@@ -10,39 +10,16 @@ use protocol::Mono;
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Str;
 
-use crate::event::ListenerId;
-use crate::mesh::Transactional;
+use crate::messages::client::{ANONYMOUS, Client};
+use crate::messages::ids::ListenerId;
+use crate::messages::partition::Transactional;
+use crate::messages::quota::QuotaKind;
 use crate::node::Node;
-use crate::node::quotas::Kind;
-
-/// Who has not logged in.
-pub const ANONYMOUS: &str = "User:ANONYMOUS";
 
 /// The name of the one resource of its type.
 const CLUSTER: &str = "kafka-cluster";
 /// How much of a name a line of the log holds: a client may give one of 32 KiB.
 const LOGGED_CHARS_MAX: usize = 100;
-
-/// A client, or another node.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Client {
-    /// `Type:name`, as ACLs name it.
-    pub principal: Cow<'static, str>,
-    /// Where it is.
-    pub address: SocketAddr,
-    /// The listener it came in on.
-    pub listener: ListenerId,
-    /// Its name for itself, as its last request gave it; empty when that gave none.
-    pub id: String,
-    /// Name and version of its software (KIP-511); empty until ApiVersions has told them.
-    pub software: (String, String),
-    /// Whose transaction its last transactional Produce was part of: most have the same as the one before.
-    pub transaction: Option<Arc<Transactional>>,
-    /// How long it is to wait for what it has used.
-    pub throttled_ms: i32,
-    /// Its last Fetch was that of a replica, and it may act as one: no quota holds for such.
-    pub is_follower: bool,
-}
 
 impl Client {
     /// One that has not logged in.
@@ -91,7 +68,7 @@ impl Client {
     }
 
     /// It uses so much; whether it is to wait for that.
-    pub fn charge(&mut self, node: &mut Node, kind: Kind, now: Mono, amount: f64) -> bool {
+    pub fn charge(&mut self, node: &mut Node, kind: QuotaKind, now: Mono, amount: f64) -> bool {
         if !node.quotas.are_set(kind) {
             return false;
         }
@@ -101,13 +78,13 @@ impl Client {
     }
 
     /// The same; how long it would have to wait.
-    pub fn use_up(&self, node: &mut Node, kind: Kind, now: Mono, amount: f64) -> i32 {
+    pub fn use_up(&self, node: &mut Node, kind: QuotaKind, now: Mono, amount: f64) -> i32 {
         node.quotas.charge(&node.image, kind, (self.user(), &self.id), now, amount)
     }
 
     /// More than this of something is more than it may use whatever it does.
     #[must_use]
-    pub fn most_at_once(&self, node: &mut Node, kind: Kind) -> f64 {
+    pub fn most_at_once(&self, node: &mut Node, kind: QuotaKind) -> f64 {
         node.quotas.most_at_once(&node.image, kind, (self.user(), &self.id))
     }
 

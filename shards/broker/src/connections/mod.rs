@@ -27,11 +27,10 @@ use std::collections::VecDeque;
 use bytes::BytesMut;
 use protocol::{Map, Mono};
 
-use crate::connections::client::Client;
 use crate::connections::reply::FileRange;
-use crate::effect::{Effect, Effects};
-use crate::event::ConnId;
-use crate::mesh::RequestRef;
+use crate::messages::client::Client;
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::{ConnId, RequestRef};
 
 /// Produces of one connection that may be unanswered at once; later ones wait. Kafka answers one at a time, so a
 /// client never needs more than its own `max.in.flight`, which is 5 for most.
@@ -392,7 +391,7 @@ impl Connection {
     fn pause(&mut self, conn: ConnId, effects: &mut Effects) {
         if self.state == (State::Open { is_read: true }) {
             self.state = State::Open { is_read: false };
-            effects.push(Effect::Reading { conn, on: false });
+            effects.push(Effect::SetReading { conn, on: false });
         }
     }
 
@@ -401,7 +400,7 @@ impl Connection {
         let has_few = self.waiting.len() <= WAITING_RESUME_COUNT && self.gate != Gate::Draining;
         if self.state == (State::Open { is_read: false }) && has_few && self.muted_until == Mono(0) {
             self.state = State::Open { is_read: true };
-            effects.push(Effect::Reading { conn, on: true });
+            effects.push(Effect::SetReading { conn, on: true });
         }
     }
 
@@ -458,7 +457,7 @@ fn is_produce(frame: &BytesMut) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::ListenerId;
+    use crate::messages::ids::ListenerId;
 
     const CONN: ConnId = ConnId(1);
 
@@ -666,7 +665,7 @@ mod tests {
         }
         let reading = |effects: &Effects| {
             let said = effects.list.iter().filter_map(|effect| match effect {
-                Effect::Reading { on, .. } => Some(*on),
+                Effect::SetReading { on, .. } => Some(*on),
                 _ => None,
             });
             said.collect::<Vec<_>>()
@@ -683,12 +682,13 @@ mod tests {
         for _ in 0..WAITING_PAUSE_COUNT {
             connections.arrived(CONN, other(), &mut effects);
         }
-        assert!(matches!(effects.list[..], [Effect::Reading { on: false, .. }]));
+        assert!(matches!(effects.list[..], [Effect::SetReading { on: false, .. }]));
         effects.clear();
         while let Some((request, ..)) = connections.start_next(CONN, &mut effects) {
             reply(&mut connections, request, b"x", &mut effects);
         }
-        let resumed = effects.list.iter().filter(|e| matches!(e, Effect::Reading { on: true, .. })).count();
+        let resumed =
+            effects.list.iter().filter(|e| matches!(e, Effect::SetReading { on: true, .. })).count();
         assert_eq!(resumed, 1);
     }
 }

@@ -11,15 +11,15 @@ use protocol::client::add_partitions_to_txn::{
 };
 use protocol::{ErrorCode, ProducerEpoch, ProducerId};
 
-use super::{Coordinators, Question, State, TOPIC, ask_transaction, guest};
+use super::{Coordinators, State, TOPIC, ask_transaction, guest};
 use crate::admission::{Decided, Place, verdict};
-use crate::event::{Issuer, Token};
-use crate::mesh::{Asker, PartitionKey};
-use crate::timer::Due;
+use crate::messages::coordinator::CoordinatorRequest;
+use crate::messages::ids::{Issuer, PartitionKey, Requester, Token};
+use crate::messages::timer::Timer;
 use crate::turn::Turn;
 
 /// Somebody who commits, and what.
-pub type Commit = (Asker, Box<Question>);
+pub type Commit = (Requester, Box<CoordinatorRequest>);
 
 /// From this version on TxnOffsetCommit has the group's partition added.
 const ADDING_VERSION: i16 = 5;
@@ -28,7 +28,12 @@ const ABORTABLE_VERSION: i16 = 4;
 
 impl Coordinators {
     /// Whether a question has to wait until its transaction's coordinator was asked.
-    pub(super) fn must_be_let_in(&self, turn: &mut Turn<'_>, key: PartitionKey, question: &Question) -> bool {
+    pub(super) fn must_be_let_in(
+        &self,
+        turn: &mut Turn<'_>,
+        key: PartitionKey,
+        question: &CoordinatorRequest,
+    ) -> bool {
         let Request::CommitInTransaction(commit) = &question.request else { return false };
         // The group's coordinator refuses a group without a name.
         if commit.group_id.is_empty() {
@@ -50,7 +55,7 @@ impl Coordinators {
         &mut self,
         turn: &mut Turn<'_>,
         key: PartitionKey,
-        (asker, question): (Asker, Question),
+        (asker, question): (Requester, CoordinatorRequest),
     ) {
         let Request::CommitInTransaction(commit) = &question.request else { return };
         let place = Place { partition: key, producer: ProducerId(commit.producer_id) };
@@ -91,7 +96,7 @@ impl Coordinators {
         let answered = self.admission.answered(turn.now.mono, token, verdict(result), &mut decided);
         let Some((place, again)) = answered else { return };
         if let Some(at) = again {
-            turn.node.timers.insert(at, Due::Admission);
+            turn.node.timers.insert(at, Timer::RetryVerification);
         }
         self.decide(turn, place.partition, decided);
         self.admission.opened(place);

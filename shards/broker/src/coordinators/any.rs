@@ -5,10 +5,10 @@ use coordinator::ask::Client;
 use coordinator::topics::Topic;
 use coordinator::work::Computed;
 use coordinator::{Asker, Groups, Output, Record, Request, Transactions, WriteId};
-use protocol::wire::DecodeError;
-use protocol::{Mono, Now, ProducerId, Rng};
+use protocol::{Mono, Now, Rng};
 
 use super::world::View;
+use crate::messages::coordinator::{Decode, ReplayEntry};
 
 /// See the module's comment.
 pub enum AnyCoordinator {
@@ -21,18 +21,6 @@ pub enum AnyCoordinator {
 pub struct Sight<'a> {
     pub now: Now,
     pub view: &'a View,
-}
-
-/// How the key and the value of a record are read; `None` where it is of a type that is not known.
-pub type Decode = fn(&[u8], Option<&[u8]>) -> Result<Option<Record>, DecodeError>;
-
-/// What a coordinator takes in from its log.
-pub enum Entry {
-    Record(Record),
-    /// A record that counts when its transaction is committed.
-    OfTransaction(ProducerId, Record),
-    /// A transaction has ended; whether it is committed.
-    End(ProducerId, bool),
 }
 
 impl AnyCoordinator {
@@ -65,18 +53,18 @@ impl AnyCoordinator {
     }
 
     /// While it is loaded.
-    pub fn replay(&mut self, entry: Entry) {
+    pub fn replay(&mut self, entry: ReplayEntry) {
         match (self, entry) {
-            (Self::Groups(groups), Entry::Record(record)) => groups.replay(record),
-            (Self::Groups(groups), Entry::OfTransaction(producer, record)) => {
+            (Self::Groups(groups), ReplayEntry::Record(record)) => groups.replay(record),
+            (Self::Groups(groups), ReplayEntry::Transactional(producer, record)) => {
                 groups.replay_in_transaction(producer, record);
             }
-            (Self::Groups(groups), Entry::End(producer, is_committed)) => {
+            (Self::Groups(groups), ReplayEntry::EndTransaction(producer, is_committed)) => {
                 groups.end_transaction(producer, is_committed);
             }
-            (Self::Transactions(transactions), Entry::Record(record)) => transactions.replay(record),
+            (Self::Transactions(transactions), ReplayEntry::Record(record)) => transactions.replay(record),
             // Nobody writes there in transactions.
-            (Self::Transactions(_), Entry::OfTransaction(..) | Entry::End(..)) => {}
+            (Self::Transactions(_), ReplayEntry::Transactional(..) | ReplayEntry::EndTransaction(..)) => {}
         }
     }
 

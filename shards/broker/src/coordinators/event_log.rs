@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use coordinator::log::{self, LogEvent};
 use protocol::Mono;
 
-use crate::effect::{Effects, Level};
+use crate::messages::effect::Effects;
+use crate::messages::log::Level;
 
 const WINDOW_MS: i64 = 10_000;
 /// In one window, of one message about one group or transactional id.
@@ -86,7 +87,7 @@ impl EventLog {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::effect::Effect;
+    use crate::messages::effect::Effect;
 
     fn write(log: &mut EventLog, at_ms: i64, groups: impl Iterator<Item = usize>) -> Vec<String> {
         let mut effects = Effects::default();

@@ -18,12 +18,13 @@ use coordinator::Request;
 use coordinator::ask::{Client, Fate, Marker, OpenTransaction};
 use protocol::{ErrorCode, Mono, PartitionIndex, ProducerEpoch};
 
-use super::{Coordinators, Question, TRANSACTION_TOPIC, guest, owed, remote};
-use crate::effect::Level;
-use crate::event::{Issuer, Token};
-use crate::mesh::{Mesh, PartitionKey};
+use super::{Coordinators, TRANSACTION_TOPIC, guest, owed, remote};
+use crate::messages::coordinator::CoordinatorRequest;
+use crate::messages::ids::{Issuer, PartitionKey, Token};
+use crate::messages::log::Level;
+use crate::messages::mesh::Mesh;
+use crate::messages::timer::Timer;
 use crate::node::Node;
-use crate::timer::Due;
 use crate::turn::Turn;
 
 /// How long to wait before a coordinator that is being read is asked again, or a marker tried.
@@ -107,9 +108,12 @@ impl Coordinators {
                 for partition in std::mem::take(&mut round.again) {
                     let key = PartitionKey { topic, partition: PartitionIndex(partition as i32) };
                     let request = Request::Resolve(Arc::clone(&round.open));
-                    let question = Box::new(Question { client: Client::default(), request });
+                    let question = Box::new(CoordinatorRequest { client: Client::default(), request });
                     let asker = guest(self.core, *token, partition);
-                    turn.node.send(turn.node.identity.owner(key), Mesh::Coordinate { asker, key, question });
+                    turn.node.send(
+                        turn.node.identity.owner(key),
+                        Mesh::CoordinatorRequest { requester: asker, key, request: question },
+                    );
                 }
             }
         }
@@ -121,7 +125,7 @@ impl Coordinators {
         };
         let due: Vec<_> = self.in_doubt.ending.extract_if(.., is_due).collect();
         if due.len() == SLICE_COUNT {
-            turn.node.timers.insert(now, Due::Admission);
+            turn.node.timers.insert(now, Timer::RetryVerification);
         }
         due.into_iter().for_each(|(_, (doubt, _))| self.end_in_doubt(turn, doubt));
     }
@@ -144,7 +148,7 @@ impl Coordinators {
             }
             Err(_) => {
                 round.again.insert(row);
-                return turn.node.timers.insert(turn.now.mono.after_ms(AGAIN_MS), Due::Admission);
+                return turn.node.timers.insert(turn.now.mono.after_ms(AGAIN_MS), Timer::RetryVerification);
             }
         };
         round.waiting.remove(&row);
@@ -193,7 +197,7 @@ impl Coordinators {
         if !owed::is_over(code) {
             let at = turn.now.mono.after_ms(AGAIN_MS);
             *again = Some(at);
-            turn.node.timers.insert(at, Due::Admission);
+            turn.node.timers.insert(at, Timer::RetryVerification);
             return true;
         }
         turn.partitions.trust(doubt.key, doubt.open.producer_id);

@@ -7,9 +7,10 @@ use std::collections::VecDeque;
 
 use protocol::{ErrorCode, Mono};
 
-use super::{Coordinators, Question, State};
-use crate::mesh::{Asker, PartitionKey};
-use crate::timer::Due;
+use super::{Coordinators, State};
+use crate::messages::coordinator::CoordinatorRequest;
+use crate::messages::ids::{PartitionKey, Requester};
+use crate::messages::timer::Timer;
 use crate::turn::Turn;
 
 /// When so many groups or transactional ids have been looked at, others have their turn.
@@ -20,7 +21,7 @@ const WAITING_COUNT_MAX: usize = 10_000;
 /// See the module's comment.
 #[derive(Default)]
 pub struct Listings {
-    waiting: VecDeque<(Asker, PartitionKey, Question)>,
+    waiting: VecDeque<(Requester, PartitionKey, CoordinatorRequest)>,
     looked_at: usize,
     /// When `looked_at` begins anew.
     next_slice: Mono,
@@ -28,7 +29,13 @@ pub struct Listings {
 
 impl Coordinators {
     /// Somebody asks for all that a coordinator holds.
-    pub(super) fn list(&mut self, turn: &mut Turn<'_>, asker: Asker, key: PartitionKey, question: Question) {
+    pub(super) fn list(
+        &mut self,
+        turn: &mut Turn<'_>,
+        asker: Requester,
+        key: PartitionKey,
+        question: CoordinatorRequest,
+    ) {
         let waiting = &mut self.listings.waiting;
         if waiting.len() >= WAITING_COUNT_MAX {
             turn.node.metrics.refused.listings += 1;
@@ -54,7 +61,7 @@ impl Coordinators {
             self.ask_here(turn, asker, key, question);
         }
         if !self.listings.waiting.is_empty() {
-            turn.node.timers.insert(self.listings.next_slice, Due::Listings);
+            turn.node.timers.insert(self.listings.next_slice, Timer::Listings);
         }
     }
 }

@@ -11,9 +11,10 @@ use protocol::records::{BatchView, EndTxnMarker, MixedBatch, MixedBatches, Recor
 use protocol::{LeaderEpoch, Mono, Offset, ProducerId};
 use storage::batch::{HEADER_BYTES, Header};
 use storage::file::read_full;
-use storage::{Disk, ReadRange, SegmentId};
+use storage::{Disk, ReadRange};
 
-use super::any::{AnyCoordinator, Decode, Entry};
+use super::any::AnyCoordinator;
+use crate::messages::coordinator::{Decode, DecodedChunk, ReplayEntry};
 
 /// How much of the log is taken apart at once.
 pub const PIECE_BYTES_MAX: i32 = 128 << 10;
@@ -42,7 +43,7 @@ pub struct Load {
     pub unread: u64,
     /// How many records it has taken in.
     pub taken_in: u64,
-    entries: VecDeque<Entry>,
+    entries: VecDeque<ReplayEntry>,
 }
 
 impl Load {
@@ -70,7 +71,7 @@ impl Load {
     }
 
     /// A piece is taken apart.
-    pub fn read(&mut self, read: Read) {
+    pub fn read(&mut self, read: DecodedChunk) {
         self.next = self.next.max(read.next);
         self.unread += read.unread;
         self.entries.extend(read.entries);
@@ -106,25 +107,14 @@ pub struct Piece {
     decode: Decode,
 }
 
-/// What a piece of the log held.
-pub struct Read {
-    entries: Vec<Entry>,
-    /// Behind its last whole batch.
-    next: Offset,
-    unread: u64,
-    /// Where in the file no sound batch was found, and in which segment.
-    pub damage: Option<(SegmentId, u32)>,
-    decode: Decode,
-}
-
 impl Piece {
     /// Reads it and takes it apart.
-    pub fn run(self, disk: &dyn Disk) -> io::Result<Read> {
+    pub fn run(self, disk: &dyn Disk) -> io::Result<DecodedChunk> {
         let Self { range, from, decode } = self;
         // The header behind a batch confirms its offsets.
         let mut bytes = vec![0; range.len as usize + HEADER_BYTES];
         let len = read_full(range.file.get(disk)?, &mut bytes, range.position)?;
-        let mut read = Read { entries: Vec::new(), next: from, unread: 0, damage: None, decode };
+        let mut read = DecodedChunk { entries: Vec::new(), next: from, unread: 0, damage: None, decode };
         let mut position = range.position;
         let header_at = |at: usize| Header::parse(bytes.get(at..len)?).ok();
         for batch in MixedBatches::new(&bytes[..len.min(range.len as usize)]) {
@@ -147,7 +137,7 @@ impl Piece {
     }
 }
 
-impl Read {
+impl DecodedChunk {
     fn batch(&mut self, batch: &MixedBatch<'_>) {
         let (mut scratch, mut unpacked) = (Scratch::default(), Vec::new());
         match batch {
@@ -167,7 +157,8 @@ impl Read {
                     match record {
                         Ok(record) if batch.is_control() => {
                             if let Some(marker) = EndTxnMarker::parse(record.key, record.value) {
-                                self.entries.push(Entry::End(batch.producer_id(), marker.commit));
+                                self.entries
+                                    .push(ReplayEntry::EndTransaction(batch.producer_id(), marker.commit));
                             }
                         }
                         Ok(record) => {
@@ -194,8 +185,8 @@ impl Read {
         match (self.decode)(key.unwrap_or_default(), value) {
             Ok(None) => {}
             Ok(Some(record)) => self.entries.push(match producer {
-                Some(producer) => Entry::OfTransaction(producer, record),
-                None => Entry::Record(record),
+                Some(producer) => ReplayEntry::Transactional(producer, record),
+                None => ReplayEntry::Record(record),
             }),
             Err(_) => self.unread += 1,
         }

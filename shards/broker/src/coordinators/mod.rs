@@ -7,7 +7,7 @@
 //!
 //! Invariants:
 //! - every question is answered once;
-//! - nothing of a coordinator outlives a [`Change::Stopped`]; from one leader epoch to a later one without that, it goes on as it is.
+//! - nothing of a coordinator outlives a [`PartitionChange::Resigned`]; from one leader epoch to a later one without that, it goes on as it is.
 
 mod admitted;
 pub mod any;
@@ -35,20 +35,24 @@ use protocol::{
 };
 
 use crate::admission::{Admission, Patience};
-use crate::done::Done;
-use crate::effect::{Lane, Level, io_result};
-use crate::event::{CoreId, IoResult, Issuer, Token};
-use crate::mesh::{Answer, Ask, Asker, Change, Fetched, Mesh, PartitionKey, Published, Who};
+use crate::messages::coordinator::{ComputedWork, CoordinatorRequest, InterBrokerRequest, LoadedChunk};
+use crate::messages::ids::{CoreId, Issuer, PartitionKey, Requester, RequesterKind, Token};
+use crate::messages::io::io_result;
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::log::Level;
+use crate::messages::mesh::{Mesh, MetadataUpdate};
+use crate::messages::partition::{
+    FetchParams, FetchResult, FetchedBy, PartitionChange, PartitionRequest, ShardResponse,
+};
+use crate::messages::timer::Timer;
 use crate::node::Node;
-use crate::partitions::reads::{FetchAsk, FetchedBy};
-use crate::timer::Due;
 use crate::turn::Turn;
 use any::AnyCoordinator;
 use in_doubt::InDoubt;
 use journal::{Journal, Limits};
 use listing::Listings;
-use load::{Load, PIECE_BYTES_MAX, Read};
-use remote::{Errand, Remote};
+use load::{Load, PIECE_BYTES_MAX};
+use remote::Remote;
 use served::Served;
 use world::View;
 pub use world::has_consumer_protocol;
@@ -95,43 +99,31 @@ pub fn place_of(node: &Node, topic: &str, name: &str) -> Option<PartitionKey> {
     Some(PartitionKey { topic: topic.id, partition: partition_of(name, topic.partitions) })
 }
 
-/// Asks the coordinator of a transaction whether partitions belong to it, or has them added (KIP-890). An [`Answer::Group`] comes for it.
-pub fn ask_transaction(node: &mut Node, asker: Asker, transaction: AddPartitionsToTxnTransaction<'static>) {
+/// Asks the coordinator of a transaction whether partitions belong to it, or has them added (KIP-890). An [`ShardResponse::Coordinator`] comes for it.
+pub fn ask_transaction(
+    node: &mut Node,
+    asker: Requester,
+    transaction: AddPartitionsToTxnTransaction<'static>,
+) {
     let coordinator = transactions_of(node, &transaction.transactional_id);
     if let Some(broker) = coordinator.and_then(|key| remote::leader_elsewhere(node, key)) {
-        return remote::send(node, asker, broker, Errand::Add(transaction));
+        return remote::send(node, asker, broker, InterBrokerRequest::AddPartition(transaction));
     }
     let request = Request::AddPartitions(transaction);
     let Some(key) = coordinator else {
         let code = ErrorCode::CoordinatorNotAvailable;
         let refusal = refusal::to_request(&request, ADD_PARTITIONS_VERSION, code);
-        return node.send(asker.core, Mesh::Answer { asker, answer: Answer::Group(Box::new(refusal)) });
+        return node.send(
+            asker.core,
+            Mesh::Response { requester: asker, response: ShardResponse::Coordinator(Box::new(refusal)) },
+        );
     };
     let client = Client { version: ADD_PARTITIONS_VERSION, id: String::new(), host: String::new() };
-    let question = Box::new(Question { client, request });
-    node.send(node.identity.owner(key), Mesh::Coordinate { asker, key, question });
-}
-
-/// What a coordinator is asked.
-pub struct Question {
-    /// By whom.
-    pub client: Client,
-    /// What.
-    pub request: Request,
-}
-
-/// A piece of a partition's log was taken apart, or could not be.
-pub struct Loaded {
-    key: PartitionKey,
-    life: u32,
-    result: IoResult<Read>,
-}
-
-/// What a coordinator wanted to be computed is.
-pub struct Computed {
-    key: PartitionKey,
-    life: u32,
-    computed: coordinator::work::Computed,
+    let question = Box::new(CoordinatorRequest { client, request });
+    node.send(
+        node.identity.owner(key),
+        Mesh::CoordinatorRequest { requester: asker, key, request: question },
+    );
 }
 
 /// See the module's comment.
@@ -152,7 +144,7 @@ pub struct Coordinators {
     compression: Compression,
     rng: Rng,
     /// What transactional producers ask who need an id, while the next block is on its way.
-    awaiting_ids: Vec<(Asker, PartitionKey, Question)>,
+    awaiting_ids: Vec<(Requester, PartitionKey, CoordinatorRequest)>,
 }
 
 /// The place of a partition's coordinator, whether it is there or not.
@@ -208,7 +200,7 @@ impl Coordinators {
     }
 
     /// Newer metadata, which node and partitions have taken in.
-    pub fn publish(&mut self, turn: &mut Turn<'_>, published: &Published) {
+    pub fn publish(&mut self, turn: &mut Turn<'_>, published: &MetadataUpdate) {
         self.view.publish(turn.node, published);
         let mut deleted = Vec::new();
         for topic in &published.delta.topics {
@@ -269,8 +261,9 @@ impl Coordinators {
         self.hosts.insert(key, host);
         self.followers.insert(token, key);
         let asker = guest(self.core, token, 0);
-        let stands = turn.partitions.ask(turn.now, turn.node, asker, key, Ask::Follow, turn.effects);
-        if let Some(Answer::Changed(change)) = stands {
+        let stands =
+            turn.partitions.ask(turn.now, turn.node, asker, key, PartitionRequest::Subscribe, turn.effects);
+        if let Some(ShardResponse::Notification(change)) = stands {
             self.changed(turn, key, change);
         }
     }
@@ -284,7 +277,13 @@ impl Coordinators {
     }
 
     /// Somebody asks the coordinator of a partition.
-    pub fn ask(&mut self, turn: &mut Turn<'_>, asker: Asker, key: PartitionKey, question: Question) {
+    pub fn ask(
+        &mut self,
+        turn: &mut Turn<'_>,
+        asker: Requester,
+        key: PartitionKey,
+        question: CoordinatorRequest,
+    ) {
         // What the log refuses takes along what was written behind it, which is mostly of others.
         let objection = match &question.request {
             Request::Mark(marker) => turn.partitions.objects_to(key, Kind::Marker(*marker)),
@@ -324,7 +323,13 @@ impl Coordinators {
         matches!(self.hosts.get(&key), Some(Host { state: State::Serving(_), .. }))
     }
 
-    fn ask_here(&mut self, turn: &mut Turn<'_>, asker: Asker, key: PartitionKey, question: Question) {
+    fn ask_here(
+        &mut self,
+        turn: &mut Turn<'_>,
+        asker: Requester,
+        key: PartitionKey,
+        question: CoordinatorRequest,
+    ) {
         let code = match self.hosts.get_mut(&key).map(|host| &mut host.state) {
             Some(State::Serving(served)) => {
                 if served.awaits_id(turn, &self.view, Some(&question.request)) {
@@ -346,38 +351,38 @@ impl Coordinators {
         }
     }
 
-    fn refuse(turn: &mut Turn<'_>, asker: Asker, question: &Question, code: ErrorCode) {
+    fn refuse(turn: &mut Turn<'_>, asker: Requester, question: &CoordinatorRequest, code: ErrorCode) {
         let refusal =
             refusal::without_coordinator(turn.node, &question.request, question.client.version, code);
-        let answer = Answer::Group(Box::new(refusal));
-        turn.node.send(asker.core, Mesh::Answer { asker, answer });
+        let answer = ShardResponse::Coordinator(Box::new(refusal));
+        turn.node.send(asker.core, Mesh::Response { requester: asker, response: answer });
     }
 
     /// A partition says something to its coordinator, or another coordinator does.
-    pub fn answered(&mut self, turn: &mut Turn<'_>, token: Token, row: u32, answer: Answer) {
-        if let Answer::Group(response) = &answer
+    pub fn answered(&mut self, turn: &mut Turn<'_>, token: Token, row: u32, answer: ShardResponse) {
+        if let ShardResponse::Coordinator(response) = &answer
             && let Response::AddPartitions(result) = &**response
         {
             return self.coordinated(turn, token, result);
         }
         let answer = match answer {
-            Answer::Group(response) => match *response {
+            ShardResponse::Coordinator(response) => match *response {
                 Response::Resolve(fates) => return self.resolved(turn, (token, row), fates),
-                Response::Mark(code) => Answer::Marked(code),
+                Response::Mark(code) => ShardResponse::WriteMarker(code),
                 _ => return,
             },
             answer => answer,
         };
-        if let Answer::Marked(code) = answer
+        if let ShardResponse::WriteMarker(code) = answer
             && self.ended_in_doubt(turn, token, code)
         {
             return;
         }
         let Some(key) = self.followers.get(&token).copied() else { return };
         match answer {
-            Answer::Changed(change) => self.changed(turn, key, change),
-            Answer::Fetched(fetched) if self.hosts[&key].life == row => self.located(turn, key, fetched),
-            Answer::Marked(code) => self.marked(turn, key, row, code),
+            ShardResponse::Notification(change) => self.changed(turn, key, change),
+            ShardResponse::Fetch(fetched) if self.hosts[&key].life == row => self.located(turn, key, fetched),
+            ShardResponse::WriteMarker(code) => self.marked(turn, key, row, code),
             _ => {}
         }
     }
@@ -391,22 +396,26 @@ impl Coordinators {
         }
     }
 
-    fn changed(&mut self, turn: &mut Turn<'_>, key: PartitionKey, change: Change) {
+    fn changed(&mut self, turn: &mut Turn<'_>, key: PartitionKey, change: PartitionChange) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
         match (&mut host.state, change) {
-            (_, Change::Stopped) => return self.stop(turn, key),
-            (State::Away, Change::Leads { epoch, end }) => {
+            (_, PartitionChange::Resigned) => return self.stop(turn, key),
+            (State::Away, PartitionChange::BecameLeader { epoch, end }) => {
                 host.life += 1;
                 let coordinator = AnyCoordinator::new(host.is_of_groups, Rng::new(self.rng.next_u64()));
                 host.state = State::Loading(Box::new(Load::new(turn.now.mono, epoch, end, coordinator)));
             }
-            (State::Loading(load), Change::Leads { epoch, end }) => (load.epoch, load.end) = (epoch, end),
-            (State::Loading(load), Change::TakenBack(from)) => load.end = load.end.min(from),
+            (State::Loading(load), PartitionChange::BecameLeader { epoch, end }) => {
+                (load.epoch, load.end) = (epoch, end)
+            }
+            (State::Loading(load), PartitionChange::RolledBack(from)) => load.end = load.end.min(from),
             // It has followed nobody in between, so its log holds nothing but what it knows.
-            (State::Serving(served), Change::Leads { epoch, .. }) => served.epoch = epoch,
-            (State::Serving(served), Change::Committed(upto)) => served.committed(turn, upto),
-            (State::Serving(served), Change::TakenBack(from)) => served.lost(turn, &self.view, from),
-            (State::Away, _) | (State::Loading(_), Change::Committed(_)) => {}
+            (State::Serving(served), PartitionChange::BecameLeader { epoch, .. }) => served.epoch = epoch,
+            (State::Serving(served), PartitionChange::Committed(upto)) => served.committed(turn, upto),
+            (State::Serving(served), PartitionChange::RolledBack(from)) => {
+                served.lost(turn, &self.view, from)
+            }
+            (State::Away, _) | (State::Loading(_), PartitionChange::Committed(_)) => {}
         }
         self.load(turn, key);
         self.settle(turn, key);
@@ -434,7 +443,7 @@ impl Coordinators {
         }
         if load.wants_more() {
             let ask = fetch(load.next, load.epoch);
-            self.read(turn, key, Ask::Fetch(ask));
+            self.read(turn, key, PartitionRequest::Fetch(ask));
         }
         let Some(host) = self.hosts.get_mut(&key) else { return };
         let State::Loading(load) = &mut host.state else { return };
@@ -446,26 +455,30 @@ impl Coordinators {
     }
 
     /// Asks where a piece of the log lies.
-    fn read(&mut self, turn: &mut Turn<'_>, key: PartitionKey, ask: Ask) {
+    fn read(&mut self, turn: &mut Turn<'_>, key: PartitionKey, ask: PartitionRequest) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
         let State::Loading(load) = &mut host.state else { return };
         load.is_busy = true;
         let asker = guest(self.core, host.token, host.life);
         let answer = turn.partitions.ask(turn.now, turn.node, asker, key, ask, turn.effects);
-        if let Some(Answer::Fetched(fetched)) = answer {
+        if let Some(ShardResponse::Fetch(fetched)) = answer {
             self.located(turn, key, fetched);
         }
     }
 
-    fn located(&mut self, turn: &mut Turn<'_>, key: PartitionKey, fetched: Fetched) {
+    fn located(&mut self, turn: &mut Turn<'_>, key: PartitionKey, fetched: FetchResult) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
         let State::Loading(load) = &mut host.state else { return };
         load.is_busy = false;
         match fetched.plan {
             Some(range) => {
                 let (life, piece) = (host.life, load.piece(range));
-                turn.effects.job(Lane::Long, move |disk| {
-                    Done::Loaded(Box::new(Loaded { key, life, result: io_result(piece.run(disk)) }))
+                turn.effects.job(JobQueue::Long, move |disk| {
+                    JobResult::CoordinatorLoaded(Box::new(LoadedChunk {
+                        key,
+                        generation: life,
+                        result: io_result(piece.run(disk)),
+                    }))
                 });
             }
             // All there was behind is compacted away.
@@ -481,8 +494,8 @@ impl Coordinators {
     }
 
     /// A piece of a log is taken apart.
-    pub fn loaded(&mut self, turn: &mut Turn<'_>, loaded: Loaded) {
-        let Loaded { key, life, result } = loaded;
+    pub fn loaded(&mut self, turn: &mut Turn<'_>, loaded: LoadedChunk) {
+        let LoadedChunk { key, generation: life, result } = loaded;
         let Some(host) = self.hosts.get_mut(&key).filter(|host| host.life == life) else { return };
         let State::Loading(load) = &mut host.state else { return };
         load.is_busy = false;
@@ -495,7 +508,11 @@ impl Coordinators {
             Some((segment, position)) => {
                 load.unread += 1;
                 let ask = fetch(load.next, load.epoch);
-                self.read(turn, key, Ask::Damaged { ask, segment, position });
+                self.read(
+                    turn,
+                    key,
+                    PartitionRequest::FetchAfterCorruption { params: ask, segment, position },
+                );
             }
             None => self.load(turn, key),
         }
@@ -540,8 +557,8 @@ impl Coordinators {
     }
 
     /// What a coordinator wanted to be computed is.
-    pub fn computed(&mut self, turn: &mut Turn<'_>, computed: Computed) {
-        let Computed { key, life, computed } = computed;
+    pub fn computed(&mut self, turn: &mut Turn<'_>, computed: ComputedWork) {
+        let ComputedWork { key, generation: life, computed } = computed;
         let Some(host) = self.hosts.get_mut(&key).filter(|host| host.life == life) else { return };
         if let State::Serving(served) = &mut host.state {
             served
@@ -596,30 +613,30 @@ impl Coordinators {
     fn arm(&mut self, turn: &mut Turn<'_>, key: PartitionKey, at: Mono) {
         let Some(host) = self.hosts.get_mut(&key).filter(|host| host.timer != at) else { return };
         if host.timer != Mono::NEVER {
-            turn.node.timers.remove(host.timer, &Due::Coordinator(key));
+            turn.node.timers.remove(host.timer, &Timer::Coordinator(key));
         }
         if at != Mono::NEVER {
-            turn.node.timers.insert(at, Due::Coordinator(key));
+            turn.node.timers.insert(at, Timer::Coordinator(key));
         }
         host.timer = at;
     }
 }
 
 /// The coordinator that is known by a token; the row says in which of its lives it asks.
-fn guest(core: CoreId, token: Token, row: u32) -> Asker {
-    Asker { who: Who::Guest(token), row, core }
+fn guest(core: CoreId, token: Token, row: u32) -> Requester {
+    Requester { kind: RequesterKind::Internal(token), row, core }
 }
 
 /// What is asked of a log that is read as a whole.
-fn fetch(offset: Offset, leader_epoch: LeaderEpoch) -> FetchAsk {
-    FetchAsk {
+fn fetch(offset: Offset, leader_epoch: LeaderEpoch) -> FetchParams {
+    FetchParams {
         offset,
         max_bytes: PIECE_BYTES_MAX,
         leader_epoch,
         last_fetched_epoch: LeaderEpoch::NONE,
         committed: false,
         watch_below: 0,
-        by: FetchedBy::LeadersClient,
+        by: FetchedBy::LeaderOnly,
     }
 }
 

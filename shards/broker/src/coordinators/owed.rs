@@ -13,10 +13,12 @@ use coordinator::Request;
 use coordinator::ask::{Client, Marker, Owed};
 use protocol::{ErrorCode, LeaderEpoch, Map, Mono, PartitionIndex};
 
-use super::remote::{self, Errand, Mark};
-use super::{Question, TOPIC};
-use crate::event::Token;
-use crate::mesh::{Ask, Asker, Mesh, PartitionKey, Who};
+use super::TOPIC;
+use super::remote;
+use crate::messages::coordinator::{CoordinatorRequest, InterBrokerRequest, MarkerRequest};
+use crate::messages::ids::{PartitionKey, Requester, RequesterKind, Token};
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::PartitionRequest;
 use crate::node::Node;
 
 /// How long to wait before a marker is tried again.
@@ -75,12 +77,12 @@ impl OwedMarkers {
             let Some(key) = key else {
                 return self.owed.remove(&row).map(|owed| owed.number);
             };
-            let asker = Asker { who: Who::Guest(self.token), row, core: node.core };
+            let asker = Requester { kind: RequesterKind::Internal(self.token), row, core: node.core };
             let marker = decision.marker(epoch);
             match remote::leader_elsewhere(node, key) {
                 Some(broker) => {
-                    let mark = Mark { topic: topic.to_string(), partition: *partition, marker };
-                    remote::send(node, asker, broker, Errand::Mark(mark));
+                    let mark = MarkerRequest { topic: topic.to_string(), partition: *partition, marker };
+                    remote::send(node, asker, broker, InterBrokerRequest::WriteMarker(mark));
                 }
                 None => send(node, asker, key, topic, marker),
             }
@@ -107,12 +109,12 @@ impl OwedMarkers {
 }
 
 /// Sends a marker to whoever writes it for a partition on this broker.
-pub fn send(node: &mut Node, asker: Asker, key: PartitionKey, topic: &str, marker: Marker) {
+pub fn send(node: &mut Node, asker: Requester, key: PartitionKey, topic: &str, marker: Marker) {
     let message = if topic == TOPIC {
-        let question = Question { client: Client::default(), request: Request::Mark(marker) };
-        Mesh::Coordinate { asker, key, question: Box::new(question) }
+        let question = CoordinatorRequest { client: Client::default(), request: Request::Mark(marker) };
+        Mesh::CoordinatorRequest { requester: asker, key, request: Box::new(question) }
     } else {
-        Mesh::Ask { asker, key, ask: Ask::Mark { marker } }
+        Mesh::PartitionRequest { requester: asker, key, request: PartitionRequest::WriteMarker { marker } }
     };
     node.send(node.identity.owner(key), message);
 }

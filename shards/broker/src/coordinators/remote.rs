@@ -12,7 +12,6 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use coordinator::Request;
-use coordinator::ask::Marker;
 use protocol::client::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
@@ -22,30 +21,19 @@ use protocol::client::write_txn_markers::{
 use protocol::{BrokerId, ErrorCode, Map};
 
 use super::{ADD_PARTITIONS_VERSION, refusal};
-use crate::effect::Effects;
-use crate::event::{Issuer, Token};
-use crate::mesh::{Answer, Asker, Mesh, PartitionKey};
+use crate::messages::coordinator::{InterBrokerRequest, MarkerRequest};
+use crate::messages::effect::Effects;
+use crate::messages::ids::{Issuer, PartitionKey, Requester, Token};
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::ShardResponse;
+use crate::messages::peer::{Peer, PeerError};
 use crate::node::Node;
-use crate::peers::{self, Peer, PeerError};
+use crate::peers;
 
 /// Errands that are looked at for one request.
 const BATCH_COUNT_MAX: usize = 1_000;
 /// Errands of one kind that wait for one broker.
 const QUEUED_COUNT_MAX: usize = 65_536;
-
-/// What another broker is to do.
-pub enum Errand {
-    Mark(Mark),
-    /// Of one partition.
-    Add(AddPartitionsToTxnTransaction<'static>),
-}
-
-/// A marker and its partition.
-pub struct Mark {
-    pub topic: String,
-    pub partition: i32,
-    pub marker: Marker,
-}
 
 /// The leader of a partition, where that is another broker.
 #[must_use]
@@ -54,24 +42,24 @@ pub fn leader_elsewhere(node: &Node, key: PartitionKey) -> Option<BrokerId> {
     (leader != node.identity.id && leader != BrokerId::NONE).then_some(leader)
 }
 
-/// Has an errand run; a `Mesh::Answer` comes for it.
-pub fn send(node: &mut Node, asker: Asker, broker: BrokerId, errand: Errand) {
-    node.send(node.core, Mesh::Errand { asker, broker, errand: Box::new(errand) });
+/// Has an errand run; a `Mesh::Response` comes for it.
+pub fn send(node: &mut Node, asker: Requester, broker: BrokerId, errand: InterBrokerRequest) {
+    node.send(node.core, Mesh::InterBrokerRequest { requester: asker, broker, request: Box::new(errand) });
 }
 
 /// See the module's comment.
 #[derive(Default)]
 pub struct Remote {
-    marks: Queues<Mark>,
+    marks: Queues<MarkerRequest>,
     adds: Queues<AddPartitionsToTxnTransaction<'static>>,
 }
 
 impl Remote {
     /// It leaves at the end of the pass at the earliest.
-    pub fn push(&mut self, node: &mut Node, asker: Asker, broker: BrokerId, errand: Errand) {
+    pub fn push(&mut self, node: &mut Node, asker: Requester, broker: BrokerId, errand: InterBrokerRequest) {
         match errand {
-            Errand::Mark(mark) => self.marks.push(node, asker, broker, mark),
-            Errand::Add(add) => self.adds.push(node, asker, broker, add),
+            InterBrokerRequest::WriteMarker(mark) => self.marks.push(node, asker, broker, mark),
+            InterBrokerRequest::AddPartition(add) => self.adds.push(node, asker, broker, add),
         }
     }
 
@@ -106,16 +94,16 @@ trait Row: Sized {
     fn ask(batch: &Batch<Self>, node: &mut Node, peer: Peer, effects: &mut Effects) -> Option<Token>;
     fn read(body: &[u8]) -> Option<Codes<Self::Name>>;
     /// Without a code where the broker has said none.
-    fn answer(self, code: Option<ErrorCode>) -> Answer;
+    fn answer(self, code: Option<ErrorCode>) -> ShardResponse;
 }
 
 /// The rows of a request; no name is without one.
-type Batch<T> = BTreeMap<<T as Row>::Name, Vec<(Asker, T)>>;
+type Batch<T> = BTreeMap<<T as Row>::Name, Vec<(Requester, T)>>;
 type Codes<Name> = BTreeMap<(Name, String, i32), i16>;
 
 struct Queues<T: Row> {
     /// A broker that has an entry is ready, or has a request in flight.
-    waiting: Map<BrokerId, VecDeque<(Asker, T)>>,
+    waiting: Map<BrokerId, VecDeque<(Requester, T)>>,
     ready: Vec<BrokerId>,
     in_flight: Map<Token, (BrokerId, Batch<T>)>,
 }
@@ -127,7 +115,7 @@ impl<T: Row> Default for Queues<T> {
 }
 
 impl<T: Row> Queues<T> {
-    fn push(&mut self, node: &mut Node, asker: Asker, broker: BrokerId, row: T) {
+    fn push(&mut self, node: &mut Node, asker: Requester, broker: BrokerId, row: T) {
         let queue = self.waiting.entry(broker).or_insert_with(|| {
             self.ready.push(broker);
             VecDeque::new()
@@ -136,7 +124,7 @@ impl<T: Row> Queues<T> {
             queue.push_back((asker, row));
         } else {
             node.metrics.refused.transaction_requests += 1;
-            node.send(asker.core, Mesh::Answer { asker, answer: row.answer(None) });
+            node.send(asker.core, Mesh::Response { requester: asker, response: row.answer(None) });
         }
     }
 
@@ -170,7 +158,7 @@ impl<T: Row> Queues<T> {
         batch: Batch<T>,
         codes: Option<Codes<T::Name>>,
     ) {
-        let mut rows: Vec<(Asker, T)> = batch.into_values().flatten().collect();
+        let mut rows: Vec<(Requester, T)> = batch.into_values().flatten().collect();
         // What waits for a broker that is not reached may be for another one by now.
         if codes.is_none() || self.waiting.get(&broker).is_none_or(VecDeque::is_empty) {
             rows.extend(self.waiting.remove(&broker).into_iter().flatten());
@@ -181,13 +169,13 @@ impl<T: Row> Queues<T> {
             let (topic, partition) = row.partition();
             let code = codes.as_ref().and_then(|codes| codes.get(&(row.name(), topic.to_owned(), partition)));
             let answer = row.answer(code.and_then(|code| ErrorCode::try_from(*code).ok()));
-            node.send(asker.core, Mesh::Answer { asker, answer });
+            node.send(asker.core, Mesh::Response { requester: asker, response: answer });
         }
     }
 }
 
 /// Each partition once.
-fn by_topic<T: Row>(rows: &[(Asker, T)]) -> impl Iterator<Item = (&str, Vec<i32>)> {
+fn by_topic<T: Row>(rows: &[(Requester, T)]) -> impl Iterator<Item = (&str, Vec<i32>)> {
     let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
     for (topic, partition) in rows.iter().map(|(_, row)| row.partition()) {
         topics.entry(topic).or_default().push(partition);
@@ -199,7 +187,7 @@ fn by_topic<T: Row>(rows: &[(Asker, T)]) -> impl Iterator<Item = (&str, Vec<i32>
     topics.into_iter()
 }
 
-impl Row for Mark {
+impl Row for MarkerRequest {
     type Name = i64;
 
     fn name(&self) -> i64 {
@@ -249,8 +237,8 @@ impl Row for Mark {
         Some(codes)
     }
 
-    fn answer(self, code: Option<ErrorCode>) -> Answer {
-        Answer::Marked(code.unwrap_or(ErrorCode::NetworkException))
+    fn answer(self, code: Option<ErrorCode>) -> ShardResponse {
+        ShardResponse::WriteMarker(code.unwrap_or(ErrorCode::NetworkException))
     }
 }
 
@@ -299,7 +287,7 @@ impl Row for AddPartitionsToTxnTransaction<'static> {
         Some(codes)
     }
 
-    fn answer(self, code: Option<ErrorCode>) -> Answer {
+    fn answer(self, code: Option<ErrorCode>) -> ShardResponse {
         let code = match code {
             // The coordinator's broker may not have heard of a new topic yet.
             None | Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::OperationNotAttempted) => {
@@ -308,6 +296,6 @@ impl Row for AddPartitionsToTxnTransaction<'static> {
             Some(code) => code,
         };
         let request = Request::AddPartitions(self);
-        Answer::Group(Box::new(refusal::to_request(&request, ADD_PARTITIONS_VERSION, code)))
+        ShardResponse::Coordinator(Box::new(refusal::to_request(&request, ADD_PARTITIONS_VERSION, code)))
     }
 }

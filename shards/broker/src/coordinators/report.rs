@@ -4,7 +4,7 @@ use std::ops::Bound;
 
 use super::any::AnyCoordinator;
 use super::{Coordinators, State};
-use crate::mesh::PartitionKey;
+use crate::messages::ids::PartitionKey;
 use crate::report::{GroupCount, GroupsFrom, Report};
 
 impl Coordinators {

@@ -14,12 +14,13 @@ use super::any::{AnyCoordinator, Sight};
 use super::event_log::EventLog;
 use super::journal::Journal;
 use super::owed::OwedMarkers;
+use super::refusal;
 use super::world::View;
-use super::{Computed, Question, refusal};
-use crate::done::Done;
-use crate::effect::Lane;
-use crate::event::Token;
-use crate::mesh::{Answer, Ask, Asker, Mesh, PartitionKey};
+use crate::messages::coordinator::{ComputedWork, CoordinatorRequest};
+use crate::messages::ids::{PartitionKey, Requester, Token};
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::turn::Turn;
 
 /// How long nothing is appended after a write has failed.
@@ -30,7 +31,7 @@ const TICK_GROUPS_COUNT: usize = 200;
 
 /// Somebody who waits for an answer.
 struct Asked {
-    asker: Asker,
+    asker: Requester,
     /// Of the request.
     version: i16,
     /// What they are told if the coordinator goes while it lets them wait: only members that join or wait for what they
@@ -99,8 +100,8 @@ impl Served {
     }
 
     /// Somebody asks.
-    pub fn ask(&mut self, turn: &mut Turn<'_>, view: &View, asker: Asker, question: Question) {
-        let Question { client, request } = question;
+    pub fn ask(&mut self, turn: &mut Turn<'_>, view: &View, asker: Requester, question: CoordinatorRequest) {
+        let CoordinatorRequest { client, request } = question;
         let may_wait = matches!(
             request,
             Request::Join(_) | Request::Sync(_) | Request::ConsumerHeartbeat(_) | Request::EndTransaction(_)
@@ -184,8 +185,12 @@ impl Served {
                 (Output::Mark(_) | Output::Log(_), Some(_)) => {}
                 (Output::Compute(work), _) => {
                     let (key, life) = (self.key, self.life);
-                    turn.effects.job(Lane::Compute, move |_| {
-                        Done::Computed(Box::new(Computed { key, life, computed: work.run() }))
+                    turn.effects.job(JobQueue::Compute, move |_| {
+                        JobResult::CoordinatorComputed(Box::new(ComputedWork {
+                            key,
+                            generation: life,
+                            computed: work.run(),
+                        }))
                     });
                 }
             }
@@ -195,8 +200,8 @@ impl Served {
 
     fn answer(&mut self, turn: &mut Turn<'_>, number: Number, response: Response) {
         let Some(Asked { asker, .. }) = self.asked.remove(&number) else { return };
-        let answer = Answer::Group(Box::new(response));
-        turn.node.send(asker.core, Mesh::Answer { asker, answer });
+        let answer = ShardResponse::Coordinator(Box::new(response));
+        turn.node.send(asker.core, Mesh::Response { requester: asker, response: answer });
     }
 
     /// Refuses what the coordinator has granted.
@@ -212,7 +217,7 @@ impl Served {
     }
 
     /// Ends a pass: what was written in it goes to the log.
-    pub fn append(&mut self, turn: &mut Turn<'_>, view: &View, asker: Asker) {
+    pub fn append(&mut self, turn: &mut Turn<'_>, view: &View, asker: Requester) {
         while self.may_append(turn.now.mono)
             && let Some((records, kind)) = self.journal.next()
         {
@@ -220,10 +225,10 @@ impl Served {
                 Kind::Marker(marker) => Origin::Marker(marker.transaction_version),
                 Kind::Plain | Kind::OfTransaction(..) => Origin::Coordinator,
             };
-            let ask = Ask::Append { records, epoch: self.epoch, origin };
+            let ask = PartitionRequest::Append { records, epoch: self.epoch, origin };
             match turn.partitions.ask(turn.now, turn.node, asker, self.key, ask, turn.effects) {
-                Some(Answer::Planned(Ok(end))) => self.journal.appended(end),
-                Some(Answer::Planned(Err(code))) => {
+                Some(ShardResponse::Append(Ok(end))) => self.journal.appended(end),
+                Some(ShardResponse::Append(Err(code))) => {
                     let first = self.journal.refused();
                     self.take_back(turn, view, first, code);
                 }

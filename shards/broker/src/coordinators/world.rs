@@ -16,7 +16,7 @@ use metadata::image::Image;
 use metadata::records::{Resource, ResourceKind};
 use protocol::{Now, PartitionIndex, ProducerId, Uuid};
 
-use crate::mesh::Published;
+use crate::messages::mesh::MetadataUpdate;
 use crate::node::Node;
 
 /// What the newest metadata says.
@@ -49,7 +49,7 @@ impl View {
     }
 
     /// The node has taken newer metadata over.
-    pub fn publish(&mut self, node: &Node, published: &Published) {
+    pub fn publish(&mut self, node: &Node, published: &MetadataUpdate) {
         self.image = Arc::clone(&node.image);
         if !published.delta.topics.is_empty() || !published.delta.brokers.is_empty() {
             self.version = published.offset.0.max(0) as u64;

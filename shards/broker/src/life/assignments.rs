@@ -12,13 +12,14 @@ use bytes::Bytes;
 use protocol::client::assign_replicas_to_dirs::{
     AssignReplicasToDirsRequest, RequestDirectoryData, RequestPartitionData, RequestTopicData,
 };
-use protocol::{ErrorCode, Mono, Now, Offset, PartitionIndex, Uuid};
+use protocol::{BrokerEpoch, ErrorCode, Mono, Now, Offset, PartitionIndex, Uuid};
 
-use crate::effect::{Effect, Effects, Level};
-use crate::event::{Issuer, Token};
-use crate::mesh::PartitionKey;
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::{Issuer, PartitionKey, Token};
+use crate::messages::log::Level;
+use crate::messages::peer::{Peer, PeerError};
 use crate::node::{Identity, Node};
-use crate::peers::{self, Peer, PeerError};
+use crate::peers;
 
 /// Partitions in one request; Kafka's bound.
 const PARTITIONS_MAX: usize = 2_250;
@@ -78,7 +79,7 @@ impl Assignments {
         self.open.retain(|key, _| {
             node.image.partition(key.topic, key.partition).is_some_and(|it| it.replicas.contains(&id))
         });
-        if self.open.is_empty() || node.broker_epoch == Offset::NONE {
+        if self.open.is_empty() || node.broker_epoch == BrokerEpoch::NONE {
             return;
         }
         let mut by_dir: BTreeMap<u16, BTreeMap<Uuid, Vec<RequestPartitionData>>> = BTreeMap::new();

@@ -14,11 +14,13 @@ use metadata::topics;
 use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use protocol::{ErrorCode, Map, Mono, Set};
 
-use crate::connections::client::Client;
-use crate::effect::{Effects, Level};
-use crate::event::{Issuer, Token};
+use crate::messages::client::Client;
+use crate::messages::effect::Effects;
+use crate::messages::ids::{Issuer, Token};
+use crate::messages::log::Level;
+use crate::messages::peer::{Peer, PeerError};
 use crate::node::Node;
-use crate::peers::{self, Peer, PeerError};
+use crate::peers;
 
 /// How many topics a core has asked for at most; more are not asked for until one is answered.
 const ASKED_MAX: usize = 10_000;

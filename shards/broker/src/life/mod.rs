@@ -30,15 +30,17 @@ use metadata::delta::Delta;
 use metadata::features::supported;
 use protocol::client::broker_heartbeat::BrokerHeartbeatRequest;
 use protocol::client::broker_registration::{BrokerRegistrationRequest, Feature, Listener};
-use protocol::{ErrorCode, Mono, Now, Offset, Request};
+use protocol::{BrokerEpoch, ErrorCode, Mono, Now, Offset, Request};
 
-use crate::effect::{Effect, Effects, Level};
-use crate::event::{CoreId, Issuer, Token};
 use crate::life::assignments::Assignments;
-use crate::mesh::{Mesh, PartitionKey};
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::{CoreId, Issuer, PartitionKey, Token};
+use crate::messages::log::Level;
+use crate::messages::mesh::Mesh;
+use crate::messages::peer::{Peer, PeerError};
 use crate::node::edge::configure_edge;
 use crate::node::{Identity, ListenerKind, Node};
-use crate::peers::{self, Peer, PeerError};
+use crate::peers;
 
 /// How long to wait before a registration or heartbeat that failed is tried again: twice as long each time.
 const RETRY_MS: i64 = 5;
@@ -217,7 +219,7 @@ impl Lifecycle {
     }
 
     fn ask<'m, Q: Request<'m>>(&mut self, now: Now, node: &mut Node, request: &Q, effects: &mut Effects) {
-        match peers::ask(node, Issuer::Life, Peer::Controller, request, None, effects) {
+        match peers::ask(node, Issuer::Lifecycle, Peer::Controller, request, None, effects) {
             Ok(token) => {
                 let interval_ms = self.identity.config.fixed.broker_heartbeat_interval_ms;
                 self.asked = Some(token);
@@ -290,9 +292,9 @@ impl Lifecycle {
         let code = ErrorCode::try_from(response.error_code).unwrap_or(ErrorCode::UnknownServerError);
         match code {
             ErrorCode::None => {
-                node.broker_epoch = Offset(response.broker_epoch);
+                node.broker_epoch = BrokerEpoch(response.broker_epoch);
                 for core in 1..self.identity.shards {
-                    node.send(CoreId(core), Mesh::BrokerEpoch(node.broker_epoch));
+                    node.send(CoreId(core), Mesh::BrokerRegistered(node.broker_epoch));
                 }
                 self.state = State::Fenced;
                 self.next = now.mono;

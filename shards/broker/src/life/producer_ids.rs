@@ -6,11 +6,11 @@ use bytes::Bytes;
 use protocol::Mono;
 use protocol::client::allocate_producer_ids::AllocateProducerIdsRequest;
 
-use crate::effect::Effects;
-use crate::event::{Issuer, Token};
-use crate::mesh::RequestRef;
+use crate::messages::effect::Effects;
+use crate::messages::ids::{Issuer, RequestRef, Token};
+use crate::messages::peer::{Peer, PeerError};
 use crate::node::Node;
-use crate::peers::{self, Peer, PeerError};
+use crate::peers;
 
 /// How long to wait before a block that was refused is asked for again.
 const RETRY_MS: i64 = 50;

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use metadata::config::dynamic::Layers;
 use metadata::delta::Delta;
 
-use crate::effect::{Effect, Effects, Level};
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::log::Level;
 use crate::node::Node;
 
 /// The type of a quota's entity that is an address.
@@ -24,7 +25,7 @@ pub fn configure_edge(before: &Arc<Layers>, node: &Node, delta: &Delta, effects:
             let address = entity.get(IP)?.map(str::to_owned);
             Some((address, *quotas.get("connection_creation_rate")?))
         });
-        effects.push(Effect::Configured(Arc::clone(layers), rates.collect()));
+        effects.push(Effect::Reconfigure(Arc::clone(layers), rates.collect()));
     }
 }
 

@@ -10,7 +10,7 @@ use storage::Disk;
 use storage::jobs::dir::{PartitionDir, reach};
 use storage::names::DirKind;
 
-use crate::mesh::PartitionKey;
+use crate::messages::ids::PartitionKey;
 
 /// See the module's comment.
 #[derive(Clone, Debug, Default)]

@@ -12,7 +12,7 @@ use metadata::config::relations::NodeConfig;
 use metadata::config::static_config::StaticConfig;
 use metadata::controller;
 use metadata::topics::directory::LOST;
-use protocol::{BrokerId, Offset, Rng, Uuid};
+use protocol::{BrokerEpoch, BrokerId, Rng, Uuid};
 use raft::{Endpoint, Endpoints, RaftConfig, ReplicaKey, SnapshotId, Voter, VoterSet, snapshot};
 use storage::checkpoint::PartitionOffset;
 use storage::file::DirEntry;
@@ -21,7 +21,7 @@ use storage::jobs::log_start;
 use storage::names::{self, DirKind, DirName};
 use storage::{Disk, LogConfig};
 
-use crate::effect::{Level, LogLine};
+use crate::messages::log::{Level, LogLine};
 use crate::node::found::FoundPartitions;
 use crate::node::{Identity, Listener, ListenerKind, LogDir};
 
@@ -192,7 +192,7 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
         found: found_partitions,
         incarnation: Uuid::random(&mut rng),
         controller_incarnation: Uuid::random(&mut rng),
-        previous_epoch: Offset(previous_epoch.unwrap_or(-1)),
+        previous_epoch: BrokerEpoch(previous_epoch.unwrap_or(-1)),
         metadata_dir: metadata_path.join(METADATA_DIR),
         metadata_restarted: metadata_dir.and_then(|dir| dir.restarted.clone()),
         metadata_log,

@@ -6,9 +6,10 @@
 //! same on all cores. A logger without a level of its own has that of the nearest package above it. Lines of the node's other parts are bounded by the loudest of all loggers, or by the level that was chosen at
 //! the start where that is louder.
 
-use crate::effect::{Effect, Effects, Level, LogLine};
-use crate::event::CoreId;
-use crate::mesh::Mesh;
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::CoreId;
+use crate::messages::log::{Level, LogLine};
+use crate::messages::mesh::Mesh;
 use crate::node::Node;
 use crate::node::logger_names::LOGGERS;
 
@@ -111,10 +112,10 @@ pub fn level(name: &str) -> Option<u8> {
 pub fn set(node: &mut Node, logger: &str, level: Option<u8>, effects: &mut Effects) {
     let Some(logger) = number(logger) else { return };
     node.loggers.set(logger, level);
-    effects.push(Effect::LogLevel(node.loggers.most()));
+    effects.push(Effect::SetLogLevel(node.loggers.most()));
     let quorum = node.identity.quorum().0;
     for to in (0..=quorum).map(CoreId).filter(|core| *core != node.core) {
-        effects.push(Effect::Mesh { to, message: Mesh::LogLevel { logger, level } });
+        effects.push(Effect::Mesh { to, message: Mesh::SetLogLevel { logger, level } });
     }
 }
 

@@ -27,21 +27,21 @@ use metadata::records::{Resource, ResourceKind};
 use protocol::compress::Compression;
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::records::ValidateRules;
-use protocol::{BrokerId, Map, Offset, PartitionIndex, Rng, Timestamp, Uuid};
+use protocol::{BrokerEpoch, BrokerId, Map, Offset, PartitionIndex, Rng, Timestamp, Uuid};
 use storage::LogConfig;
 use storage::checkpoint::PartitionOffset;
 use storage::jobs::boot::BootNote;
 use storage::jobs::dir as log_dir;
 use storage::names::DirKind;
 
-use crate::event::{CoreId, Issuer, ListenerId, Token};
-use crate::mesh::{Mesh, PartitionKey, Published};
+use crate::messages::ids::{CoreId, Issuer, ListenerId, PartitionKey, Token};
+use crate::messages::mesh::{Mesh, MetadataUpdate};
+use crate::messages::timer::{Timer, Wheel};
 use crate::metrics::{Metrics, TopicPlace};
 use crate::node::found::FoundPartitions;
 use crate::node::log_dirs::LogDirs;
 use crate::node::loggers::Loggers;
 use crate::node::quotas::{Quotas, Window};
-use crate::timer::{Due, Wheel};
 
 /// What a listener is for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -176,7 +176,7 @@ pub struct Identity {
     /// The random id of this run of the controller.
     pub controller_incarnation: Uuid,
     /// The broker epoch of the clean marker, -1 after an unclean stop.
-    pub previous_epoch: Offset,
+    pub previous_epoch: BrokerEpoch,
     /// Where `__cluster_metadata-0` lies.
     pub metadata_dir: PathBuf,
     /// Owed where the operating system was started anew since the metadata log was last whole: what was not synced may be missing
@@ -266,7 +266,7 @@ pub struct Node {
     /// How it is with the log dirs.
     pub dirs: LogDirs,
     /// What this core has to do at some time.
-    pub timers: Wheel<Due>,
+    pub timers: Wheel<Timer>,
     /// The newest metadata.
     pub image: Arc<Image>,
     /// The last offset of the metadata log in it.
@@ -280,7 +280,7 @@ pub struct Node {
     /// Seeded at construction.
     pub rng: Rng,
     /// The broker epoch of this run, -1 before registration.
-    pub broker_epoch: Offset,
+    pub broker_epoch: BrokerEpoch,
     /// Whether consumers are sent to a replica in their rack (`replica.selector.class`).
     pub selects_by_rack: bool,
     /// What is logged.
@@ -332,7 +332,7 @@ impl Node {
             layers: Arc::new(layers),
             listeners: identity.listeners.iter().cloned().map(Arc::new).collect(),
             rng,
-            broker_epoch: Offset::NONE,
+            broker_epoch: BrokerEpoch::NONE,
             loggers: Loggers::default(),
             said: Said::default(),
             outbox: VecDeque::new(),
@@ -401,7 +401,7 @@ impl Node {
     }
 
     /// Takes over newer metadata. Returns the topics that were there before and whose configs may have changed.
-    pub fn publish(&mut self, published: &Published) -> Vec<Arc<TopicEntry>> {
+    pub fn publish(&mut self, published: &MetadataUpdate) -> Vec<Arc<TopicEntry>> {
         self.image = Arc::clone(&published.image);
         self.metadata_offset = published.offset;
         let delta = &published.delta;

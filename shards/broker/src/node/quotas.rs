@@ -13,6 +13,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use crate::messages::quota::{QuotaKind, QuotaUsage};
 use metadata::access::{self, Payer};
 use metadata::config::static_quotas::{LeastFree, StaticQuotas};
 use metadata::image::Image;
@@ -26,29 +27,6 @@ const LIMITS_SIZE_MAX: usize = 4 << 20;
 const LIMITS_ENTRY_SIZE: usize = 400;
 /// Usages that are counted. Further ones are not until some are over: whoever makes up client ids escapes their quotas anyway.
 const USAGES_COUNT_MAX: usize = 100_000;
-
-/// What there are quotas for.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum Kind {
-    /// Bytes of Produce requests.
-    Produce,
-    /// Bytes of records in Fetch responses.
-    Fetch,
-    /// Percents of the time of a core.
-    Request,
-}
-
-impl Kind {
-    const ALL: [Self; 3] = [Self::Produce, Self::Fetch, Self::Request];
-
-    fn key(self) -> &'static str {
-        match self {
-            Self::Produce => "producer_byte_rate",
-            Self::Fetch => "consumer_byte_rate",
-            Self::Request => "request_percentage",
-        }
-    }
-}
 
 /// A quota that a client has to keep to.
 #[derive(Clone, Debug)]
@@ -67,27 +45,19 @@ struct Together {
 }
 
 impl Together {
-    fn per_second(&self, kind: Kind) -> f64 {
+    fn per_second(&self, kind: QuotaKind) -> f64 {
         match kind {
             // As little as can be counted.
-            Kind::Produce if !self.full_dirs.is_empty() => 1.0,
-            Kind::Produce => self.quotas.produce.max(1.0),
-            Kind::Fetch => self.quotas.fetch.max(1.0),
-            Kind::Request => self.quotas.request.max(1.0),
+            QuotaKind::Produce if !self.full_dirs.is_empty() => 1.0,
+            QuotaKind::Produce => self.quotas.produce.max(1.0),
+            QuotaKind::Fetch => self.quotas.fetch.max(1.0),
+            QuotaKind::Request => self.quotas.request.max(1.0),
         }
     }
 }
 
 /// Those of a client, by their kinds.
-type Limits = [Option<Limit>; Kind::ALL.len()];
-
-/// What was used on another core.
-#[derive(Clone, Debug)]
-pub struct Used {
-    kind: Kind,
-    payer: Payer,
-    amount: f64,
-}
+type Limits = [Option<Limit>; QuotaKind::ALL.len()];
 
 /// See the module's comment.
 #[derive(Default)]
@@ -95,7 +65,7 @@ pub struct Quotas {
     window: Window,
     shards: u16,
     /// The kinds that anybody has a quota for. Mostly none, and then nothing is counted.
-    are_set: [bool; Kind::ALL.len()],
+    are_set: [bool; QuotaKind::ALL.len()],
     /// In place of all others.
     together: Option<Box<Together>>,
     /// Whether there was ever a quota: whoever has to wait since then is still let go on.
@@ -103,13 +73,13 @@ pub struct Quotas {
     /// By user and client id.
     limits: Map<Arc<str>, Map<Arc<str>, Limits>>,
     limits_size: usize,
-    usages: Map<(Kind, Payer), Usage>,
+    usages: Map<(QuotaKind, Payer), Usage>,
     /// When those that are over are looked for next.
     forget_at: Mono,
     /// How often something was used on this core and not counted, for want of room.
     pub uncounted: u64,
     /// What the other cores are to hear.
-    told: Vec<Used>,
+    told: Vec<QuotaUsage>,
 }
 
 /// How usage is sampled.
@@ -145,7 +115,7 @@ impl Quotas {
 
     fn together_changed(&mut self) {
         if let Some(together) = &self.together {
-            self.are_set = Kind::ALL.map(|kind| together.per_second(kind) < f64::MAX);
+            self.are_set = QuotaKind::ALL.map(|kind| together.per_second(kind) < f64::MAX);
             self.have_been |= self.are_set.contains(&true);
         }
     }
@@ -176,7 +146,7 @@ impl Quotas {
         self.limits_size = 0;
         self.have_been |= !image.quotas.is_empty();
         self.are_set =
-            Kind::ALL.map(|kind| image.quotas.values().any(|quotas| quotas.contains_key(kind.key())));
+            QuotaKind::ALL.map(|kind| image.quotas.values().any(|quotas| quotas.contains_key(kind.key())));
     }
 
     /// Whether some client may have to wait for what it has used.
@@ -187,12 +157,19 @@ impl Quotas {
 
     /// Whether anybody has a quota of that kind.
     #[must_use]
-    pub fn are_set(&self, kind: Kind) -> bool {
+    pub fn are_set(&self, kind: QuotaKind) -> bool {
         self.are_set[kind as usize]
     }
 
     /// A client uses so much. How many milliseconds it has to wait before it goes on.
-    pub fn charge(&mut self, image: &Image, kind: Kind, client: (&str, &str), now: Mono, amount: f64) -> i32 {
+    pub fn charge(
+        &mut self,
+        image: &Image,
+        kind: QuotaKind,
+        client: (&str, &str),
+        now: Mono,
+        amount: f64,
+    ) -> i32 {
         let Some(Limit { payer, per_second }) = self.limit(image, kind, client) else { return 0 };
         let key = (kind, payer.clone());
         if !self.has_room(now, &key) {
@@ -208,14 +185,14 @@ impl Quotas {
         // What is given back was told when its client had to wait.
         let is_urgent = wait_ms > 0 || amount < 0.0 || sample != usage.rate.sample_begin_ms();
         if self.shards > 1 && (is_urgent || usage.untold >= allowed / TOLD_PART / f64::from(self.shards)) {
-            self.told.push(Used { kind, payer, amount: std::mem::take(&mut usage.untold) });
+            self.told.push(QuotaUsage { kind, payer, amount: std::mem::take(&mut usage.untold) });
         }
-        let longest = if kind == Kind::Request { self.window.sample_ms } else { i32::MAX as u64 };
+        let longest = if kind == QuotaKind::Request { self.window.sample_ms } else { i32::MAX as u64 };
         wait_ms.min(longest) as i32
     }
 
     /// Whether a usage can be counted. Once in a window those that are over are forgotten.
-    fn has_room(&mut self, now: Mono, key: &(Kind, Payer)) -> bool {
+    fn has_room(&mut self, now: Mono, key: &(QuotaKind, Payer)) -> bool {
         if self.forget_at <= now {
             self.usages.retain(|_, usage| usage.rate.is_used(self.window, now));
             self.forget_at = now.after_ms(self.window.longest_ms() as i64);
@@ -225,15 +202,15 @@ impl Quotas {
     }
 
     /// More than this at once is more than the client's quota allows whatever it does.
-    pub fn most_at_once(&mut self, image: &Image, kind: Kind, client: (&str, &str)) -> f64 {
+    pub fn most_at_once(&mut self, image: &Image, kind: QuotaKind, client: (&str, &str)) -> f64 {
         let samples = self.window.samples_count as f64 - 1.0;
         let most = self.limit(image, kind, client).map(|limit| limit.per_second * samples);
         most.map_or(f64::INFINITY, |most| most * self.window.sample_ms as f64 / 1000.0)
     }
 
     /// Clients of another core have used something.
-    pub fn heard(&mut self, now: Mono, used: Vec<Used>) {
-        for Used { kind, payer, amount } in used {
+    pub fn heard(&mut self, now: Mono, used: Vec<QuotaUsage>) {
+        for QuotaUsage { kind, payer, amount } in used {
             let key = (kind, payer);
             if self.has_room(now, &key) {
                 self.usages.entry(key).or_default().rate.add(self.window, now, amount);
@@ -242,12 +219,12 @@ impl Quotas {
     }
 
     /// Takes out what the other cores are to hear.
-    pub fn take_told(&mut self) -> Vec<Used> {
+    pub fn take_told(&mut self) -> Vec<QuotaUsage> {
         std::mem::take(&mut self.told)
     }
 
     /// The quota that a client has to keep to, if there is one.
-    fn limit(&mut self, image: &Image, kind: Kind, (user, client_id): (&str, &str)) -> Option<Limit> {
+    fn limit(&mut self, image: &Image, kind: QuotaKind, (user, client_id): (&str, &str)) -> Option<Limit> {
         if !self.are_set(kind) {
             return None;
         }
@@ -263,7 +240,7 @@ impl Quotas {
             self.limits.clear();
             self.limits_size = 0;
         }
-        let limits = Kind::ALL.map(|kind| {
+        let limits = QuotaKind::ALL.map(|kind| {
             let (payer, per_second) = access::quota_of(image, kind.key(), user, client_id)?;
             Some(Limit { payer, per_second })
         });
@@ -380,7 +357,7 @@ mod tests {
         let mut image = Image::empty();
         for (parts, value) in quotas {
             let parts = parts.iter().map(|(kind, name)| ((*kind).to_owned(), name.map(str::to_owned)));
-            let key = Kind::Produce.key().to_owned();
+            let key = QuotaKind::Produce.key().to_owned();
             let record = Record::ClientQuota { entity: QuotaEntity::new(parts), key, value: Some(*value) };
             image.apply(&record).expect("a quota fits any image");
         }
@@ -397,24 +374,24 @@ mod tests {
         let image = image(&[(&[("user", None)], 100.0)]);
         let mut quotas = Quotas::new(1, Window::default(), None);
         assert_eq!(
-            quotas.charge(&image, Kind::Produce, ("u", "c"), at(0), 1e9),
+            quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(0), 1e9),
             0,
             "nobody has told of quotas"
         );
         quotas.changed(&image);
-        assert_eq!(quotas.most_at_once(&image, Kind::Produce, ("u", "c")), 1000.0);
-        assert_eq!(quotas.charge(&image, Kind::Produce, ("u", "c"), at(0), 1000.0), 0);
-        assert_eq!(quotas.charge(&image, Kind::Produce, ("u", "d"), at(0), 100.0), 1000);
-        assert_eq!(quotas.charge(&image, Kind::Produce, ("v", "c"), at(0), 100.0), 0);
+        assert_eq!(quotas.most_at_once(&image, QuotaKind::Produce, ("u", "c")), 1000.0);
+        assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(0), 1000.0), 0);
+        assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("u", "d"), at(0), 100.0), 1000);
+        assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("v", "c"), at(0), 100.0), 0);
         assert_eq!(
-            quotas.charge(&image, Kind::Produce, ("u", "c"), at(5000), 0.0),
+            quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(5000), 0.0),
             1000,
             "ten seconds count"
         );
-        assert_eq!(quotas.charge(&image, Kind::Produce, ("u", "c"), at(11_000), 0.0), 0);
-        assert_eq!(quotas.charge(&image, Kind::Fetch, ("u", "c"), at(1000), 1e9), 0);
+        assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(11_000), 0.0), 0);
+        assert_eq!(quotas.charge(&image, QuotaKind::Fetch, ("u", "c"), at(1000), 1e9), 0);
         assert_eq!(
-            quotas.charge(&image, Kind::Produce, ("u", "c"), at(30_000), 1000.0),
+            quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(30_000), 1000.0),
             0,
             "all that is forgotten"
         );
@@ -426,7 +403,7 @@ mod tests {
         let mut quotas = Quotas::new(1, Window::default(), None);
         quotas.changed(&image);
         let charge = |quotas: &mut Quotas, number: usize, ms| {
-            quotas.charge(&image, Kind::Produce, ("u", &format!("{number:32000}")), at(ms), 1100.0)
+            quotas.charge(&image, QuotaKind::Produce, ("u", &format!("{number:32000}")), at(ms), 1100.0)
         };
         assert!((0..200).all(|number| charge(&mut quotas, number, 0) == 1000), "each has its own quota");
         assert!(quotas.limits["u"].len() * 32_000 <= LIMITS_SIZE_MAX);
@@ -434,7 +411,10 @@ mod tests {
 
         let payers = (0..USAGES_COUNT_MAX)
             .map(|number| Payer { user: "".into(), client_id: number.to_string().into() });
-        quotas.heard(at(0), payers.map(|payer| Used { kind: Kind::Produce, payer, amount: 1.0 }).collect());
+        quotas.heard(
+            at(0),
+            payers.map(|payer| QuotaUsage { kind: QuotaKind::Produce, payer, amount: 1.0 }).collect(),
+        );
         assert_eq!([charge(&mut quotas, 0, 0), charge(&mut quotas, 200, 0)], [12_000, 0]);
         assert_eq!((quotas.usages.len(), quotas.uncounted), (USAGES_COUNT_MAX, 1));
         assert_eq!((charge(&mut quotas, 200, 11_000), quotas.usages.len()), (1000, 1));
@@ -452,17 +432,17 @@ mod tests {
         };
         let mut quotas = Quotas::new(1, Window::default(), Some(together));
         quotas.changed(&image);
-        assert!(quotas.may_throttle() && !quotas.are_set(Kind::Fetch));
-        assert_eq!(quotas.charge(&image, Kind::Produce, ("u", "c"), at(0), 1000.0), 0);
-        assert_eq!(quotas.charge(&image, Kind::Produce, ("v", "d"), at(0), 100.0), 1000);
-        assert_eq!(quotas.charge(&image, Kind::Produce, ("e", "c"), at(0), 1e9), 0);
+        assert!(quotas.may_throttle() && !quotas.are_set(QuotaKind::Fetch));
+        assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(0), 1000.0), 0);
+        assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("v", "d"), at(0), 100.0), 1000);
+        assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("e", "c"), at(0), 1e9), 0);
         // A log dir without room lets nobody write, until it has some.
         let room = |free_bytes| Some(Room { total_bytes: 1000, free_bytes });
         quotas.measured(1, room(100));
         quotas.measured(0, room(900));
-        assert_eq!(quotas.charge(&image, Kind::Produce, ("u", "c"), at(20_000), 100.0), 90_000);
+        assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(20_000), 100.0), 90_000);
         quotas.measured(1, room(101));
-        assert_eq!(quotas.charge(&image, Kind::Produce, ("u", "c"), at(20_000), 0.0), 0);
+        assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(20_000), 0.0), 0);
     }
 
     /// Four connections that always have something to send, for two minutes.
@@ -476,7 +456,8 @@ mod tests {
             let mut rng = protocol::Rng::new(1);
             while let Some((ms, conn)) = next.pop_first().filter(|(ms, _)| *ms < 120_000) {
                 let core = conn % cores.len();
-                let wait_ms = cores[core].charge(&image, Kind::Produce, ("u", "c"), at(ms), 16_100.0) as u64;
+                let wait_ms =
+                    cores[core].charge(&image, QuotaKind::Produce, ("u", "c"), at(ms), 16_100.0) as u64;
                 let told = cores[core].take_told();
                 (0..cores.len())
                     .filter(|other| *other != core)
@@ -496,7 +477,7 @@ mod tests {
         cores.iter_mut().for_each(|quotas| quotas.changed(&image));
         let mut waits = Vec::new();
         for step in 0..100 {
-            waits.push(cores[step % 4].charge(&image, Kind::Produce, ("u", "c"), at(0), 11.0));
+            waits.push(cores[step % 4].charge(&image, QuotaKind::Produce, ("u", "c"), at(0), 11.0));
             for used in cores[step % 4].take_told() {
                 for other in (0..4).filter(|core| *core != step % 4) {
                     cores[other].heard(at(0), vec![used.clone()]);

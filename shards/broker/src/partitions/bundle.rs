@@ -5,9 +5,9 @@
 use storage::Disk;
 
 use super::life::Queue;
-use crate::done::Done;
-use crate::effect::{Effects, Lane};
-use crate::event::Token;
+use crate::messages::effect::Effects;
+use crate::messages::ids::Token;
+use crate::messages::job::{JobQueue, JobResult};
 
 /// Partitions in one bundle. What follows from it is done in one event, which must be short.
 const PARTITIONS_MAX: usize = 128;
@@ -38,14 +38,15 @@ impl<T: Send + 'static> Bundle<T> {
         queue: &mut Queue,
         effects: &mut Effects,
         work: impl FnOnce(&dyn Disk, Vec<T>) -> Vec<R> + Send + 'static,
-        done: fn(Vec<(Token, R)>) -> Done,
+        done: fn(Vec<(Token, R)>) -> JobResult,
     ) {
         if self.0.is_empty() {
             return;
         }
         queue.under_way += 1;
         let (tokens, partitions): (Vec<Token>, Vec<T>) = self.0.drain(..).unzip();
-        effects.job(Lane::File, move |disk| done(tokens.into_iter().zip(work(disk, partitions)).collect()));
+        effects
+            .job(JobQueue::File, move |disk| done(tokens.into_iter().zip(work(disk, partitions)).collect()));
     }
 }
 

@@ -5,7 +5,7 @@ use protocol::Map;
 use super::Partitions;
 use super::life::Life;
 use super::partition::Partition;
-use crate::mesh::{Asker, PartitionKey};
+use crate::messages::ids::{PartitionKey, Requester};
 
 impl Partitions {
     /// Panics at the first thing that does not hold.
@@ -37,7 +37,7 @@ impl Partitions {
     }
 
     /// Whoever has left a watch.
-    pub fn watchers(&self) -> impl Iterator<Item = Asker> {
-        self.open().flat_map(|partition| partition.watches.iter().map(|watch| watch.asker))
+    pub fn watchers(&self) -> impl Iterator<Item = Requester> {
+        self.open().flat_map(|partition| partition.watches.iter().map(|watch| watch.requester))
     }
 }

@@ -10,57 +10,29 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use protocol::{ErrorCode, Offset, PartitionIndex};
+use protocol::{BrokerEpoch, ErrorCode, Offset, PartitionIndex};
 use storage::Disk;
 use storage::jobs::dir::{self, Checkpoint};
 use storage::jobs::unsynced::never_retried;
 
-use crate::done::Done;
-use crate::effect::{Effects, Lane, Level, io_result};
-use crate::event::{CoreId, IoFailure, IoResult, Token};
-use crate::mesh::{Answer, Asker, Mesh};
+use crate::messages::checkpoint::{
+    CheckpointEntries, CheckpointEntry, CheckpointOffsets, CheckpointTable, CheckpointWaiter,
+};
+use crate::messages::effect::Effects;
+use crate::messages::ids::{CoreId, Requester, Token};
+use crate::messages::io::{IoFailure, IoResult, io_result};
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::log::Level;
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::ShardResponse;
 use crate::node::{Identity, Node};
 use crate::partitions::partition::{Partition, not_deleted};
 
-/// What one core says of its partitions in one log dir.
-pub struct Entries {
-    dir: u16,
-    rows: Vec<Row>,
-    unclean: bool,
-    is_unsynced: bool,
-    /// Who hears of it once the entries are durable.
-    owed: Vec<Owed>,
-}
-
-/// Who waits for entries.
-enum Owed {
-    /// Whoever asked, for this answer.
-    Answer(Asker, Answer),
-    /// A partition that leaves, or comes from another log dir: its core, and the token by which that knows it.
-    Partition(CoreId, Token),
-}
-
-struct Row {
-    topic: Arc<str>,
-    partition: PartitionIndex,
-    /// `None` removes the partition from all files.
-    offsets: Option<Offsets>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Default)]
-struct Offsets {
-    recovery_point: Option<Offset>,
-    /// `None` where the log begins at its first segment's base, which needs no entry.
-    log_start: Option<Offset>,
-    hw: Option<Offset>,
-    cleaned: Option<Offset>,
-}
-
-impl Entries {
+impl CheckpointEntries {
     /// No entries yet.
     #[must_use]
     pub fn of(dir: u16) -> Self {
-        Self { dir, rows: Vec::new(), unclean: false, is_unsynced: false, owed: Vec::new() }
+        Self { dir, rows: Vec::new(), unclean: false, is_unsynced: false, waiters: Vec::new() }
     }
 
     /// A partition that goes on.
@@ -86,31 +58,31 @@ impl Entries {
     }
 
     /// Somebody is answered once these entries are durable.
-    pub fn owe(&mut self, asker: Asker, answer: Answer) {
-        self.owed.push(Owed::Answer(asker, answer));
+    pub fn owe(&mut self, requester: Requester, answer: ShardResponse) {
+        self.waiters.push(CheckpointWaiter::Requester(requester, answer));
     }
 
     /// A partition of `core` hears of it once these entries are durable.
     pub fn tell_noted(&mut self, core: CoreId, token: Token) {
-        self.owed.push(Owed::Partition(core, token));
+        self.waiters.push(CheckpointWaiter::Partition(core, token));
     }
 
     /// A partition that is no longer here.
     pub fn remove(&mut self, topic: &Arc<str>, partition: PartitionIndex) {
-        self.rows.push(Row { topic: Arc::clone(topic), partition, offsets: None });
+        self.rows.push(CheckpointEntry { topic: Arc::clone(topic), partition, offsets: None });
     }
 
     fn push(&mut self, partition: &Partition, recovery_point: Offset) {
         let start = partition.log.log_start();
         let first = partition.log.segments().next().map_or(start, |(base, _, _)| base);
-        let offsets = Offsets {
+        let offsets = CheckpointOffsets {
             recovery_point: Some(recovery_point),
             // As long as the files before it are there, a start would find them.
             log_start: (start > first || partition.log.has_given_up()).then_some(start),
             hw: Some(partition.hw()),
             cleaned: partition.log.cleaned(),
         };
-        self.rows.push(Row {
+        self.rows.push(CheckpointEntry {
             topic: Arc::clone(&partition.topic),
             partition: partition.key.partition,
             offsets: Some(offsets),
@@ -118,15 +90,11 @@ impl Entries {
     }
 }
 
-/// What the files of a log dir say, by partition.
-#[derive(Default)]
-pub struct Table(BTreeMap<(Arc<str>, PartitionIndex), Offsets>);
-
-impl Table {
+impl CheckpointTable {
     /// Takes entries in. Whether anything is other than before.
-    fn merge(&mut self, rows: Vec<Row>) -> bool {
+    fn merge(&mut self, rows: Vec<CheckpointEntry>) -> bool {
         let mut is_changed = false;
-        for Row { topic, partition, offsets } in rows {
+        for CheckpointEntry { topic, partition, offsets } in rows {
             let key = (topic, partition);
             is_changed |= match offsets {
                 Some(offsets) => self.0.insert(key, offsets) != Some(offsets),
@@ -141,7 +109,7 @@ impl Table {
         disk: &dyn Disk,
         path: &Path,
         file: Checkpoint,
-        pick: fn(&Offsets) -> Option<Offset>,
+        pick: fn(&CheckpointOffsets) -> Option<Offset>,
     ) -> io::Result<()> {
         let rows = self.0.iter();
         let rows =
@@ -153,9 +121,9 @@ impl Table {
 #[derive(Default)]
 struct Files {
     /// Empty while a job has it.
-    table: Table,
+    table: CheckpointTable,
     /// What came meanwhile.
-    waiting: Vec<Row>,
+    waiting: Vec<CheckpointEntry>,
     dirty: bool,
     writing: bool,
     /// The last write failed; said once.
@@ -169,8 +137,8 @@ struct Files {
     /// Out of service: nothing is written there any more, the clean marker least of all.
     failed: bool,
     /// Answers that leave with the next write, and with the one under way.
-    owed: Vec<Owed>,
-    leaving: Vec<Owed>,
+    waiters: Vec<CheckpointWaiter>,
+    leaving: Vec<CheckpointWaiter>,
 }
 
 impl Files {
@@ -179,15 +147,15 @@ impl Files {
         let log_dir = &identity.dirs[usize::from(dir)];
         let here = identity.found.iter().filter(|(_, _, copy)| copy.dir == dir);
         let offsets = here.filter_map(|(topic, partition, _)| {
-            let offsets = Offsets {
+            let offsets = CheckpointOffsets {
                 recovery_point: log_dir.recovery_point(topic, partition),
                 log_start: log_dir.log_start(topic, partition),
                 hw: log_dir.high_watermark(topic, partition),
                 cleaned: log_dir.cleaned(topic, partition),
             };
-            (offsets != Offsets::default()).then(|| ((Arc::from(topic), partition), offsets))
+            (offsets != CheckpointOffsets::default()).then(|| ((Arc::from(topic), partition), offsets))
         });
-        Self { table: Table(offsets.collect()), failed: log_dir.is_lost(), ..Self::default() }
+        Self { table: CheckpointTable(offsets.collect()), failed: log_dir.is_lost(), ..Self::default() }
     }
 }
 
@@ -198,9 +166,9 @@ pub struct Dirs {
     /// Cores whose partitions are closed: nothing more comes from them.
     closed_cores: u16,
     /// The broker epoch to mark the dirs with, once every core has closed.
-    asked: Option<Offset>,
+    asked: Option<BrokerEpoch>,
     /// The clean marker is owed: the broker epoch.
-    closing: Option<Offset>,
+    closing: Option<BrokerEpoch>,
     told: bool,
 }
 
@@ -223,15 +191,15 @@ impl Dirs {
     }
 
     /// Takes entries in.
-    pub fn merge(&mut self, node: &mut Node, entries: Entries, effects: &mut Effects) {
+    pub fn merge(&mut self, node: &mut Node, entries: CheckpointEntries, effects: &mut Effects) {
         let Some(files) = self.files.get_mut(&entries.dir) else { return };
         files.unclean |= entries.unclean;
         files.unsynced |= entries.is_unsynced;
         files.dirty |= entries.is_unsynced;
-        files.dirty |= !entries.owed.is_empty();
-        files.owed.extend(entries.owed);
+        files.dirty |= !entries.waiters.is_empty();
+        files.waiters.extend(entries.waiters);
         if files.failed || files.closed {
-            answer(node, std::mem::take(&mut files.owed), false);
+            answer(node, std::mem::take(&mut files.waiters), false);
         }
         if files.writing {
             files.waiting.extend(entries.rows);
@@ -247,7 +215,7 @@ impl Dirs {
         let is_early = files.unsynced && self.closing.is_none();
         if is_early {
             // Some who wait are waited for by the stop, and it is only at its end that the files are written.
-            answer(node, std::mem::take(&mut files.owed), false);
+            answer(node, std::mem::take(&mut files.waiters), false);
         }
         if files.failed || files.writing || files.closed || is_early || (!files.dirty && marker.is_none()) {
             return;
@@ -259,11 +227,11 @@ impl Dirs {
         }
         files.writing = true;
         files.dirty = false;
-        files.leaving = std::mem::take(&mut files.owed);
+        files.leaving = std::mem::take(&mut files.waiters);
         let table = std::mem::take(&mut files.table);
         let path = self.identity.dirs[usize::from(dir)].path.clone();
         let unsynced = std::mem::take(&mut files.unsynced);
-        effects.job(Lane::File, move |disk| {
+        effects.job(JobQueue::File, move |disk| {
             let write = || -> io::Result<()> {
                 if let Some(epoch) = marker {
                     return dir::write_clean_shutdown(disk, &path, epoch.0);
@@ -277,7 +245,7 @@ impl Dirs {
                 table.write(disk, &path, Checkpoint::Cleaner, |offsets| offsets.cleaned)
             };
             let written = io_result(write()).map(|()| marker.is_some());
-            Done::Checkpoints(dir, written, table)
+            JobResult::CheckpointsWritten(dir, written, table)
         });
     }
 
@@ -287,7 +255,7 @@ impl Dirs {
         node: &mut Node,
         dir: u16,
         result: IoResult<bool>,
-        table: Table,
+        table: CheckpointTable,
         effects: &mut Effects,
     ) {
         let Some(files) = self.files.get_mut(&dir) else { return };
@@ -302,7 +270,7 @@ impl Dirs {
             }
             Err(failure) => {
                 // The next write may be far.
-                answer(node, std::mem::take(&mut files.owed), false);
+                answer(node, std::mem::take(&mut files.waiters), false);
                 let is_new = !std::mem::replace(&mut files.failing, true);
                 let path = ("dir", self.identity.dirs[usize::from(dir)].path.display().to_string());
                 let errno = match failure {
@@ -334,7 +302,7 @@ impl Dirs {
     }
 
     /// All partitions of the node are closed: the last checkpoints, then the clean marker.
-    pub fn close(&mut self, node: &mut Node, epoch: Offset, effects: &mut Effects) {
+    pub fn close(&mut self, node: &mut Node, epoch: BrokerEpoch, effects: &mut Effects) {
         self.asked = Some(epoch);
         self.maybe_mark(node, effects);
     }
@@ -361,7 +329,7 @@ impl Dirs {
     pub fn failed(&mut self, node: &mut Node, dir: u16) {
         if let Some(files) = self.files.get_mut(&dir) {
             files.failed = true;
-            answer(node, std::mem::take(&mut files.owed), false);
+            answer(node, std::mem::take(&mut files.waiters), false);
             self.tell(node);
         }
     }
@@ -376,14 +344,16 @@ impl Dirs {
 }
 
 /// Answers whoever waits for entries, which are durable or cannot be.
-fn answer(node: &mut Node, owed: Vec<Owed>, is_durable: bool) {
-    for owed in owed {
-        match owed {
-            Owed::Answer(asker, answer) => {
+fn answer(node: &mut Node, waiters: Vec<CheckpointWaiter>, is_durable: bool) {
+    for waiters in waiters {
+        match waiters {
+            CheckpointWaiter::Requester(requester, answer) => {
                 let answer = if is_durable { answer } else { not_deleted(ErrorCode::KafkaStorageError) };
-                node.send(asker.core, Mesh::Answer { asker, answer });
+                node.send(requester.core, Mesh::Response { requester, response: answer });
             }
-            Owed::Partition(core, token) => node.send(core, Mesh::Checkpointed { token, is_durable }),
+            CheckpointWaiter::Partition(core, token) => {
+                node.send(core, Mesh::CheckpointResponse { token, is_durable })
+            }
         }
     }
 }

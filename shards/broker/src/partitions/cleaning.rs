@@ -22,15 +22,17 @@ use storage::work::Replace;
 
 use super::life::{Entry, Stage};
 use super::partition::{Partition, Role};
-use super::upkeep::{Removal, Round};
+use super::upkeep::Removal;
 use super::{Again, Operation, Partitions};
-use crate::done::Done;
-use crate::effect::{Effects, Lane, Level, io_failure, io_result};
-use crate::event::{CoreId, IoFailure, IoResult, Token};
-use crate::mesh::{CleanTurn, Mesh, PartitionKey};
+use crate::messages::effect::Effects;
+use crate::messages::ids::{CoreId, PartitionKey, Token};
+use crate::messages::io::{IoFailure, IoResult, io_failure, io_result};
+use crate::messages::job::{CleanerStep, JobQueue, JobResult};
+use crate::messages::log::Level;
+use crate::messages::mesh::{CleanerPermit, Mesh};
+use crate::messages::timer::{MaintenanceTask, Timer};
 use crate::node::Node;
 use crate::report::CleanerReport;
-use crate::timer::Due;
 
 /// Who keeps the list of turns.
 const KEEPER: CoreId = CoreId(0);
@@ -54,12 +56,6 @@ pub(super) struct Cleaner {
     ratio: f64,
     /// What whoever looks at the node is told.
     pub seen: CleanerReport,
-}
-
-/// A step of a cleaning has ended.
-pub struct Stepped {
-    cleaning: Box<Cleaning>,
-    came_to: Result<Progress, CleanError>,
 }
 
 /// A copy takes the place of some segments.
@@ -104,7 +100,7 @@ impl Partitions {
     pub(super) fn want_to_clean(&mut self, node: &mut Node) {
         self.cleaner.seen.dirtiest_ratio = std::mem::take(&mut self.cleaner.ratio);
         if self.cleaner.dirtiest.is_some() && !std::mem::replace(&mut self.cleaner.has_asked, true) {
-            node.send(KEEPER, Mesh::Clean(CleanTurn::Wanted));
+            node.send(KEEPER, Mesh::Cleaner(CleanerPermit::Request));
         }
     }
 
@@ -114,22 +110,24 @@ impl Partitions {
         now: Now,
         node: &mut Node,
         from: CoreId,
-        turn: CleanTurn,
+        turn: CleanerPermit,
         effects: &mut Effects,
     ) {
         let turns = &mut self.cleaner.turns;
         match turn {
-            CleanTurn::Given => return self.clean_dirtiest(now, node, effects),
-            CleanTurn::Wanted => {
+            CleanerPermit::Grant => return self.clean_dirtiest(now, node, effects),
+            CleanerPermit::Request => {
                 turns.push_back(from);
                 if turns.len() > 1 {
                     return;
                 }
             }
-            CleanTurn::Over => assert_eq!(turns.pop_front(), Some(from), "whoever has the turn ends it"),
+            CleanerPermit::Release => {
+                assert_eq!(turns.pop_front(), Some(from), "whoever has the turn ends it")
+            }
         }
         if let Some(next) = turns.front() {
-            node.send(*next, Mesh::Clean(CleanTurn::Given));
+            node.send(*next, Mesh::Cleaner(CleanerPermit::Grant));
         }
     }
 
@@ -161,7 +159,7 @@ impl Partitions {
     pub(super) fn end_clean_turn(&mut self, node: &mut Node) {
         self.cleaner.at = None;
         self.cleaner.has_asked = false;
-        node.send(KEEPER, Mesh::Clean(CleanTurn::Over));
+        node.send(KEEPER, Mesh::Cleaner(CleanerPermit::Release));
     }
 
     /// The log of which a cleaning is under way. For the simulator.
@@ -185,9 +183,9 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         let token = self.begin(node, key, Operation::Clean);
-        effects.job(Lane::Long, move |disk| {
+        effects.job(JobQueue::Long, move |disk| {
             let came_to = cleaning.step(disk);
-            Done::Cleaned(token, Box::new(Stepped { cleaning, came_to }))
+            JobResult::Cleaned(token, Box::new(CleanerStep { cleaning, result: came_to }))
         });
     }
 
@@ -197,11 +195,11 @@ impl Partitions {
         now: Now,
         node: &mut Node,
         token: Token,
-        stepped: Stepped,
+        stepped: CleanerStep,
         effects: &mut Effects,
     ) {
         let Some((key, _)) = self.end(token) else { return };
-        let Stepped { cleaning, came_to } = stepped;
+        let CleanerStep { cleaning, result: came_to } = stepped;
         let is_running = self.queue.stage < Stage::Closing;
         let partition = self.entries.get_mut(&key).and_then(Entry::open);
         let goes_on = |open: &&mut Partition| {
@@ -246,7 +244,7 @@ impl Partitions {
                 self.note_changed(key);
                 self.end_clean_turn(node);
                 self.retain(now, node, key, effects);
-                self.begin_round(now, node, Round::Clean, effects);
+                self.begin_round(now, node, MaintenanceTask::Clean, effects);
             }
             Err(CleanError::Io(error)) => {
                 partition.clean_failures += 1;
@@ -293,7 +291,7 @@ impl Partitions {
         let rest_ms = (moved as f64 * 1000.0 / rate.max(1.0)) as i64;
         if rest_ms > 0 {
             self.cleaner.resting = Some((key, cleaning));
-            node.timers.insert(now.mono.after_ms(rest_ms), Due::Clean);
+            node.timers.insert(now.mono.after_ms(rest_ms), Timer::Clean);
         } else {
             self.go_on_cleaning(node, key, cleaning, effects);
         }
@@ -331,9 +329,9 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         let token = self.begin(node, key, Operation::Clean);
-        effects.job(Lane::File, move |disk| {
+        effects.job(JobQueue::File, move |disk| {
             let _ = cleaning.discard(disk);
-            Done::Files(token, Ok(()))
+            JobResult::FileWork(token, Ok(()))
         });
     }
 
@@ -347,7 +345,9 @@ impl Partitions {
     ) {
         let work = replacing.work.clone();
         let token = self.begin(node, key, Operation::Replace(replacing));
-        effects.job(Lane::File, move |disk| Done::Files(token, io_result(replace::replace(disk, &work))));
+        effects.job(JobQueue::File, move |disk| {
+            JobResult::FileWork(token, io_result(replace::replace(disk, &work)))
+        });
     }
 
     /// A copy has taken the place of some segments, or cannot.

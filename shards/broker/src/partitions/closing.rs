@@ -8,14 +8,16 @@ use storage::names::DirName;
 use storage::work::Finish;
 
 use super::bundle::Bundle;
-use super::checkpoints::Entries;
 use super::life::{Entry, Life, Stage, is_wanted};
 use super::partition::Role;
 use super::{Operation, Partitions};
-use crate::done::Done;
-use crate::effect::{Effects, Level, io_result};
-use crate::event::{CoreId, IoResult, Token};
-use crate::mesh::{Mesh, PartitionKey};
+use crate::messages::checkpoint::CheckpointEntries;
+use crate::messages::effect::Effects;
+use crate::messages::ids::{CoreId, PartitionKey, Token};
+use crate::messages::io::{IoResult, io_result};
+use crate::messages::job::JobResult;
+use crate::messages::log::Level;
+use crate::messages::mesh::Mesh;
 use crate::node::Node;
 
 impl Partitions {
@@ -49,10 +51,10 @@ impl Partitions {
                 bundle.push(token, finish);
             }
             if bundle.is_full() {
-                bundle.hand_over(&mut self.queue, effects, close, Done::Closed);
+                bundle.hand_over(&mut self.queue, effects, close, JobResult::LogsClosed);
             }
         }
-        bundle.hand_over(&mut self.queue, effects, close, Done::Closed);
+        bundle.hand_over(&mut self.queue, effects, close, JobResult::LogsClosed);
         self.maybe_closed(node);
     }
 
@@ -93,16 +95,17 @@ impl Partitions {
     fn give_up(&mut self, node: &mut Node, key: PartitionKey) {
         let found = self.entries.remove(&key).and_then(|entry| entry.found);
         if let Some(copy) = found.filter(|copy| !self.identity.dirs[usize::from(copy.dir)].clean) {
-            let mut entries = Entries::of(copy.dir);
+            let mut entries = CheckpointEntries::of(copy.dir);
             entries.unrecovered();
-            node.send(self.identity.dir_owner(copy.dir), Mesh::Checkpoint(Box::new(entries)));
+            node.send(self.identity.dir_owner(copy.dir), Mesh::CheckpointRequest(Box::new(entries)));
         }
     }
 
     /// Logs are closed, or cannot be.
     pub fn closed(&mut self, node: &mut Node, closed: Vec<(Token, IoResult<()>)>, effects: &mut Effects) {
         self.queue.under_way -= 1;
-        let mut by_dir: Vec<Option<Entries>> = (0..self.identity.dirs.len()).map(|_| None).collect();
+        let mut by_dir: Vec<Option<CheckpointEntries>> =
+            (0..self.identity.dirs.len()).map(|_| None).collect();
         for (token, result) in closed {
             let Some((key, Operation::Close { is_whole })) = self.end(token) else { continue };
             if let Some(entry) = self.entries.get_mut(&key)
@@ -118,7 +121,7 @@ impl Partitions {
                 continue;
             };
             let entries = &mut by_dir[usize::from(partition.dir)];
-            let entries = entries.get_or_insert_with(|| Entries::of(partition.dir));
+            let entries = entries.get_or_insert_with(|| CheckpointEntries::of(partition.dir));
             if result.is_ok() && is_whole {
                 entries.closed(&partition);
             } else {
@@ -131,7 +134,7 @@ impl Partitions {
         }
         for (dir, entries) in (0..).zip(by_dir) {
             if let Some(entries) = entries {
-                node.send(self.identity.dir_owner(dir), Mesh::Checkpoint(Box::new(entries)));
+                node.send(self.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
             }
         }
         self.close_next(node, effects);

@@ -12,7 +12,7 @@ use storage::Log;
 use super::Partitions;
 use super::life::{Life, is_wanted};
 use super::upkeep::Removal;
-use crate::mesh::PartitionKey;
+use crate::messages::ids::PartitionKey;
 use crate::node::Node;
 
 /// What is left of a partition.

@@ -11,10 +11,11 @@ use protocol::{ErrorCode, Map, Mono, Now};
 use super::life::{Entry, Life};
 use super::partition::refused;
 use super::{Partitions, life};
-use crate::effect::Effects;
-use crate::mesh::{Ask, Asker, PartitionKey};
+use crate::messages::effect::Effects;
+use crate::messages::ids::{PartitionKey, Requester};
+use crate::messages::partition::PartitionRequest;
+use crate::messages::timer::Timer;
 use crate::node::Node;
-use crate::timer::Due;
 
 /// How long one waits, and no longer than half of what its client gives it.
 const WAIT_MS_MAX: i64 = 10_000;
@@ -27,8 +28,8 @@ pub(super) struct Early {
 
 struct Waiting {
     until: Mono,
-    asker: Asker,
-    ask: Ask,
+    requester: Requester,
+    ask: PartitionRequest,
 }
 
 impl Partitions {
@@ -37,11 +38,11 @@ impl Partitions {
         &mut self,
         now: Now,
         node: &mut Node,
-        asker: Asker,
+        requester: Requester,
         key: PartitionKey,
-        ask: Ask,
-    ) -> Option<Ask> {
-        let Ask::Produce { timeout_ms, info, .. } = &ask else { return Some(ask) };
+        ask: PartitionRequest,
+    ) -> Option<PartitionRequest> {
+        let PartitionRequest::Produce { timeout_ms, info, .. } = &ask else { return Some(ask) };
         let (timeout_ms, producer) = (i64::from(*timeout_ms), info.producer_id);
         let is_first = info.base_sequence <= 0;
         // A log that lies on the disk may have to be recovered. That can take minutes, and what waits takes room from other requests.
@@ -56,28 +57,28 @@ impl Partitions {
         if !is_opening || image.is_none_or(|partition| partition.leader != self.identity.id) {
             return Some(ask);
         }
-        let is_of = |ask: &Ask| matches!(ask, Ask::Produce { info, .. } if info.producer_id == producer);
+        let is_of = |ask: &PartitionRequest| matches!(ask, PartitionRequest::Produce { info, .. } if info.producer_id == producer);
         let follows = |waiting: &Vec<Waiting>| waiting.iter().any(|waiting| is_of(&waiting.ask));
         if !is_first && !self.early.produces.get(&key).is_some_and(follows) {
             return Some(ask);
         }
         let until = now.mono.after_ms((timeout_ms / 2).clamp(0, WAIT_MS_MAX));
-        self.early.produces.entry(key).or_default().push(Waiting { until, asker, ask });
-        node.timers.insert(until, Due::Early(key));
+        self.early.produces.entry(key).or_default().push(Waiting { until, requester, ask });
+        node.timers.insert(until, Timer::EarlyProduceTimeout(key));
         None
     }
 
     /// The log is open: whoever has waited for that is asked for again.
     pub(super) fn ask_early(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        for Waiting { asker, ask, .. } in self.early.produces.remove(&key).unwrap_or_default() {
-            let answer = self.ask(now, node, asker, key, ask, effects);
-            self.answers.extend(answer.map(|answer| (asker, answer)));
+        for Waiting { requester, ask, .. } in self.early.produces.remove(&key).unwrap_or_default() {
+            let answer = self.ask(now, node, requester, key, ask, effects);
+            self.answers.extend(answer.map(|answer| (requester, answer)));
         }
     }
 
     /// The log will not be open soon, or not here.
     pub(super) fn refuse_early(&mut self, key: PartitionKey, code: ErrorCode) {
-        let refused = |waiting: Waiting| (waiting.asker, refused(code, None));
+        let refused = |waiting: Waiting| (waiting.requester, refused(code, None));
         self.answers.extend(self.early.produces.remove(&key).unwrap_or_default().into_iter().map(refused));
     }
 

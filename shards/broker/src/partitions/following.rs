@@ -21,8 +21,9 @@ use super::life::{Entry, Life, Stage};
 use super::partition::{Partition, Role};
 use super::throttle::Side;
 use super::truncation::Cut;
-use crate::effect::{Effects, Level};
-use crate::mesh::PartitionKey;
+use crate::messages::effect::Effects;
+use crate::messages::ids::PartitionKey;
+use crate::messages::log::Level;
 use crate::node::Node;
 
 /// No log reaches it. A fetch from here acknowledges nothing, and is told where the epoch ends that it names.

@@ -24,8 +24,9 @@ use super::partition::{Partition, Role};
 use super::throttle::Side;
 use super::truncation::Cut;
 use super::{Partitions, damaged};
-use crate::effect::{Effects, Level};
-use crate::mesh::PartitionKey;
+use crate::messages::effect::Effects;
+use crate::messages::ids::PartitionKey;
+use crate::messages::log::Level;
 use crate::node::Node;
 
 /// What batches of the leader show to a follower with a hole.

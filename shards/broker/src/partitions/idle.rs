@@ -13,9 +13,9 @@ use storage::FileRef;
 use super::Partitions;
 use super::life::{Entry, Stage};
 use super::partition::Role;
-use crate::done::Done;
-use crate::effect::{Effects, Lane};
-use crate::mesh::PartitionKey;
+use crate::messages::effect::Effects;
+use crate::messages::ids::PartitionKey;
+use crate::messages::job::{JobQueue, JobResult};
 use crate::node::Node;
 
 /// So long nobody has written to an idle log. Whoever comes sooner finds its file open, and by then the kernel has written most of it
@@ -66,9 +66,9 @@ impl Partitions {
         }
         if !self.idle.closed.is_empty() {
             let closed = std::mem::take(&mut self.idle.closed);
-            effects.job(Lane::File, move |_| {
+            effects.job(JobQueue::File, move |_| {
                 drop(closed);
-                Done::Nothing
+                JobResult::Untracked
             });
         }
     }

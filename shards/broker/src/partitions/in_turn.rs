@@ -5,20 +5,20 @@ use std::collections::VecDeque;
 
 use storage::Disk;
 
-use crate::done::Done;
-use crate::effect::{Effect, Effects, Job, Lane};
-use crate::event::Token;
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::Token;
+use crate::messages::job::{Job, JobQueue, JobResult};
 
 /// See the module's comment.
 pub struct InTurn {
-    lane: Lane,
+    lane: JobQueue,
     waiting: VecDeque<(Token, Job)>,
     at: Option<Token>,
 }
 
 impl InTurn {
     /// None yet, for this lane.
-    pub fn of(lane: Lane) -> Self {
+    pub fn of(lane: JobQueue) -> Self {
         Self { lane, waiting: VecDeque::new(), at: None }
     }
 
@@ -26,7 +26,7 @@ impl InTurn {
     pub fn add(
         &mut self,
         token: Token,
-        job: impl FnOnce(&dyn Disk) -> Done + Send + 'static,
+        job: impl FnOnce(&dyn Disk) -> JobResult + Send + 'static,
         effects: &mut Effects,
     ) {
         self.waiting.push_back((token, Box::new(job)));
@@ -51,7 +51,7 @@ impl InTurn {
         let next = self.waiting.pop_front();
         self.at = next.as_ref().map(|(token, _)| *token);
         if let Some((_, job)) = next {
-            effects.push(Effect::Job { lane: self.lane, job });
+            effects.push(Effect::Job { queue: self.lane, job });
         }
     }
 }

@@ -7,10 +7,10 @@
 
 use metadata::image::Image;
 use metadata::topics;
-use protocol::{BrokerId, ErrorCode, LeaderEpoch, Mono, Offset};
+use protocol::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Mono, Offset};
 use raft::bugs;
 
-use super::reads::Replica;
+use crate::messages::partition::FetchingReplica;
 
 /// How long nothing is proposed after a refusal: the metadata that explains it is on its way.
 const REFUSED_MS: i64 = 100;
@@ -45,7 +45,7 @@ pub struct Follower {
     /// When it last had all that the leader had.
     pub caught_up_at: Option<Mono>,
     /// -1 where it has not said (KIP-903).
-    broker_epoch: Offset,
+    broker_epoch: BrokerEpoch,
     /// When it last fetched, and where the leader's log ended then.
     last_fetch: Option<(Mono, Offset)>,
     /// It is not in sync and keeps up. The high watermark waits for it, or under load it would never get there.
@@ -60,7 +60,7 @@ pub struct Proposal {
     /// Of the ISR that it is to replace.
     pub partition_epoch: i32,
     /// Each with the broker epoch that it had when it was found in sync.
-    pub members: Vec<(BrokerId, Offset)>,
+    pub members: Vec<(BrokerId, BrokerEpoch)>,
 }
 
 /// What followers are measured against.
@@ -72,7 +72,7 @@ pub struct Measure<'a> {
     /// Says which brokers may be in sync.
     pub image: &'a Image,
     /// The leader's own.
-    pub broker_epoch: Offset,
+    pub broker_epoch: BrokerEpoch,
     /// In which it leads.
     pub leader_epoch: LeaderEpoch,
     /// Its high watermark.
@@ -110,7 +110,7 @@ impl Isr {
                     end: Offset::NONE,
                     log_start: Offset::NONE,
                     caught_up_at: self.members.contains(&id).then_some(now),
-                    broker_epoch: Offset::NONE,
+                    broker_epoch: BrokerEpoch::NONE,
                     last_fetch: None,
                     is_joining: false,
                 });
@@ -159,7 +159,12 @@ impl Isr {
     }
 
     /// Whether a broker may fetch as a follower. One that names a leader epoch may know of an assignment that has not come here yet.
-    pub fn admits(&self, replica: &Replica, believed: LeaderEpoch, image: &Image) -> Result<(), ErrorCode> {
+    pub fn admits(
+        &self,
+        replica: &FetchingReplica,
+        believed: LeaderEpoch,
+        image: &Image,
+    ) -> Result<(), ErrorCode> {
         let Some(follower) = self.follower(replica.id) else {
             let has_epoch = believed != LeaderEpoch::NONE;
             return Err(if has_epoch {
@@ -168,8 +173,8 @@ impl Isr {
                 ErrorCode::NotLeaderOrFollower
             });
         };
-        let registered = image.brokers.get(&replica.id).map_or(Offset::NONE, |broker| broker.epoch);
-        if replica.broker_epoch != Offset::NONE
+        let registered = image.brokers.get(&replica.id).map_or(BrokerEpoch::NONE, |broker| broker.epoch);
+        if replica.broker_epoch != BrokerEpoch::NONE
             && replica.broker_epoch < registered.max(follower.broker_epoch)
         {
             // Of an earlier run: what it had then may be lost.
@@ -179,7 +184,7 @@ impl Isr {
     }
 
     /// A follower whose log agrees with the leader's has everything before `offset`. Whether a change is proposed for that.
-    pub fn on_fetch(&mut self, replica: &Replica, offset: Offset, measure: &Measure<'_>) -> bool {
+    pub fn on_fetch(&mut self, replica: &FetchingReplica, offset: Offset, measure: &Measure<'_>) -> bool {
         let Some(follower) = self.followers.iter_mut().find(|it| it.id == replica.id) else { return false };
         let fetch = (measure.now, measure.end);
         let reached =
@@ -252,7 +257,7 @@ impl Follower {
         let broker = image.brokers.get(&self.id);
         broker.is_some_and(|broker| {
             (broker.is_active() || bugs::is_back("KAFKA-13916"))
-                && [Offset::NONE, broker.epoch].contains(&self.broker_epoch)
+                && [BrokerEpoch::NONE, broker.epoch].contains(&self.broker_epoch)
         })
     }
 }

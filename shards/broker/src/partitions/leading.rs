@@ -9,20 +9,22 @@ use raft::bugs;
 use storage::names::DirName;
 
 use super::Partitions;
-use super::checkpoints::Entries;
 use super::isr::{Follower, Measure, Proposal};
 use super::life::Entry;
 use super::partition::{Partition, Role, not_deleted};
-use super::reads::{FetchAsk, Replica};
 use super::throttle::Side;
-use crate::effect::{Effects, Level};
-use crate::mesh::{Answer, Asker, Fetched, Mesh, PartitionKey, Who};
+use crate::messages::checkpoint::CheckpointEntries;
+use crate::messages::effect::Effects;
+use crate::messages::ids::{PartitionKey, Requester, RequesterKind};
+use crate::messages::log::Level;
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::{FetchParams, FetchResult, FetchingReplica, ShardResponse};
+use crate::messages::timer::Timer;
 use crate::node::Node;
-use crate::timer::Due;
 
 /// A DeleteRecords that waits until the logs of all live replicas begin at `before`.
 pub(super) struct Deletion {
-    pub asker: Asker,
+    pub requester: Requester,
     before: Offset,
     deadline: Mono,
 }
@@ -87,13 +89,13 @@ impl Partitions {
         now: Now,
         node: &mut Node,
         key: PartitionKey,
-        ask: &FetchAsk,
-        replica: &Replica,
-    ) -> Option<Fetched> {
+        ask: &FetchParams,
+        replica: &FetchingReplica,
+    ) -> Option<FetchResult> {
         let partition = self.entries.get_mut(&key).and_then(Entry::open)?;
         let leads = partition.check_leader(ask.leader_epoch);
         if let Err(code) = leads.and_then(|_| partition.isr.admits(replica, ask.leader_epoch, &node.image)) {
-            return Some(Fetched::error(code));
+            return Some(FetchResult::error(code));
         }
         if let Some(row) = partition.objection(ask) {
             return Some(row);
@@ -122,17 +124,17 @@ impl Partitions {
     }
 
     /// The watch of a follower's fetch becomes its session's. Each follower has one such, so sessions that are gone leave no more behind.
-    pub fn keep_watch(&mut self, asker: Asker, key: PartitionKey, session: Asker, hw: Offset) {
+    pub fn keep_watch(&mut self, requester: Requester, key: PartitionKey, session: Requester, hw: Offset) {
         let partition = self.entries.get_mut(&key).and_then(Entry::open);
-        let found =
-            partition.and_then(|it| Some((it.watches.iter().position(|watch| watch.asker == asker)?, it)));
+        let found = partition
+            .and_then(|it| Some((it.watches.iter().position(|watch| watch.requester == requester)?, it)));
         let Some((at, partition)) = found else { return self.fired.push(session) };
         let mut watch = partition.watches.swap_remove(at);
         let earlier = partition.watches.extract_if(.., |it| {
-            it.follower == watch.follower && matches!(it.asker.who, Who::Session { .. })
+            it.follower == watch.follower && matches!(it.requester.kind, RequesterKind::FetchSession { .. })
         });
-        self.fired.extend(earlier.map(|earlier| earlier.asker).filter(|earlier| *earlier != session));
-        (watch.asker, watch.hw) = (session, hw);
+        self.fired.extend(earlier.map(|earlier| earlier.requester).filter(|earlier| *earlier != session));
+        (watch.requester, watch.hw) = (session, hw);
         partition.watches.push(watch);
         partition.fire(&mut self.fired);
     }
@@ -209,18 +211,18 @@ impl Partitions {
         &mut self,
         now: Now,
         node: &mut Node,
-        asker: Asker,
+        requester: Requester,
         key: PartitionKey,
         before: Offset,
         deadline: Mono,
-    ) -> Option<Answer> {
+    ) -> Option<ShardResponse> {
         let partition = self.get(key)?;
         let before = match partition.delete_records(before) {
             Ok(before) => before,
             Err(error) => return Some(not_deleted(error)),
         };
-        partition.deletions.push(Deletion { asker, before, deadline });
-        node.timers.insert(deadline, Due::Deletions(key));
+        partition.deletions.push(Deletion { requester, before, deadline });
+        node.timers.insert(deadline, Timer::DeleteRecordsTimeout(key));
         self.settle_leader(now, node, key);
         None
     }
@@ -234,12 +236,12 @@ impl Partitions {
             let low = partition.low_watermark(&node.image);
             let is_over = |deletion: &mut Deletion| deletion.before <= low || deletion.deadline <= now.mono;
             for deletion in partition.deletions.extract_if(.., is_over).collect::<Vec<_>>() {
-                node.timers.remove(deletion.deadline, &Due::Deletions(key));
+                node.timers.remove(deletion.deadline, &Timer::DeleteRecordsTimeout(key));
                 let error = if deletion.before <= low { ErrorCode::None } else { ErrorCode::RequestTimedOut };
-                let mut entries = Entries::of(partition.dir);
+                let mut entries = CheckpointEntries::of(partition.dir);
                 entries.open(partition);
-                entries.owe(deletion.asker, Answer::Deleted { error, log_start: low });
-                node.send(self.identity.dir_owner(partition.dir), Mesh::Checkpoint(Box::new(entries)));
+                entries.owe(deletion.requester, ShardResponse::DeleteRecords { error, log_start: low });
+                node.send(self.identity.dir_owner(partition.dir), Mesh::CheckpointRequest(Box::new(entries)));
             }
         }
         self.note_changed(key);

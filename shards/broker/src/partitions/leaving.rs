@@ -9,15 +9,17 @@ use storage::jobs::dir;
 use storage::names::{DirKind, DirName};
 
 use super::bundle::Bundle;
-use super::checkpoints::Entries;
 use super::life::{Life, Stage, is_wanted};
 use super::{Operation, Partitions};
-use crate::done::Done;
-use crate::effect::{Effects, Level, io_result};
-use crate::event::{IoFailure, IoResult, Token};
-use crate::mesh::{Mesh, PartitionKey};
+use crate::messages::checkpoint::CheckpointEntries;
+use crate::messages::effect::Effects;
+use crate::messages::ids::{PartitionKey, Token};
+use crate::messages::io::{IoFailure, IoResult, io_result};
+use crate::messages::job::JobResult;
+use crate::messages::log::Level;
+use crate::messages::mesh::Mesh;
+use crate::messages::timer::Timer;
 use crate::node::Node;
-use crate::timer::Due;
 
 /// How long to wait before something that is in a directory's way is looked at again: longer each time, up to a second.
 const FIRST_RETRY_MS: i64 = 10;
@@ -35,7 +37,7 @@ impl Partitions {
     /// Has the checkpoint files say nothing more of a partition. They know it by its name: whoever bears that next must not be
     /// met by what they said of this one, so the name is free only behind that. A node that stops writes them at its end.
     pub(super) fn forget(&mut self, node: &mut Node, key: PartitionKey, place: u16, topic: &Arc<str>) {
-        let mut entries = Entries::of(place);
+        let mut entries = CheckpointEntries::of(place);
         entries.remove(topic, key.partition);
         if self.queue.stage < Stage::Closing {
             let token = self.begin(node, key, Operation::Forget);
@@ -43,7 +45,7 @@ impl Partitions {
         } else {
             self.leaving.push(key);
         }
-        node.send(self.identity.dir_owner(place), Mesh::Checkpoint(Box::new(entries)));
+        node.send(self.identity.dir_owner(place), Mesh::CheckpointRequest(Box::new(entries)));
     }
 
     /// The checkpoint files say what they were to say of a partition, or cannot be written.
@@ -116,7 +118,7 @@ impl Partitions {
             };
             renamed.into_iter().map(|renamed| renamed.and(synced)).collect()
         };
-        bundle.hand_over(&mut self.queue, effects, rename, Done::Left);
+        bundle.hand_over(&mut self.queue, effects, rename, JobResult::DirsRenamed);
     }
 
     /// Directories have their other names, so that their own are free again, or could not get them.
@@ -169,7 +171,7 @@ impl Partitions {
                 effects.log(Level::Warn, what, vec![("partition", name)]);
             }
         }
-        node.timers.insert(now.mono.after_ms(wait_ms), Due::Open(key));
+        node.timers.insert(now.mono.after_ms(wait_ms), Timer::RetryOpen(key));
     }
 
     /// The log dir in which a partition's directory lies.

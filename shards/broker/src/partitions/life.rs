@@ -25,9 +25,10 @@ use storage::names::DirName;
 use super::Partitions;
 use super::deleted::Deleted;
 use super::partition::{Partition, Role};
-use crate::effect::Effects;
-use crate::event::CoreId;
-use crate::mesh::{Answer, Change, Mesh, PartitionKey, Published};
+use crate::messages::effect::Effects;
+use crate::messages::ids::{CoreId, PartitionKey};
+use crate::messages::mesh::{Mesh, MetadataUpdate};
+use crate::messages::partition::{PartitionChange, ShardResponse};
 use crate::node::Node;
 use crate::node::found::FoundDir;
 
@@ -105,7 +106,7 @@ pub(super) enum Stage {
 
 impl Partitions {
     /// Takes newer metadata in.
-    pub fn publish(&mut self, now: Now, node: &mut Node, published: &Published, effects: &mut Effects) {
+    pub fn publish(&mut self, now: Now, node: &mut Node, published: &MetadataUpdate, effects: &mut Effects) {
         let layers = Arc::clone(&node.layers);
         let changed = node.publish(published);
         if !Arc::ptr_eq(&layers, &node.layers) {
@@ -195,7 +196,7 @@ impl Partitions {
     pub(super) fn tell_first(&mut self, node: &mut Node) {
         if self.queue.stage == Stage::Starting && self.queue.awaited == 0 {
             self.queue.stage = Stage::Running;
-            node.send(CoreId(0), Mesh::LogsOpen(self.queue.first_count));
+            node.send(CoreId(0), Mesh::LogsOpened(self.queue.first_count));
         }
     }
 
@@ -335,16 +336,20 @@ impl Partitions {
     }
 
     /// Somebody wants to hear what becomes of a partition.
-    pub(super) fn follow(&mut self, asker: crate::mesh::Asker, key: PartitionKey) -> Answer {
+    pub(super) fn follow(
+        &mut self,
+        requester: crate::messages::ids::Requester,
+        key: PartitionKey,
+    ) -> ShardResponse {
         let feed = self.feeds.entry(key).or_default();
-        feed.push(asker);
+        feed.push(requester);
         let feed = feed.clone();
         match self.get(key) {
             Some(partition) => {
                 partition.feed = feed;
-                Answer::Changed(partition.stands())
+                ShardResponse::Notification(partition.stands())
             }
-            None => Answer::Changed(Change::Stopped),
+            None => ShardResponse::Notification(PartitionChange::Resigned),
         }
     }
 }

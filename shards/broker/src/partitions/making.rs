@@ -7,11 +7,11 @@ use storage::{Loaded, LogConfig};
 
 use super::bundle::Bundle;
 use super::life::Life;
-use super::opening::Opened;
 use super::{Operation, Partitions, log_config};
-use crate::done::Done;
-use crate::effect::{Effects, io_result};
-use crate::mesh::PartitionKey;
+use crate::messages::effect::Effects;
+use crate::messages::ids::PartitionKey;
+use crate::messages::io::io_result;
+use crate::messages::job::{JobResult, OpenedLog};
 use crate::node::{Node, TopicEntry};
 
 /// Partitions to be made: a bundle for each log dir, which is synced once for all of them.
@@ -66,15 +66,15 @@ impl Partitions {
             let (partitions, configs): (Vec<NewPartition>, Vec<LogConfig>) = new.into_iter().unzip();
             let made = make_partitions(disk, &root, &partitions).into_iter();
             let opened = made.zip(partitions).zip(configs).map(|((made, partition), config)| match made {
-                Err(error) if is_there(&error) => Ok(Opened::Busy),
+                Err(error) if is_there(&error) => Ok(OpenedLog::Busy),
                 made => io_result(made).map(|()| {
                     let NewPartition { path, epoch, .. } = partition;
-                    Opened::Log(Loaded::made(path, epoch, &config, now.wall), None, None)
+                    OpenedLog::Log(Loaded::made(path, epoch, &config, now.wall), None, None)
                 }),
             });
             opened.collect()
         };
-        new.bundles[usize::from(place)].hand_over(&mut self.queue, effects, make, Done::Opened);
+        new.bundles[usize::from(place)].hand_over(&mut self.queue, effects, make, JobResult::LogsOpened);
     }
 
     /// The log dir of a new partition: the one the metadata names, or else, as where that has failed since, the one in which this

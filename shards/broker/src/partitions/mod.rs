@@ -2,7 +2,7 @@
 //!
 //! A question comes from this core or, through the mesh, from another; its answer goes back the same way, at once or
 //! when a write, a sync or a search has ended. Everything about one partition is decided here and nowhere else. This room
-//! knows neither connections nor who stands behind an `Asker`.
+//! knows neither connections nor who stands behind an `Requester`.
 //!
 //! `life` says how partitions come and go, `making` how they begin, `opening` how their logs are opened, `early` what waits for that, `closing` how they are
 //! closed, `leaving` how their directories go, `deleted` how they come back, `writes` and `reads` what is done to one, `upkeep` what the clock asks of all,
@@ -56,20 +56,22 @@ use storage::work::{SyncPlan, Work};
 use storage::{Disk, LogConfig, SegmentId, TakeBack};
 
 use crate::admission::{Admission, Patience};
-use crate::done::Done;
-use crate::effect::{Effect, Effects, Lane, Level, io_result};
-use crate::event::{CoreId, IoFailure, IoResult, Issuer, Lack, Token};
-use crate::mesh::{Answer, Ask, Asker, Fetched, Mesh, Pace, PartitionKey};
 use crate::node::{Identity, Node};
-use crate::timer::Due;
 
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::{CoreId, Issuer, PartitionKey, Requester, Token};
+use crate::messages::io::{IoFailure, IoResult, Shortage, io_result};
+pub use crate::messages::job::OpenedLog;
+use crate::messages::job::{FoundRecord, JobQueue, JobResult};
+use crate::messages::log::Level;
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::{FetchResult, FetchedBy, PartitionRequest, Readiness, ShardResponse};
+use crate::messages::timer::Timer;
 use in_turn::InTurn;
 use life::{Entry, Life};
-pub use opening::Opened;
 use page_cache::PageCache;
 use partition::{Answers, Partition};
-use reads::{FetchStep, FetchedBy};
-use records::Found;
+use reads::FetchStep;
 use search::{Brought, Search, Step, Stopped};
 
 /// See the module's comment.
@@ -77,7 +79,7 @@ pub struct Partitions {
     /// Answers that became due; whoever runs the core takes them away after every event.
     pub answers: Answers,
     /// Watches that fired, likewise.
-    pub fired: Vec<Asker>,
+    pub fired: Vec<Requester>,
     /// What the coordinators of transactions are asked, likewise; [`Partitions::coordinated`] has the answer, under the same token.
     pub asks: Vec<(Token, AddPartitionsToTxnTransaction<'static>)>,
     /// Partitions that begin to lead with transactions in doubt, likewise.
@@ -97,7 +99,7 @@ pub struct Partitions {
     entries: Map<PartitionKey, Entry>,
     operations: Map<Token, (PartitionKey, Operation)>,
     /// Who hears of a partition, whether it is here or not.
-    feeds: Map<PartitionKey, Vec<Asker>>,
+    feeds: Map<PartitionKey, Vec<Requester>>,
     /// Partitions with something to write at the end of the pass.
     dirty: Vec<PartitionKey>,
     /// Partitions whose directories get other names at the end of the pass.
@@ -144,9 +146,9 @@ enum Again {
 enum Operation {
     Append,
     Sync(Box<SyncPlan>),
-    Search(Asker, Box<Search>),
+    Search(Requester, Box<Search>),
     /// Damage in the way of a question is measured, in this file.
-    Survey(Asker, Stopped, SegmentId),
+    Survey(Requester, Stopped, SegmentId),
     /// Its log is compacted, or what that has begun is removed.
     Clean,
     /// A compacted copy takes the place of some segments.
@@ -196,10 +198,10 @@ impl Partitions {
             deleted: Map::default(),
             ahead: Vec::new(),
             page_cache: PageCache::new(identity.memory_bytes, identity.shards),
-            finds: InTurn::of(Lane::Compute),
-            truncations: InTurn::of(Lane::Long),
-            begins: InTurn::of(Lane::File),
-            removals: InTurn::of(Lane::Long),
+            finds: InTurn::of(JobQueue::Compute),
+            truncations: InTurn::of(JobQueue::Long),
+            begins: InTurn::of(JobQueue::File),
+            removals: InTurn::of(JobQueue::Long),
             changed: Vec::new(),
             spare: Vec::new(),
             again: Vec::new(),
@@ -243,59 +245,61 @@ impl Partitions {
         &mut self,
         now: Now,
         node: &mut Node,
-        asker: Asker,
+        requester: Requester,
         key: PartitionKey,
-        ask: Ask,
+        ask: PartitionRequest,
         effects: &mut Effects,
-    ) -> Option<Answer> {
-        if matches!(ask, Ask::Follow) {
-            return Some(self.follow(asker, key));
+    ) -> Option<ShardResponse> {
+        if matches!(ask, PartitionRequest::Subscribe) {
+            return Some(self.follow(requester, key));
         }
         // While the node stops nothing new is begun: a log that is never idle would never be closed.
         let is_open = self.queue.stage < life::Stage::Closing;
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open).filter(|_| is_open) else {
-            let ask = self.wait_for_log(now, node, asker, key, ask)?;
+            let ask = self.wait_for_log(now, node, requester, key, ask)?;
             return Some(absent(&ask, self.missing(node, key)));
         };
         partition.log.enter_age(self.page_cache.age());
         match ask {
             // It comes again, and finds it decided.
-            Ask::Produce { info, .. } if partition.is_in_doubt(info.producer_id) => {
+            PartitionRequest::Produce { info, .. } if partition.is_in_doubt(info.producer_id) => {
                 Some(partition::refused(ErrorCode::NotLeaderOrFollower, None))
             }
-            Ask::Produce { records, info, acks, transaction: Some(transaction), .. }
+            PartitionRequest::Produce { records, info, acks, transaction: Some(transaction), .. }
                 if partition.must_be_let_in(&info) =>
             {
-                let batch = transactions::Batch { records, info, acks, asker, transaction };
+                let batch = transactions::Batch { records, info, acks, requester, transaction };
                 self.let_in(now, node, key, batch)
             }
-            Ask::Produce { records, info, acks, .. } => {
+            PartitionRequest::Produce { records, info, acks, .. } => {
                 self.page_cache.pass(records.len() as u64);
-                let answer = partition.produce(now, records, &info, acks, asker, &mut self.spare);
+                let answer = partition.produce(now, records, &info, acks, requester, &mut self.spare);
                 if answer.is_none() && !std::mem::replace(&mut partition.dirty, true) {
                     self.dirty.push(key);
                 }
                 answer
             }
-            Ask::Append { records, epoch, origin } => {
+            PartitionRequest::Append { records, epoch, origin } => {
                 self.page_cache.pass(records.len() as u64);
                 let planned = partition.append(now, records, epoch, origin, &mut self.spare);
                 if planned.is_ok() && !std::mem::replace(&mut partition.dirty, true) {
                     self.dirty.push(key);
                 }
-                Some(Answer::Planned(planned))
+                Some(ShardResponse::Append(planned))
             }
-            Ask::Mark { marker } => self.mark(now, node, key, asker, &marker),
-            Ask::Follow => None,
-            Ask::Refused { error, why } => Some(match partition.check_leader(protocol::LeaderEpoch::NONE) {
-                Ok(_) => partition.refused_here(error, why),
-                Err(code) => partition::refused(code, None),
-            }),
-            Ask::Fetch(ask) => {
+            PartitionRequest::WriteMarker { marker } => self.mark(now, node, key, requester, &marker),
+            PartitionRequest::Subscribe => None,
+            PartitionRequest::Rejected { error, details: why } => {
+                Some(match partition.check_leader(protocol::LeaderEpoch::NONE) {
+                    Ok(_) => partition.refused_here(error, why),
+                    Err(code) => partition::refused(code, None),
+                })
+            }
+            PartitionRequest::Fetch(ask) => {
                 node.metrics.topics.of(partition.place).fetches += 1;
                 let partition = match &ask.by {
                     FetchedBy::Follower(replica) => match self.on_follower(now, node, key, &ask, replica) {
-                        Some(row) => return Some(Answer::Fetched(row)),
+                        Some(row) => return Some(ShardResponse::Fetch(row)),
                         None => {
                             self.entries.get_mut(&key).and_then(Entry::open).expect("a fetch closes no log")
                         }
@@ -304,9 +308,9 @@ impl Partitions {
                         if let Some(preferred) = partition.closest(node, *neighbour, ask.offset)
                             && partition.objection(&ask).is_none()
                         {
-                            return Some(Answer::Fetched(Fetched {
+                            return Some(ShardResponse::Fetch(FetchResult {
                                 preferred,
-                                pace: Pace::Urgent,
+                                readiness: Readiness::Urgent,
                                 ..partition.row(false)
                             }));
                         }
@@ -319,38 +323,42 @@ impl Partitions {
                         if let Some(plan) = row.plan.as_ref().filter(|plan| !plan.resident) {
                             self.page_cache.pass(u64::from(plan.len));
                         }
-                        partition.hand_out(&ask, asker, &mut row);
-                        Some(Answer::Fetched(row))
+                        partition.hand_out(&ask, requester, &mut row);
+                        Some(ShardResponse::Fetch(row))
                     }
                     FetchStep::Lookup(lookup) => {
-                        self.go_on(node, key, asker, Search::fetch(ask, lookup), effects)
+                        self.go_on(node, key, requester, Search::fetch(ask, lookup), effects)
                     }
                 }
             }
-            Ask::Damaged { ask, segment, position } => {
+            PartitionRequest::FetchAfterCorruption { params: ask, segment, position } => {
                 let stopped = Stopped::fetch(ask);
                 let step = match partition.log.survey(segment, position, ask.offset) {
                     Some(survey) => Step::Survey(stopped, survey),
                     None => stopped.again(partition),
                 };
-                self.go_on(node, key, asker, step, effects)
+                self.go_on(node, key, requester, step, effects)
             }
-            Ask::Offset { timestamp, end, any_replica, leader_epoch } => {
+            PartitionRequest::ListOffset { timestamp, end, any_replica, leader_epoch } => {
                 let step = Search::offset(partition, timestamp, end, any_replica, leader_epoch);
-                self.go_on(node, key, asker, step, effects)
+                self.go_on(node, key, requester, step, effects)
             }
-            Ask::DeleteRecords { .. } if partition.log.is_held() => {
-                self.moves.delete_later(key, asker, ask);
+            PartitionRequest::DeleteRecords { .. } if partition.log.is_held() => {
+                self.moves.delete_later(key, requester, ask);
                 None
             }
-            Ask::DeleteRecords { before, deadline } => {
-                let answer = self.delete_records(now, node, asker, key, before, deadline);
+            PartitionRequest::DeleteRecords { before, deadline } => {
+                let answer = self.delete_records(now, node, requester, key, before, deadline);
                 self.work(node, key, effects);
                 answer
             }
-            Ask::Move { to } => self.move_log(now, node, asker, key, to, effects),
-            Ask::EpochEnd { current, epoch } => Some(partition.epoch_end(current, epoch)),
-            Ask::Producers => Some(Answer::Producers(Ok(partition.producers()))),
+            PartitionRequest::AlterLogDir { to } => self.move_log(now, node, requester, key, to, effects),
+            PartitionRequest::OffsetForLeaderEpoch { current, epoch } => {
+                Some(partition.epoch_end(current, epoch))
+            }
+            PartitionRequest::DescribeProducers => {
+                Some(ShardResponse::DescribeProducers(Ok(partition.producers())))
+            }
         }
     }
 
@@ -359,32 +367,32 @@ impl Partitions {
         &mut self,
         node: &mut Node,
         key: PartitionKey,
-        asker: Asker,
+        requester: Requester,
         step: Step,
         effects: &mut Effects,
-    ) -> Option<Answer> {
+    ) -> Option<ShardResponse> {
         match step {
             Step::Done(answer) => return Some(answer),
             Step::Read(search, ReadWanted { file, position, len }) => {
-                let token = self.begin(node, key, Operation::Search(asker, search));
+                let token = self.begin(node, key, Operation::Search(requester, search));
                 effects.push(Effect::Read { token, file, position, len });
             }
             Step::Find(search, find) => {
-                let token = self.begin(node, key, Operation::Search(asker, search));
-                let job = move |disk: &dyn Disk| Done::Found(token, io_result(find.run(disk)));
+                let token = self.begin(node, key, Operation::Search(requester, search));
+                let job = move |disk: &dyn Disk| JobResult::RecordSearched(token, io_result(find.run(disk)));
                 self.finds.add(token, job, effects);
             }
             Step::Survey(stopped, survey) => {
-                let token = self.begin(node, key, Operation::Survey(asker, stopped, survey.segment));
+                let token = self.begin(node, key, Operation::Survey(requester, stopped, survey.segment));
                 let replicated =
                     self.get(key).filter(|it| it.replica_count > 1).map(|it| it.log.dir().to_owned());
-                effects.job(Lane::File, move |disk| {
+                effects.job(JobQueue::File, move |disk| {
                     let found = perform::survey(disk, &survey);
                     let marked = match (&found, &replicated) {
                         (Ok(Some(hole)), Some(dir)) => hole_marks::add(disk, dir, hole),
                         _ => Ok(()),
                     };
-                    Done::Surveyed(token, io_result(marked.and(found)))
+                    JobResult::HoleMeasured(token, io_result(marked.and(found)))
                 });
             }
         }
@@ -399,9 +407,9 @@ impl Partitions {
         measured: IoResult<Option<Hole>>,
         effects: &mut Effects,
     ) {
-        let Some((key, Operation::Survey(asker, stopped, file))) = self.end(token) else { return };
+        let Some((key, Operation::Survey(requester, stopped, file))) = self.end(token) else { return };
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
-            self.answers.push((asker, stopped.fail(self.missing(node, key))));
+            self.answers.push((requester, stopped.fail(self.missing(node, key))));
             return self.step(node, key, effects);
         };
         match measured {
@@ -414,20 +422,20 @@ impl Partitions {
                     partition.log.mark_hole(hole);
                 }
                 let step = stopped.again(partition);
-                if let Some(answer) = self.go_on(node, key, asker, step, effects) {
-                    self.answers.push((asker, answer));
+                if let Some(answer) = self.go_on(node, key, requester, step, effects) {
+                    self.answers.push((requester, answer));
                 }
             }
             Err(IoFailure::NotFound) => {
                 // Deleted meanwhile: the log start says so.
                 let step = stopped.again(partition);
-                if let Some(answer) = self.go_on(node, key, asker, step, effects) {
-                    self.answers.push((asker, answer));
+                if let Some(answer) = self.go_on(node, key, requester, step, effects) {
+                    self.answers.push((requester, answer));
                 }
             }
             Err(failure) => {
                 let dir = partition.dir;
-                self.answers.push((asker, stopped.fail(ErrorCode::KafkaStorageError)));
+                self.answers.push((requester, stopped.fail(ErrorCode::KafkaStorageError)));
                 self.failed(node, dir, failure, effects);
             }
         }
@@ -459,7 +467,13 @@ impl Partitions {
     }
 
     /// A batch was searched.
-    pub fn found(&mut self, node: &mut Node, token: Token, result: IoResult<Found>, effects: &mut Effects) {
+    pub fn found(
+        &mut self,
+        node: &mut Node,
+        token: Token,
+        result: IoResult<FoundRecord>,
+        effects: &mut Effects,
+    ) {
         self.finds.ended(token, effects);
         let brought = match result {
             Err(IoFailure::NotFound) => Ok(Brought::Gone),
@@ -469,25 +483,25 @@ impl Partitions {
     }
 
     fn searched(&mut self, node: &mut Node, token: Token, result: IoResult<Brought>, effects: &mut Effects) {
-        let Some((key, Operation::Search(asker, search))) = self.end(token) else { return };
+        let Some((key, Operation::Search(requester, search))) = self.end(token) else { return };
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
-            self.answers.push((asker, search.fail(self.missing(node, key))));
+            self.answers.push((requester, search.fail(self.missing(node, key))));
             return self.step(node, key, effects);
         };
         match result {
             Ok(brought) => {
                 let asked = search.fetch_ask();
                 let mut step = search.step(partition, &brought);
-                if let (Some(ask), Step::Done(Answer::Fetched(row))) = (asked, &mut step) {
-                    partition.hand_out(&ask, asker, row);
+                if let (Some(ask), Step::Done(ShardResponse::Fetch(row))) = (asked, &mut step) {
+                    partition.hand_out(&ask, requester, row);
                 }
-                if let Some(answer) = self.go_on(node, key, asker, step, effects) {
-                    self.answers.push((asker, answer));
+                if let Some(answer) = self.go_on(node, key, requester, step, effects) {
+                    self.answers.push((requester, answer));
                 }
             }
             Err(failure) => {
                 let dir = partition.dir;
-                self.answers.push((asker, search.fail(ErrorCode::KafkaStorageError)));
+                self.answers.push((requester, search.fail(ErrorCode::KafkaStorageError)));
                 self.failed(node, dir, failure, effects);
             }
         }
@@ -533,9 +547,9 @@ impl Partitions {
         match failure {
             IoFailure::Full(lack) if node.dirs.note_room(dir, false) => {
                 let what = match lack {
-                    Lack::Space => "the log dir is full; produce is refused until there is room",
-                    Lack::Descriptors => "no file descriptor is left; what needs one is refused",
-                    Lack::Memory => "the kernel has no memory left; what needs some is refused",
+                    Shortage::Space => "the log dir is full; produce is refused until there is room",
+                    Shortage::Descriptors => "no file descriptor is left; what needs one is refused",
+                    Shortage::Memory => "the kernel has no memory left; what needs some is refused",
                 };
                 effects.log(Level::Warn, what, vec![self.dir_field(dir)]);
             }
@@ -571,7 +585,7 @@ impl Partitions {
             partition.dirty = false;
             if let Some(deadline) = partition.next_expiry() {
                 // A retry of what is written waits for replicas as well, and no write follows.
-                node.timers.insert(deadline, Due::Produces(key));
+                node.timers.insert(deadline, Timer::ProduceTimeout(key));
             }
             if partition.may_write() {
                 let token = node.token(Issuer::Partition);
@@ -591,11 +605,11 @@ impl Partitions {
     }
 
     /// A fetch is over: its watch on a partition goes.
-    pub fn unwatch(&mut self, asker: Asker, key: PartitionKey) {
+    pub fn unwatch(&mut self, requester: Requester, key: PartitionKey) {
         if !self.feeds.is_empty()
             && let Some(feed) = self.feeds.get_mut(&key)
         {
-            feed.retain(|other| *other != asker);
+            feed.retain(|other| *other != requester);
             let feed = feed.clone();
             if feed.is_empty() {
                 self.feeds.remove(&key);
@@ -605,13 +619,13 @@ impl Partitions {
             }
         }
         let Some(partition) = self.get(key) else { return };
-        if partition.unwatch(asker) {
+        if partition.unwatch(requester) {
             return;
         }
         // Its place is still being looked up: what is found leaves no watch any more.
         for (_, operation) in self.operations.values_mut() {
             if let Operation::Search(other, search) = operation
-                && *other == asker
+                && *other == requester
             {
                 search.leave_no_watch();
             }
@@ -633,20 +647,26 @@ impl Partitions {
     }
 }
 
-fn absent(ask: &Ask, error: ErrorCode) -> Answer {
+fn absent(ask: &PartitionRequest, error: ErrorCode) -> ShardResponse {
     match ask {
-        Ask::Produce { .. } | Ask::Refused { .. } => partition::refused(error, None),
-        Ask::Fetch(_) | Ask::Damaged { .. } => Answer::Fetched(Fetched::error(error)),
-        Ask::Offset { .. } => partition::no_offset(error),
-        Ask::DeleteRecords { .. } => partition::not_deleted(error),
-        Ask::Move { .. } => Answer::Moved(match error {
+        PartitionRequest::Produce { .. } | PartitionRequest::Rejected { .. } => {
+            partition::refused(error, None)
+        }
+        PartitionRequest::Fetch(_) | PartitionRequest::FetchAfterCorruption { .. } => {
+            ShardResponse::Fetch(FetchResult::error(error))
+        }
+        PartitionRequest::ListOffset { .. } => partition::no_offset(error),
+        PartitionRequest::DeleteRecords { .. } => partition::not_deleted(error),
+        PartitionRequest::AlterLogDir { .. } => ShardResponse::AlterLogDir(match error {
             ErrorCode::NotLeaderOrFollower => ErrorCode::ReplicaNotAvailable,
             other => other,
         }),
-        Ask::EpochEnd { .. } => partition::no_epoch_end(error),
-        Ask::Producers => Answer::Producers(Err(metadata::controller::Refusal::bare(error))),
-        Ask::Mark { .. } => Answer::Marked(error),
-        Ask::Append { .. } | Ask::Follow => Answer::Planned(Err(error)),
+        PartitionRequest::OffsetForLeaderEpoch { .. } => partition::no_epoch_end(error),
+        PartitionRequest::DescribeProducers => {
+            ShardResponse::DescribeProducers(Err(metadata::controller::Refusal::bare(error)))
+        }
+        PartitionRequest::WriteMarker { .. } => ShardResponse::WriteMarker(error),
+        PartitionRequest::Append { .. } | PartitionRequest::Subscribe => ShardResponse::Append(Err(error)),
     }
 }
 

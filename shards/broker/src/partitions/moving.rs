@@ -28,18 +28,21 @@ use storage::jobs::dir;
 use storage::jobs::future::{CopyError, FutureReplica, promote};
 use storage::names::{DirKind, DirName};
 
-use super::checkpoints::Entries;
 use super::life::{Entry, Life, Stage as NodeStage};
 use super::partition::{Role, not_deleted};
 use super::throttle::Side;
 use super::upkeep::Removal;
 use super::{Again, Operation, Partitions};
-use crate::done::Done;
-use crate::effect::{Effects, Lane, Level, io_failure};
-use crate::event::{CoreId, IoFailure, Token};
-use crate::mesh::{Answer, Ask, Asker, Mesh, PartitionKey};
+use crate::messages::checkpoint::CheckpointEntries;
+use crate::messages::effect::Effects;
+use crate::messages::ids::{CoreId, PartitionKey, Requester, Token};
+use crate::messages::io::{IoFailure, io_failure};
+use crate::messages::job::{JobQueue, JobResult, MoveProgress, MoveStep};
+use crate::messages::log::Level;
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::{PartitionRequest, ShardResponse};
+use crate::messages::timer::Timer;
 use crate::node::Node;
-use crate::timer::Due;
 
 /// How long to wait where there was no room, or nothing could be copied.
 const RETRY_MS: i64 = 1_000;
@@ -61,7 +64,7 @@ pub(super) struct Moves {
     /// Where partitions are to begin that are not here yet, by topic and number.
     preferred: Map<(Arc<str>, i32), u16>,
     /// DeleteRecords of logs that are held: the other log dir's checkpoints are to know of them.
-    deletes: Vec<(PartitionKey, Asker, Ask)>,
+    deletes: Vec<(PartitionKey, Requester, PartitionRequest)>,
 }
 
 struct Move {
@@ -71,7 +74,7 @@ struct Move {
     replica: Option<(u16, Box<FutureReplica>)>,
     stage: Stage,
     /// Who waits for the copy's directory.
-    askers: Vec<Asker>,
+    requesters: Vec<Requester>,
     /// What DescribeLogDirs shows.
     size_bytes: u64,
     end: Option<Offset>,
@@ -98,24 +101,6 @@ enum Stage {
     Noted { by: Mono },
 }
 
-/// A job of a move has ended.
-pub struct Moved {
-    to: u16,
-    replica: Option<Box<FutureReplica>>,
-    came_to: Result<CameTo, CopyError>,
-}
-
-enum CameTo {
-    Begun,
-    /// Some of it, or all that there was.
-    Copied,
-    Settled,
-    /// The log lies here now, and its old directory there.
-    Promoted(PathBuf, PathBuf),
-    /// The copy is to be removed, and bears this name.
-    GivenUp(PathBuf),
-}
-
 /// A copy of a partition in another log dir.
 pub(super) struct FutureSize {
     pub dir: u16,
@@ -129,21 +114,21 @@ impl Partitions {
         &mut self,
         now: Now,
         node: &mut Node,
-        asker: Asker,
+        requester: Requester,
         key: PartitionKey,
         to: u16,
         effects: &mut Effects,
-    ) -> Option<Answer> {
+    ) -> Option<ShardResponse> {
         let partition = self.get(key)?;
         if partition.role == Role::Offline || node.dirs.is_failed(to) {
-            return Some(Answer::Moved(ErrorCode::KafkaStorageError));
+            return Some(ShardResponse::AlterLogDir(ErrorCode::KafkaStorageError));
         }
         if partition.dir == to && !self.moves.under_way.contains_key(&key) {
-            return Some(Answer::Moved(ErrorCode::None));
+            return Some(ShardResponse::AlterLogDir(ErrorCode::None));
         }
         let one = self.moves.under_way.entry(key).or_insert_with(|| Move::new(to));
         one.to = to;
-        one.askers.push(asker);
+        one.requesters.push(requester);
         self.step_move(now, node, key, effects);
         None
     }
@@ -183,17 +168,17 @@ impl Partitions {
         let token = self.begin(node, key, Operation::Move);
         if is_named {
             // Kafka would take it for the log, as the metadata does, and it is not whole.
-            effects.job(Lane::File, move |disk| {
-                let came_to = dir::rename_partition(disk, &path, &removed).map(CameTo::GivenUp);
+            effects.job(JobQueue::File, move |disk| {
+                let came_to = dir::rename_partition(disk, &path, &removed).map(MoveProgress::Abandoned);
                 let came_to = came_to.map_err(CopyError::from);
-                Done::Moved(token, Box::new(Moved { to, replica: None, came_to }))
+                JobResult::Moved(token, Box::new(MoveStep { to, replica: None, result: came_to }))
             });
             return;
         }
         // What was copied is removed first.
         let take_over = move |disk: &dyn Disk| {
             let replica = FutureReplica::take_over(disk, path, key.topic);
-            done(token, to, replica, |_| CameTo::Begun)
+            done(token, to, replica, |_| MoveProgress::Started)
         };
         self.removals.add(token, take_over, effects);
     }
@@ -206,7 +191,7 @@ impl Partitions {
 
     /// What there is of copies, for DescribeLogDirs.
     pub(super) fn future_sizes(&self) -> impl Iterator<Item = (PartitionKey, FutureSize)> {
-        let begun = self.moves.under_way.iter().filter(|(_, one)| one.askers.is_empty());
+        let begun = self.moves.under_way.iter().filter(|(_, one)| one.requesters.is_empty());
         begun.map(|(key, one)| {
             (*key, FutureSize { dir: one.place(), size_bytes: one.size_bytes, end: one.end })
         })
@@ -229,7 +214,7 @@ impl Partitions {
             && self.queue.stage < NodeStage::Closing
         {
             // The truncation waits for a moment in which nothing is copied.
-            return node.timers.insert(now.mono.after_ms(RETRY_MS), Due::Move(key));
+            return node.timers.insert(now.mono.after_ms(RETRY_MS), Timer::Move(key));
         }
         let (place, is_stopping) = (partition.dir, self.queue.stage >= NodeStage::Closing);
         if partition.role == Role::Offline || node.dirs.is_failed(one.to) {
@@ -272,13 +257,13 @@ impl Partitions {
             }
             if self.is_named(node, key, to) {
                 // A copy that has only begun must not pass for the log.
-                node.send(CoreId(0), Mesh::Placed(key, place, node.metadata_offset));
-                return node.timers.insert(now.mono.after_ms(NAMED_MS), Due::Move(key));
+                node.send(CoreId(0), Mesh::ReplicaPlaced(key, place, node.metadata_offset));
+                return node.timers.insert(now.mono.after_ms(NAMED_MS), Timer::Move(key));
             }
             return self.begin_copy(node, key, effects);
         }
-        for asker in one.askers.drain(..) {
-            self.answers.push((asker, Answer::Moved(ErrorCode::None)));
+        for requester in one.requesters.drain(..) {
+            self.answers.push((requester, ShardResponse::AlterLogDir(ErrorCode::None)));
         }
         // One that rests for long lets others go first.
         if one.stage == Stage::Resting || *self.moves.at.get_or_insert(key) != key {
@@ -288,7 +273,7 @@ impl Partitions {
             Stage::Copying if let wait_ms @ 1.. = self.throttles.wait_ms(now.mono, Side::Move) => {
                 one.stage = Stage::Resting;
                 // The rate may be raised meanwhile.
-                node.timers.insert(now.mono.after_ms(wait_ms.min(RETRY_MS)), Due::Move(key));
+                node.timers.insert(now.mono.after_ms(wait_ms.min(RETRY_MS)), Timer::Move(key));
             }
             Stage::Copying => self.copy_log(node, key, effects),
             Stage::Noted { .. } if is_known => self.promote_copy(node, key, effects),
@@ -326,7 +311,7 @@ impl Partitions {
         let token = self.begin(node, key, Operation::Move);
         let begin = move |disk: &dyn Disk| {
             let replica = FutureReplica::begin(disk, &root, &draft, &name, key.topic);
-            done(token, to, replica, |_| CameTo::Begun)
+            done(token, to, replica, |_| MoveProgress::Started)
         };
         self.begins.add(token, begin, effects);
     }
@@ -335,8 +320,8 @@ impl Partitions {
     fn copy_log(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         let Some(partition) = self.get(key) else { return };
         let (from, parts) = (partition.log.dir().to_path_buf(), partition.log.parts());
-        self.work_on_copy(node, key, Lane::Long, effects, move |disk, replica| {
-            replica.step(disk, &from, &parts).map(|()| CameTo::Copied)
+        self.work_on_copy(node, key, JobQueue::Long, effects, move |disk, replica| {
+            replica.step(disk, &from, &parts).map(|()| MoveProgress::Copied)
         });
     }
 
@@ -359,8 +344,8 @@ impl Partitions {
         }
         let Some(partition) = self.get(key) else { return };
         let (from, parts) = (partition.log.dir().to_path_buf(), partition.log.parts());
-        self.work_on_copy(node, key, Lane::File, effects, move |disk, replica| {
-            replica.settle(disk, &from, &parts).map(|()| CameTo::Settled)
+        self.work_on_copy(node, key, JobQueue::File, effects, move |disk, replica| {
+            replica.settle(disk, &from, &parts).map(|()| MoveProgress::Settled)
         });
     }
 
@@ -373,9 +358,9 @@ impl Partitions {
         &mut self,
         node: &mut Node,
         key: PartitionKey,
-        lane: Lane,
+        lane: JobQueue,
         effects: &mut Effects,
-        work: impl FnOnce(&dyn Disk, &mut FutureReplica) -> Result<CameTo, CopyError> + Send + 'static,
+        work: impl FnOnce(&dyn Disk, &mut FutureReplica) -> Result<MoveProgress, CopyError> + Send + 'static,
     ) {
         let Some(one) = self.moves.under_way.get_mut(&key) else { return };
         let Some((to, mut replica)) = one.replica.take() else { return };
@@ -383,7 +368,7 @@ impl Partitions {
         let token = self.begin(node, key, Operation::Move);
         effects.job(lane, move |disk| {
             let came_to = work(disk, &mut replica);
-            Done::Moved(token, Box::new(Moved { to, replica: Some(replica), came_to }))
+            JobResult::Moved(token, Box::new(MoveStep { to, replica: Some(replica), result: came_to }))
         });
     }
 
@@ -395,9 +380,9 @@ impl Partitions {
         let removed =
             old.with_file_name(DirName::marked(&partition.topic, key.partition, id, DirKind::Delete));
         let in_use = partition.log.files_in_use();
-        self.work_on_copy(node, key, Lane::File, effects, move |disk, replica| {
+        self.work_on_copy(node, key, JobQueue::File, effects, move |disk, replica| {
             let dir = promote(disk, &old, &removed, replica.dir(), &in_use)?;
-            Ok(CameTo::Promoted(dir, removed))
+            Ok(MoveProgress::Promoted(dir, removed))
         });
     }
 
@@ -413,10 +398,10 @@ impl Partitions {
         let Some(topic) = self.entries.get(&key).map(|entry| Arc::clone(&entry.topic)) else { return };
         let name = DirName::marked(&topic, key.partition, self.random(), DirKind::Delete);
         let token = self.begin(node, key, Operation::Move);
-        effects.job(Lane::File, move |disk| {
-            let came_to = dir::rename_partition(disk, replica.dir(), &name).map(CameTo::GivenUp);
+        effects.job(JobQueue::File, move |disk| {
+            let came_to = dir::rename_partition(disk, replica.dir(), &name).map(MoveProgress::Abandoned);
             let came_to = came_to.map_err(CopyError::from);
-            Done::Moved(token, Box::new(Moved { to, replica: None, came_to }))
+            JobResult::Moved(token, Box::new(MoveStep { to, replica: None, result: came_to }))
         });
     }
 
@@ -431,7 +416,9 @@ impl Partitions {
     ) {
         self.take_back_note(node, key);
         let Some(one) = self.moves.under_way.remove(&key) else { return };
-        self.answers.extend(one.askers.into_iter().map(|asker| (asker, Answer::Moved(code))));
+        self.answers.extend(
+            one.requesters.into_iter().map(|requester| (requester, ShardResponse::AlterLogDir(code))),
+        );
         self.release(now, node, key, effects);
         self.next_move(now, node, key);
     }
@@ -443,7 +430,7 @@ impl Partitions {
         if let (Some(told), Some(place)) = (told, place) {
             self.forget_rows(node, key, told);
             if node.image.metadata_version().has_directory_assignment() {
-                node.send(CoreId(0), Mesh::Placed(key, place, node.metadata_offset));
+                node.send(CoreId(0), Mesh::ReplicaPlaced(key, place, node.metadata_offset));
             }
         }
     }
@@ -451,7 +438,7 @@ impl Partitions {
     /// The core has time for another one.
     fn next_move(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
         if let Some(next) = self.moves.next_after(key) {
-            node.timers.insert(now.mono, Due::Move(next));
+            node.timers.insert(now.mono, Timer::Move(next));
         }
     }
 
@@ -465,9 +452,9 @@ impl Partitions {
         if self.again.iter().any(|(other, what)| *other == key && matches!(what, Again::Work(_))) {
             self.retry_all(node, effects);
         }
-        for (asker, ask) in self.moves.take_deletes(key) {
-            let answer = self.ask(now, node, asker, key, ask, effects);
-            self.answers.extend(answer.map(|answer| (asker, answer)));
+        for (requester, ask) in self.moves.take_deletes(key) {
+            let answer = self.ask(now, node, requester, key, ask, effects);
+            self.answers.extend(answer.map(|answer| (requester, answer)));
         }
         self.after_write(now, node, key, effects);
     }
@@ -476,15 +463,18 @@ impl Partitions {
     pub(super) fn forget_move(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         let Some(one) = self.moves.under_way.remove(&key) else { return };
         if let Some(next) = self.moves.next_after(key) {
-            node.timers.insert(Mono(0), Due::Move(next));
+            node.timers.insert(Mono(0), Timer::Move(next));
         }
         if let Some(told) = one.told {
             self.forget_rows(node, key, told);
         }
-        for (asker, _) in self.moves.take_deletes(key) {
-            self.answers.push((asker, not_deleted(ErrorCode::UnknownTopicOrPartition)));
+        for (requester, _) in self.moves.take_deletes(key) {
+            self.answers.push((requester, not_deleted(ErrorCode::UnknownTopicOrPartition)));
         }
-        let gone = one.askers.into_iter().map(|asker| (asker, Answer::Moved(ErrorCode::ReplicaNotAvailable)));
+        let gone = one
+            .requesters
+            .into_iter()
+            .map(|requester| (requester, ShardResponse::AlterLogDir(ErrorCode::ReplicaNotAvailable)));
         self.answers.extend(gone);
         if let Some((to, replica)) = one.replica {
             self.give_up_copy(node, key, to, replica, effects);
@@ -494,9 +484,9 @@ impl Partitions {
     /// A log dir's checkpoints say nothing of a partition that does not lie there after all.
     fn forget_rows(&mut self, node: &mut Node, key: PartitionKey, dir: u16) {
         let Some(topic) = self.entries.get(&key).map(|entry| Arc::clone(&entry.topic)) else { return };
-        let mut entries = Entries::of(dir);
+        let mut entries = CheckpointEntries::of(dir);
         entries.remove(&topic, key.partition);
-        node.send(self.identity.dir_owner(dir), Mesh::Checkpoint(Box::new(entries)));
+        node.send(self.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
     }
 
     /// The node stops: what is beyond copying comes to its end, the rest waits for the next run.
@@ -513,13 +503,13 @@ impl Partitions {
     }
 
     /// A job of a move has ended.
-    pub fn moved(&mut self, now: Now, node: &mut Node, token: Token, moved: Moved, effects: &mut Effects) {
+    pub fn moved(&mut self, now: Now, node: &mut Node, token: Token, moved: MoveStep, effects: &mut Effects) {
         self.begins.ended(token, effects);
         self.removals.ended(token, effects);
         let Some((key, _)) = self.end(token) else { return };
-        let Moved { to, replica, came_to } = moved;
+        let MoveStep { to, replica, result: came_to } = moved;
         let delay_ms = node.layers.settings.read::<i64>("log.segment.delete.delay.ms");
-        if let Ok(CameTo::GivenUp(path) | CameTo::Promoted(_, path)) = &came_to {
+        if let Ok(MoveProgress::Abandoned(path) | MoveProgress::Promoted(_, path)) = &came_to {
             self.remove_later(now, node, delay_ms, Removal::Dir(path.clone()));
         }
         let Some(one) = self.moves.under_way.get_mut(&key) else {
@@ -532,16 +522,16 @@ impl Partitions {
         one.replica = replica.map(|replica| (to, replica));
         one.stage = Stage::Copying;
         match came_to {
-            Ok(CameTo::Begun) if one.rest_ms > 0 => {
+            Ok(MoveProgress::Started) if one.rest_ms > 0 => {
                 one.stage = Stage::Resting;
-                node.timers.insert(now.mono.after_ms(one.rest_ms), Due::Move(key));
+                node.timers.insert(now.mono.after_ms(one.rest_ms), Timer::Move(key));
                 self.next_move(now, node, key);
             }
-            Ok(CameTo::Begun) => {}
-            Ok(CameTo::Copied) => self.pace_copy(now, node, key),
-            Ok(CameTo::Settled) => self.note_move(now, node, key, to),
-            Ok(CameTo::Promoted(dir, _)) => return self.take_over(now, node, key, to, dir, effects),
-            Ok(CameTo::GivenUp(_)) => (one.size_bytes, one.end) = (0, None),
+            Ok(MoveProgress::Started) => {}
+            Ok(MoveProgress::Copied) => self.pace_copy(now, node, key),
+            Ok(MoveProgress::Settled) => self.note_move(now, node, key, to),
+            Ok(MoveProgress::Promoted(dir, _)) => return self.take_over(now, node, key, to, dir, effects),
+            Ok(MoveProgress::Abandoned(_)) => (one.size_bytes, one.end) = (0, None),
             Err(CopyError { error, is_of_source }) => {
                 let at = self.get(key).filter(|_| is_of_source).map_or(to, |partition| partition.dir);
                 self.move_failed(now, node, key, at, io_failure(&error), effects);
@@ -558,11 +548,11 @@ impl Partitions {
         key: PartitionKey,
         to: u16,
         replica: Option<Box<FutureReplica>>,
-        came_to: Result<CameTo, CopyError>,
+        came_to: Result<MoveProgress, CopyError>,
         effects: &mut Effects,
     ) {
         match (came_to, replica) {
-            (Ok(CameTo::Promoted(dir, removed)), _) => {
+            (Ok(MoveProgress::Promoted(dir, removed)), _) => {
                 if let Some(from) = self.dir_of(&removed) {
                     self.forget_rows(node, key, from);
                 }
@@ -598,7 +588,7 @@ impl Partitions {
             }
         } else if is_stuck || is_busy {
             one.stage = Stage::Resting;
-            node.timers.insert(now.mono.after_ms(RETRY_MS), Due::Move(key));
+            node.timers.insert(now.mono.after_ms(RETRY_MS), Timer::Move(key));
         }
     }
 
@@ -606,16 +596,16 @@ impl Partitions {
     fn note_move(&mut self, now: Now, node: &mut Node, key: PartitionKey, to: u16) {
         let Some(one) = self.moves.under_way.get_mut(&key) else { return };
         one.stage = Stage::Settled;
-        node.timers.insert(now.mono.after_ms(NOTE_MS), Due::Move(key));
+        node.timers.insert(now.mono.after_ms(NOTE_MS), Timer::Move(key));
         let token = self.begin(node, key, Operation::Note);
-        let mut entries = Entries::of(to);
+        let mut entries = CheckpointEntries::of(to);
         if let Some(partition) = self.get(key) {
             entries.open(partition);
         }
         entries.tell_noted(self.core, token);
-        node.send(self.identity.dir_owner(to), Mesh::Checkpoint(Box::new(entries)));
+        node.send(self.identity.dir_owner(to), Mesh::CheckpointRequest(Box::new(entries)));
         if node.image.metadata_version().has_directory_assignment() {
-            node.send(CoreId(0), Mesh::Placed(key, to, node.metadata_offset));
+            node.send(CoreId(0), Mesh::ReplicaPlaced(key, to, node.metadata_offset));
         }
         if let Some(one) = self.moves.under_way.get_mut(&key) {
             one.told = Some(to);
@@ -628,7 +618,7 @@ impl Partitions {
             && one.stage == Stage::Settled
         {
             one.stage = Stage::Noted { by: now.mono.after_ms(NOTE_MS) };
-            node.timers.insert(now.mono.after_ms(NOTE_MS), Due::Move(key));
+            node.timers.insert(now.mono.after_ms(NOTE_MS), Timer::Move(key));
         }
         self.step_move(now, node, key, effects);
     }
@@ -658,7 +648,7 @@ impl Partitions {
         }
         partition.advance(&mut self.answers);
         partition.fire(&mut self.fired);
-        let mut entries = Entries::of(from);
+        let mut entries = CheckpointEntries::of(from);
         entries.remove(&partition.topic, key.partition);
         let fields = vec![
             ("partition", DirName::current(&partition.topic, key.partition)),
@@ -666,7 +656,7 @@ impl Partitions {
             self.dir_field(to),
         ];
         effects.log(Level::Info, "a partition lies in another log dir", fields);
-        node.send(self.identity.dir_owner(from), Mesh::Checkpoint(Box::new(entries)));
+        node.send(self.identity.dir_owner(from), Mesh::CheckpointRequest(Box::new(entries)));
         if let Some(one) = self.moves.under_way.get_mut(&key) {
             (one.replica, one.size_bytes, one.end, one.told, one.rest_ms) = (None, 0, None, None, 0);
         }
@@ -702,7 +692,7 @@ impl Partitions {
             return self.end_move(now, node, key, ErrorCode::KafkaStorageError, effects);
         }
         one.stage = Stage::Resting;
-        node.timers.insert(now.mono.after_ms(RETRY_MS), Due::Move(key));
+        node.timers.insert(now.mono.after_ms(RETRY_MS), Timer::Move(key));
         if !std::mem::replace(&mut one.has_warned, true) {
             let topic = self.entries.get(&key).map_or("", |entry| &entry.topic);
             let name = ("partition", DirName::current(topic, key.partition));
@@ -715,13 +705,13 @@ impl Partitions {
 
 impl Moves {
     /// The log is held: its records are deleted when it is released.
-    pub(super) fn delete_later(&mut self, key: PartitionKey, asker: Asker, ask: Ask) {
-        self.deletes.push((key, asker, ask));
+    pub(super) fn delete_later(&mut self, key: PartitionKey, requester: Requester, ask: PartitionRequest) {
+        self.deletes.push((key, requester, ask));
     }
 
-    fn take_deletes(&mut self, key: PartitionKey) -> Vec<(Asker, Ask)> {
+    fn take_deletes(&mut self, key: PartitionKey) -> Vec<(Requester, PartitionRequest)> {
         let of_it = self.deletes.extract_if(.., |(other, ..)| *other == key);
-        of_it.map(|(_, asker, ask)| (asker, ask)).collect()
+        of_it.map(|(_, requester, ask)| (requester, ask)).collect()
     }
 
     /// A move is over, or has to wait: the one whose turn it is, if it was this one's.
@@ -741,7 +731,7 @@ impl Move {
             to,
             replica: None,
             stage: Stage::Copying,
-            askers: Vec::new(),
+            requesters: Vec::new(),
             size_bytes: 0,
             end: None,
             has_warned: false,
@@ -760,8 +750,8 @@ fn done(
     token: Token,
     to: u16,
     replica: io::Result<FutureReplica>,
-    came_to: impl FnOnce(&FutureReplica) -> CameTo,
-) -> Done {
+    came_to: impl FnOnce(&FutureReplica) -> MoveProgress,
+) -> JobResult {
     let (replica, came_to) = match replica {
         Ok(replica) => {
             let came_to = came_to(&replica);
@@ -769,5 +759,5 @@ fn done(
         }
         Err(error) => (None, Err(error.into())),
     };
-    Done::Moved(token, Box::new(Moved { to, replica, came_to }))
+    JobResult::Moved(token, Box::new(MoveStep { to, replica, result: came_to }))
 }

@@ -15,41 +15,23 @@ use storage::names::{DirKind, DirName};
 use storage::{Disk, Loaded, Log};
 
 use super::bundle::Bundle;
-use super::checkpoints::Entries;
 use super::life::{Life, Stage, is_wanted};
 use super::making::New;
 use super::partition::Partition;
 use super::{Operation, Partitions, damaged, log_config};
-use crate::done::Done;
-use crate::effect::{Effects, Level, io_failure, io_result};
-use crate::event::{CoreId, IoFailure, IoResult, Token};
-use crate::mesh::{Mesh, PartitionKey};
+use crate::messages::checkpoint::CheckpointEntries;
+use crate::messages::effect::Effects;
+use crate::messages::ids::{CoreId, PartitionKey, Token};
+use crate::messages::io::{IoFailure, IoResult, io_failure, io_result};
+use crate::messages::job::{DirResolution, JobResult, OpenedLog};
+use crate::messages::log::Level;
+use crate::messages::mesh::Mesh;
+use crate::messages::timer::Timer;
 use crate::node::found::FoundDir;
 use crate::node::{LogDir, Node};
-use crate::timer::Due;
 
 /// How long to wait before a log that found its log dir full is opened again.
 const FULL_RETRY_MS: i64 = 1_000;
-
-/// What an opened log brings back.
-pub enum Opened {
-    /// The log, what had to be done to it if it was there before, and to its directory.
-    Log(Loaded, Option<OpenReport>, Option<Resolved>),
-    /// The directory still belongs to a topic of that name that is being deleted: try again.
-    Busy,
-    /// A look was not enough. It is opened by itself, so that nobody waits behind it.
-    Suspect,
-}
-
-/// What became of a directory that does not say that it is of the topic.
-pub enum Resolved {
-    /// It says nothing, and the metadata places the partition here: nobody else's records bear its name.
-    Adopted,
-    /// It is of a topic of that name that is no more, and bears this name now.
-    SetAside(String),
-    /// It bore this name, set aside while the metadata that places it here was not there.
-    TakenBack(String),
-}
 
 /// A log to be opened.
 struct Opening {
@@ -164,10 +146,10 @@ impl Partitions {
             let bundle = if is_sound { &mut sound } else { &mut alone };
             bundle.push(token, Opening { path, rules, directory });
             if !is_sound || bundle.is_full() {
-                bundle.hand_over(&mut self.queue, effects, open_all, Done::Opened);
+                bundle.hand_over(&mut self.queue, effects, open_all, JobResult::LogsOpened);
             }
         }
-        sound.hand_over(&mut self.queue, effects, open_all, Done::Opened);
+        sound.hand_over(&mut self.queue, effects, open_all, JobResult::LogsOpened);
         self.make_rest(now, new, effects);
     }
 
@@ -227,7 +209,7 @@ impl Partitions {
     pub(super) fn tell_place(&self, node: &mut Node, key: PartitionKey, place: u16) {
         let id = self.identity.dirs[usize::from(place)].id;
         if node.image.metadata_version().has_directory_assignment() && self.named_dir(node, key) != Some(id) {
-            node.send(CoreId(0), Mesh::Placed(key, place, node.metadata_offset));
+            node.send(CoreId(0), Mesh::ReplicaPlaced(key, place, node.metadata_offset));
         }
     }
 
@@ -250,7 +232,7 @@ impl Partitions {
         &mut self,
         now: Now,
         node: &mut Node,
-        opened: Vec<(Token, IoResult<Opened>)>,
+        opened: Vec<(Token, IoResult<OpenedLog>)>,
         effects: &mut Effects,
     ) {
         self.queue.under_way -= 1;
@@ -278,19 +260,19 @@ impl Partitions {
         node: &mut Node,
         key: PartitionKey,
         place: u16,
-        opened: IoResult<Opened>,
+        opened: IoResult<OpenedLog>,
         effects: &mut Effects,
     ) {
         let Some(entry) = self.entries.get_mut(&key) else { return };
         let name = DirName::current(&entry.topic, key.partition);
         let field = ("partition", name.clone());
-        if matches!(opened, Ok(Opened::Busy)) {
+        if matches!(opened, Ok(OpenedLog::Busy)) {
             entry.life = Life::Waiting;
             let what = "another topic's directory is in the way of a new partition; tried again";
             return self.try_later(now, node, key, what, effects);
         }
         let topic = node.topic(key.topic).filter(|_| is_wanted(node, key)).map(Arc::clone);
-        if topic.is_some() && matches!(opened, Ok(Opened::Suspect)) {
+        if topic.is_some() && matches!(opened, Ok(OpenedLog::Suspect)) {
             (entry.life, entry.is_suspect) = (Life::Waiting, true);
             return self.queue.waiting.push_back(key);
         }
@@ -302,7 +284,7 @@ impl Partitions {
             return;
         };
         match opened {
-            Ok(Opened::Log(loaded, report, resolved)) => {
+            Ok(OpenedLog::Log(loaded, report, resolved)) => {
                 let (is_new, is_resolved) = (report.is_none(), resolved.is_some());
                 let is_start_mended = report.as_ref().is_some_and(|report| report.ignored_start.is_some());
                 report.iter().for_each(|report| node.metrics.faults.opened(report));
@@ -329,9 +311,9 @@ impl Partitions {
                 partition.place = topic.place;
                 if is_resolved || is_start_mended || (is_new && entry.found.is_some()) {
                     // The checkpoints still speak of the directory that bore the name before, or are damaged.
-                    let mut entries = Entries::of(place);
+                    let mut entries = CheckpointEntries::of(place);
                     entries.open(&partition);
-                    node.send(self.identity.dir_owner(place), Mesh::Checkpoint(Box::new(entries)));
+                    node.send(self.identity.dir_owner(place), Mesh::CheckpointRequest(Box::new(entries)));
                 }
                 entry.life = Life::Open(partition);
                 (entry.found, entry.tries_count) = (None, 0);
@@ -367,7 +349,7 @@ impl Partitions {
                 entry.life = Life::Waiting;
                 entry.tries_count = entry.tries_count.max(1);
                 self.refuse_early(key, ErrorCode::KafkaStorageError);
-                node.timers.insert(now.mono.after_ms(FULL_RETRY_MS), Due::Open(key));
+                node.timers.insert(now.mono.after_ms(FULL_RETRY_MS), Timer::RetryOpen(key));
             }
             Err(failure) => {
                 entry.life = Life::Offline;
@@ -379,24 +361,24 @@ impl Partitions {
                 // The controller takes only those replicas out of service that it knows to lie there.
                 self.tell_place(node, key, place);
             }
-            Ok(Opened::Busy | Opened::Suspect) => {}
+            Ok(OpenedLog::Busy | OpenedLog::Suspect) => {}
         }
     }
 }
 
-fn open_all(disk: &dyn Disk, openings: Vec<Opening>) -> Vec<IoResult<Opened>> {
+fn open_all(disk: &dyn Disk, openings: Vec<Opening>) -> Vec<IoResult<OpenedLog>> {
     openings.into_iter().map(|opening| io_result(opening.open(disk))).collect()
 }
 
 impl Opening {
-    fn open(self, disk: &dyn Disk) -> io::Result<Opened> {
+    fn open(self, disk: &dyn Disk) -> io::Result<OpenedLog> {
         match self.directory {
             Directory::Unknown(unknown) => unknown.open(disk, self.path, &self.rules),
             Directory::Own => match open::look_at_log(disk, &self.path, &self.rules) {
-                Ok(Some((loaded, report))) => Ok(Opened::Log(loaded, Some(report), None)),
-                Ok(None) => Ok(Opened::Suspect),
+                Ok(Some((loaded, report))) => Ok(OpenedLog::Log(loaded, Some(report), None)),
+                Ok(None) => Ok(OpenedLog::Suspect),
                 // Somebody took it away since it was found.
-                Err(error) if error.kind() == ErrorKind::NotFound => Ok(Opened::Suspect),
+                Err(error) if error.kind() == ErrorKind::NotFound => Ok(OpenedLog::Suspect),
                 Err(error) => Err(error),
             },
         }
@@ -418,28 +400,28 @@ impl Unknown {
         Ok((left, report))
     }
 
-    fn open(self, disk: &dyn Disk, path: PathBuf, rules: &OpenRules) -> io::Result<Opened> {
+    fn open(self, disk: &dyn Disk, path: PathBuf, rules: &OpenRules) -> io::Result<OpenedLog> {
         let is_there = exists(disk, &path)?;
         let says = if is_there { dir::topic_of(disk, &path)? } else { None };
         let says = says.filter(|id| !is_damaged(*id, self.topic_id));
         if is_there && (says == Some(self.topic_id) || (says.is_none() && self.was_found)) {
             let (loaded, report) = self.recover(disk, &path, rules)?;
-            let adopted = says.is_none().then_some(Resolved::Adopted);
+            let adopted = says.is_none().then_some(DirResolution::Adopted);
             if adopted.is_some()
                 && let Err(error) = dir::write_partition_metadata(disk, &path, self.topic_id)
                 && !matches!(io_failure(&error), IoFailure::Full(_))
             {
                 return Err(error);
             }
-            return Ok(Opened::Log(loaded, Some(report), adopted));
+            return Ok(OpenedLog::Log(loaded, Some(report), adopted));
         }
         let mut set_aside = None;
         if is_there && self.was_found {
             // Of a topic of that name that is no more; nobody of this run works on it.
             dir::rename_partition(disk, &path, &self.stray)?;
-            set_aside = Some(Resolved::SetAside(self.stray));
+            set_aside = Some(DirResolution::SetAside(self.stray));
         } else if is_there {
-            return Ok(Opened::Busy);
+            return Ok(OpenedLog::Busy);
         }
         let own = self.own_stray.map(|own| (path.with_file_name(&own), own));
         if let (Some((stray, own)), Some(name)) = (own, path.file_name().and_then(OsStr::to_str))
@@ -453,16 +435,16 @@ impl Unknown {
             }
             dir::rename_partition(disk, &stray, name)?;
             let (loaded, report) = open::open_log(disk, &path, &rules)?;
-            return Ok(Opened::Log(loaded, Some(report), Some(Resolved::TakenBack(own))));
+            return Ok(OpenedLog::Log(loaded, Some(report), Some(DirResolution::Restored(own))));
         }
         let root = path.parent().ok_or(ErrorKind::InvalidInput)?.to_owned();
         let new = [NewPartition { path, topic_id: self.topic_id, epoch: None }];
         match make_partitions(disk, &root, &new).pop() {
-            Some(Err(error)) if make::is_there(&error) => return Ok(Opened::Busy),
+            Some(Err(error)) if make::is_there(&error) => return Ok(OpenedLog::Busy),
             made => made.unwrap_or(Ok(()))?,
         }
         let [NewPartition { path, .. }] = new;
-        Ok(Opened::Log(Loaded::made(path, None, &rules.config, rules.now), None, set_aside))
+        Ok(OpenedLog::Log(Loaded::made(path, None, &rules.config, rules.now), None, set_aside))
     }
 }
 
@@ -486,20 +468,20 @@ fn tell(
     field: &(&'static str, String),
     epoch: i32,
     mut report: Option<OpenReport>,
-    resolved: Option<Resolved>,
+    resolved: Option<DirResolution>,
     effects: &mut Effects,
 ) {
     let epoch = || ("epoch", epoch.to_string());
     match resolved {
-        Some(Resolved::Adopted) => {
+        Some(DirResolution::Adopted) => {
             let what = "partition.metadata could not be read and is written anew";
             effects.log(Level::Warn, what, vec![field.clone(), epoch()]);
         }
-        Some(Resolved::SetAside(name)) => {
+        Some(DirResolution::SetAside(name)) => {
             let what = "the directory is of another topic of this name; set aside, and the log begins anew";
             effects.log(Level::Warn, what, vec![field.clone(), epoch(), ("directory", name)]);
         }
-        Some(Resolved::TakenBack(name)) => {
+        Some(DirResolution::Restored(name)) => {
             let what = match DirName::parse(&name).map(|name| name.kind) {
                 Some(DirKind::Future) => "a move to another log dir had not ended; the copy is the log now",
                 Some(DirKind::Delete) => {

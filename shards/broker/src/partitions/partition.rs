@@ -24,10 +24,11 @@ use storage::producers::Origin;
 use storage::work::SyncPlan;
 use storage::{AppendError, FileRef, Log, Placement, TakeBack};
 
-use crate::effect::{Effect, Effects};
 use crate::error;
-use crate::event::{IoResult, Token};
-use crate::mesh::{Acks, Answer, Asker, Change, PartitionKey, Why};
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::{PartitionKey, Requester, Token};
+use crate::messages::io::IoResult;
+use crate::messages::partition::{Acks, ErrorDetails, PartitionChange, ShardResponse};
 use crate::metrics::TopicPlace;
 
 use super::following::Following;
@@ -48,7 +49,7 @@ pub enum Role {
 
 /// A produce that waits for its batch.
 struct Produce {
-    asker: Asker,
+    requester: Requester,
     /// The batch is the end of a transaction.
     is_marker: bool,
     /// Exclusive.
@@ -62,8 +63,8 @@ struct Produce {
 
 impl Produce {
     /// The answer where nobody will say any more what becomes of its batch.
-    fn lost(&self, code: ErrorCode) -> Answer {
-        if self.is_marker { Answer::Marked(code) } else { refused(code, None) }
+    fn lost(&self, code: ErrorCode) -> ShardResponse {
+        if self.is_marker { ShardResponse::WriteMarker(code) } else { refused(code, None) }
     }
 }
 
@@ -139,7 +140,7 @@ pub struct Partition {
     /// When it is looked whether produces have waited for replicas long enough; `NEVER` where no timer runs.
     looked_at: Mono,
     /// Who hears of everything that becomes of it.
-    pub feed: Vec<Asker>,
+    pub feed: Vec<Requester>,
     /// More than one where a segment was rolled between them.
     queued: VecDeque<Queued>,
     flight: Option<Flight>,
@@ -154,7 +155,7 @@ pub struct Partition {
 }
 
 /// An answer on its way to whoever asked.
-pub type Answers = Vec<(Asker, Answer)>;
+pub type Answers = Vec<(Requester, ShardResponse)>;
 
 impl Partition {
     /// A partition whose log is open.
@@ -223,9 +224,9 @@ impl Partition {
         mut records: BytesMut,
         info: &BatchInfo,
         acks: Acks,
-        asker: Asker,
+        requester: Requester,
         spare: &mut Vec<Vec<BytesMut>>,
-    ) -> Option<Answer> {
+    ) -> Option<ShardResponse> {
         let epoch = match self.check_leader(LeaderEpoch::NONE) {
             Ok(epoch) => epoch,
             Err(code) => return Some(refused(code, None)),
@@ -241,7 +242,7 @@ impl Partition {
             Ok(placement) => placement,
             Err(AppendError::Duplicate(seen)) => {
                 return self.await_original(Produce {
-                    asker,
+                    requester,
                     is_marker: false,
                     end: seen.last_offset.plus(1),
                     base: seen.first_offset(),
@@ -261,7 +262,7 @@ impl Partition {
         };
         let (base, log_append_time) = (placement.base, placement.append_time);
         let end = self.enqueue(placement, records, spare);
-        let produce = Produce { asker, is_marker: false, end, base, log_append_time, acks, deadline };
+        let produce = Produce { requester, is_marker: false, end, base, log_append_time, acks, deadline };
         self.queue_of(acks).push_back(produce);
         None
     }
@@ -288,9 +289,9 @@ impl Partition {
         now: Now,
         marker: &Marker,
         timeout_ms: i32,
-        asker: Asker,
+        requester: Requester,
         spare: &mut Vec<Vec<BytesMut>>,
-    ) -> Option<Answer> {
+    ) -> Option<ShardResponse> {
         let &Marker { producer_id, producer_epoch, coordinator_epoch, is_committed, transaction_version } =
             marker;
         let end = EndTxnMarker { commit: is_committed, coordinator_epoch };
@@ -305,12 +306,12 @@ impl Partition {
         });
         let (base, end) = match placed {
             Ok(placed) => placed,
-            Err(code) => return Some(Answer::Marked(code)),
+            Err(code) => return Some(ShardResponse::WriteMarker(code)),
         };
         let acks = Acks::All { timeout_ms };
         let deadline = self.deadline(now, acks);
         let log_append_time = Timestamp::NONE;
-        let waiting = Produce { asker, is_marker: true, end, base, log_append_time, acks, deadline };
+        let waiting = Produce { requester, is_marker: true, end, base, log_append_time, acks, deadline };
         self.queue_of(acks).push_back(waiting);
         None
     }
@@ -390,7 +391,7 @@ impl Partition {
 
     /// Answers a batch that is in the log already, or makes it wait for the original as the original waits: what is only
     /// planned may still be taken back, and then both fail.
-    fn await_original(&mut self, produce: Produce) -> Option<Answer> {
+    fn await_original(&mut self, produce: Produce) -> Option<ShardResponse> {
         if self.is_answerable(&produce) {
             return Some(self.appended_at(&produce));
         }
@@ -428,7 +429,7 @@ impl Partition {
         produces.retain(|produce| {
             let is_over = produce.deadline <= now && produce.end > hw && produce.end <= end;
             if is_over {
-                answers.push((produce.asker, self.unreplicated(produce, ErrorCode::RequestTimedOut)));
+                answers.push((produce.requester, self.unreplicated(produce, ErrorCode::RequestTimedOut)));
             }
             !is_over
         });
@@ -443,36 +444,36 @@ impl Partition {
     }
 
     /// The answer for a batch that is in the log, and not with all who should have it.
-    fn unreplicated(&self, produce: &Produce, code: ErrorCode) -> Answer {
+    fn unreplicated(&self, produce: &Produce, code: ErrorCode) -> ShardResponse {
         let mut answer = self.appended_at(produce);
-        if let Answer::Produced { error, .. } | Answer::Marked(error) = &mut answer {
+        if let ShardResponse::Produce { error, .. } | ShardResponse::WriteMarker(error) = &mut answer {
             *error = code;
         }
         answer
     }
 
-    fn appended_at(&self, produce: &Produce) -> Answer {
+    fn appended_at(&self, produce: &Produce) -> ShardResponse {
         if produce.is_marker {
-            return Answer::Marked(ErrorCode::None);
+            return ShardResponse::WriteMarker(ErrorCode::None);
         }
-        Answer::Produced {
+        ShardResponse::Produce {
             error: ErrorCode::None,
             base_offset: produce.base,
             log_append_time: produce.log_append_time,
             log_start: self.log.log_start(),
-            why: None,
+            details: None,
         }
     }
 
     /// The answer to a Produce that stores nothing, by a log that was looked at.
     #[must_use]
-    pub fn refused_here(&self, error: ErrorCode, why: Option<Box<Why>>) -> Answer {
-        Answer::Produced {
+    pub fn refused_here(&self, error: ErrorCode, why: Option<Box<ErrorDetails>>) -> ShardResponse {
+        ShardResponse::Produce {
             error,
             base_offset: Offset::NONE,
             log_append_time: Timestamp::NONE,
             log_start: self.log.log_start(),
-            why,
+            details: why,
         }
     }
 
@@ -521,7 +522,7 @@ impl Partition {
         self.queued.clear();
         self.mending = true;
         for produce in self.produces.iter_mut().flat_map(|queue| queue.drain(..)) {
-            answers.push((produce.asker, produce.lost(ErrorCode::KafkaStorageError)));
+            answers.push((produce.requester, produce.lost(ErrorCode::KafkaStorageError)));
         }
         let back = self.log.take_back();
         if let Role::Leader(epoch) = self.role
@@ -531,7 +532,7 @@ impl Partition {
             self.isr.epoch_start = self.log.end();
             self.log.assign_epoch(epoch);
         }
-        self.tell_feed(Change::TakenBack(self.log.end()), answers);
+        self.tell_feed(PartitionChange::RolledBack(self.log.end()), answers);
         Some(back)
     }
 
@@ -601,7 +602,7 @@ impl Partition {
             Role::Leader(_) if self.is_under_min_isr() && !bugs::is_back("KIP-966") => {
                 for produce in std::mem::take(&mut self.produces[1]) {
                     answers.push((
-                        produce.asker,
+                        produce.requester,
                         self.unreplicated(&produce, ErrorCode::NotEnoughReplicasAfterAppend),
                     ));
                 }
@@ -610,7 +611,7 @@ impl Partition {
                 let end = self.isr.replicated(self.safe_end());
                 if self.hw() < end {
                     self.log.on_high_watermark(end);
-                    self.tell_feed(Change::Committed(end), answers);
+                    self.tell_feed(PartitionChange::Committed(end), answers);
                 }
             }
             Role::Follower(..) => self.follow_leader(),
@@ -619,7 +620,7 @@ impl Partition {
         for queue in 0..self.produces.len() {
             while self.produces[queue].front().is_some_and(|produce| self.is_answerable(produce)) {
                 let produce = self.produces[queue].pop_front().expect("it was there a line ago");
-                answers.push((produce.asker, self.appended_at(&produce)));
+                answers.push((produce.requester, self.appended_at(&produce)));
             }
         }
     }
@@ -631,8 +632,8 @@ impl Partition {
     }
 
     /// This broker begins to lead, goes on leading in another epoch, or stops. Whoever waits for a leader that is no more
-    /// is told so. Only a follower's log is cut or fetched into, so whoever follows the partition hears [`Change::Stopped`] before that.
-    pub fn become_role(&mut self, role: Role, answers: &mut Answers, fired: &mut Vec<Asker>) {
+    /// is told so. Only a follower's log is cut or fetched into, so whoever follows the partition hears [`PartitionChange::Resigned`] before that.
+    pub fn become_role(&mut self, role: Role, answers: &mut Answers, fired: &mut Vec<Requester>) {
         if self.role == role || self.role == Role::Offline {
             return;
         }
@@ -650,9 +651,9 @@ impl Partition {
                 ErrorCode::NotLeaderOrFollower
             };
             for produce in self.produces.iter_mut().flat_map(|queue| queue.drain(..)) {
-                answers.push((produce.asker, produce.lost(code)));
+                answers.push((produce.requester, produce.lost(code)));
             }
-            answers.extend(self.deletions.drain(..).map(|deletion| (deletion.asker, not_deleted(code))));
+            answers.extend(self.deletions.drain(..).map(|deletion| (deletion.requester, not_deleted(code))));
         }
         self.tell_feed(self.stands(), answers);
         self.fire_all(fired);
@@ -684,15 +685,15 @@ impl Partition {
 
     /// What it is at the moment, for whoever begins to follow it.
     #[must_use]
-    pub fn stands(&self) -> Change {
+    pub fn stands(&self) -> PartitionChange {
         match self.role {
-            Role::Leader(epoch) => Change::Leads { epoch, end: self.log.planned_end() },
-            Role::Follower(..) | Role::Offline => Change::Stopped,
+            Role::Leader(epoch) => PartitionChange::BecameLeader { epoch, end: self.log.planned_end() },
+            Role::Follower(..) | Role::Offline => PartitionChange::Resigned,
         }
     }
 
-    fn tell_feed(&self, change: Change, answers: &mut Answers) {
-        answers.extend(self.feed.iter().map(|asker| (*asker, Answer::Changed(change))));
+    fn tell_feed(&self, change: PartitionChange, answers: &mut Answers) {
+        answers.extend(self.feed.iter().map(|requester| (*requester, ShardResponse::Notification(change))));
     }
 
     /// The high watermark.
@@ -707,8 +708,8 @@ const PREALLOCATION_BYTES_MAX: u64 = 64 << 20;
 
 /// The answer to ListOffsets where there is no such offset.
 #[must_use]
-pub fn no_offset(error: ErrorCode) -> Answer {
-    Answer::Offset {
+pub fn no_offset(error: ErrorCode) -> ShardResponse {
+    ShardResponse::ListOffset {
         error,
         timestamp: Timestamp::NONE,
         offset: Offset::NONE,
@@ -718,25 +719,25 @@ pub fn no_offset(error: ErrorCode) -> Answer {
 
 /// The answer to OffsetForLeaderEpoch where there is no such epoch.
 #[must_use]
-pub fn no_epoch_end(error: ErrorCode) -> Answer {
-    Answer::EpochEnd { error, leader_epoch: LeaderEpoch::NONE, end_offset: Offset::NONE }
+pub fn no_epoch_end(error: ErrorCode) -> ShardResponse {
+    ShardResponse::OffsetForLeaderEpoch { error, leader_epoch: LeaderEpoch::NONE, end_offset: Offset::NONE }
 }
 
 /// The answer to DeleteRecords where nothing is deleted.
 #[must_use]
-pub fn not_deleted(error: ErrorCode) -> Answer {
-    Answer::Deleted { error, log_start: Offset::NONE }
+pub fn not_deleted(error: ErrorCode) -> ShardResponse {
+    ShardResponse::DeleteRecords { error, log_start: Offset::NONE }
 }
 
 /// The answer to a Produce that stores nothing.
 #[must_use]
-pub fn refused(error: ErrorCode, why: Option<Box<Why>>) -> Answer {
-    Answer::Produced {
+pub fn refused(error: ErrorCode, why: Option<Box<ErrorDetails>>) -> ShardResponse {
+    ShardResponse::Produce {
         error,
         base_offset: Offset::NONE,
         log_append_time: Timestamp::NONE,
         log_start: Offset::NONE,
-        why,
+        details: why,
     }
 }
 

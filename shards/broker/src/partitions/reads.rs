@@ -11,66 +11,12 @@ use storage::{Located, ReadError};
 
 use super::partition::{Partition, no_epoch_end};
 
-use crate::mesh::{Answer, Asker, Fetched, Pace, ReadEnd};
-
-/// What a fetch asks of a partition.
-#[derive(Clone, Copy, Debug)]
-pub struct FetchAsk {
-    /// Where to read from.
-    pub offset: Offset,
-    /// At most this much, unless the first batch is larger.
-    pub max_bytes: i32,
-    /// What the client believes the leader epoch to be.
-    pub leader_epoch: LeaderEpoch,
-    /// The epoch of the last record the client has.
-    pub last_fetched_epoch: LeaderEpoch,
-    /// Up to the last stable offset instead of the high watermark.
-    pub committed: bool,
-    /// Leave a watch if there is less than this to read; 0 leaves none.
-    pub watch_below: i32,
-    /// Who asks.
-    pub by: FetchedBy,
-}
-
-/// Who fetches.
-#[derive(Clone, Copy, Debug)]
-pub enum FetchedBy {
-    /// Somebody whom only the leader serves: a coordinator, a consumer before version 11.
-    LeadersClient,
-    /// A consumer that any replica serves (KIP-392). Where it is to be sent to one in its rack, `neighbour` is some broker there.
-    Consumer { neighbour: Option<BrokerId> },
-    /// Another replica: it reads up to the log end.
-    Follower(Replica),
-}
-
-/// What a follower says of itself.
-#[derive(Clone, Copy, Debug)]
-pub struct Replica {
-    /// Its broker.
-    pub id: BrokerId,
-    /// -1 before version 15.
-    pub broker_epoch: Offset,
-    /// Where its log begins.
-    pub log_start: Offset,
-    /// The high watermark that it knows; the largest offset where it is in no hurry to hear of another (KIP-1166).
-    pub hw: Offset,
-    /// It says so now. What a parked fetch has said may be true no more.
-    pub is_fresh: bool,
-}
-
-impl FetchAsk {
-    fn end(&self) -> ReadEnd {
-        match self.by {
-            FetchedBy::Follower(_) => ReadEnd::LogEnd,
-            _ if self.committed => ReadEnd::LastStable,
-            _ => ReadEnd::HighWatermark,
-        }
-    }
-}
+use crate::messages::ids::Requester;
+use crate::messages::partition::{FetchParams, FetchResult, FetchedBy, ReadEnd, Readiness, ShardResponse};
 
 /// Somebody waits for more to read.
 pub(super) struct Watch {
-    pub asker: Asker,
+    pub requester: Requester,
     /// -1 for who is none.
     pub follower: BrokerId,
     pub end: ReadEnd,
@@ -88,7 +34,7 @@ pub const WATCH_SIZE: usize = size_of::<Watch>();
 /// What came of a fetch.
 pub enum FetchStep {
     /// The answer.
-    Done(Fetched),
+    Done(FetchResult),
     /// Where the batch begins must be found by reading the file first.
     Lookup(Box<Lookup>),
 }
@@ -109,31 +55,31 @@ impl Partition {
 
     /// The row for a fetch that has come to the wrong broker, or whose offset is not of this log.
     #[inline]
-    pub(super) fn objection(&self, ask: &FetchAsk) -> Option<Fetched> {
+    pub(super) fn objection(&self, ask: &FetchParams) -> Option<FetchResult> {
         if let Err(code) = self.check_leader(ask.leader_epoch) {
             let serves = matches!(ask.by, FetchedBy::Consumer { .. })
                 && self.followed().is_some()
                 && self.following.cut.is_none();
             if code != ErrorCode::NotLeaderOrFollower || !serves {
-                return Some(Fetched::error(code));
+                return Some(FetchResult::error(code));
             }
         }
         if ask.offset < self.log.log_start() {
-            return Some(Fetched::error(ErrorCode::OffsetOutOfRange));
+            return Some(FetchResult::error(ErrorCode::OffsetOutOfRange));
         }
         if ask.last_fetched_epoch.0 >= 0 {
             match self.diverging(ask) {
                 Ok(None) => {}
                 Ok(Some(point)) => {
-                    return Some(Fetched { diverging: Some(Box::new(point)), ..self.row(false) });
+                    return Some(FetchResult { diverging: Some(Box::new(point)), ..self.row(false) });
                 }
-                Err(code) => return Some(Fetched::error(code)),
+                Err(code) => return Some(FetchResult::error(code)),
             }
         }
         // A new leader may still be writing what it has fetched, and a follower may know that more is committed than it has.
         let is_beyond =
             ask.offset > self.log.end() && ask.offset > self.isr.epoch_start.max(self.following.leader_hw);
-        is_beyond.then(|| Fetched::error(ErrorCode::OffsetOutOfRange))
+        is_beyond.then(|| FetchResult::error(ErrorCode::OffsetOutOfRange))
     }
 
     /// The first offset from this one on that lies in no hole.
@@ -146,7 +92,7 @@ impl Partition {
     }
 
     /// Finds what a fetch may read.
-    pub fn fetch(&mut self, ask: &FetchAsk) -> FetchStep {
+    pub fn fetch(&mut self, ask: &FetchParams) -> FetchStep {
         if let Some(row) = self.objection(ask) {
             return FetchStep::Done(row);
         }
@@ -162,7 +108,7 @@ impl Partition {
             return FetchStep::Done(self.row(ask.committed));
         }
         let Ok(most) = u32::try_from(ask.max_bytes) else {
-            return FetchStep::Done(Fetched::error(ErrorCode::UnknownServerError));
+            return FetchStep::Done(FetchResult::error(ErrorCode::UnknownServerError));
         };
         match self.log.locate(offset, most, limit, true) {
             Ok(Located::Empty) => FetchStep::Done(self.row(ask.committed)),
@@ -184,21 +130,21 @@ impl Partition {
                 row.plan = Some(range);
                 FetchStep::Done(row)
             }
-            Err(ReadError::OutOfRange) => FetchStep::Done(Fetched::error(ErrorCode::OffsetOutOfRange)),
-            Err(ReadError::Damaged) => FetchStep::Done(Fetched::error(ErrorCode::KafkaStorageError)),
+            Err(ReadError::OutOfRange) => FetchStep::Done(FetchResult::error(ErrorCode::OffsetOutOfRange)),
+            Err(ReadError::Damaged) => FetchStep::Done(FetchResult::error(ErrorCode::KafkaStorageError)),
         }
     }
 
     /// A row without records. Whoever reads committed hears of what was aborted, even if that is nothing.
-    pub(super) fn row(&self, committed: bool) -> Fetched {
-        Fetched {
+    pub(super) fn row(&self, committed: bool) -> FetchResult {
+        FetchResult {
             error: ErrorCode::None,
             hw: self.hw(),
             lso: self.log.last_stable_offset(),
             log_start: self.log.log_start(),
             plan: None,
             diverging: None,
-            pace: Pace::Settled,
+            readiness: Readiness::Final,
             aborted: committed.then(Box::default),
             end: self.log.end(),
             preferred: BrokerId::NONE,
@@ -208,7 +154,7 @@ impl Partition {
     }
 
     /// Where the client's log and this one part ways (KIP-595), if they do.
-    fn diverging(&self, ask: &FetchAsk) -> Result<Option<(LeaderEpoch, Offset)>, ErrorCode> {
+    fn diverging(&self, ask: &FetchParams) -> Result<Option<(LeaderEpoch, Offset)>, ErrorCode> {
         let Some((epoch, end)) = self.log.end_offset_for_epoch(ask.last_fetched_epoch) else {
             return Err(ErrorCode::OffsetOutOfRange);
         };
@@ -217,7 +163,7 @@ impl Partition {
     }
 
     /// A row is about to be given to a fetch. One that has not found enough leaves a watch.
-    pub(super) fn hand_out(&mut self, ask: &FetchAsk, asker: Asker, row: &mut Fetched) {
+    pub(super) fn hand_out(&mut self, ask: &FetchParams, requester: Requester, row: &mut FetchResult) {
         if row.error != ErrorCode::None {
             return;
         }
@@ -231,31 +177,31 @@ impl Partition {
             }
             let is_awaited = !self.deletions.is_empty() && (Offset::ZERO..from).contains(&replica.log_start);
             if hw < row.hw || is_awaited {
-                row.pace = Pace::Urgent;
+                row.readiness = Readiness::Urgent;
             }
             row.is_throttled = self.is_throttled;
         }
-        if i64::from(found) < i64::from(ask.watch_below) && row.pace != Pace::Urgent {
+        if i64::from(found) < i64::from(ask.watch_below) && row.readiness != Readiness::Urgent {
             let end = ask.end();
-            self.watches.push(Watch { asker, follower, end, hw, from, seen: self.end_for(end) });
-            row.pace = Pace::Watching;
+            self.watches.push(Watch { requester, follower, end, hw, from, seen: self.end_for(end) });
+            row.readiness = Readiness::Watching;
         }
     }
 
     /// Drops the watches of a fetch that is over; answers whether there were any.
-    pub fn unwatch(&mut self, asker: Asker) -> bool {
+    pub fn unwatch(&mut self, requester: Requester) -> bool {
         let before = self.watches.len();
-        self.watches.retain(|watch| watch.asker != asker);
+        self.watches.retain(|watch| watch.requester != requester);
         self.watches.len() < before
     }
 
     /// Hands out all watches.
-    pub(super) fn fire_all(&mut self, fired: &mut Vec<Asker>) {
-        fired.extend(self.watches.drain(..).map(|watch| watch.asker));
+    pub(super) fn fire_all(&mut self, fired: &mut Vec<Requester>) {
+        fired.extend(self.watches.drain(..).map(|watch| watch.requester));
     }
 
     /// Hands out the watches whose readable end has moved, or that read what is deleted by now.
-    pub fn fire(&mut self, fired: &mut Vec<Asker>) {
+    pub fn fire(&mut self, fired: &mut Vec<Requester>) {
         if self.watches.is_empty() {
             return;
         }
@@ -263,7 +209,7 @@ impl Partition {
         watches.retain(|watch| {
             let keep = self.end_for(watch.end) <= watch.seen && hw <= watch.hw && start <= watch.from;
             if !keep {
-                fired.push(watch.asker);
+                fired.push(watch.requester);
             }
             keep
         });
@@ -271,7 +217,7 @@ impl Partition {
     }
 }
 
-impl Fetched {
+impl FetchResult {
     /// A row that is only an error.
     #[must_use]
     pub fn error(error: ErrorCode) -> Self {
@@ -282,7 +228,7 @@ impl Fetched {
             log_start: Offset::NONE,
             plan: None,
             diverging: None,
-            pace: Pace::Settled,
+            readiness: Readiness::Final,
             aborted: None,
             end: Offset::NONE,
             preferred: BrokerId::NONE,
@@ -301,13 +247,13 @@ impl Partition {
 
     /// Answers OffsetForLeaderEpoch.
     #[must_use]
-    pub fn epoch_end(&self, current: LeaderEpoch, epoch: LeaderEpoch) -> Answer {
+    pub fn epoch_end(&self, current: LeaderEpoch, epoch: LeaderEpoch) -> ShardResponse {
         match self.check_leader(current) {
             Err(code) => no_epoch_end(code),
             Ok(_) => {
                 let (leader_epoch, end_offset) =
                     self.log.end_offset_for_epoch(epoch).unwrap_or((LeaderEpoch::NONE, Offset::NONE));
-                Answer::EpochEnd { error: ErrorCode::None, leader_epoch, end_offset }
+                ShardResponse::OffsetForLeaderEpoch { error: ErrorCode::None, leader_epoch, end_offset }
             }
         }
     }

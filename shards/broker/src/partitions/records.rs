@@ -5,14 +5,12 @@
 
 use std::io;
 
+use crate::messages::job::FoundRecord;
 use protocol::compress::Scratch;
 use protocol::records::{BatchView, MixedBatch, RecordStream};
 use protocol::{Offset, Timestamp};
 use storage::file::read_full;
 use storage::{Disk, ReadRange};
-
-/// Where a record is, and its time.
-pub type Found = Option<(Offset, Timestamp)>;
 
 /// Which record is looked for.
 #[derive(Clone, Copy, Debug)]
@@ -33,7 +31,7 @@ pub struct Find {
 
 impl Find {
     /// Searches it.
-    pub fn run(self, disk: &dyn Disk) -> io::Result<Found> {
+    pub fn run(self, disk: &dyn Disk) -> io::Result<FoundRecord> {
         let Self { range, sought } = self;
         let mut bytes = vec![0; range.len as usize];
         let read = read_full(range.file.get(disk)?, &mut bytes, range.position)?;

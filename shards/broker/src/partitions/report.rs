@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::Partitions;
 use super::life::{Entry, Life};
 use super::partition::{Partition, Role};
-use crate::mesh::PartitionKey;
+use crate::messages::ids::PartitionKey;
 use crate::report::{CleanerReport, PartitionReport, SLICE_COUNT};
 
 impl Partitions {

@@ -10,10 +10,11 @@ use storage::lookup::{Lookup, Outcome, ReadWanted, Spot};
 use storage::work::Survey;
 use storage::{ReadRange, SegmentId};
 
-use crate::mesh::{Answer, Fetched, ReadEnd};
+use crate::messages::job::FoundRecord;
+use crate::messages::partition::{FetchParams, FetchResult, ReadEnd, ShardResponse};
 use crate::partitions::partition::{Partition, Role};
-use crate::partitions::reads::{FetchAsk, FetchStep};
-use crate::partitions::records::{Find, Found, Sought};
+use crate::partitions::reads::FetchStep;
+use crate::partitions::records::{Find, Sought};
 
 /// A search under way.
 pub struct Search {
@@ -33,7 +34,7 @@ const SURVEYS_MAX: u8 = 8;
 
 #[derive(Clone, Copy)]
 enum Goal {
-    Fetch(FetchAsk),
+    Fetch(FetchParams),
     /// The first record at or after the log start that is not older.
     Time(Timestamp, ReadEnd),
     /// The record with this timestamp in a batch that is known to hold it.
@@ -51,7 +52,7 @@ pub enum Brought {
     /// Bytes of a file.
     Bytes(Bytes),
     /// A record of a batch, if there is such a one.
-    Record(Found),
+    Record(FoundRecord),
     /// The file of the batch is there no more.
     Gone,
 }
@@ -59,7 +60,7 @@ pub enum Brought {
 /// Where a search has got to.
 pub enum Step {
     /// It has ended.
-    Done(Answer),
+    Done(ShardResponse),
     /// It wants these bytes.
     Read(Box<Search>, ReadWanted),
     /// It wants a record found in a batch.
@@ -71,7 +72,7 @@ pub enum Step {
 impl Stopped {
     /// A fetch whose bytes were no sound batch where the answer to it said.
     #[must_use]
-    pub fn fetch(ask: FetchAsk) -> Self {
+    pub fn fetch(ask: FetchParams) -> Self {
         Self { goal: Goal::Fetch(ask), surveys: 1 }
     }
 
@@ -81,7 +82,7 @@ impl Stopped {
         let Self { goal, surveys } = self;
         match goal {
             Goal::Fetch(ask) => match partition.fetch(&ask) {
-                FetchStep::Done(row) => Step::Done(Answer::Fetched(row)),
+                FetchStep::Done(row) => Step::Done(ShardResponse::Fetch(row)),
                 FetchStep::Lookup(lookup) => Search::read(goal, lookup, surveys),
             },
             Goal::Time(timestamp, _) => match partition.log.offset_for_timestamp(timestamp) {
@@ -102,15 +103,15 @@ impl Stopped {
 
     /// The answer where it cannot go on.
     #[must_use]
-    pub fn fail(&self, error: ErrorCode) -> Answer {
+    pub fn fail(&self, error: ErrorCode) -> ShardResponse {
         self.goal.fail(error)
     }
 }
 
 impl Goal {
-    fn fail(&self, error: ErrorCode) -> Answer {
+    fn fail(&self, error: ErrorCode) -> ShardResponse {
         match self {
-            Self::Fetch(_) => Answer::Fetched(Fetched::error(error)),
+            Self::Fetch(_) => ShardResponse::Fetch(FetchResult::error(error)),
             Self::Time(..) | Self::Max(..) => crate::partitions::partition::no_offset(error),
         }
     }
@@ -135,7 +136,7 @@ pub mod special {
 impl Search {
     /// A fetch that has to find its first batch.
     #[must_use]
-    pub fn fetch(ask: FetchAsk, lookup: Box<Lookup>) -> Step {
+    pub fn fetch(ask: FetchParams, lookup: Box<Lookup>) -> Step {
         Self::read(Goal::Fetch(ask), lookup, 0)
     }
 
@@ -158,7 +159,7 @@ impl Search {
             (Err(code), _) => return Step::Done(crate::partitions::partition::no_offset(code)),
         };
         let at = |offset: Offset, leader_epoch: LeaderEpoch| {
-            Step::Done(Answer::Offset {
+            Step::Done(ShardResponse::ListOffset {
                 error: ErrorCode::None,
                 timestamp: Timestamp::NONE,
                 offset,
@@ -196,7 +197,7 @@ impl Search {
 
     /// What it was asked, if it is a fetch's.
     #[must_use]
-    pub fn fetch_ask(&self) -> Option<FetchAsk> {
+    pub fn fetch_ask(&self) -> Option<FetchParams> {
         match self.goal {
             Goal::Fetch(ask) => Some(ask),
             _ => None,
@@ -212,7 +213,7 @@ impl Search {
 
     /// The answer where it cannot go on.
     #[must_use]
-    pub fn fail(&self, error: ErrorCode) -> Answer {
+    pub fn fail(&self, error: ErrorCode) -> ShardResponse {
         self.goal.fail(error)
     }
 
@@ -233,7 +234,7 @@ impl Search {
                     (Goal::Fetch(ask), outcome) => {
                         partition.log.learn(&outcome);
                         match partition.fetch(&ask) {
-                            FetchStep::Done(row) => Step::Done(Answer::Fetched(row)),
+                            FetchStep::Done(row) => Step::Done(ShardResponse::Fetch(row)),
                             FetchStep::Lookup(lookup) => Self::read(self.goal, lookup, self.surveys),
                         }
                     }
@@ -276,7 +277,7 @@ impl Search {
                     self.step = Reading::Batch(looked_up, range);
                     self.find(partition)
                 }
-                (Some((offset, timestamp)), _) => Step::Done(Answer::Offset {
+                (Some((offset, timestamp)), _) => Step::Done(ShardResponse::ListOffset {
                     error: ErrorCode::None,
                     timestamp,
                     offset,
@@ -322,6 +323,6 @@ fn unseen(partition: &Partition, end: ReadEnd) -> Step {
     Step::Done(crate::partitions::partition::no_offset(error))
 }
 
-fn nothing() -> Answer {
+fn nothing() -> ShardResponse {
     crate::partitions::partition::no_offset(ErrorCode::None)
 }

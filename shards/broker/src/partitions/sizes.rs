@@ -2,30 +2,12 @@
 
 use std::sync::Arc;
 
-use protocol::PartitionIndex;
-
 use super::Partitions;
 use super::life::{Entry, Life};
 use super::moving::FutureSize;
 use super::partition::Partition;
-use crate::mesh::PartitionKey;
-
-/// One log.
-#[derive(Debug)]
-pub struct LogSize {
-    /// Its topic's name.
-    pub topic: Arc<str>,
-    /// Which partition.
-    pub partition: PartitionIndex,
-    /// Its log dir, by its place in `log.dirs`.
-    pub dir: u16,
-    /// Bytes of records.
-    pub size_bytes: u64,
-    /// How many offsets it is behind what is committed, or behind the log that it is to take the place of.
-    pub lag: i64,
-    /// It is a copy that is to become the partition's log.
-    pub is_future: bool,
-}
+use crate::messages::ids::PartitionKey;
+use crate::messages::partition::LogSize;
 
 impl Partitions {
     /// Those of some partitions, or of all that are open. For 10,000 of all it takes a third of a millisecond.

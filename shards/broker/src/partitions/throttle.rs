@@ -8,9 +8,9 @@
 use metadata::config::broker_config::BrokerConfig;
 use protocol::Mono;
 
-use crate::effect::{Effect, Effects};
-use crate::event::CoreId;
-use crate::mesh::Mesh;
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::CoreId;
+use crate::messages::mesh::Mesh;
 use crate::node::Node;
 
 /// Which of the rates.
@@ -94,7 +94,7 @@ impl Throttles {
         }
         let bytes = std::mem::take(&mut self.untold);
         for to in (0..node.identity.shards).map(CoreId).filter(|core| *core != node.core) {
-            effects.push(Effect::Mesh { to, message: Mesh::Throttled(bytes) });
+            effects.push(Effect::Mesh { to, message: Mesh::ThrottledBytes(bytes) });
         }
     }
 }

@@ -21,17 +21,17 @@ use super::life::Entry;
 use super::partition::{Partition, Role, refused};
 use crate::admission::{Decided, Place, verdict};
 use crate::error;
-use crate::event::{Issuer, Token};
-use crate::mesh::{Acks, Answer, Asker, PartitionKey, Transactional};
+use crate::messages::ids::{Issuer, PartitionKey, Requester, Token};
+use crate::messages::partition::{Acks, ShardResponse, Transactional};
+use crate::messages::timer::Timer;
 use crate::node::Node;
-use crate::timer::Due;
 
 /// A batch of a Produce that is part of a transaction.
 pub struct Batch {
     pub records: BytesMut,
     pub info: BatchInfo,
     pub acks: Acks,
-    pub asker: Asker,
+    pub requester: Requester,
     pub transaction: Arc<Transactional>,
 }
 
@@ -176,7 +176,7 @@ impl Partitions {
         node: &mut Node,
         key: PartitionKey,
         batch: Batch,
-    ) -> Option<Answer> {
+    ) -> Option<ShardResponse> {
         let adds = batch.transaction.adds_partitions();
         if !adds
             && (!node.layers.settings.read::<bool>("transaction.partition.verification.enable")
@@ -227,14 +227,14 @@ impl Partitions {
     }
 
     /// The coordinator of a transaction has answered.
-    pub fn coordinated(&mut self, now: Now, node: &mut Node, token: Token, answer: Answer) {
-        let Answer::Group(response) = answer else { return };
+    pub fn coordinated(&mut self, now: Now, node: &mut Node, token: Token, answer: ShardResponse) {
+        let ShardResponse::Coordinator(response) = answer else { return };
         let Response::AddPartitions(result) = *response else { return };
         let mut decided = Vec::new();
         let answered = self.admission.answered(now.mono, token, verdict(&result), &mut decided);
         let Some((place, again)) = answered else { return };
         if let Some(at) = again {
-            node.timers.insert(at, Due::Admission);
+            node.timers.insert(at, Timer::RetryVerification);
         }
         self.decide(now, place.partition, decided);
     }
@@ -249,16 +249,16 @@ impl Partitions {
     /// Writes what was let in, and answers what was not.
     fn decide(&mut self, now: Now, key: PartitionKey, decided: Decided<Batch>) {
         for (batch, code) in decided {
-            let asker = batch.asker;
+            let requester = batch.requester;
             let answer = match code {
                 ErrorCode::None => self.write_batch(now, key, batch),
                 code => Some(self.refuse(key, &batch, code)),
             };
-            self.answers.extend(answer.map(|answer| (asker, answer)));
+            self.answers.extend(answer.map(|answer| (requester, answer)));
         }
     }
 
-    fn refuse(&mut self, key: PartitionKey, batch: &Batch, code: ErrorCode) -> Answer {
+    fn refuse(&mut self, key: PartitionKey, batch: &Batch, code: ErrorCode) -> ShardResponse {
         match self.get(key) {
             // Kafka meets this one in the log.
             Some(partition) if code == ErrorCode::OutOfOrderSequenceNumber => {
@@ -272,9 +272,9 @@ impl Partitions {
     }
 
     /// Writes a batch that need not wait.
-    fn write_batch(&mut self, now: Now, key: PartitionKey, batch: Batch) -> Option<Answer> {
+    fn write_batch(&mut self, now: Now, key: PartitionKey, batch: Batch) -> Option<ShardResponse> {
         let place = batch.place(key);
-        let Batch { records, info, acks, asker, transaction } = batch;
+        let Batch { records, info, acks, requester, transaction } = batch;
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
             return Some(refused(ErrorCode::NotLeaderOrFollower, None));
         };
@@ -284,7 +284,7 @@ impl Partitions {
             return Some(partition.refused_here(ErrorCode::OutOfOrderSequenceNumber, None));
         }
         self.page_cache.pass(records.len() as u64);
-        let answer = partition.produce(now, records, &info, acks, asker, &mut self.spare);
+        let answer = partition.produce(now, records, &info, acks, requester, &mut self.spare);
         if !partition.must_be_let_in(&info) {
             self.admission.opened(place);
         }
@@ -300,14 +300,14 @@ impl Partitions {
         now: Now,
         node: &Node,
         key: PartitionKey,
-        asker: Asker,
+        requester: Requester,
         marker: &Marker,
-    ) -> Option<Answer> {
+    ) -> Option<ShardResponse> {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
-            return Some(Answer::Marked(ErrorCode::NotLeaderOrFollower));
+            return Some(ShardResponse::WriteMarker(ErrorCode::NotLeaderOrFollower));
         };
         let timeout_ms = node.identity.config.fixed.request_timeout_ms;
-        let answer = partition.mark(now, marker, timeout_ms, asker, &mut self.spare);
+        let answer = partition.mark(now, marker, timeout_ms, requester, &mut self.spare);
         if answer.is_some() {
             return answer;
         }
@@ -322,7 +322,7 @@ impl Partitions {
         );
         for (batch, code) in decided {
             let code = if partition.has_fenced(&batch.info) { ErrorCode::InvalidProducerEpoch } else { code };
-            self.answers.push((batch.asker, partition.refused_here(code, None)));
+            self.answers.push((batch.requester, partition.refused_here(code, None)));
         }
         None
     }
@@ -334,6 +334,6 @@ impl Partitions {
         }
         let mut decided = Vec::new();
         self.admission.left(key, code, &mut decided);
-        self.answers.extend(decided.into_iter().map(|(batch, code)| (batch.asker, refused(code, None))));
+        self.answers.extend(decided.into_iter().map(|(batch, code)| (batch.requester, refused(code, None))));
     }
 }

@@ -20,14 +20,16 @@ use storage::jobs::truncate::{restart_log, truncate_log};
 use storage::names::DirName;
 use storage::{Disk, Loaded};
 
-use super::checkpoints::Entries;
 use super::following::Following;
 use super::life::{Life, is_wanted};
 use super::{Operation, Partitions, log_config};
-use crate::done::Done;
-use crate::effect::{Effects, Lane, Level, io_result};
-use crate::event::{IoFailure, IoResult, Token};
-use crate::mesh::{Mesh, PartitionKey};
+use crate::messages::checkpoint::CheckpointEntries;
+use crate::messages::effect::Effects;
+use crate::messages::ids::{PartitionKey, Token};
+use crate::messages::io::{IoFailure, IoResult, io_result};
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::log::Level;
+use crate::messages::mesh::Mesh;
 use crate::node::Node;
 
 /// What is to become of a log.
@@ -89,7 +91,7 @@ impl Partitions {
                 partition.fire_all(&mut self.fired);
                 partition.mending = true;
                 // Produces wait for it, so it stands behind the syncs of other logs only if it is one itself.
-                let lane = if back.must_sync { Lane::File } else { Lane::Compute };
+                let lane = if back.must_sync { JobQueue::File } else { JobQueue::Compute };
                 self.mend(node, key, Box::new(back), lane, effects);
                 self.after_write(now, node, key, effects);
                 continue;
@@ -117,7 +119,7 @@ impl Partitions {
             let token = self.begin(node, key, Operation::Truncate);
             let job = move |disk: &dyn Disk| {
                 let cut = if is_anew { restart_log } else { truncate_log };
-                Done::Truncated(
+                JobResult::Truncated(
                     token,
                     io_result(cut(disk, &dir, to, &rules)).map(|(loaded, _)| Box::new(loaded)),
                 )
@@ -146,7 +148,7 @@ impl Partitions {
         let is_closing = self.are_closing();
         let Some(entry) = self.entries.get_mut(&key) else { return };
         let Life::Truncating(partition) = &mut entry.life else { return };
-        let (dir, mut entries) = (partition.dir, Entries::of(partition.dir));
+        let (dir, mut entries) = (partition.dir, CheckpointEntries::of(partition.dir));
         match result {
             Ok(loaded) => {
                 partition.log.reload(*loaded, now);
@@ -170,7 +172,7 @@ impl Partitions {
                 self.fail_dir(node, dir);
             }
         }
-        node.send(self.identity.dir_owner(dir), Mesh::Checkpoint(Box::new(entries)));
+        node.send(self.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
         self.stirred.push(key);
         self.step(node, key, effects);
     }

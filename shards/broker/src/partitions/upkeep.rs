@@ -15,16 +15,18 @@ use storage::work::{DeleteSegments, Work};
 use storage::{Disk, Room};
 
 use super::Partitions;
-use super::checkpoints::Entries;
 use super::life::{Entry, Stage};
 use super::partition::Role;
-use crate::done::Done;
-use crate::effect::{Effects, Lane, Level, io_result};
-use crate::event::{IoResult, Issuer};
-use crate::mesh::{Mesh, PartitionKey};
+use crate::messages::checkpoint::CheckpointEntries;
+use crate::messages::effect::Effects;
+use crate::messages::ids::{Issuer, PartitionKey};
+use crate::messages::io::{IoResult, io_result};
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::log::Level;
+use crate::messages::mesh::Mesh;
+use crate::messages::timer::{MaintenanceTask, Timer};
 use crate::node::found::FoundDir;
 use crate::node::{Identity, Node};
-use crate::timer::Due;
 
 /// How often it is looked whether a log has to be synced for its age, at least.
 const SYNC_CHECK_MS: i64 = 5_000;
@@ -38,23 +40,6 @@ const SLICE_MS: i64 = 1;
 /// How often it is looked whether a deleted directory is still wanted back.
 const REMOVAL_RETRY_MS: i64 = 1_000;
 
-/// Something that is done to partitions every so often.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Round {
-    /// What their log dirs' checkpoint files say, and index entries that have gathered in memory.
-    Checkpoint,
-    /// `flush.ms`
-    Sync,
-    /// Segments that are no longer kept.
-    Retention,
-    /// Records of compacted topics that have newer ones of the same key.
-    Clean,
-    /// Producers that were not heard of for long.
-    Expiry,
-    /// Followers that do not keep up. Begins when there is a first follower.
-    Lag,
-}
-
 /// Something to be removed later.
 pub(super) enum Removal {
     Dir(PathBuf),
@@ -67,11 +52,11 @@ pub(super) enum Removal {
 pub(super) struct Upkeep {
     intervals: Intervals,
     /// Rounds under way, each with the partitions that are still to come.
-    rounds: Vec<(Round, Vec<PartitionKey>)>,
+    rounds: Vec<(MaintenanceTask, Vec<PartitionKey>)>,
     removals: Vec<(Mono, Removal)>,
     /// Partitions whose configs ask for a sync by age and that may have something unsynced.
     unsynced: Vec<PartitionKey>,
-    /// Whether [`Round::Lag`] has begun.
+    /// Whether [`MaintenanceTask::IsrExpiration`] has begun.
     has_followers: bool,
 }
 
@@ -109,16 +94,16 @@ impl Upkeep {
         }
     }
 
-    fn period_ms(&self, node: &Node, round: Round) -> i64 {
+    fn period_ms(&self, node: &Node, round: MaintenanceTask) -> i64 {
         match round {
-            Round::Checkpoint => self.intervals.checkpoint_ms,
-            Round::Sync => self.intervals.sync_check_ms,
-            Round::Retention => self.intervals.retention_check_ms,
-            Round::Clean => {
+            MaintenanceTask::Checkpoint => self.intervals.checkpoint_ms,
+            MaintenanceTask::Sync => self.intervals.sync_check_ms,
+            MaintenanceTask::Retention => self.intervals.retention_check_ms,
+            MaintenanceTask::Clean => {
                 node.layers.settings.read::<i64>("log.cleaner.backoff.ms").max(CLEAN_CHECK_MS_MIN)
             }
-            Round::Expiry => self.intervals.expiry_ms,
-            Round::Lag => (node.identity.config.fixed.replica_lag_time_max_ms / 2).max(1),
+            MaintenanceTask::ProducerExpiration => self.intervals.expiry_ms,
+            MaintenanceTask::IsrExpiration => (node.identity.config.fixed.replica_lag_time_max_ms / 2).max(1),
         }
     }
 }
@@ -127,77 +112,92 @@ impl Partitions {
     /// The first metadata is in: the clock begins to ask.
     pub(super) fn begin_upkeep(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         self.measure_room(node, effects);
-        for round in [Round::Checkpoint, Round::Sync, Round::Retention, Round::Clean, Round::Expiry] {
+        for round in [
+            MaintenanceTask::Checkpoint,
+            MaintenanceTask::Sync,
+            MaintenanceTask::Retention,
+            MaintenanceTask::Clean,
+            MaintenanceTask::ProducerExpiration,
+        ] {
             let first_ms = match round {
-                Round::Retention => self.upkeep.intervals.initial_ms,
-                Round::Clean if !self.identity.config.fixed.log_cleaner_enable => continue,
+                MaintenanceTask::Retention => self.upkeep.intervals.initial_ms,
+                MaintenanceTask::Clean if !self.identity.config.fixed.log_cleaner_enable => continue,
                 _ => self.upkeep.period_ms(node, round),
             };
-            node.timers.insert(now.mono.after_ms(first_ms), Due::Round(round));
+            node.timers.insert(now.mono.after_ms(first_ms), Timer::Maintenance(round));
         }
     }
 
     /// A partition has followers.
     pub(super) fn begin_lag_checks(&mut self, now: Now, node: &mut Node) {
         if !std::mem::replace(&mut self.upkeep.has_followers, true) {
-            node.timers
-                .insert(now.mono.after_ms(self.upkeep.period_ms(node, Round::Lag)), Due::Round(Round::Lag));
+            node.timers.insert(
+                now.mono.after_ms(self.upkeep.period_ms(node, MaintenanceTask::IsrExpiration)),
+                Timer::Maintenance(MaintenanceTask::IsrExpiration),
+            );
         }
     }
 
     /// Brokers have come or gone: nothing is to wait for one that is fenced.
     pub(super) fn check_lags_anew(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         if self.upkeep.has_followers && !self.are_closing() {
-            self.upkeep.rounds.retain(|(round, _)| *round != Round::Lag);
-            self.begin_round(now, node, Round::Lag, effects);
+            self.upkeep.rounds.retain(|(round, _)| *round != MaintenanceTask::IsrExpiration);
+            self.begin_round(now, node, MaintenanceTask::IsrExpiration, effects);
         }
     }
 
     /// Something of this room is due.
-    pub fn on_due(&mut self, now: Now, node: &mut Node, due: Due, effects: &mut Effects) {
+    pub fn on_due(&mut self, now: Now, node: &mut Node, due: Timer, effects: &mut Effects) {
         if self.queue.stage >= Stage::Closing {
             return;
         }
         match due {
-            Due::Round(round) => {
+            Timer::Maintenance(round) => {
                 node.timers.insert(now.mono.after_ms(self.upkeep.period_ms(node, round)), due);
                 self.begin_round(now, node, round, effects);
             }
-            Due::Slice => self.slice(now, node, effects),
-            Due::Clean => self.wake_cleaning(node, effects),
-            Due::Move(key) => self.wake_move(now, node, key, effects),
-            Due::FileWork => self.retry_all(node, effects),
-            Due::Removal => self.remove_due(now, node, effects),
-            Due::Produces(key) => self.expire_produces(now, node, key),
-            Due::Deletions(key) => self.settle_leader(now, node, key),
-            Due::Early(key) => self.expire_early(now, key),
-            Due::Admission => self.ask_again(now, node),
-            Due::Open(key) => {
+            Timer::MaintenanceSlice => self.slice(now, node, effects),
+            Timer::Clean => self.wake_cleaning(node, effects),
+            Timer::Move(key) => self.wake_move(now, node, key, effects),
+            Timer::RetryFileWork => self.retry_all(node, effects),
+            Timer::Removal => self.remove_due(now, node, effects),
+            Timer::ProduceTimeout(key) => self.expire_produces(now, node, key),
+            Timer::DeleteRecordsTimeout(key) => self.settle_leader(now, node, key),
+            Timer::EarlyProduceTimeout(key) => self.expire_early(now, key),
+            Timer::RetryVerification => self.ask_again(now, node),
+            Timer::RetryOpen(key) => {
                 self.queue.waiting.push_back(key);
                 self.open_next(now, node, effects);
                 self.step(node, key, effects);
             }
             // Not of a partition.
-            Due::Request(_) | Due::Unmute(_) | Due::Coordinator(_) | Due::Listings => {}
+            Timer::Request(_) | Timer::Unmute(_) | Timer::Coordinator(_) | Timer::Listings => {}
         }
     }
 
-    pub(super) fn begin_round(&mut self, now: Now, node: &mut Node, round: Round, effects: &mut Effects) {
+    pub(super) fn begin_round(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        round: MaintenanceTask,
+        effects: &mut Effects,
+    ) {
         if self.upkeep.rounds.iter().any(|(under_way, _)| *under_way == round) {
             return;
         }
         let mut keys = match round {
-            Round::Checkpoint => {
+            MaintenanceTask::Checkpoint => {
                 self.measure_room(node, effects);
                 self.touch_checkpoints(node);
                 std::mem::take(&mut self.changed)
             }
-            Round::Sync => std::mem::take(&mut self.upkeep.unsynced),
-            Round::Retention | Round::Clean | Round::Expiry | Round::Lag => {
-                self.entries.keys().copied().collect()
-            }
+            MaintenanceTask::Sync => std::mem::take(&mut self.upkeep.unsynced),
+            MaintenanceTask::Retention
+            | MaintenanceTask::Clean
+            | MaintenanceTask::ProducerExpiration
+            | MaintenanceTask::IsrExpiration => self.entries.keys().copied().collect(),
         };
-        if round == Round::Clean {
+        if round == MaintenanceTask::Clean {
             self.cleaner.seen.looked_at = Some(now.wall);
             if keys.is_empty() {
                 self.cleaner.seen.dirtiest_ratio = 0.0;
@@ -217,22 +217,27 @@ impl Partitions {
         for (round, keys) in &mut rounds {
             let part = keys.split_off(keys.len().saturating_sub(SLICE_COUNT));
             match round {
-                Round::Checkpoint => self.checkpoint(now, node, &part, effects),
-                Round::Sync => part.iter().for_each(|key| self.sync_if_due(now, node, *key, effects)),
-                Round::Retention => part.iter().for_each(|key| self.retain(now, node, *key, effects)),
-                Round::Clean => part.iter().for_each(|key| self.weigh(now, node, *key, effects)),
-                Round::Lag => part.iter().for_each(|key| self.check_lag(now, node, *key)),
-                Round::Expiry => part.iter().for_each(|key| {
+                MaintenanceTask::Checkpoint => self.checkpoint(now, node, &part, effects),
+                MaintenanceTask::Sync => {
+                    part.iter().for_each(|key| self.sync_if_due(now, node, *key, effects))
+                }
+                MaintenanceTask::Retention => {
+                    part.iter().for_each(|key| self.retain(now, node, *key, effects))
+                }
+                MaintenanceTask::Clean => part.iter().for_each(|key| self.weigh(now, node, *key, effects)),
+                MaintenanceTask::IsrExpiration => part.iter().for_each(|key| self.check_lag(now, node, *key)),
+                MaintenanceTask::ProducerExpiration => part.iter().for_each(|key| {
                     if let Some(partition) = self.get(*key) {
                         partition.log.expire_producers(now);
                     }
                 }),
             }
         }
-        let all_weighed = rounds.iter().any(|(round, keys)| *round == Round::Clean && keys.is_empty());
+        let all_weighed =
+            rounds.iter().any(|(round, keys)| *round == MaintenanceTask::Clean && keys.is_empty());
         rounds.retain(|(_, keys)| !keys.is_empty());
         if !rounds.is_empty() {
-            node.timers.insert(now.mono.after_ms(SLICE_MS), Due::Slice);
+            node.timers.insert(now.mono.after_ms(SLICE_MS), Timer::MaintenanceSlice);
         }
         self.upkeep.rounds = rounds;
         self.settle_idle(now, node, effects);
@@ -246,7 +251,7 @@ impl Partitions {
         for dir in
             (0..self.identity.dirs.len() as u16).filter(|dir| self.identity.dir_owner(*dir) == self.core)
         {
-            node.send(self.core, Mesh::Checkpoint(Box::new(Entries::of(dir))));
+            node.send(self.core, Mesh::CheckpointRequest(Box::new(CheckpointEntries::of(dir))));
         }
     }
 
@@ -261,7 +266,8 @@ impl Partitions {
 
     /// Sends what the checkpoint files should say of partitions that have changed.
     fn checkpoint(&mut self, now: Now, node: &mut Node, part: &[PartitionKey], effects: &mut Effects) {
-        let mut by_dir: Vec<Option<Entries>> = (0..self.identity.dirs.len()).map(|_| None).collect();
+        let mut by_dir: Vec<Option<CheckpointEntries>> =
+            (0..self.identity.dirs.len()).map(|_| None).collect();
         for key in part {
             let is_awake = self.weigh_idleness(now, *key);
             let Some(partition) = self.entries.get_mut(key).and_then(Entry::open) else { continue };
@@ -270,7 +276,7 @@ impl Partitions {
                 self.changed.push(*key);
             }
             let entries = &mut by_dir[usize::from(partition.dir)];
-            entries.get_or_insert_with(|| Entries::of(partition.dir)).open(partition);
+            entries.get_or_insert_with(|| CheckpointEntries::of(partition.dir)).open(partition);
             if partition.role != Role::Offline
                 && let Some(write) = partition.log.gathered_sidecars()
             {
@@ -279,7 +285,7 @@ impl Partitions {
         }
         for (dir, entries) in (0u16..).zip(by_dir) {
             if let Some(entries) = entries {
-                node.send(self.identity.dir_owner(dir), Mesh::Checkpoint(Box::new(entries)));
+                node.send(self.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
             }
         }
     }
@@ -339,7 +345,7 @@ impl Partitions {
                 continue;
             }
             let path = self.identity.dirs[usize::from(dir)].path.clone();
-            effects.job(Lane::File, move |disk| Done::Room(dir, io_result(disk.room(&path))));
+            effects.job(JobQueue::File, move |disk| JobResult::FreeSpace(dir, io_result(disk.room(&path))));
         }
     }
 
@@ -368,7 +374,7 @@ impl Partitions {
     pub(super) fn remove_later(&mut self, now: Now, node: &mut Node, delay_ms: i64, removal: Removal) {
         let at = now.mono.after_ms(delay_ms);
         self.upkeep.removals.push((at, removal));
-        node.timers.insert(at, Due::Removal);
+        node.timers.insert(at, Timer::Removal);
     }
 
     fn remove_due(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
@@ -385,7 +391,7 @@ impl Partitions {
                     Removal::Dir(path) | Removal::Deleted(_, path) => dir::remove_partition(disk, path),
                     Removal::Segments(segments) => perform::remove_deleted(disk, segments),
                 };
-                Done::Files(token, Ok(()))
+                JobResult::FileWork(token, Ok(()))
             };
             self.removals.add(token, remove, effects);
         }
@@ -419,7 +425,7 @@ impl Partitions {
                 let stray = DirName::marked(&kept.topic, index, self.random(), DirKind::Stray);
                 self.strays_under_way += 1;
                 let set_aside = move |disk: &dyn Disk| dir::rename_partition(disk, &path, &stray).map(drop);
-                effects.job(Lane::File, move |disk| Done::SetAside(io_result(set_aside(disk))));
+                effects.job(JobQueue::File, move |disk| JobResult::SetAside(io_result(set_aside(disk))));
             }
         }
     }
@@ -444,10 +450,10 @@ impl Partitions {
             Ok(says) if copy.topic.is_some() && says != copy.topic => Ok(()),
             _ => dir::rename_partition(disk, &path, &stray).map(drop),
         };
-        effects.job(Lane::File, move |disk| Done::SetAside(io_result(set_aside(disk))));
-        let mut entries = Entries::of(copy.dir);
+        effects.job(JobQueue::File, move |disk| JobResult::SetAside(io_result(set_aside(disk))));
+        let mut entries = CheckpointEntries::of(copy.dir);
         entries.remove(&Arc::from(topic), index);
-        node.send(self.identity.dir_owner(copy.dir), Mesh::Checkpoint(Box::new(entries)));
+        node.send(self.identity.dir_owner(copy.dir), Mesh::CheckpointRequest(Box::new(entries)));
     }
 
     /// A directory without metadata has its stray name.

@@ -13,12 +13,13 @@ use super::life::Entry;
 use super::partition::{Partition, Role};
 use super::upkeep::Removal;
 use super::{Again, Operation, Partitions};
-use crate::done::Done;
-use crate::effect::{Effect, Effects, Lane, Level, io_result, sync_result};
-use crate::event::{IoFailure, IoResult, Token};
-use crate::mesh::PartitionKey;
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::{PartitionKey, Token};
+use crate::messages::io::{IoFailure, IoResult, io_result, sync_result};
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::log::Level;
+use crate::messages::timer::Timer;
 use crate::node::Node;
-use crate::timer::Due;
 
 /// Spare lists of write buffers that are kept.
 const SPARE_MAX: usize = 256;
@@ -64,7 +65,7 @@ impl Partitions {
             Err(failure) => self.failed(node, dir, failure, effects),
         }
         if let Some(back) = back {
-            self.mend(node, key, Box::new(back), Lane::File, effects);
+            self.mend(node, key, Box::new(back), JobQueue::File, effects);
         }
         self.after_write(now, node, key, effects);
     }
@@ -103,7 +104,7 @@ impl Partitions {
         if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open)
             && let Some(deadline) = partition.next_expiry()
         {
-            node.timers.insert(deadline, Due::Produces(key));
+            node.timers.insert(deadline, Timer::ProduceTimeout(key));
         }
     }
 
@@ -123,7 +124,9 @@ impl Partitions {
             effects.push(Effect::Sync { token, file: std::sync::Arc::clone(file) });
             return;
         }
-        effects.job(Lane::File, move |disk| Done::Files(token, sync_result(perform::sync(disk, &plan))));
+        effects.job(JobQueue::File, move |disk| {
+            JobResult::FileWork(token, sync_result(perform::sync(disk, &plan)))
+        });
     }
 
     /// A sync ended.
@@ -179,7 +182,9 @@ impl Partitions {
     pub(super) fn work_on(&mut self, node: &mut Node, key: PartitionKey, work: Work, effects: &mut Effects) {
         let todo = work.clone();
         let token = self.begin(node, key, Operation::Work(Box::new(work)));
-        effects.job(Lane::File, move |disk| Done::Files(token, io_result(perform::work(disk, &todo))));
+        effects.job(JobQueue::File, move |disk| {
+            JobResult::FileWork(token, io_result(perform::work(disk, &todo)))
+        });
     }
 
     pub(super) fn on_work(
@@ -221,11 +226,11 @@ impl Partitions {
         node: &mut Node,
         key: PartitionKey,
         back: Box<TakeBack>,
-        lane: Lane,
+        lane: JobQueue,
         effects: &mut Effects,
     ) {
         let token = self.begin(node, key, Operation::Mend(back.clone()));
-        effects.job(lane, move |disk| Done::Files(token, io_result(perform::take_back(disk, &back))));
+        effects.job(lane, move |disk| JobResult::FileWork(token, io_result(perform::take_back(disk, &back))));
     }
 
     pub(super) fn on_mended(
@@ -256,7 +261,7 @@ impl Partitions {
         if self.again_at.is_none() {
             let at = now.mono.after_ms(AGAIN_MS);
             self.again_at = Some(at);
-            node.timers.insert(at, Due::FileWork);
+            node.timers.insert(at, Timer::RetryFileWork);
         }
     }
 
@@ -282,7 +287,7 @@ impl Partitions {
                 }
                 Again::Mend(back) => {
                     if self.get(key).is_some() {
-                        self.mend(node, key, back, Lane::File, effects);
+                        self.mend(node, key, back, JobQueue::File, effects);
                     }
                 }
                 Again::Replace(replacing) => {

@@ -13,9 +13,10 @@ use bytes::Bytes;
 use protocol::{ApiKey, BrokerId, Mono};
 
 use super::wire::{self, Sent, Versions};
-use super::{Address, DialError, PeerError, PeerRequest};
-use crate::effect::{Effect, Effects, Level};
-use crate::event::{ConnId, CoreId, Issuer, Token};
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::{ConnId, CoreId, Issuer, Token};
+use crate::messages::log::Level;
+use crate::messages::peer::{Address, DialError, PeerError, PeerRequest};
 use crate::node::Node;
 
 /// Requests that may wait for their turn.
@@ -35,7 +36,7 @@ pub struct Call {
 
 impl Call {
     pub fn answer(self, result: Result<Bytes, PeerError>, effects: &mut Effects) {
-        effects.push(Effect::Answer { to: self.core, token: self.token, result });
+        effects.push(Effect::PeerResponse { to: self.core, token: self.token, result });
     }
 }
 

@@ -1,23 +1,24 @@
 //! The connections that a core has to other nodes.
 //!
-//! At the end of a pass the `Effect::Ask`s that are for other nodes are taken out of the effects, and each is put on the link
+//! At the end of a pass the `Effect::PeerRequest`s that are for other nodes are taken out of the effects, and each is put on the link
 //! to its peer. A node serves the requests of one connection one after the other, so every API has a link of its own: no vote
 //! waits behind a fetch, no heartbeat behind a client's request. Nothing is tried again here: whoever asks knows whether
 //! that is safe, and whom to ask next.
 //!
 //! Invariants:
-//! - every request that is taken ends in exactly one `Effect::Answer`, at the latest when its time is up;
+//! - every request that is taken ends in exactly one `Effect::PeerResponse`, at the latest when its time is up;
 //! - a connection that was dialed here stays known until it is `Closed`, so none of its events reaches the clients' room.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use protocol::{ApiKey, BrokerId, Map, Mono, Offset};
+use protocol::{ApiKey, BrokerEpoch, BrokerId, Map, Mono};
 
 use super::link::{Call, Limits, Link};
-use super::{Address, Peer, PeerError, PeerRequest};
-use crate::effect::{Effect, Effects};
-use crate::event::{ConnId, CoreId, Event, Issuer, Token};
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::event::Event;
+use crate::messages::ids::{ConnId, CoreId, Issuer, Token};
+use crate::messages::peer::{Address, Peer, PeerError, PeerRequest};
 use crate::node::Node;
 
 /// Links of a core at most. Whoever reaches the controller's listener can name addresses.
@@ -32,7 +33,7 @@ const EXCESS_SIZE_MAX: usize = 128 << 20;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Remote {
     /// A broker in one of its runs, by its broker epoch.
-    Broker(BrokerId, Offset),
+    Broker(BrokerId, BrokerEpoch),
     Voter,
     ActiveController,
 }
@@ -74,11 +75,11 @@ impl Links {
         now: Mono,
         node: &mut Node,
         controller: Arc<Address>,
-        asker: (CoreId, Token),
+        requester: (CoreId, Token),
         request: Box<PeerRequest>,
         effects: &mut Effects,
     ) {
-        self.call(now, node, Some((Remote::ActiveController, controller)), asker, request, effects);
+        self.call(now, node, Some((Remote::ActiveController, controller)), requester, request, effects);
     }
 
     /// Whether an event is about a connection that was dialed here.
@@ -86,7 +87,7 @@ impl Links {
     #[must_use]
     pub fn owns(&self, event: &Event) -> bool {
         match event {
-            Event::Frame { conn, .. } | Event::Finished { conn } | Event::Closed { conn } => {
+            Event::Frame { conn, .. } | Event::InputClosed { conn } | Event::Closed { conn } => {
                 !self.routes.is_empty() && self.routes.contains_key(conn)
             }
             Event::Dialed { token, .. } => token.issuer() == Issuer::Links,
@@ -113,13 +114,13 @@ impl Links {
                 link.on_frame(now, frame.freeze(), effects);
                 link
             }
-            Event::Finished { conn } => {
+            Event::InputClosed { conn } => {
                 let Some(link) = self.link_of(conn) else { return };
                 link.on_closed(now, effects);
                 link
             }
             Event::Closed { conn } => {
-                self.handle(now, node, Event::Finished { conn }, effects);
+                self.handle(now, node, Event::InputClosed { conn }, effects);
                 self.routes.remove(&conn);
                 return;
             }
@@ -161,7 +162,7 @@ impl Links {
     fn take_asks(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
         let asks: Vec<Effect> = effects.list.extract_if(.., |effect| is_for_another_node(effect)).collect();
         for ask in asks {
-            let Effect::Ask { token, peer, request } = ask else { continue };
+            let Effect::PeerRequest { token, peer, request } = ask else { continue };
             let to = match peer {
                 Peer::Broker(id) => broker(node, id),
                 Peer::Voter(address) => Some((Remote::Voter, address)),
@@ -216,7 +217,7 @@ impl Links {
 
 /// The controller is asked through the quorum's core of this node.
 fn is_for_another_node(effect: &Effect) -> bool {
-    matches!(effect, Effect::Ask { peer: Peer::Broker(_) | Peer::Voter(_), .. })
+    matches!(effect, Effect::PeerRequest { peer: Peer::Broker(_) | Peer::Voter(_), .. })
 }
 
 /// Where a broker that is not fenced listens for other brokers.

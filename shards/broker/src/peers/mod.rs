@@ -8,70 +8,17 @@ mod link;
 pub mod links;
 mod wire;
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use protocol::wire::{DecodeError, EncodeError, Reader};
-use protocol::{BrokerId, Message, Request};
+use protocol::{Message, Request};
 
-use crate::connections::client::Client;
-use crate::effect::{Effect, Effects};
-use crate::event::{Issuer, Token};
+use crate::messages::client::Client;
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::{Issuer, Token};
+use crate::messages::peer::{Peer, PeerRequest};
 use crate::node::Node;
 
-/// Whom a request is for.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub enum Peer {
-    /// The active controller, whoever that is.
-    Controller,
-    /// One broker that is not fenced.
-    Broker(BrokerId),
-    /// A controller, for raft's own messages.
-    Voter(Arc<Address>),
-}
-
-/// Where another node listens.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct Address {
-    /// A name or an IP address.
-    pub host: String,
-    pub port: u16,
-}
-
-/// Why there is no connection.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum DialError {
-    /// The host says that nobody listens there.
-    Refused,
-    /// Anything else: no such name, no route, no answer in time.
-    Unreachable,
-}
-
-/// A request between nodes.
-#[derive(Clone, Debug)]
-pub struct PeerRequest {
-    /// The API key.
-    pub key: i16,
-    /// The version the body is encoded in.
-    pub version: i16,
-    /// The body, without header.
-    pub body: Bytes,
-    /// Whose request a broker passes on (what Kafka wraps in an Envelope); `None` when it asks for itself.
-    pub client: Option<Box<Client>>,
-}
-
-/// Why no answer came.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum PeerError {
-    /// Nobody is there to answer: try again later.
-    Unreachable,
-    /// The other end does not know the request in this version.
-    Unsupported,
-    /// The connection broke with the request unanswered; it may or may not have been carried out.
-    Disconnected,
-}
-
-/// Asks a peer with a message of this node's own, for itself or for a client; the answer comes as `Event::Answer` with the token.
+/// Asks a peer with a message of this node's own, for itself or for a client; the answer comes as `Event::PeerResponse` with the token.
 pub fn ask<'m, Q: Request<'m>>(
     node: &mut Node,
     issuer: Issuer,
@@ -89,7 +36,7 @@ pub fn ask<'m, Q: Request<'m>>(
         client: client.map(|client| Box::new(client.clone())),
     };
     let token = node.token(issuer);
-    effects.push(Effect::Ask { token, peer, request: Box::new(request) });
+    effects.push(Effect::PeerRequest { token, peer, request: Box::new(request) });
     Ok(token)
 }
 

@@ -14,8 +14,8 @@ use protocol::client::update_features::UpdateFeaturesResponse;
 use protocol::header::{put_request_header, read_response_header};
 use protocol::{ApiKey, ErrorCode, Message, Reader, Request, client};
 
-use super::{PeerError, PeerRequest};
-use crate::connections::client::Client;
+use crate::messages::client::Client;
+use crate::messages::peer::{PeerError, PeerRequest};
 
 /// What an answer must fit.
 #[derive(Clone, Copy, Debug)]

@@ -9,9 +9,9 @@ use raft::wire::{decode_response, encode_request, key_and_version};
 use raft::{CallToken, RaftEvent};
 
 use super::Quorum;
-use crate::effect::{Effect, Effects};
-use crate::event::{Issuer, Token};
-use crate::peers::{Address, Peer, PeerError, PeerRequest};
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::{Issuer, Token};
+use crate::messages::peer::{Address, Peer, PeerError, PeerRequest};
 
 /// A request of raft that is not answered yet.
 pub(super) struct Call {
@@ -42,7 +42,7 @@ impl Quorum {
         self.calls.insert(token, Call { call, key, version });
         let peer = Peer::Voter(Arc::new(Address { host: to.host, port: to.port }));
         let request = PeerRequest { key: key.code(), version, body: body.into(), client: None };
-        effects.push(Effect::Ask { token, peer, request: Box::new(request) });
+        effects.push(Effect::PeerRequest { token, peer, request: Box::new(request) });
     }
 
     /// The answer to something that this core has asked for itself.

@@ -15,11 +15,10 @@ use protocol::{ApiKey, EncodeError, ErrorCode, Now};
 
 use super::{Origin, Quorum};
 use crate::api;
-use crate::connections::client::Client;
 use crate::connections::reply::{self, RequestHead};
-use crate::effect::Effects;
-use crate::event::ListenerId;
-use crate::mesh::RequestRef;
+use crate::messages::client::Client;
+use crate::messages::effect::Effects;
+use crate::messages::ids::{ListenerId, RequestRef};
 use crate::node::ListenerKind;
 
 impl Quorum {

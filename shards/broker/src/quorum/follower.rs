@@ -11,7 +11,6 @@ use std::io;
 use std::path::Path;
 
 use metadata::controller;
-use metadata::image::Image;
 use protocol::{Now, Offset};
 use raft::snapshot::{self, SnapshotFile};
 use raft::{RaftEffect, SnapshotId};
@@ -20,21 +19,11 @@ use storage::jobs::truncate::truncate_log;
 use storage::{Disk, Loaded, OpenMode};
 
 use super::log::{RETRY_MS, Reserve};
-use super::{Finished, Quorum, job, recovery, store};
-use crate::effect::{Effect, Effects, Level, io_result};
-use crate::event::{IoFailure, IoResult};
-
-/// What such a job brings back.
-pub enum Performed {
-    /// The log is as it was.
-    Written,
-    /// What is left of the log.
-    Truncated(Box<Loaded>),
-    /// The log is empty, and this was before it.
-    Reset(SnapshotFile, Box<Image>),
-    /// What is wrong with the leader's snapshot.
-    BadSnapshot(String),
-}
+use super::{Quorum, job, recovery, store};
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::io::{IoFailure, IoResult, io_result};
+use crate::messages::log::Level;
+use crate::messages::quorum::{QuorumJobResult, RaftWorkResult};
 
 /// Whether the log's files must rest before it begins.
 pub(super) fn rewrites_log(effect: &RaftEffect) -> bool {
@@ -62,7 +51,7 @@ impl Quorum {
         let path = self.path.clone();
         job(effects, move |disk| {
             let result = io_result(perform(disk, &path, &effect, &rules));
-            Finished::Performed(effect, result)
+            QuorumJobResult::Performed(effect, result)
         });
     }
 
@@ -70,14 +59,14 @@ impl Quorum {
         &mut self,
         now: Now,
         effect: RaftEffect,
-        result: IoResult<Performed>,
+        result: IoResult<RaftWorkResult>,
         effects: &mut Effects,
     ) {
         let Some(running) = &mut self.running else { return };
         let is_vote = matches!(effect, RaftEffect::WriteQuorumState { .. });
         match result {
-            Ok(Performed::Written) => {}
-            Ok(Performed::Truncated(loaded)) => {
+            Ok(RaftWorkResult::Written) => {}
+            Ok(RaftWorkResult::Truncated(loaded)) => {
                 let end = loaded.end;
                 if effect != (RaftEffect::Truncate { end }) {
                     let why = format!("the metadata log ends at {end} after {effect:?}");
@@ -88,7 +77,7 @@ impl Quorum {
                 running.unapplied.retain(|batch| batch.end <= end);
                 running.log.reload(*loaded, now);
             }
-            Ok(Performed::Reset(file, image)) => {
+            Ok(RaftWorkResult::Reset(file, image)) => {
                 let end = file.id.end;
                 effects.log(
                     Level::Info,
@@ -105,10 +94,10 @@ impl Quorum {
                 running.snapshots = vec![file];
                 running.snapshots_read += 1;
             }
-            Ok(Performed::BadSnapshot(why)) => return effects.push(Effect::Fatal(why.into())),
+            Ok(RaftWorkResult::BadSnapshot(why)) => return effects.push(Effect::Fatal(why.into())),
             // The next start finds the log as after a crash.
             Err(IoFailure::Full(_)) if self.stopping && running.is_rewriting => {
-                return self.job_done(now, Finished::Closed, effects);
+                return self.job_done(now, QuorumJobResult::Closed, effects);
             }
             // A broker has promised nothing in it.
             Err(IoFailure::Full(_)) if is_vote && !self.identity.raft.controller => {}
@@ -135,7 +124,12 @@ impl Quorum {
     }
 }
 
-fn perform(disk: &dyn Disk, dir: &Path, effect: &RaftEffect, rules: &OpenRules) -> io::Result<Performed> {
+fn perform(
+    disk: &dyn Disk,
+    dir: &Path,
+    effect: &RaftEffect,
+    rules: &OpenRules,
+) -> io::Result<RaftWorkResult> {
     let part = |id: &SnapshotId| dir.join(snapshot::part_file_name(*id));
     let whole = |id: &SnapshotId| dir.join(snapshot::file_name(*id));
     match effect {
@@ -144,7 +138,7 @@ fn perform(disk: &dyn Disk, dir: &Path, effect: &RaftEffect, rules: &OpenRules) 
         }
         RaftEffect::Truncate { end } => {
             let (loaded, _) = truncate_log(disk, dir, *end, rules)?;
-            return Ok(Performed::Truncated(Box::new(loaded)));
+            return Ok(RaftWorkResult::Truncated(Box::new(loaded)));
         }
         RaftEffect::SnapshotBegin { id } => drop(disk.open(&part(id), OpenMode::Truncate)?),
         RaftEffect::SnapshotWrite { id, position, bytes } => {
@@ -156,7 +150,7 @@ fn perform(disk: &dyn Disk, dir: &Path, effect: &RaftEffect, rules: &OpenRules) 
             let bytes = disk.read_all(&part(id), store::FILE_BYTES_MAX)?;
             if !snapshot::read(&bytes).is_ok_and(|contents| contents.is_complete) {
                 let why = format!("the leader's metadata snapshot {} is damaged", snapshot::file_name(*id));
-                return Ok(Performed::BadSnapshot(why));
+                return Ok(RaftWorkResult::BadSnapshot(why));
             }
             // A sync that has failed is never tried again, whatever the reason was.
             disk.open(&part(id), OpenMode::Write)?.sync_all().map_err(io::Error::other)?;
@@ -168,13 +162,13 @@ fn perform(disk: &dyn Disk, dir: &Path, effect: &RaftEffect, rules: &OpenRules) 
             let contents = snapshot::read(&bytes).map_err(|_| io::ErrorKind::InvalidData)?;
             let image = match recovery::image_of(*id, &contents) {
                 Ok(image) => Box::new(image),
-                Err(why) => return Ok(Performed::BadSnapshot(why)),
+                Err(why) => return Ok(RaftWorkResult::BadSnapshot(why)),
             };
             store::reset_log(disk, dir, id.end)?;
             let (size, last_log_timestamp) = (bytes.len() as u64, contents.last_log_timestamp);
-            return Ok(Performed::Reset(SnapshotFile { id: *id, size, last_log_timestamp }, image));
+            return Ok(RaftWorkResult::Reset(SnapshotFile { id: *id, size, last_log_timestamp }, image));
         }
         _ => debug_assert!(false, "{effect:?} is no work on files"),
     }
-    Ok(Performed::Written)
+    Ok(RaftWorkResult::Written)
 }

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use protocol::{Mono, Now};
 
 use super::{Origin, Quorum};
-use crate::effect::{Effect, Effects};
-use crate::event::{CoreId, Token};
-use crate::peers::{Address, PeerError, PeerRequest};
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::{CoreId, Token};
+use crate::messages::peer::{Address, PeerError, PeerRequest};
 
 /// How many requests wait for a controller at most, and how long. Then whoever has asked decides anew.
 const DEFERRED_COUNT_MAX: usize = 1024;
@@ -59,7 +59,11 @@ impl Quorum {
     ) {
         if self.forwarding.deferred.len() == DEFERRED_COUNT_MAX {
             self.node.metrics.refused.controller_requests += 1;
-            return effects.push(Effect::Answer { to: core, token, result: Err(PeerError::Unreachable) });
+            return effects.push(Effect::PeerResponse {
+                to: core,
+                token,
+                result: Err(PeerError::Unreachable),
+            });
         }
         let until = now.mono.after_ms(DEFERRED_MS_MAX);
         self.forwarding.deferred.push_back(Deferred { until, core, token, request });
@@ -77,7 +81,7 @@ impl Quorum {
         while let Some(Deferred { core, token, request, .. }) =
             self.forwarding.deferred.pop_front_if(|deferred| !may_wait || deferred.until <= now.mono)
         {
-            let refusal = |error| Effect::Answer { to: core, token, result: Err(error) };
+            let refusal = |error| Effect::PeerResponse { to: core, token, result: Err(error) };
             match &active {
                 Active::Unknown => effects.push(refusal(PeerError::Unreachable)),
                 Active::At(address) => {

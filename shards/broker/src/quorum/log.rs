@@ -22,10 +22,13 @@ use storage::jobs::perform;
 use storage::work::{DeleteSegments, SyncPlan, Work};
 use storage::{FileRef, Placement};
 
-use super::{Finished, Operation, Quorum, UnappliedBatch, job};
-use crate::done::Done;
-use crate::effect::{Effect, Effects, Lane, Level, io_result, sync_result};
-use crate::event::{IoFailure, IoResult, Issuer, Token};
+use super::{Operation, Quorum, UnappliedBatch, job};
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::{Issuer, Token};
+use crate::messages::io::{IoFailure, IoResult, io_result, sync_result};
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::log::Level;
+use crate::messages::quorum::QuorumJobResult;
 
 /// How long to wait for space before what could not be written is tried again.
 pub(super) const RETRY_MS: i64 = 500;
@@ -180,7 +183,7 @@ impl Quorum {
         }
         let Some(token) = running.sync.take() else { return };
         let Some(plan) = running.log.sync_plan() else {
-            job(effects, move |_| Finished::Synced(token, None, Ok(())));
+            job(effects, move |_| QuorumJobResult::Synced(token, None, Ok(())));
             return;
         };
         self.sync(token, plan, effects);
@@ -194,7 +197,7 @@ impl Quorum {
         } else {
             job(effects, move |disk| {
                 let result = sync_result(perform::sync(disk, &plan));
-                Finished::Synced(token, Some(plan), result)
+                QuorumJobResult::Synced(token, Some(plan), result)
             });
         }
     }
@@ -235,7 +238,7 @@ impl Quorum {
         while let Some(work) = running.log.next_work() {
             job(effects, move |disk| {
                 let result = io_result(perform::work(disk, &work));
-                Finished::Worked(work, result)
+                QuorumJobResult::FileWork(work, result)
             });
         }
     }
@@ -267,9 +270,9 @@ impl Quorum {
             *at > now.mono
         });
         for segments in due {
-            effects.job(Lane::File, move |disk| {
+            effects.job(JobQueue::File, move |disk| {
                 let _ = perform::remove_deleted(disk, &segments);
-                Done::Nothing
+                JobResult::Untracked
             });
         }
     }
@@ -300,7 +303,7 @@ impl Quorum {
             let _ = back
                 .map_or(Ok(()), |back| perform::take_back(disk, &back))
                 .and_then(|()| perform::finish(disk, &finish));
-            Finished::Closed
+            QuorumJobResult::Closed
         });
     }
 }

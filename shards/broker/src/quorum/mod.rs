@@ -36,22 +36,25 @@ use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Now, Offset, Rng, Ti
 use raft::snapshot::{Policy, SnapshotFile};
 use raft::{
     Fault, LeaderAndEpoch, ProposeError, Proposed, Raft, RaftEffect, RaftEffects, RaftEvent, RequestToken,
-    RoleName, SnapshotId, SyncToken,
+    RoleName, SyncToken,
 };
-use storage::lookup::Outcome;
-use storage::work::{DeleteSegments, SyncPlan, Work};
+use storage::work::{DeleteSegments, SyncPlan};
 use storage::{Disk, Log};
 
 use crate::connections::Connections;
-use crate::connections::client::Client;
 use crate::connections::reply::RequestHead;
-use crate::done::Done;
-use crate::effect::{Effect, Effects, Lane, Level};
-use crate::event::{ConnId, CoreId, Event, IoFailure, IoResult, Token};
 use crate::machine::Machine;
-use crate::mesh::{Mesh, RequestRef};
+use crate::messages::client::Client;
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::event::Event;
+use crate::messages::ids::{ConnId, CoreId, RequestRef, Token};
+use crate::messages::io::IoFailure;
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::log::Level;
+use crate::messages::mesh::Mesh;
+use crate::messages::peer::PeerError;
+use crate::messages::quorum::QuorumJobResult;
 use crate::node::{Identity, Node};
-use crate::peers::PeerError;
 use crate::peers::links::Links;
 use crate::report::{Question, Report};
 
@@ -88,27 +91,7 @@ enum Operation {
     Append,
     Sync(SyncToken, SyncPlan),
     /// Of the log, for an answer to another replica.
-    Read(Box<replicas::PendingRead>),
-}
-
-/// What a job of this core brings back, with what it was for.
-pub enum Finished {
-    /// The directory is read.
-    Found(IoResult<store::Found>),
-    /// An effect of raft is performed, behind which all others have waited.
-    Performed(RaftEffect, IoResult<follower::Performed>),
-    /// The log is synced; without a plan there was nothing to be done.
-    Synced(SyncToken, Option<SyncPlan>, IoResult<()>),
-    /// A snapshot is written.
-    Snapshot(SnapshotId, IoResult<SnapshotFile>),
-    /// It is known where records for another replica lie.
-    LookedUp(replicas::PendingRead, IoResult<Outcome>),
-    /// A piece of a snapshot for another replica.
-    ReadSnapshot(replicas::PendingRead, IoResult<Bytes>),
-    /// The log's own file work.
-    Worked(Work, IoResult<()>),
-    /// The log is closed.
-    Closed,
+    Read(Box<crate::messages::quorum::PendingRead>),
 }
 
 /// A batch of the log that is not applied yet.
@@ -152,7 +135,7 @@ struct Running {
     /// Renamed segments that are removed later.
     removals: Vec<(Mono, DeleteSegments)>,
     /// Answers that wait until their records are written.
-    pending_reads: Vec<replicas::PendingRead>,
+    pending_reads: Vec<crate::messages::quorum::PendingRead>,
     last_timestamp: Timestamp,
     /// Whether the controller has led in this run; from then on it is asked things.
     has_led: bool,
@@ -314,7 +297,7 @@ impl Quorum {
                 match origin {
                     Origin::Core { core, token, client: Some(_) } if has_resigned => {
                         let result = Err(PeerError::Disconnected);
-                        return effects.push(Effect::Answer { to: core, token, result });
+                        return effects.push(Effect::PeerResponse { to: core, token, result });
                     }
                     Origin::Envelope { request, head, .. } if has_resigned => {
                         return self.seal(request, head, None, ErrorCode::NotController, effects);
@@ -479,26 +462,26 @@ impl Quorum {
         }
     }
 
-    fn job_done(&mut self, now: Now, done: Finished, effects: &mut Effects) {
+    fn job_done(&mut self, now: Now, done: QuorumJobResult, effects: &mut Effects) {
         match done {
-            Finished::Found(Ok(found)) => self.begin(now, found, effects),
+            QuorumJobResult::Loaded(Ok(found)) => self.begin(now, found, effects),
             // Opening a log may write what is missing beside it.
-            Finished::Found(Err(IoFailure::Full(_))) => {
+            QuorumJobResult::Loaded(Err(IoFailure::Full(_))) => {
                 self.started = false;
                 self.find_at = now.mono.after_ms(log::RETRY_MS);
                 self.log_full(effects);
             }
-            Finished::Found(Err(failure)) => {
+            QuorumJobResult::Loaded(Err(failure)) => {
                 let why = format!("the metadata log cannot be opened: {failure:?}");
                 effects.push(Effect::Fatal(why.into()));
             }
-            Finished::Performed(effect, result) => self.performed(now, effect, result, effects),
-            Finished::Synced(sync, plan, result) => self.synced(now, sync, plan, result, effects),
-            Finished::Snapshot(id, result) => self.snapshot_done(now, id, result, effects),
-            Finished::LookedUp(reading, result) => self.looked_up(reading, result, effects),
-            Finished::ReadSnapshot(reading, result) => self.read_done(reading, result, effects),
-            Finished::Worked(work, result) => self.work_done(now, work, result.is_ok()),
-            Finished::Closed => {
+            QuorumJobResult::Performed(effect, result) => self.performed(now, effect, result, effects),
+            QuorumJobResult::Synced(sync, plan, result) => self.synced(now, sync, plan, result, effects),
+            QuorumJobResult::Snapshot(id, result) => self.snapshot_done(now, id, result, effects),
+            QuorumJobResult::LookedUp(reading, result) => self.looked_up(reading, result, effects),
+            QuorumJobResult::ReadSnapshot(reading, result) => self.read_done(reading, result, effects),
+            QuorumJobResult::FileWork(work, result) => self.work_done(now, work, result.is_ok()),
+            QuorumJobResult::Closed => {
                 self.running = None;
                 effects.push(Effect::Stopped);
             }
@@ -511,17 +494,17 @@ impl Machine for Quorum {
         match event {
             event if self.links.owns(&event) => self.links.handle(now.mono, &mut self.node, event, effects),
             Event::Dialed { token, result } => self.probed(now, token, result, effects),
-            Event::Answer { token, result } => self.answered(now, token, result, effects),
+            Event::PeerResponse { token, result } => self.answered(now, token, result, effects),
             // Its own stay as they are.
-            Event::Listens { .. } => {}
-            Event::Opened { conn, listener, address } => {
+            Event::ListenerAdded { .. } => {}
+            Event::Accepted { conn, listener, address } => {
                 self.connections.open(conn, Client::new(listener, address));
             }
             Event::Frame { conn, frame } => {
                 self.connections.arrived(conn, frame, effects);
                 self.ready.push_back(conn);
             }
-            Event::Finished { conn } => self.connections.finished(conn, effects),
+            Event::InputClosed { conn } => self.connections.finished(conn, effects),
             Event::Closed { conn } => {
                 self.connections.closed(conn);
                 self.probes.on_closed(now.mono, conn);
@@ -536,11 +519,11 @@ impl Machine for Quorum {
                     self.synced(now, sync, Some(plan), result, effects);
                 }
             }
-            Event::Job(Done::Quorum(done)) => self.job_done(now, *done, effects),
-            Event::Asked { from, token, request } => self.asked(now, from, token, request, effects),
+            Event::Job(JobResult::Quorum(done)) => self.job_done(now, *done, effects),
+            Event::PeerRequest { from, token, request } => self.asked(now, from, token, request, effects),
             // The broker needs its controller to the last: this core stops when the shards say that they have.
             Event::Mesh { message: Mesh::Stop, .. } => self.stop(now, effects),
-            Event::Mesh { message: Mesh::LogLevel { logger, level }, .. } => {
+            Event::Mesh { message: Mesh::SetLogLevel { logger, level }, .. } => {
                 self.node.loggers.set(logger, level);
             }
             Event::Read { token, result } => {
@@ -626,6 +609,6 @@ impl Quorum {
 }
 
 /// Starts a job whose end comes to `Quorum::job_done`.
-fn job(effects: &mut Effects, work: impl FnOnce(&dyn Disk) -> Finished + Send + 'static) {
-    effects.job(Lane::File, move |disk| Done::Quorum(Box::new(work(disk))));
+fn job(effects: &mut Effects, work: impl FnOnce(&dyn Disk) -> QuorumJobResult + Send + 'static) {
+    effects.job(JobQueue::File, move |disk| JobResult::Quorum(Box::new(work(disk))));
 }

@@ -13,13 +13,14 @@ use std::sync::Arc;
 use metadata::controller;
 use metadata::delta::Delta;
 use metadata::image::Image;
-use protocol::{BrokerId, Mono, Now, Offset};
+use protocol::{BrokerEpoch, BrokerId, Mono, Now};
 
 use super::Quorum;
-use crate::effect::{Effect, Effects, Level};
-use crate::event::{ConnId, Issuer, Token};
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::{ConnId, Issuer, Token};
+use crate::messages::log::Level;
+use crate::messages::peer::{Address, DialError};
 use crate::node::{Identity, Node};
-use crate::peers::{Address, DialError};
 
 /// The pauses between the dials of one occasion. A process that dies may close its listener last, and Kafka opens it a moment
 /// after it is unfenced.
@@ -30,7 +31,7 @@ const PAUSES_MS: [i64; 5] = [25, 75, 200, 700, 3_000];
 pub(super) struct Probes(BTreeMap<BrokerId, Probe>);
 
 struct Probe {
-    epoch: Offset,
+    epoch: BrokerEpoch,
     address: Arc<Address>,
     is_fenced: bool,
     was_reached: bool,

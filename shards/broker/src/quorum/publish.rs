@@ -13,9 +13,9 @@ use metadata::image::Image;
 use protocol::{Now, Offset};
 
 use super::{Quorum, recovery};
-use crate::effect::{Effect, Effects};
-use crate::event::CoreId;
-use crate::mesh::{Mesh, Published};
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::CoreId;
+use crate::messages::mesh::{Mesh, MetadataUpdate};
 use crate::node::Identity;
 use crate::node::edge::configure_edge;
 
@@ -37,7 +37,7 @@ impl Quorum {
         running.is_snapshot_due |= running.policy.note_committed(now, bytes) && !running.snapshotting;
         if let Some((image, delta)) = running.replay.publish() {
             let offset = image.provenance.last;
-            self.publish(now, Published { image: Arc::new(image), delta, offset }, effects);
+            self.publish(now, MetadataUpdate { image: Arc::new(image), delta, offset }, effects);
         }
         let Some(running) = &mut self.running else { return };
         running.control(now, controller::Event::Committed { end }, &mut self.controller_effects);
@@ -47,7 +47,7 @@ impl Quorum {
         self.maybe_register(now, effects);
     }
 
-    fn publish(&mut self, now: Now, mut published: Published, effects: &mut Effects) {
+    fn publish(&mut self, now: Now, mut published: MetadataUpdate, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         let (identity, image) = (&self.identity, &published.image);
         let (layers, is_first) = (Arc::clone(&self.node.layers), self.node.metadata_offset == Offset::NONE);
@@ -90,7 +90,7 @@ impl Quorum {
         }
         let published = Arc::new(published);
         for to in (0..identity.shards).map(CoreId) {
-            effects.push(Effect::Mesh { to, message: Mesh::Published(Arc::clone(&published)) });
+            effects.push(Effect::Mesh { to, message: Mesh::MetadataPublished(Arc::clone(&published)) });
         }
     }
 }

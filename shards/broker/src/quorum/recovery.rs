@@ -18,8 +18,11 @@ use storage::{Disk, Log};
 
 use super::log::{self, Reserve};
 use super::snapshots::RETENTION_CHECK_MS;
-use super::{Finished, Quorum, Running, UnappliedBatch, job, store};
-use crate::effect::{Effect, Effects, Level, io_result};
+use super::{Quorum, Running, UnappliedBatch, job, store};
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::io::io_result;
+use crate::messages::log::Level;
+use crate::messages::quorum::QuorumJobResult;
 use crate::node::Identity;
 
 impl Quorum {
@@ -33,7 +36,7 @@ impl Quorum {
                 restarted.map_or(Ok(()), |note| note.write(disk))?;
                 Ok(found)
             };
-            Finished::Found(io_result(find()))
+            QuorumJobResult::Loaded(io_result(find()))
         });
     }
 
@@ -68,7 +71,12 @@ impl Quorum {
     }
 
     /// The directory is read: the state machines begin.
-    pub(super) fn begin(&mut self, now: Now, found: store::Found, effects: &mut Effects) {
+    pub(super) fn begin(
+        &mut self,
+        now: Now,
+        found: crate::messages::quorum::StoredMetadata,
+        effects: &mut Effects,
+    ) {
         match self.recover(now, found, effects) {
             Ok(running) => {
                 self.running = Some(running);
@@ -81,7 +89,7 @@ impl Quorum {
     pub(super) fn recover(
         &mut self,
         now: Now,
-        found: store::Found,
+        found: crate::messages::quorum::StoredMetadata,
         effects: &mut Effects,
     ) -> Result<Box<Running>, String> {
         let applied = found.newest.as_ref().map_or(Offset::ZERO, |(id, _)| id.end);

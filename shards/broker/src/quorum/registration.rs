@@ -7,11 +7,12 @@ use protocol::client as wire;
 use protocol::{Mono, Now};
 
 use super::{Origin, Quorum};
-use crate::connections::client::ANONYMOUS;
-use crate::effect::Effects;
-use crate::event::{Issuer, Token};
+use crate::messages::client::ANONYMOUS;
+use crate::messages::effect::Effects;
+use crate::messages::ids::{Issuer, Token};
+use crate::messages::peer::Peer;
 use crate::node::{Identity, ListenerKind};
-use crate::peers::{self, Peer};
+use crate::peers;
 
 /// How long the record may take to show after an answer.
 const RETRY_MS: i64 = 1_000;

@@ -15,10 +15,12 @@ use storage::log::Located;
 use storage::lookup::Outcome;
 use storage::{Disk, OpenMode};
 
-use super::{Finished, Operation, Origin, Quorum, job};
-use crate::connections::client::Client;
-use crate::effect::{Effect, Effects, io_result};
-use crate::event::{IoFailure, IoResult, Issuer};
+use super::{Operation, Origin, Quorum, job};
+use crate::messages::client::Client;
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::Issuer;
+use crate::messages::io::{IoFailure, IoResult, io_result};
+use crate::messages::quorum::{PendingRead, QuorumJobResult};
 
 /// Most bytes of one answer, beside a first batch that is larger. Whoever asks gets the rest with the next; many who take
 /// no answer hold as much each.
@@ -33,13 +35,6 @@ pub(super) struct RaftRequest {
     origin: Origin,
     key: ApiKey,
     version: i16,
-}
-
-/// An answer that waits for its bytes.
-pub struct PendingRead {
-    token: RequestToken,
-    response: Response,
-    lookups: u8,
 }
 
 impl Quorum {
@@ -118,7 +113,7 @@ impl Quorum {
                 let (path, len) = (self.path.clone(), usize::try_from(len).unwrap_or(0));
                 job(effects, move |disk| {
                     let bytes = io_result(read_snapshot(disk, &path, id, position, len));
-                    Finished::ReadSnapshot(reading, bytes)
+                    QuorumJobResult::ReadSnapshot(reading, bytes)
                 });
             }
             _ => {}
@@ -154,7 +149,7 @@ impl Quorum {
                 reading.lookups += 1;
                 job(effects, move |disk| {
                     let outcome = io_result(perform::run_lookup(disk, &mut lookup));
-                    Finished::LookedUp(reading, outcome)
+                    QuorumJobResult::LookedUp(reading, outcome)
                 });
             }
             Ok(Located::Empty) => self.read_done(reading, Ok(Bytes::new()), effects),

@@ -8,12 +8,12 @@ use super::{Origin, Quorum};
 use crate::api::table::{self, By};
 use crate::api::{self, NodeCx};
 use crate::connections::Reply;
-use crate::connections::client::{ANONYMOUS, Client};
 use crate::connections::reply::RequestHead;
-use crate::effect::{Effect, Effects};
-use crate::mesh::RequestRef;
+use crate::messages::client::{ANONYMOUS, Client};
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::RequestRef;
+use crate::messages::peer::PeerError;
 use crate::node::ListenerKind;
-use crate::peers::PeerError;
 
 /// Bytes of requests that start in one pass, and what the smallest counts for.
 const PUMPED_SIZE_MAX: usize = 64 << 10;
@@ -30,7 +30,7 @@ impl Quorum {
         match origin {
             Origin::Core { core, token, .. } => {
                 let result = body.map(Bytes::from).map_err(|_| PeerError::Unsupported);
-                effects.push(Effect::Answer { to: core, token, result });
+                effects.push(Effect::PeerResponse { to: core, token, result });
             }
             Origin::Conn { request, head } => {
                 let outcome = api::encode(&mut effects.bytes, head, |out, _| {

@@ -12,10 +12,12 @@ use raft::{RaftEvent, SnapshotId};
 use storage::{Disk, OpenMode, names};
 
 use super::log::Reserve;
-use super::{Finished, Quorum, job, store};
-use crate::done::Done;
-use crate::effect::{Effects, Lane, Level, io_result};
-use crate::event::IoResult;
+use super::{Quorum, job, store};
+use crate::messages::effect::Effects;
+use crate::messages::io::{IoResult, io_result};
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::log::Level;
+use crate::messages::quorum::QuorumJobResult;
 
 /// How often retention by time is looked at; Kafka's interval.
 pub(super) const RETENTION_CHECK_MS: i64 = 60_000;
@@ -53,7 +55,7 @@ impl Quorum {
             let size = store::write_snapshot(disk, &path, id, &writer.finish(now))?;
             Ok(SnapshotFile { id, size, last_log_timestamp: last_timestamp })
         };
-        job(effects, move |disk| Finished::Snapshot(id, io_result(write(disk))));
+        job(effects, move |disk| QuorumJobResult::Snapshot(id, io_result(write(disk))));
     }
 
     pub(super) fn snapshot_done(
@@ -111,9 +113,9 @@ impl Quorum {
         let _ = running.log.delete_records(snapshot.end);
         running.log.delete_old_segments(now);
         let path = self.path.clone();
-        effects.job(Lane::File, move |disk| {
+        effects.job(JobQueue::File, move |disk| {
             let _ = store::remove_snapshots(disk, &path, snapshot.end);
-            Done::Nothing
+            JobResult::Untracked
         });
         self.work(effects);
         effects.log(

@@ -5,6 +5,7 @@
 use std::io;
 use std::path::Path;
 
+use crate::messages::quorum::StoredMetadata;
 use bytes::Bytes;
 use protocol::records::BatchView;
 use protocol::{Now, Offset, Timestamp, Uuid};
@@ -23,28 +24,6 @@ const HEAD_BYTES_MAX: u64 = 1 << 20;
 
 /// A snapshot's name and content.
 type Snapshot = (SnapshotId, Bytes);
-
-/// What lies in the directory.
-pub struct Found {
-    /// The log.
-    pub loaded: Loaded,
-    /// What was done to it.
-    pub report: open::OpenReport,
-    /// `quorum-state`, if it is there.
-    pub quorum_state: Option<Vec<u8>>,
-    /// All whole snapshots but the newest, old to new.
-    pub older: Vec<SnapshotFile>,
-    /// The newest one and its bytes.
-    pub newest: Option<Snapshot>,
-    /// One that was newer and is damaged; the log has what was in it.
-    pub damaged: Option<SnapshotId>,
-    /// Where the log ended, if that was before the newest snapshot did: it begins anew behind that.
-    pub lost_from: Option<Offset>,
-    /// The bytes of the log's segments, one behind the other; behind the last damage that the newest snapshot covers.
-    pub log: Bytes,
-    /// The offset that they begin at.
-    pub log_from: Offset,
-}
 
 /// How the run before may have left the log.
 #[derive(Clone, Copy, Debug)]
@@ -66,7 +45,7 @@ pub fn find(
     config: &LogConfig,
     last_run: LastRun,
     now: Now,
-) -> io::Result<Found> {
+) -> io::Result<StoredMetadata> {
     let entries = match disk.list(path) {
         Ok(entries) => entries,
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
@@ -140,7 +119,7 @@ pub fn find(
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
         Err(error) => return Err(error),
     };
-    Ok(Found {
+    Ok(StoredMetadata {
         loaded,
         report,
         quorum_state,

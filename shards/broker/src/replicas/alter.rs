@@ -12,11 +12,11 @@ use protocol::client::alter_partition::{
 use protocol::{BrokerId, ErrorCode, Map, Mono};
 
 use super::{Backoff, by_topic, error_of};
-use crate::effect::Level;
-use crate::event::{Issuer, Token};
-use crate::mesh::PartitionKey;
+use crate::messages::ids::{Issuer, PartitionKey, Token};
+use crate::messages::log::Level;
+use crate::messages::peer::Peer;
 use crate::partitions::isr::Proposal;
-use crate::peers::{self, Peer};
+use crate::peers;
 use crate::turn::Turn;
 
 /// Partitions in one request: the controller writes their records at once.

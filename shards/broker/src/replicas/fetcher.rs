@@ -15,12 +15,12 @@ use storage::names::DirName;
 
 use super::session::Session;
 use super::{Backoff, by_topic, error_of};
-use crate::effect::Level;
-use crate::event::{Issuer, Token};
-use crate::mesh::PartitionKey;
+use crate::messages::ids::{Issuer, PartitionKey, Token};
+use crate::messages::log::Level;
+use crate::messages::peer::Peer;
 use crate::partitions::following::{Position, Readiness, Setback};
 use crate::partitions::search::special;
-use crate::peers::{self, Peer};
+use crate::peers;
 use crate::turn::Turn;
 
 /// How long a fetch waits for writes before it goes without their partitions, and how long it may be parked while any is left out.

@@ -17,9 +17,8 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use protocol::{BrokerId, Map, Mono};
 
-use crate::event::Token;
-use crate::mesh::PartitionKey;
-use crate::peers::PeerError;
+use crate::messages::ids::{PartitionKey, Token};
+use crate::messages::peer::PeerError;
 use crate::turn::Turn;
 
 use alter::Alterations;

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic, ForgottenTopic, ReplicaState};
 
 use super::by_topic;
-use crate::mesh::PartitionKey;
+use crate::messages::ids::PartitionKey;
 use crate::node::Node;
 use crate::partitions::following::Position;
 

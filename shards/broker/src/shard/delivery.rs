@@ -3,7 +3,7 @@
 //! Partitions never call whoever has asked them: they put their answers down, and `deliver` takes them where they belong, for as long as anything new
 //! comes of it. What is for another core leaves as a message, and comes in there by `on_mesh`.
 //!
-//! Invariant: every `Mesh::Ask` that comes in is answered exactly once.
+//! Invariant: every `Mesh::PartitionRequest` that comes in is answered exactly once.
 
 use std::sync::Arc;
 
@@ -13,9 +13,10 @@ use super::Shard;
 use crate::api::requests::Requests;
 use crate::api::waiting::Wake;
 use crate::coordinators;
-use crate::effect::{Effect, Effects};
-use crate::event::{ConnId, CoreId, Issuer};
-use crate::mesh::{Answer, Asker, Mesh, RequestRef, Who};
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::{ConnId, CoreId, Issuer, RequestRef, Requester, RequesterKind};
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::ShardResponse;
 use crate::turn::Turn;
 
 /// For so many messages the outbox keeps its memory.
@@ -45,27 +46,31 @@ impl Shard {
             self.post(now, effects);
             let mut answers = std::mem::take(&mut self.answers);
             std::mem::swap(&mut answers, &mut self.partitions.answers);
-            for (asker, answer) in answers.drain(..) {
-                if asker.core == self.node.core {
-                    self.on_partition_answer(now, asker, answer, effects);
+            for (requester, answer) in answers.drain(..) {
+                if requester.core == self.node.core {
+                    self.on_partition_answer(now, requester, answer, effects);
                 } else {
-                    effects.push(Effect::Mesh { to: asker.core, message: Mesh::Answer { asker, answer } });
+                    effects.push(Effect::Mesh {
+                        to: requester.core,
+                        message: Mesh::Response { requester, response: answer },
+                    });
                 }
             }
             self.answers = answers;
             let mut fired = std::mem::take(&mut self.fired);
             std::mem::swap(&mut fired, &mut self.partitions.fired);
-            for asker in fired.drain(..) {
-                if asker.core == self.node.core {
-                    self.fired(now, asker, effects);
+            for requester in fired.drain(..) {
+                if requester.core == self.node.core {
+                    self.fired(now, requester, effects);
                 } else {
-                    effects.push(Effect::Mesh { to: asker.core, message: Mesh::Fired(asker) });
+                    effects.push(Effect::Mesh { to: requester.core, message: Mesh::WatchFired(requester) });
                 }
             }
             self.fired = fired;
             for (token, transaction) in std::mem::take(&mut self.partitions.asks) {
-                let asker = Asker { who: Who::Guest(token), row: 0, core: self.node.core };
-                coordinators::ask_transaction(&mut self.node, asker, transaction);
+                let requester =
+                    Requester { kind: RequesterKind::Internal(token), row: 0, core: self.node.core };
+                coordinators::ask_transaction(&mut self.node, requester, transaction);
             }
             let in_doubt = std::mem::take(&mut self.partitions.in_doubt);
             if !in_doubt.is_empty() {
@@ -76,32 +81,38 @@ impl Shard {
     }
 
     /// An answer about a partition finds whoever asked.
-    fn on_partition_answer(&mut self, now: Now, asker: Asker, answer: Answer, effects: &mut Effects) {
-        match asker.who {
-            Who::Request { conn, sequence } => {
-                self.wake(now, RequestRef { conn, sequence }, Wake::Answer(asker.row, answer), effects);
+    fn on_partition_answer(
+        &mut self,
+        now: Now,
+        requester: Requester,
+        answer: ShardResponse,
+        effects: &mut Effects,
+    ) {
+        match requester.kind {
+            RequesterKind::Client { conn, sequence } => {
+                self.wake(now, RequestRef { conn, sequence }, Wake::Answer(requester.row, answer), effects);
             }
-            Who::Session { .. } => {}
-            Who::Guest(token) if token.issuer() == Issuer::Partition => {
+            RequesterKind::FetchSession { .. } => {}
+            RequesterKind::Internal(token) if token.issuer() == Issuer::Partition => {
                 self.partitions.coordinated(now, &mut self.node, token, answer);
             }
-            Who::Guest(token) => {
+            RequesterKind::Internal(token) => {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
-                coordinators.answered(&mut turn, token, asker.row, answer);
+                coordinators.answered(&mut turn, token, requester.row, answer);
             }
         }
     }
 
-    fn fired(&mut self, now: Now, asker: Asker, effects: &mut Effects) {
-        match asker.who {
-            Who::Request { conn, sequence } => {
-                self.wake(now, RequestRef { conn, sequence }, Wake::Fired(asker.row), effects);
+    fn fired(&mut self, now: Now, requester: Requester, effects: &mut Effects) {
+        match requester.kind {
+            RequesterKind::Client { conn, sequence } => {
+                self.wake(now, RequestRef { conn, sequence }, Wake::Fired(requester.row), effects);
             }
-            Who::Session { id, topic } => {
+            RequesterKind::FetchSession { id, topic } => {
                 let (requests, mut turn) = self.requests(now, effects);
-                requests.rouse(&mut turn, id, topic, asker.row as i32);
+                requests.rouse(&mut turn, id, topic, requester.row as i32);
             }
-            Who::Guest(_) => {}
+            RequesterKind::Internal(_) => {}
         }
     }
 
@@ -122,33 +133,36 @@ impl Shard {
 
     pub(super) fn on_mesh(&mut self, now: Now, from: CoreId, message: Mesh, effects: &mut Effects) {
         match message {
-            Mesh::Ask { asker, key, ask } => {
-                if let Some(answer) = self.partitions.ask(now, &mut self.node, asker, key, ask, effects) {
-                    self.partitions.answers.push((asker, answer));
+            Mesh::PartitionRequest { requester, key, request: ask } => {
+                if let Some(answer) = self.partitions.ask(now, &mut self.node, requester, key, ask, effects) {
+                    self.partitions.answers.push((requester, answer));
                 }
             }
-            Mesh::Coordinate { asker, key, question } => {
+            Mesh::CoordinatorRequest { requester, key, request: question } => {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
-                coordinators.ask(&mut turn, asker, key, *question);
+                coordinators.ask(&mut turn, requester, key, *question);
             }
-            Mesh::Errand { asker, broker, errand } => {
-                self.coordinators.remote.push(&mut self.node, asker, broker, *errand);
+            Mesh::InterBrokerRequest { requester, broker, request: errand } => {
+                self.coordinators.remote.push(&mut self.node, requester, broker, *errand);
             }
-            Mesh::Sizes { asker, wanted } => {
-                let answer = Answer::Sizes(self.partitions.sizes(wanted.as_deref()));
-                effects.push(Effect::Mesh { to: from, message: Mesh::Answer { asker, answer } });
+            Mesh::LogSizesRequest { requester, partitions: wanted } => {
+                let answer = ShardResponse::LogSizes(self.partitions.sizes(wanted.as_deref()));
+                effects
+                    .push(Effect::Mesh { to: from, message: Mesh::Response { requester, response: answer } });
             }
-            Mesh::Answer { asker, answer } => self.on_partition_answer(now, asker, answer, effects),
-            Mesh::Fired(asker) => self.fired(now, asker, effects),
-            Mesh::Unwatch { asker, key } => self.partitions.unwatch(asker, key),
-            Mesh::KeepWatch { asker, key, session, hw } => {
-                self.partitions.keep_watch(asker, key, session, hw)
+            Mesh::Response { requester, response: answer } => {
+                self.on_partition_answer(now, requester, answer, effects)
             }
-            Mesh::Loan(loan) => {
+            Mesh::WatchFired(requester) => self.fired(now, requester, effects),
+            Mesh::CancelWatch { requester, key } => self.partitions.unwatch(requester, key),
+            Mesh::TransferWatch { requester, key, session, hw } => {
+                self.partitions.keep_watch(requester, key, session, hw)
+            }
+            Mesh::FetchSession(loan) => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.on_loan(&mut turn, from, loan);
             }
-            Mesh::Published(published) => {
+            Mesh::MetadataPublished(published) => {
                 let before = Arc::clone(&self.node.layers);
                 self.partitions.publish(now, &mut self.node, &published, effects);
                 let (coordinators, mut turn) = self.coordinators(now, effects);
@@ -162,27 +176,27 @@ impl Shard {
                     lifecycle.published(now, &before, &self.node, &published.delta, effects);
                 }
             }
-            Mesh::Checkpointed { token, is_durable } => {
+            Mesh::CheckpointResponse { token, is_durable } => {
                 self.partitions.checkpointed(now, &mut self.node, token, is_durable, effects);
             }
-            Mesh::Prefer(wanted) => self.partitions.prefer(&wanted),
-            Mesh::Checkpoint(entries) => self.dirs.merge(&mut self.node, *entries, effects),
-            Mesh::BrokerEpoch(epoch) => self.node.broker_epoch = epoch,
+            Mesh::PreferLogDirs(wanted) => self.partitions.prefer(&wanted),
+            Mesh::CheckpointRequest(entries) => self.dirs.merge(&mut self.node, *entries, effects),
+            Mesh::BrokerRegistered(epoch) => self.node.broker_epoch = epoch,
             Mesh::CloseLogs => self.partitions.close_all(now, &mut self.node, effects),
             Mesh::CloseDirs(epoch) => self.dirs.close(&mut self.node, epoch, effects),
             Mesh::LogsClosed => {
                 self.dirs.logs_closed(&mut self.node, effects);
                 self.on_lifecycle(now, message, effects);
             }
-            Mesh::DirsClosed | Mesh::LogsOpen(_) | Mesh::Placed(..) => {
+            Mesh::DirsClosed | Mesh::LogsOpened(_) | Mesh::ReplicaPlaced(..) => {
                 self.on_lifecycle(now, message, effects);
             }
-            Mesh::Used(used) => self.node.quotas.heard(now.mono, used),
-            Mesh::Throttled(bytes) => self.partitions.throttles.heard(now.mono, bytes),
-            Mesh::LogLevel { logger, level } => self.node.loggers.set(logger, level),
+            Mesh::QuotaUsed(used) => self.node.quotas.heard(now.mono, used),
+            Mesh::ThrottledBytes(bytes) => self.partitions.throttles.heard(now.mono, bytes),
+            Mesh::SetLogLevel { logger, level } => self.node.loggers.set(logger, level),
             Mesh::Stop => effects.push(Effect::Stopped),
-            Mesh::Learn { key, outcome } => self.partitions.learn(key, &outcome),
-            Mesh::Clean(turn) => self.partitions.on_clean_turn(now, &mut self.node, from, turn, effects),
+            Mesh::BatchLocated { key, outcome } => self.partitions.learn(key, &outcome),
+            Mesh::Cleaner(turn) => self.partitions.on_clean_turn(now, &mut self.node, from, turn, effects),
             Mesh::DirFailed(dir) => {
                 self.node.dirs.fail(dir);
                 self.partitions.dir_failed(dir);
@@ -197,10 +211,10 @@ impl Shard {
     fn on_lifecycle(&mut self, now: Now, message: Mesh, effects: &mut Effects) {
         let Some(lifecycle) = &mut self.lifecycle else { return };
         match message {
-            Mesh::LogsOpen(count) => lifecycle.logs_open(now, count, effects),
+            Mesh::LogsOpened(count) => lifecycle.logs_open(now, count, effects),
             Mesh::LogsClosed => lifecycle.logs_closed(&mut self.node),
             Mesh::DirsClosed => lifecycle.dirs_closed(&mut self.node),
-            Mesh::Placed(key, dir, seen) => lifecycle.placed(key, dir, seen),
+            Mesh::ReplicaPlaced(key, dir, seen) => lifecycle.placed(key, dir, seen),
             _ => {}
         }
     }
@@ -212,7 +226,7 @@ impl Shard {
             return;
         }
         for to in (0..self.node.identity.shards).map(CoreId).filter(|core| *core != self.node.core) {
-            effects.push(Effect::Mesh { to, message: Mesh::Used(used.clone()) });
+            effects.push(Effect::Mesh { to, message: Mesh::QuotaUsed(used.clone()) });
         }
     }
 }

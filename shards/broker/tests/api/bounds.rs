@@ -2,14 +2,17 @@
 
 use std::sync::Arc;
 
-use broker::coordinators::remote::{Errand, Mark, Remote};
-use broker::effect::{Effect, Effects};
-use broker::event::{CoreId, Issuer};
-use broker::mesh::{Answer, Asker, Mesh, Who};
+use broker::coordinators::remote::Remote;
+use broker::messages::coordinator::{InterBrokerRequest, MarkerRequest};
+use broker::messages::effect::{Effect, Effects};
+use broker::messages::ids::{CoreId, Issuer, Requester, RequesterKind};
+use broker::messages::mesh::Mesh;
+use broker::messages::partition::ShardResponse;
+use broker::messages::peer::{Address, Peer, PeerError};
 use broker::metrics::RefusedCounts;
 use broker::node::Node;
+use broker::peers;
 use broker::peers::links::Links;
-use broker::peers::{self, Address, Peer, PeerError};
 use broker::report::{Question, Report};
 use coordinator::ask::Marker;
 use protocol::client::api_versions::ApiVersionsRequest;
@@ -41,9 +44,9 @@ fn requests_beyond_what_links_hold_are_refused_and_counted() {
         }
         Links::default().finish(Mono(0), &mut node, &mut effects);
         assert_eq!((node.metrics.refused.peer_requests, node.metrics.refused.peer_connections), expected);
-        effects
-            .list
-            .retain(|effect| matches!(effect, Effect::Answer { result: Err(PeerError::Unreachable), .. }));
+        effects.list.retain(|effect| {
+            matches!(effect, Effect::PeerResponse { result: Err(PeerError::Unreachable), .. })
+        });
         assert_eq!(effects.list.len() as u64, expected.0 + expected.1);
     }
 }
@@ -51,7 +54,8 @@ fn requests_beyond_what_links_hold_are_refused_and_counted() {
 #[test]
 fn a_marker_behind_too_many_for_one_broker_is_refused_and_counted() {
     let (mut node, mut remote) = (node(), Remote::default());
-    let asker = Asker { who: Who::Guest(node.token(Issuer::Coordinator)), row: 0, core: CoreId(0) };
+    let asker =
+        Requester { kind: RequesterKind::Internal(node.token(Issuer::Coordinator)), row: 0, core: CoreId(0) };
     let marker = Marker {
         producer_id: ProducerId(1),
         producer_epoch: ProducerEpoch(0),
@@ -64,12 +68,15 @@ fn a_marker_behind_too_many_for_one_broker_is_refused_and_counted() {
             &mut node,
             asker,
             BrokerId(2),
-            Errand::Mark(Mark { topic: "t".to_owned(), partition, marker }),
+            InterBrokerRequest::WriteMarker(MarkerRequest { topic: "t".to_owned(), partition, marker }),
         );
     }
     assert_eq!(node.metrics.refused.transaction_requests, 1);
     let sent = node.outbox.make_contiguous();
-    assert!(matches!(sent, [(_, Mesh::Answer { answer: Answer::Marked(ErrorCode::NetworkException), .. })]));
+    assert!(matches!(
+        sent,
+        [(_, Mesh::Response { response: ShardResponse::WriteMarker(ErrorCode::NetworkException), .. })]
+    ));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! What goes on to the controller as it comes.
 
-use broker::peers::PeerError;
+use broker::messages::peer::PeerError;
 use protocol::client::create_topics::{
     CreatableTopic, CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse,
 };

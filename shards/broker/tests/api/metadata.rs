@@ -106,7 +106,7 @@ fn a_topic_that_is_not_there_is_made_once_in_the_background() {
             ("unclean.leader.election.enable", "false"),
         ]
     );
-    rig.controller_fails(*question, broker::peers::PeerError::Unreachable);
+    rig.controller_fails(*question, broker::messages::peer::PeerError::Unreachable);
     rig.ask(4, &named(&["new"]));
     assert_eq!(rig.asked().len(), 1, "a topic that could not be made is asked for again");
 }

@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
-use broker::effect::{Effect, Effects};
-use broker::event::{CoreId, Event};
 use broker::life::Lifecycle;
 use broker::life::assignments::Assignments;
-use broker::mesh::{Mesh, PartitionKey};
+use broker::messages::effect::{Effect, Effects};
+use broker::messages::event::Event;
+use broker::messages::ids::{CoreId, PartitionKey};
+use broker::messages::mesh::Mesh;
 use broker::node::Node;
 use metadata::image::{Image, Provenance};
 use metadata::records::Record;

@@ -1,6 +1,6 @@
 //! InitProducerId.
 
-use broker::peers::PeerError;
+use broker::messages::peer::PeerError;
 use protocol::ApiKey;
 use protocol::client::allocate_producer_ids::{AllocateProducerIdsRequest, AllocateProducerIdsResponse};
 use protocol::client::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};

@@ -1,6 +1,6 @@
 //! A leader: its high watermark, its ISR, and what it tells clients.
 
-use broker::peers::PeerError;
+use broker::messages::peer::PeerError;
 use protocol::ErrorCode;
 use protocol::client::alter_partition::{AlterPartitionResponse, ResponsePartitionData, ResponseTopicData};
 use protocol::client::fetch::{FetchRequest, ReplicaState};

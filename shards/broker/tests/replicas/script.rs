@@ -13,7 +13,7 @@ use protocol::client::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
 };
 use protocol::records::{BatchBuilder, Batches};
-use protocol::{ApiKey, BrokerId, Offset, PartitionIndex, ProducerEpoch, ProducerId};
+use protocol::{ApiKey, BrokerEpoch, BrokerId, Offset, PartitionIndex, ProducerEpoch, ProducerId};
 use sim::assemble::Shape;
 use sim::disk::Crash;
 use sim::rig::Rig;
@@ -51,7 +51,7 @@ pub fn isr(members: &[i32]) -> Record {
 
 pub fn fenced(id: i32, is_fenced: bool) -> Record {
     let change =
-        BrokerChange { fenced: Some(is_fenced), ..BrokerChange::of(BrokerId(id), Offset(id.into())) };
+        BrokerChange { fenced: Some(is_fenced), ..BrokerChange::of(BrokerId(id), BrokerEpoch(id.into())) };
     Record::BrokerChange(Box::new(change))
 }
 

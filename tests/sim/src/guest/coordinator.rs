@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use broker::mesh::Change;
+use broker::messages::partition::PartitionChange;
 use protocol::Offset;
 
 /// Numbers that are appended and not committed yet.
@@ -49,22 +49,22 @@ impl<A> Coordinator<A> {
     }
 
     /// Something has become of the partition, and so of those who wait.
-    pub fn changed(&mut self, change: Change, mut answer: impl FnMut(A, Fate)) {
+    pub fn changed(&mut self, change: PartitionChange, mut answer: impl FnMut(A, Fate)) {
         match change {
-            Change::Leads { .. } => {}
-            Change::Committed(upto) => {
+            PartitionChange::BecameLeader { .. } => {}
+            PartitionChange::Committed(upto) => {
                 while let Some(Parked { end, numbers, asker }) = self.parked.pop_front_if(|p| p.end <= upto) {
                     let base = end.0 - numbers.len() as i64;
                     self.numbers.extend((base..).zip(numbers));
                     answer(asker, Fate::Kept(Offset(base)));
                 }
             }
-            Change::TakenBack(from) => {
+            PartitionChange::RolledBack(from) => {
                 while let Some(parked) = self.parked.pop_back_if(|parked| parked.end > from) {
                     answer(parked.asker, Fate::Refused);
                 }
             }
-            Change::Stopped => {
+            PartitionChange::Resigned => {
                 std::mem::take(self)
                     .parked
                     .into_iter()

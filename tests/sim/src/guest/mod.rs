@@ -10,12 +10,16 @@ pub mod coordinator;
 
 use std::sync::Arc;
 
-use broker::effect::{Effect, Effects};
-use broker::event::{ConnId, CoreId, Event, IoResult, Issuer, Token};
 use broker::machine::Machine;
-use broker::mesh::{Answer, Ask, Asker, Change, Fetched, Mesh, PartitionKey, Who};
+use broker::messages::effect::{Effect, Effects};
+use broker::messages::event::Event;
+use broker::messages::ids::{ConnId, CoreId, Issuer, PartitionKey, Requester, RequesterKind, Token};
+use broker::messages::io::IoResult;
+use broker::messages::mesh::Mesh;
+use broker::messages::partition::{
+    FetchParams, FetchResult, FetchedBy, PartitionChange, PartitionRequest, ShardResponse,
+};
 use broker::node::Identity;
-use broker::partitions::reads::{FetchAsk, FetchedBy};
 use bytes::{Bytes, BytesMut};
 use protocol::client::produce::{
     PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceResponse,
@@ -90,12 +94,15 @@ impl Guests {
         matches!(hosted.state, State::Serving(_)).then_some(&hosted.coordinator.numbers)
     }
 
-    fn ask(&mut self, key: PartitionKey, question: Question, ask: Ask, effects: &mut Effects) {
+    fn ask(&mut self, key: PartitionKey, question: Question, ask: PartitionRequest, effects: &mut Effects) {
         self.next += 1;
         let token = Token::new(Issuer::Coordinator, self.next);
         self.asked.insert(token, (key, question));
-        let asker = Asker { who: Who::Guest(token), row: 0, core: self.core };
-        effects.push(Effect::Mesh { to: self.identity.owner(key), message: Mesh::Ask { asker, key, ask } });
+        let asker = Requester { kind: RequesterKind::Internal(token), row: 0, core: self.core };
+        effects.push(Effect::Mesh {
+            to: self.identity.owner(key),
+            message: Mesh::PartitionRequest { requester: asker, key, request: ask },
+        });
     }
 
     /// The state of a partition's coordinator, which is here from the first question for it on.
@@ -104,7 +111,7 @@ impl Guests {
             return hosted.state;
         }
         self.hosted.insert(key, Hosted { state: State::Away, coordinator: Coordinator::default() });
-        self.ask(key, Question::Follow, Ask::Follow, effects);
+        self.ask(key, Question::Follow, PartitionRequest::Subscribe, effects);
         State::Away
     }
 
@@ -124,7 +131,7 @@ impl Guests {
             self.ask(
                 key,
                 Question::Append(numbers, request),
-                Ask::Append { records: batch, epoch, origin: Origin::Coordinator },
+                PartitionRequest::Append { records: batch, epoch, origin: Origin::Coordinator },
                 effects,
             );
         } else {
@@ -132,36 +139,36 @@ impl Guests {
         }
     }
 
-    fn answered(&mut self, asker: Asker, answer: Answer, effects: &mut Effects) {
-        let Who::Guest(token) = asker.who else { panic!("{asker:?} is no guest") };
-        if let Answer::Changed(change) = answer {
+    fn answered(&mut self, asker: Requester, answer: ShardResponse, effects: &mut Effects) {
+        let RequesterKind::Internal(token) = asker.kind else { panic!("{asker:?} is no guest") };
+        if let ShardResponse::Notification(change) = answer {
             let (key, _) = self.asked[&token];
             return self.changed(key, change, effects);
         }
         let (key, question) = self.asked.remove(&token).expect("each question is answered once");
         match (question, answer) {
-            (Question::Append(numbers, asker), Answer::Planned(Ok(end))) => {
+            (Question::Append(numbers, asker), ShardResponse::Append(Ok(end))) => {
                 let hosted = self.hosted.get_mut(&key).expect("it has asked");
                 hosted.coordinator.park(Parked { end, numbers, asker });
             }
-            (Question::Append(_, request), Answer::Planned(Err(_))) => {
+            (Question::Append(_, request), ShardResponse::Append(Err(_))) => {
                 respond(request, Fate::Refused, effects)
             }
-            (Question::Load, Answer::Fetched(row)) => self.located(key, row, effects),
+            (Question::Load, ShardResponse::Fetch(row)) => self.located(key, row, effects),
             _ => panic!("another question was answered"),
         }
     }
 
-    fn changed(&mut self, key: PartitionKey, change: Change, effects: &mut Effects) {
+    fn changed(&mut self, key: PartitionKey, change: PartitionChange, effects: &mut Effects) {
         let hosted = self.hosted.get_mut(&key).expect("whoever follows is here");
         hosted.coordinator.changed(change, |request, fate| respond(request, fate, effects));
         match (&mut hosted.state, change) {
-            (state, Change::Stopped) => *state = State::Away,
-            (State::Serving(epoch), Change::Leads { epoch: newer, .. }) => *epoch = newer,
-            (state, Change::Leads { epoch, end }) => {
+            (state, PartitionChange::Resigned) => *state = State::Away,
+            (State::Serving(epoch), PartitionChange::BecameLeader { epoch: newer, .. }) => *epoch = newer,
+            (state, PartitionChange::BecameLeader { epoch, end }) => {
                 *state = State::Loading { epoch, next: Offset::ZERO, end, is_asking: false };
             }
-            (State::Loading { end, .. }, Change::TakenBack(from)) => *end = from.min(*end),
+            (State::Loading { end, .. }, PartitionChange::RolledBack(from)) => *end = from.min(*end),
             _ => {}
         }
         self.load(key, effects);
@@ -174,8 +181,8 @@ impl Guests {
         if *next >= *end {
             hosted.state = State::Serving(*epoch);
         } else if !std::mem::replace(is_asking, true) {
-            let ask = Ask::Fetch(FetchAsk {
-                by: FetchedBy::LeadersClient,
+            let ask = PartitionRequest::Fetch(FetchParams {
+                by: FetchedBy::LeaderOnly,
                 offset: *next,
                 max_bytes: READ_BYTES_MAX,
                 leader_epoch: *epoch,
@@ -187,7 +194,7 @@ impl Guests {
         }
     }
 
-    fn located(&mut self, key: PartitionKey, row: Fetched, effects: &mut Effects) {
+    fn located(&mut self, key: PartitionKey, row: FetchResult, effects: &mut Effects) {
         match row.plan {
             Some(plan) => {
                 self.next += 1;
@@ -267,10 +274,10 @@ impl Machine for Guests {
     fn handle(&mut self, _now: Now, event: Event, effects: &mut Effects) {
         match event {
             Event::Frame { conn, frame } => self.requested(conn, &frame, effects),
-            Event::Mesh { message: Mesh::Answer { asker, answer }, .. } => {
+            Event::Mesh { message: Mesh::Response { requester: asker, response: answer }, .. } => {
                 self.answered(asker, answer, effects)
             }
-            Event::Mesh { message: Mesh::Ask { key, .. }, .. } => drop(self.host(key, effects)),
+            Event::Mesh { message: Mesh::PartitionRequest { key, .. }, .. } => drop(self.host(key, effects)),
             Event::Read { token, result } => self.read(token, &result, effects),
             _ => {}
         }

@@ -7,8 +7,10 @@ use std::collections::VecDeque;
 use std::ffi::OsString;
 use std::sync::Arc;
 
-use broker::effect::{Job, Lane, io_failure, sync_result};
-use broker::event::{Event, IoFailure, IoResult, Token};
+use broker::messages::event::Event;
+use broker::messages::ids::Token;
+use broker::messages::io::{IoFailure, IoResult, io_failure, sync_result};
+use broker::messages::job::{Job, JobQueue};
 use bytes::{Bytes, BytesMut};
 use protocol::Map;
 use storage::FileRef;
@@ -47,7 +49,7 @@ struct JobLane {
 /// What a core has under way.
 #[derive(Default)]
 pub struct Files {
-    /// By [`Lane`]: each runs its jobs one after the other, beside the others.
+    /// By [`JobQueue`]: each runs its jobs one after the other, beside the others.
     lanes: [JobLane; 3],
     /// Files whose appends take the detour: when the last of them is written and when it has arrived.
     detours: Map<OsString, (u64, u64)>,
@@ -187,7 +189,7 @@ impl RunningNode {
     }
 
     /// A job for one of the core's threads.
-    pub(super) fn job(&mut self, queue: &mut Queue, core: u16, lane: Lane, job: Job) {
+    pub(super) fn job(&mut self, queue: &mut Queue, core: u16, lane: JobQueue, job: Job) {
         if self.hold.jobs {
             self.held_jobs.push((core, job));
             return;
@@ -209,7 +211,7 @@ impl RunningNode {
         queue.push_of(self.run, queue.now(), Thing::Deliver(core, Event::Job(done)));
     }
 
-    fn job_soon(&mut self, queue: &mut Queue, core: u16, lane: Lane) {
+    fn job_soon(&mut self, queue: &mut Queue, core: u16, lane: JobQueue) {
         let at = queue.now() + self.file_delay();
         let entry = &mut self.cores[usize::from(core)].files.lanes[lane as usize];
         if !entry.is_due && (entry.running.is_some() || !entry.waiting.is_empty()) {
@@ -219,7 +221,7 @@ impl RunningNode {
     }
 
     /// One of a core's job threads goes on.
-    pub fn job_step(&mut self, queue: &mut Queue, core: u16, lane: Lane) {
+    pub fn job_step(&mut self, queue: &mut Queue, core: u16, lane: JobQueue) {
         self.disk.set_now(self.clock.shows(queue).wall);
         let entry = &mut self.cores[usize::from(core)].files.lanes[lane as usize];
         entry.is_due = false;

@@ -10,11 +10,15 @@ pub mod watched;
 
 use std::sync::Arc;
 
-use broker::effect::{Effect, Job, Level, LogLine};
-use broker::event::{ConnId, Event, Token};
 use broker::machine::Machine;
-use broker::mesh::{Answer, Ask, Asker, Mesh, PartitionKey, Who};
-use broker::peers::{Peer, PeerError};
+use broker::messages::effect::Effect;
+use broker::messages::event::Event;
+use broker::messages::ids::{ConnId, PartitionKey, Requester, RequesterKind, Token};
+use broker::messages::job::Job;
+use broker::messages::log::{Level, LogLine};
+use broker::messages::mesh::Mesh;
+use broker::messages::partition::{PartitionRequest, ShardResponse};
+use broker::messages::peer::{Peer, PeerError};
 use broker::report::{Question, Report};
 use broker::{CoreId, Effects, Identity, Quorum, Shard, turn};
 use protocol::{Map, Mono, Now, PartitionIndex, Rng, Uuid};
@@ -74,7 +78,7 @@ pub struct RunningNode {
     cores: Vec<Core>,
     lanes: Map<(u16, u16), u64>,
     /// Questions about partitions that are on their way to another core, or their answers back.
-    pub questions: Vec<Asker>,
+    pub questions: Vec<Requester>,
     /// Empty between turns; kept for its memory.
     effects: Effects,
     disk: SimDisk,
@@ -233,11 +237,18 @@ impl RunningNode {
     pub fn coordinate(&mut self, queue: &mut Queue, topic: Uuid, partition: i32) {
         let core = CoreId(self.shards + 1);
         let key = PartitionKey { topic, partition: PartitionIndex(partition) };
-        let asker = Asker { who: Who::Guest(Token::NONE), row: 0, core };
+        let asker = Requester { kind: RequesterKind::Internal(Token::NONE), row: 0, core };
         self.deliver(
             queue,
             core.0,
-            Event::Mesh { from: core, message: Mesh::Ask { asker, key, ask: Ask::Follow } },
+            Event::Mesh {
+                from: core,
+                message: Mesh::PartitionRequest {
+                    requester: asker,
+                    key,
+                    request: PartitionRequest::Subscribe,
+                },
+            },
         );
     }
 
@@ -453,7 +464,7 @@ impl RunningNode {
             Effect::Close { conn } => net.close_when_flushed(queue, conn_of(net, conn)),
             Effect::Drain { conn } if self.hold.drains => self.held_drains.push((core, conn)),
             Effect::Drain { conn } => self.drained(queue, core, conn),
-            Effect::Reading { conn, on } => {
+            Effect::SetReading { conn, on } => {
                 let number = conn_of(net, conn);
                 for event in net.set_reading(number, on) {
                     self.deliver(queue, core, event);
@@ -472,28 +483,28 @@ impl RunningNode {
                 self.seen.reads.push(len);
                 self.file_soon(queue, core, FileOp::Read(token, file, position, len));
             }
-            Effect::Job { lane, job } => self.job(queue, core, lane, job),
+            Effect::Job { queue: lane, job } => self.job(queue, core, lane, job),
             Effect::Mesh { to, message } => {
                 self.note_question(&message);
                 self.seen.messages_count += 1;
                 self.lane(queue, core, to, events, Event::Mesh { from: CoreId(core), message });
             }
-            Effect::Ask { token, peer: Peer::Controller, request } => {
+            Effect::PeerRequest { token, peer: Peer::Controller, request } => {
                 let to = CoreId(self.shards());
-                self.lane(queue, core, to, events, Event::Asked { from: CoreId(core), token, request });
+                self.lane(queue, core, to, events, Event::PeerRequest { from: CoreId(core), token, request });
             }
-            Effect::Ask { token, .. } => {
-                events.push(Event::Answer { token, result: Err(PeerError::Unreachable) });
+            Effect::PeerRequest { token, .. } => {
+                events.push(Event::PeerResponse { token, result: Err(PeerError::Unreachable) });
             }
             Effect::Dial { token, .. } => {
-                events.push(Event::Dialed { token, result: Err(broker::peers::DialError::Refused) });
+                events.push(Event::Dialed { token, result: Err(broker::messages::peer::DialError::Refused) });
             }
-            Effect::Answer { to, token, result } => {
-                self.lane(queue, core, to, events, Event::Answer { token, result });
+            Effect::PeerResponse { to, token, result } => {
+                self.lane(queue, core, to, events, Event::PeerResponse { token, result });
             }
             Effect::Log(line) => self.log(queue, core, &line),
             // Connections are not limited here.
-            Effect::Configured(..) | Effect::LogLevel(_) => {}
+            Effect::Reconfigure(..) | Effect::SetLogLevel(_) => {}
             Effect::Ready => self.ready = true,
             Effect::Stopped => self.cores[usize::from(core)].stopped = true,
             Effect::Fatal(why) => self.fatal = Some(why.into()),
@@ -523,11 +534,20 @@ impl RunningNode {
     fn note_question(&mut self, message: &Mesh) {
         let (asker, is_asked) = match message {
             // The core that keeps the checkpoint answers, so either of the two may stay on one core.
-            Mesh::Ask { ask: Ask::DeleteRecords { .. }, .. }
-            | Mesh::Answer { answer: Answer::Deleted { .. }, .. } => return,
-            Mesh::Ask { asker, ask, .. } if !matches!(ask, Ask::Follow) => (asker, true),
-            Mesh::Coordinate { asker, .. } | Mesh::Sizes { asker, .. } => (asker, true),
-            Mesh::Answer { asker, answer } if !matches!(answer, Answer::Changed(_)) => (asker, false),
+            Mesh::PartitionRequest { request: PartitionRequest::DeleteRecords { .. }, .. }
+            | Mesh::Response { response: ShardResponse::DeleteRecords { .. }, .. } => return,
+            Mesh::PartitionRequest { requester: asker, request: ask, .. }
+                if !matches!(ask, PartitionRequest::Subscribe) =>
+            {
+                (asker, true)
+            }
+            Mesh::CoordinatorRequest { requester: asker, .. }
+            | Mesh::LogSizesRequest { requester: asker, .. } => (asker, true),
+            Mesh::Response { requester: asker, response: answer }
+                if !matches!(answer, ShardResponse::Notification(_)) =>
+            {
+                (asker, false)
+            }
             _ => return,
         };
         let at = self.questions.iter().position(|other| other == asker);

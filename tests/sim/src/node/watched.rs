@@ -2,9 +2,9 @@
 //!
 //! A replica that the metadata removes is gone when the turn ends, and with it whatever it has done in that turn.
 
-use broker::event::Event;
 use broker::machine::Machine;
-use broker::mesh::Mesh;
+use broker::messages::event::Event;
+use broker::messages::mesh::Mesh;
 use broker::{Effects, Shard};
 use metadata::image::Image;
 use protocol::{Mono, Now};
@@ -19,7 +19,7 @@ pub(super) struct Watched<'a> {
 
 impl Machine for Watched<'_> {
     fn handle(&mut self, now: Now, event: Event, effects: &mut Effects) {
-        if let Event::Mesh { message: Mesh::Published(published), .. } = &event {
+        if let Event::Mesh { message: Mesh::MetadataPublished(published), .. } = &event {
             (self.look)(self.shard, &published.image);
         }
         self.shard.handle(now, event, effects);

@@ -5,9 +5,10 @@
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use broker::event::{CoreId, Event, Issuer, ListenerId, Token};
-use broker::mesh::{Mesh, Published};
-use broker::peers::{PeerError, PeerRequest};
+use broker::messages::event::Event;
+use broker::messages::ids::{CoreId, Issuer, ListenerId, Token};
+use broker::messages::mesh::{Mesh, MetadataUpdate};
+use broker::messages::peer::{PeerError, PeerRequest};
 use bytes::{Bytes, BytesMut};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
 use protocol::compress::Codec;
@@ -56,7 +57,7 @@ impl Client {
 #[derive(Default)]
 pub(super) struct Seam {
     answers: Map<Token, Result<Bytes, PeerError>>,
-    published: Option<Arc<Published>>,
+    published: Option<Arc<MetadataUpdate>>,
     next: u64,
 }
 
@@ -66,7 +67,7 @@ impl Seam {
     }
 
     pub(super) fn hears(&mut self, message: Mesh) {
-        if let Mesh::Published(published) = message {
+        if let Mesh::MetadataPublished(published) = message {
             self.published = Some(published);
         }
     }
@@ -173,11 +174,11 @@ impl Rig {
     /// Asks the controller as shard 0 does, which the script speaks for.
     pub fn forward<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Sent<Q::Response<'static>> {
         self.seam.next += 1;
-        let token = Token::new(Issuer::Life, self.seam.next);
+        let token = Token::new(Issuer::Lifecycle, self.seam.next);
         let body = encode(version, request).into();
         let request = PeerRequest { key: Q::KEY.code(), version, body, client: None };
         let quorum = self.running().shards();
-        self.tell(quorum, Event::Asked { from: CoreId(0), token, request: Box::new(request) });
+        self.tell(quorum, Event::PeerRequest { from: CoreId(0), token, request: Box::new(request) });
         Sent { way: Way::Seam(token), key: Q::KEY, version, response: PhantomData }
     }
 
@@ -275,7 +276,7 @@ impl Rig {
 
     /// The newest metadata that the quorum has published in this run.
     #[must_use]
-    pub fn published(&self) -> Option<&Published> {
+    pub fn published(&self) -> Option<&MetadataUpdate> {
         self.seam.published.as_deref()
     }
 }

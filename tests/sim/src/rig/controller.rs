@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use broker::event::{CoreId, Event, Token};
-use broker::mesh::{Mesh, Published};
-use broker::peers::{PeerError, PeerRequest};
+use broker::messages::event::Event;
+use broker::messages::ids::{CoreId, Token};
+use broker::messages::mesh::{Mesh, MetadataUpdate};
+use broker::messages::peer::{PeerError, PeerRequest};
 use bytes::Bytes;
 use metadata::image::{Image, Provenance};
 use metadata::records::Record;
 use metadata::replay::Replay;
-use protocol::{ApiKey, LeaderEpoch, Message, Offset};
+use protocol::{ApiKey, BrokerEpoch, LeaderEpoch, Message, Offset};
 
 use crate::node::Cast;
 use crate::rig::Rig;
@@ -49,10 +50,10 @@ impl Rig {
         }
         replay.advance(Provenance { last: offset, epoch: LeaderEpoch(1), timestamp: now.wall });
         let (image, delta) = replay.publish().expect("the log moved");
-        let published = Arc::new(Published { image: Arc::new(image), delta, offset });
+        let published = Arc::new(MetadataUpdate { image: Arc::new(image), delta, offset });
         let from = CoreId(self.running().shards());
         for core in 0..from.0 {
-            let message = Mesh::Published(Arc::clone(&published));
+            let message = Mesh::MetadataPublished(Arc::clone(&published));
             self.tell(core, Event::Mesh { from, message });
         }
     }
@@ -92,7 +93,7 @@ impl Rig {
     }
 
     fn settle_question(&mut self, Question(core, token): Question, result: Result<Bytes, PeerError>) {
-        self.tell(core.0, Event::Answer { token, result });
+        self.tell(core.0, Event::PeerResponse { token, result });
     }
 
     /// The shards have stopped, and the quorum's core is told to do so.
@@ -103,7 +104,7 @@ impl Rig {
 
     /// The controlled shutdown has come so far that logs and log dirs are closed.
     pub fn close(&mut self) {
-        for message in [Mesh::CloseLogs, Mesh::CloseDirs(Offset(1))] {
+        for message in [Mesh::CloseLogs, Mesh::CloseDirs(BrokerEpoch(1))] {
             self.tell(0, Event::Mesh { from: CoreId(0), message });
         }
     }

@@ -14,7 +14,7 @@ pub mod files;
 pub mod peers;
 pub mod records;
 
-use broker::event::Event;
+use broker::messages::event::Event;
 use broker::node::identity::Refusal;
 use protocol::{Now, Rng, Timestamp};
 
@@ -297,8 +297,10 @@ impl Rig {
         for core in played {
             for event in self.running_mut().take_events(core) {
                 match event {
-                    Event::Asked { from, token, request } => self.controller.is_asked(from, token, *request),
-                    Event::Answer { token, result } => self.seam.is_answered(token, result),
+                    Event::PeerRequest { from, token, request } => {
+                        self.controller.is_asked(from, token, *request)
+                    }
+                    Event::PeerResponse { token, result } => self.seam.is_answered(token, result),
                     Event::Mesh { message, .. } => self.seam.hears(message),
                     _ => {}
                 }

@@ -1,10 +1,11 @@
 //! The script speaks for other brokers: it takes what the node asks of them, and answers.
 
-use broker::effect::Effect;
-use broker::event::{ConnId, CoreId, Event};
-use broker::mesh::Mesh;
+use broker::messages::effect::Effect;
+use broker::messages::event::Event;
+use broker::messages::ids::{ConnId, CoreId};
+use broker::messages::mesh::Mesh;
 use protocol::header::{RequestHeader, put_response_header};
-use protocol::{ApiKey, Offset, Reader};
+use protocol::{ApiKey, BrokerEpoch, Reader};
 
 use crate::net::SLOTS_COUNT;
 use crate::rig::Rig;
@@ -26,9 +27,9 @@ impl Rig {
     /// This run is registered as [`broker`](crate::rig::records::broker) has it, and whoever it dials is there.
     pub fn join(&mut self) {
         self.running_mut().outgoing = Some(Vec::new());
-        let epoch = Offset(self.running().identity.id.0.into());
+        let epoch = BrokerEpoch(self.running().identity.id.0.into());
         for core in 0..self.running().shards() {
-            self.tell(core, Event::Mesh { from: CoreId(0), message: Mesh::BrokerEpoch(epoch) });
+            self.tell(core, Event::Mesh { from: CoreId(0), message: Mesh::BrokerRegistered(epoch) });
         }
     }
 
@@ -63,7 +64,7 @@ impl Rig {
 
     /// The other broker answers with this body, or hangs up.
     pub fn reply(&mut self, call: &Call, body: Option<&[u8]>) {
-        let Some(body) = body else { return self.tell(call.core, Event::Finished { conn: call.conn }) };
+        let Some(body) = body else { return self.tell(call.core, Event::InputClosed { conn: call.conn }) };
         let mut frame = Vec::new();
         put_response_header(&mut frame, call.key, call.version, call.correlation_id);
         frame.extend_from_slice(body);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use metadata::cluster::{Broker, Endpoint};
 use metadata::records::{Record, Resource};
 use metadata::topics::{LeaderRecovery, Partition};
-use protocol::{BrokerId, LeaderEpoch, Offset, PartitionIndex, Uuid};
+use protocol::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionIndex, Uuid};
 
 /// A short id.
 pub fn uuid(last: u8) -> Uuid {
@@ -35,7 +35,7 @@ pub fn broker_on(id: i32, fenced: bool, listeners: &[&str]) -> Record {
     });
     Record::RegisterBroker(Arc::new(Broker {
         id: BrokerId(id),
-        epoch: Offset(i64::from(id)),
+        epoch: BrokerEpoch(i64::from(id)),
         incarnation: uuid(200),
         endpoints: endpoints.collect(),
         features: Vec::new(),

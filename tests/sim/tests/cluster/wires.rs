@@ -6,10 +6,11 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use broker::effect::Effect;
-use broker::event::{ConnId, Event, Token};
+use broker::messages::effect::Effect;
+use broker::messages::event::Event;
+use broker::messages::ids::{ConnId, Token};
+use broker::messages::peer::DialError;
 use broker::node::ListenerKind;
-use broker::peers::DialError;
 use bytes::{Buf, BytesMut};
 use protocol::{ApiKey, Map};
 use sim::net::SLOTS_COUNT;
@@ -177,7 +178,7 @@ impl Cluster {
             // An orderly end, or a reset.
             Thing::Gone(_) if self.rng.one_in(2) => {
                 let Dialer { run, core, .. } = self.wires.dialers[&conn];
-                self.happens(run, Thing::Deliver(core, Event::Finished { conn: id_of(conn) }));
+                self.happens(run, Thing::Deliver(core, Event::InputClosed { conn: id_of(conn) }));
             }
             Thing::Gone(_) => self.close(conn),
             Thing::Hangup(_) => {

@@ -499,7 +499,7 @@ fn a_heartbeat_that_is_refused_for_that_bound_keeps_its_session() {
 fn only_the_run_that_is_gone_is_fenced_and_the_next_one_registers_at_once() {
     let mut s = Script::with_brokers(2);
     let (id, epoch) = (BrokerId(2), s.broker(2).epoch);
-    s.event(Event::BrokerGone { id, epoch: epoch.plus(-1) });
+    s.event(Event::BrokerGone { id, epoch: protocol::BrokerEpoch(epoch.0 - 1) });
     assert!(!s.broker(2).fenced);
     s.event(Event::BrokerGone { id, epoch });
     assert!(s.broker(2).fenced);

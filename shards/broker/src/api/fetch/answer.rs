@@ -8,17 +8,17 @@ use protocol::wire::EncodeError;
 use protocol::writers::{FetchResponseWriter, FetchRow as SaidRow};
 
 use crate::api::fetch::cold::ColdRange;
-use crate::api::fetch::session::Row as SessionRow;
 use crate::api::fetch::standing::is_quiet;
 use crate::api::fetch::stream::{self, Source, Stream};
 use crate::api::fetch::wait::{FetchRow, FetchWait};
 use crate::api::leaders::Leaders;
 use crate::api::{Cx, Outcome};
 use crate::connections::reply::{self, FileRange};
-use crate::event::ListenerId;
-use crate::mesh::{Asker, Fetched, Mesh, Pace, Who};
+use crate::messages::fetch_session::SentPartition as SessionRow;
+use crate::messages::ids::{ListenerId, Requester, RequesterKind};
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::{FetchResult, FetchedBy, Readiness};
 use crate::node::Node;
-use crate::partitions::reads::FetchedBy;
 use crate::partitions::throttle::Side;
 
 /// The ranges that follow the header fields, each with its place behind them.
@@ -83,7 +83,7 @@ fn note_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
             hw: answer.hw,
             log_start: answer.log_start,
             records: row.given,
-            is_urgent: answer.diverging.is_some() || answer.pace == Pace::Urgent,
+            is_urgent: answer.diverging.is_some() || answer.readiness == Readiness::Urgent,
         };
         let say = session.note(row.place, row_said);
         if may_sleep
@@ -91,10 +91,16 @@ fn note_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
             && let Some((key, topic)) = row.key.zip(session.lull(row.place))
         {
             row.watching = false;
-            let asker = Asker::row_of(core, cx.request, number);
-            let session = Asker { who: Who::Session { id, topic }, row: row.partition as u32, core };
-            cx.node
-                .send(cx.node.identity.owner(key), Mesh::KeepWatch { asker, key, session, hw: row_said.hw });
+            let requester = Requester::row_of(core, cx.request, number);
+            let session = Requester {
+                kind: RequesterKind::FetchSession { id, topic },
+                row: row.partition as u32,
+                core,
+            };
+            cx.node.send(
+                cx.node.identity.owner(key),
+                Mesh::TransferWatch { requester, key, session, hw: row_said.hw },
+            );
         }
         if incremental && !say {
             row.answer = None;
@@ -182,7 +188,7 @@ fn put_row(
     out: &mut Vec<u8>,
     writer: &mut FetchResponseWriter,
     ranges: &mut Ranges<'_>,
-    mut answer: Fetched,
+    mut answer: FetchResult,
     row: &mut FetchRow,
     current_leader: LeaderIdAndEpoch,
 ) -> Result<(), EncodeError> {

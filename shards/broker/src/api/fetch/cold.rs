@@ -14,9 +14,9 @@ use storage::checker::{Checker, Unsound};
 use storage::lookup::Outcome;
 use storage::{FileRef, ReadRange, SegmentId};
 
-use crate::effect::{Effect, Effects};
-use crate::event::{IoResult, Token};
-use crate::mesh::PartitionKey;
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::{PartitionKey, Token};
+use crate::messages::io::IoResult;
 
 /// See the module's comment.
 pub struct ColdRange {

@@ -25,20 +25,23 @@ use protocol::client::fetch::{FetchPartitionView, FetchRequestView};
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 use protocol::writers::{FetchResponseWriter, FetchRow as SaidRow};
-use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Offset, PartitionIndex};
+use protocol::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Map, Offset, PartitionIndex};
 
 use super::{Cx, Outcome};
-use crate::api::fetch::session::{Loan, Member, Opening, Session, SessionCache, TopicRef, Wanted, size_of};
+use crate::api::fetch::session::{Opening, SessionCache};
 use crate::api::fetch::wait::{Damage, FetchRow, FetchWait};
 use crate::api::waiting::{Wait, Waiting};
-use crate::effect::{Effect, Effects};
-use crate::event::{CoreId, Issuer};
-use crate::mesh::{Answer, Ask, Asker, Fetched, Mesh, PartitionKey, RequestRef};
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::fetch_session::{
+    CachedPartition, FetchPosition, FetchSession, SessionTransfer, TopicRef, session_size,
+};
+use crate::messages::ids::{CoreId, Issuer, PartitionKey, RequestRef, Requester};
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::{FetchResult, FetchedBy, FetchingReplica, PartitionRequest, ShardResponse};
+use crate::messages::quota::QuotaKind;
 use crate::metrics::TopicPlace;
-use crate::node::quotas::Kind;
 use crate::node::{Node, TopicEntry};
 use crate::partitions::Partitions;
-use crate::partitions::reads::{FetchedBy, Replica};
 use crate::turn::Turn;
 
 /// First reads of one fetch at most: rows can be very small.
@@ -56,10 +59,13 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let home = CoreId(cx.fetch_sessions.core_of(id));
     if id > 0 && home != cx.node.core && home.0 < cx.node.identity.shards {
         if epoch > 0 {
-            cx.node.send(home, Mesh::Loan(Loan::Take { request: cx.request, id, epoch, by_id }));
+            cx.node.send(
+                home,
+                Mesh::FetchSession(SessionTransfer::BorrowRequest { request: cx.request, id, epoch, by_id }),
+            );
             return cx.wait(Wait::Session(cx.head, body));
         }
-        cx.node.send(home, Mesh::Loan(Loan::Drop(id)));
+        cx.node.send(home, Mesh::FetchSession(SessionTransfer::Close(id)));
     }
     let opening = cx.fetch_sessions.open(id, epoch, by_id, cx.now.mono);
     begin(cx, &request, &opening)
@@ -70,7 +76,7 @@ pub fn session_taken(
     cx: &mut Cx<'_>,
     body: &[u8],
     id: i32,
-    session: Result<Box<Session>, ErrorCode>,
+    session: Result<Box<FetchSession>, ErrorCode>,
 ) -> Outcome {
     let Ok(request) = FetchRequestView::decode(&mut Reader::new(body), cx.head.version) else {
         return Outcome::Close;
@@ -95,8 +101,8 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
         fetch.is_of_follower() && cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);
     fetch.committed = request.isolation_level == 1 && !fetch.is_of_follower();
     fetch.max_bytes = i64::from(request.max_bytes.min(cx.node.identity.config.fixed.fetch_max_bytes));
-    if cx.node.quotas.are_set(Kind::Fetch) && !fetch.is_of_follower() {
-        fetch.max_bytes = fetch.max_bytes.min(cx.client.most_at_once(cx.node, Kind::Fetch) as i64);
+    if cx.node.quotas.are_set(QuotaKind::Fetch) && !fetch.is_of_follower() {
+        fetch.max_bytes = fetch.max_bytes.min(cx.client.most_at_once(cx.node, QuotaKind::Fetch) as i64);
     }
     fetch.min_bytes = i64::from(request.min_bytes).min(fetch.max_bytes);
     fetch.deadline = cx.now.mono.after_ms(i64::from(request.max_wait_ms));
@@ -145,7 +151,7 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
     }
     if fetch.reading == 0 && fetch.rows.iter().all(|row| row.cold.is_none()) {
         fetch.share();
-        if cx.node.quotas.are_set(Kind::Fetch) && !fetch.is_of_follower() {
+        if cx.node.quotas.are_set(QuotaKind::Fetch) && !fetch.is_of_follower() {
             charge(cx, &mut fetch);
         }
         read_cold(cx, &mut fetch);
@@ -193,7 +199,7 @@ pub fn abandon(
 fn return_session(node: &mut Node, sessions: &mut SessionCache, id: i32) {
     if let Some(session) = sessions.give_back(id) {
         let home = CoreId(sessions.core_of(id));
-        node.send(home, Mesh::Loan(Loan::Back { id, session: Box::new(session) }));
+        node.send(home, Mesh::FetchSession(SessionTransfer::Return { id, session: Box::new(session) }));
     }
 }
 
@@ -233,8 +239,8 @@ fn unreadable(cx: &mut Cx<'_>, request: &FetchRequestView<'_>) -> Outcome {
 fn fetched_by(cx: &Cx<'_>, request: &FetchRequestView<'_>) -> FetchedBy {
     let id = if cx.head.version >= 15 { request.replica_state.replica_id } else { request.replica_id };
     if id >= 0 {
-        let (id, broker_epoch) = (BrokerId(id), Offset(request.replica_state.replica_epoch));
-        return FetchedBy::Follower(Replica {
+        let (id, broker_epoch) = (BrokerId(id), BrokerEpoch(request.replica_state.replica_epoch));
+        return FetchedBy::Follower(FetchingReplica {
             id,
             broker_epoch,
             log_start: Offset::NONE,
@@ -243,7 +249,7 @@ fn fetched_by(cx: &Cx<'_>, request: &FetchRequestView<'_>) -> FetchedBy {
         });
     }
     if cx.head.version < 11 && id != super::list_offsets::DEBUGGING {
-        return FetchedBy::LeadersClient;
+        return FetchedBy::LeaderOnly;
     }
     if !cx.node.selects_by_rack || request.rack_id.is_empty() {
         return FetchedBy::Consumer { neighbour: None };
@@ -278,7 +284,8 @@ fn collect(
             cx.fetch_sessions.get(*id)
         }
         Opening::Full => {
-            let sizes = request.topics.iter().map(|topic| size_of(topic.topic.len(), topic.partitions.len()));
+            let sizes =
+                request.topics.iter().map(|topic| session_size(topic.topic.len(), topic.partitions.len()));
             let weight = if acts { usize::MAX } else { count() };
             cx.fetch_sessions.create(by_id, weight, sizes.sum(), cx.now.mono).map(|(id, session)| {
                 fetch.session = id;
@@ -325,7 +332,7 @@ fn collect(
     }
     let awake = session.standing.as_mut().and_then(|standing| standing.begin(cx.now.mono, node, cx.request));
     let mut add = |place, member| {
-        let member: &Member = member;
+        let member: &CachedPartition = member;
         let (_, number, entry) = *match &mut last {
             Some(last) if Arc::ptr_eq(last.0, &member.topic) => last,
             last => {
@@ -352,7 +359,7 @@ fn collect(
         let was_there = session.find(row.place, row.key.is_some());
         if was_there && row.key.is_none() && by_id && node.topic(id).is_none() {
             // The session knew the topic by this id.
-            let mut answer = Fetched::error(ErrorCode::InconsistentTopicId);
+            let mut answer = FetchResult::error(ErrorCode::InconsistentTopicId);
             answer.aborted = Some(Box::default());
             row.answer = Some(answer);
         }
@@ -399,8 +406,8 @@ fn is_repeated(
     is_same
 }
 
-fn wanted(partition: &FetchPartitionView) -> Wanted {
-    Wanted {
+fn wanted(partition: &FetchPartitionView) -> FetchPosition {
+    FetchPosition {
         offset: Offset(partition.fetch_offset),
         max_bytes: partition.partition_max_bytes,
         // Whatever is negative is no epoch here; elsewhere only -1 is.
@@ -439,7 +446,7 @@ fn refuse_absent(node: &Node, fetch: &mut FetchWait, by_id: bool, reads: impl Fn
             Some(_) => ErrorCode::UnknownTopicOrPartition,
             None => ErrorCode::UnknownTopicId,
         };
-        let mut answer = Fetched::error(code);
+        let mut answer = FetchResult::error(code);
         answer.aborted = Some(Box::default());
         fetch.rows[number].answer = Some(answer);
     }
@@ -463,14 +470,14 @@ fn ask_all(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 }
 
 /// Asks the owner of one row; `None` when the answer comes later.
-fn ask_row(cx: &mut Cx<'_>, fetch: &FetchWait, number: u32, is_fresh: bool) -> Option<Fetched> {
+fn ask_row(cx: &mut Cx<'_>, fetch: &FetchWait, number: u32, is_fresh: bool) -> Option<FetchResult> {
     let key = fetch.rows[number as usize].key?;
-    send_ask(cx, number, key, Ask::Fetch(fetch.ask(number as usize, is_fresh)))
+    send_ask(cx, number, key, PartitionRequest::Fetch(fetch.ask(number as usize, is_fresh)))
 }
 
-fn send_ask(cx: &mut Cx<'_>, number: u32, key: PartitionKey, ask: Ask) -> Option<Fetched> {
+fn send_ask(cx: &mut Cx<'_>, number: u32, key: PartitionKey, ask: PartitionRequest) -> Option<FetchResult> {
     match cx.ask_owner(number, key, ask) {
-        Some(Answer::Fetched(row)) => Some(row),
+        Some(ShardResponse::Fetch(row)) => Some(row),
         _ => None,
     }
 }
@@ -478,8 +485,8 @@ fn send_ask(cx: &mut Cx<'_>, number: u32, key: PartitionKey, ask: Ask) -> Option
 /// Counts what the client is given. Who has used too much gets nothing, and has used nothing: it asks again when it has waited.
 fn charge(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     let given = fetch.rows.iter().map(|row| f64::from(row.given)).sum();
-    if cx.client.charge(cx.node, Kind::Fetch, cx.now.mono, given) {
-        cx.client.charge(cx.node, Kind::Fetch, cx.now.mono, -given);
+    if cx.client.charge(cx.node, QuotaKind::Fetch, cx.now.mono, given) {
+        cx.client.charge(cx.node, QuotaKind::Fetch, cx.now.mono, -given);
         fetch.rows.iter_mut().for_each(|row| row.given = 0);
     }
 }
@@ -520,7 +527,11 @@ fn ask_damaged(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
         };
         fetch.missing += 1;
         let ask = fetch.ask(number, false);
-        let ask = Ask::Damaged { ask, segment: plan.segment, position: plan.position as u32 };
+        let ask = PartitionRequest::FetchAfterCorruption {
+            params: ask,
+            segment: plan.segment,
+            position: plan.position as u32,
+        };
         if let Some(answer) = send_ask(cx, number as u32, key, ask) {
             fetch.fill(number as u32, answer);
         }
@@ -539,11 +550,11 @@ fn drop_watches(
         let Some(key) = row.key.filter(|_| row.watching) else { continue };
         let to = node.identity.owner(key);
         if to == node.core {
-            partitions.unwatch(Asker::row_of(to, request, part), key);
+            partitions.unwatch(Requester::row_of(to, request, part), key);
         } else {
             effects.push(Effect::Mesh {
                 to,
-                message: Mesh::Unwatch { asker: Asker::row_of(node.core, request, part), key },
+                message: Mesh::CancelWatch { requester: Requester::row_of(node.core, request, part), key },
             });
         }
     }

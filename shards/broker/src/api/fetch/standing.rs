@@ -18,9 +18,10 @@ use protocol::{BrokerId, ErrorCode, Mono};
 use super::wait::{FetchRow, FetchWait};
 use super::{ask_again, key_in, place_of, proceed};
 use crate::api::{Cx, Outcome};
-use crate::mesh::RequestRef;
+use crate::messages::fetch_session::FollowerSession;
+use crate::messages::ids::RequestRef;
+use crate::messages::timer::Timer;
 use crate::node::Node;
-use crate::timer::Due;
 
 /// The shortest time between two sweeps, unless `replica.lag.time.max.ms` is very short.
 const SWEEP_MS: i64 = 500;
@@ -29,20 +30,7 @@ const SWEEP_MS_MAX: i64 = 8_000;
 pub const HURRY_MS: i64 = 1_000;
 pub(super) const HURRIED_WAIT_MS: i64 = 25;
 
-/// What a follower's session has beside a consumer's.
-#[derive(Default, Debug)]
-pub struct Standing {
-    /// Places of the members that the next fetch has rows for.
-    pub awake: BTreeSet<u64>,
-    /// The fetch that is not answered yet.
-    pub parked: Option<RequestRef>,
-    /// When all are asked next.
-    sweep_at: Mono,
-    /// How long that is after the last time.
-    sweep_ms: i64,
-}
-
-impl Standing {
+impl FollowerSession {
     /// A fetch begins. The places that it has rows for; `None` for all.
     pub fn begin(&mut self, now: Mono, node: &Node, request: RequestRef) -> Option<BTreeSet<u64>> {
         let awake = std::mem::take(&mut self.awake);
@@ -88,7 +76,7 @@ pub fn add_row(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, place: u64) -> Outcom
 /// A parked fetch waits no longer.
 pub fn hurry(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
     if std::mem::take(&mut fetch.timed) {
-        cx.node.timers.remove(fetch.deadline, &Due::Request(cx.request));
+        cx.node.timers.remove(fetch.deadline, &Timer::Request(cx.request));
     }
     fetch.deadline = cx.now.mono;
     proceed(cx, fetch)

@@ -19,10 +19,11 @@ use crate::api::fetch::cold::ColdRange;
 use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
 use crate::connections::reply::{FileRange, RequestHead};
-use crate::effect::Effect;
-use crate::event::{IoResult, Issuer, Token};
-use crate::mesh::{Ask, Mesh};
-use crate::partitions::reads::{FetchAsk, FetchedBy};
+use crate::messages::effect::Effect;
+use crate::messages::ids::{Issuer, Token};
+use crate::messages::io::IoResult;
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::{FetchParams, FetchedBy, PartitionRequest};
 
 /// A piece: small enough to stay in a core's cache between being read, checked and sent.
 pub const PIECE_SIZE: u32 = 256 << 10;
@@ -184,7 +185,7 @@ fn hand_over(cx: &mut Cx<'_>, stream: &mut Stream) -> Result<(), (Box<ColdRange>
                     }
                     if let Some(outcome) = range.behind() {
                         let (owner, key) = (cx.node.identity.owner(range.key), range.key);
-                        cx.node.send(owner, Mesh::Learn { key, outcome });
+                        cx.node.send(owner, Mesh::BatchLocated { key, outcome });
                     }
                 }
                 Some(Err(unsound)) => {
@@ -229,15 +230,19 @@ fn read_ahead(cx: &mut Cx<'_>, stream: &mut Stream) {
 
 /// Sends the partition's owner to what was met too late to be said. Nobody waits for its answer.
 fn report(cx: &mut Cx<'_>, range: &ColdRange, unsound: Unsound) {
-    let ask = FetchAsk {
+    let ask = FetchParams {
         offset: unsound.from,
         max_bytes: 0,
         leader_epoch: LeaderEpoch::NONE,
         last_fetched_epoch: LeaderEpoch::NONE,
         committed: false,
         watch_below: 0,
-        by: FetchedBy::LeadersClient,
+        by: FetchedBy::LeaderOnly,
     };
-    let ask = Ask::Damaged { ask, segment: range.segment, position: unsound.position as u32 };
+    let ask = PartitionRequest::FetchAfterCorruption {
+        params: ask,
+        segment: range.segment,
+        position: unsound.position as u32,
+    };
     cx.ask_owner(0, range.key, ask);
 }

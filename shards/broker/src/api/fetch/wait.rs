@@ -11,13 +11,14 @@ use metadata::topics::NAME_LENGTH_MAX;
 use protocol::{ErrorCode, Mono, Uuid};
 
 use crate::api::fetch::cold::ColdRange;
-use crate::api::fetch::session::Wanted;
 use crate::api::gather::is_small;
 use crate::connections::reply::RequestHead;
-use crate::event::{IoResult, Token};
-use crate::mesh::{Fetched, Pace, PartitionKey};
+use crate::messages::fetch_session::FetchPosition;
+use crate::messages::ids::{PartitionKey, Token};
+use crate::messages::io::IoResult;
+use crate::messages::partition::{FetchParams, FetchResult, FetchedBy, Readiness};
 use crate::metrics::TopicPlace;
-use crate::partitions::reads::{FetchAsk, FetchedBy, WATCH_SIZE};
+use crate::partitions::reads::WATCH_SIZE;
 
 /// One partition of a fetch.
 pub struct FetchRow {
@@ -26,7 +27,7 @@ pub struct FetchRow {
     /// Its number.
     pub partition: i32,
     /// What is wanted.
-    pub wanted: Wanted,
+    pub wanted: FetchPosition,
     /// Whom to ask; `None` where there is no such partition.
     pub key: Option<PartitionKey>,
     /// Its place in the session, if there is one.
@@ -34,7 +35,7 @@ pub struct FetchRow {
     /// Whether its owner holds a watch for it.
     pub watching: bool,
     /// What came in.
-    pub answer: Option<Fetched>,
+    pub answer: Option<FetchResult>,
     /// How much of the plan is given, once the budget is known.
     pub given: u32,
     /// What is given, where it may have to come from a disk and its first bytes were asked for.
@@ -53,7 +54,7 @@ impl FetchRow {
 
     /// What is given, if that may have to come from a disk.
     #[must_use]
-    pub fn cold_range(&self, answer: &Fetched) -> Option<Box<ColdRange>> {
+    pub fn cold_range(&self, answer: &FetchResult) -> Option<Box<ColdRange>> {
         let plan = answer.plan.as_ref().filter(|plan| self.given > 0 && !plan.resident)?;
         Some(ColdRange::new(self.key?, plan, self.given, self.wanted.offset, answer.end))
     }
@@ -133,7 +134,7 @@ impl FetchWait {
             min_bytes: 0,
             max_bytes: 0,
             committed: false,
-            by: FetchedBy::LeadersClient,
+            by: FetchedBy::LeaderOnly,
             session: 0,
             incremental: false,
             has_sleepers: false,
@@ -220,7 +221,14 @@ impl FetchWait {
     }
 
     /// Adds a row.
-    pub fn row(&mut self, topic: u32, partition: i32, wanted: Wanted, key: Option<PartitionKey>, place: u64) {
+    pub fn row(
+        &mut self,
+        topic: u32,
+        partition: i32,
+        wanted: FetchPosition,
+        key: Option<PartitionKey>,
+        place: u64,
+    ) {
         self.rows.push(FetchRow {
             topic,
             partition,
@@ -237,14 +245,14 @@ impl FetchWait {
 
     /// What the owner of a row's partition is asked; `is_fresh` when the request has just come.
     #[must_use]
-    pub fn ask(&self, row: usize, is_fresh: bool) -> FetchAsk {
-        let Wanted { offset, max_bytes, leader_epoch, last_fetched_epoch, log_start, hw } =
+    pub fn ask(&self, row: usize, is_fresh: bool) -> FetchParams {
+        let FetchPosition { offset, max_bytes, leader_epoch, last_fetched_epoch, log_start, hw } =
             self.rows[row].wanted;
         let Self { committed, watch_below, mut by, .. } = *self;
         if let FetchedBy::Follower(replica) = &mut by {
             (replica.log_start, replica.hw, replica.is_fresh) = (log_start, hw, is_fresh);
         }
-        FetchAsk { offset, max_bytes, leader_epoch, last_fetched_epoch, committed, watch_below, by }
+        FetchParams { offset, max_bytes, leader_epoch, last_fetched_epoch, committed, watch_below, by }
     }
 
     /// Whether another replica fetches.
@@ -254,9 +262,9 @@ impl FetchWait {
     }
 
     /// Fills a row that was asked for.
-    pub fn fill(&mut self, row: u32, answer: Fetched) {
+    pub fn fill(&mut self, row: u32, answer: FetchResult) {
         let Some(row) = self.rows.get_mut(row as usize) else { return };
-        row.watching |= answer.pace == Pace::Watching;
+        row.watching |= answer.readiness == Readiness::Watching;
         if row.answer.replace(answer).is_none() {
             self.missing -= 1;
         }
@@ -272,7 +280,7 @@ impl FetchWait {
         if row.cold.as_mut().is_some_and(|range| range.open()) {
             row.given = row.cold.as_ref().map_or(0, |range| range.len());
         } else if row.damage == Damage::Reported {
-            row.answer = Some(Fetched::error(ErrorCode::KafkaStorageError));
+            row.answer = Some(FetchResult::error(ErrorCode::KafkaStorageError));
             row.given = 0;
         } else {
             row.damage = Damage::Met;
@@ -306,7 +314,10 @@ impl FetchWait {
                 continue;
             }
             asked = true;
-            if answer.error != ErrorCode::None || answer.diverging.is_some() || answer.pace == Pace::Urgent {
+            if answer.error != ErrorCode::None
+                || answer.diverging.is_some()
+                || answer.readiness == Readiness::Urgent
+            {
                 return true;
             }
             if let Some(plan) = &answer.plan {

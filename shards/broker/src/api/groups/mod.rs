@@ -19,8 +19,11 @@ use protocol::{ApiKey, ErrorCode, PartitionIndex, Set, Uuid};
 
 use super::{Cx, Outcome};
 use crate::api::gather::{Finish, Gather};
-use crate::coordinators::{self, Question, refusal};
-use crate::mesh::{Answer, Asker, Mesh, PartitionKey};
+use crate::coordinators::{self, refusal};
+use crate::messages::coordinator::CoordinatorRequest;
+use crate::messages::ids::{PartitionKey, Requester};
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::ShardResponse;
 
 /// How often a request may ask for all of a group again: that can be a million times as long as the group's name.
 pub const REPEATS_COUNT_MAX: usize = 10;
@@ -76,7 +79,7 @@ pub fn ask_all(cx: &mut Cx<'_>, parts: Vec<Part>, finish: Finish) -> Outcome {
             },
         };
         if let Some(response) = told {
-            gather.fill(row, Answer::Group(Box::new(response)));
+            gather.fill(row, ShardResponse::Coordinator(Box::new(response)));
         }
     }
     cx.wait_for(gather)
@@ -124,9 +127,16 @@ fn ask(cx: &mut Cx<'_>, row: u32, key: PartitionKey, request: Request) {
         _ => cx.head.version,
     };
     let client = Client { version, id, host };
-    let asker = Asker::row_of(cx.node.core, cx.request, row);
+    let requester = Requester::row_of(cx.node.core, cx.request, row);
     let to = cx.node.identity.owner(key);
-    cx.node.send(to, Mesh::Coordinate { asker, key, question: Box::new(Question { client, request }) });
+    cx.node.send(
+        to,
+        Mesh::CoordinatorRequest {
+            requester,
+            key,
+            request: Box::new(CoordinatorRequest { client, request }),
+        },
+    );
 }
 
 /// An address as Java writes it.

@@ -19,7 +19,7 @@ use crate::api::gather::Gather;
 use crate::api::groups::{Part, REPEATS_COUNT_MAX, ask_all, ask_all_led, repeats_count};
 use crate::api::{Cx, Outcome};
 use crate::coordinators::{TRANSACTION_TOPIC, refusal};
-use crate::effect::Lane;
+use crate::messages::job::JobQueue;
 
 /// How much a ListTransactions may name: the coordinator of each partition gets what there is of it.
 const FILTERS_COUNT_MAX: usize = 1_000;
@@ -108,7 +108,7 @@ fn listed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     all.transaction_states.retain(|state| allows(cx, AclOperation::Describe, &state.transactional_id));
     let Some(pattern) = pattern else { return cx.answer(all) };
     all.throttle_time_ms = cx.client.throttle_ms();
-    cx.answer_by_job(Lane::Long, move |_, out, version| {
+    cx.answer_by_job(JobQueue::Long, move |_, out, version| {
         all.transaction_states.retain(|state| pattern.matches(&state.transactional_id));
         all.encode(out, version)
     })

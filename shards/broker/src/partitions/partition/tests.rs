@@ -7,8 +7,7 @@ use protocol::{Mono, PartitionIndex, Rng, Uuid};
 use storage::{Loaded, LogConfig};
 
 use super::*;
-use crate::event::{ConnId, CoreId, Issuer};
-use crate::mesh::RequestRef;
+use crate::messages::ids::{ConnId, CoreId, Issuer, RequestRef};
 
 const NOW: Now = Now { mono: Mono(1), wall: Timestamp(1_000) };
 
@@ -43,8 +42,8 @@ fn produce(partition: &mut Partition, row: u32, acks: Acks) {
     builder.append(NOW.wall, None, Some(b"value"), []);
     let records = BytesMut::from(&builder.finish()[..]);
     let info = BatchInfo::parse(&records).expect("the batch is whole");
-    let asker = Asker::row_of(CoreId(0), RequestRef { conn: ConnId(1), sequence: 0 }, row);
-    assert!(partition.produce(NOW, records, &info, acks, asker, &mut Vec::new()).is_none());
+    let requester = Requester::row_of(CoreId(0), RequestRef { conn: ConnId(1), sequence: 0 }, row);
+    assert!(partition.produce(NOW, records, &info, acks, requester, &mut Vec::new()).is_none());
 }
 
 #[test]
@@ -55,14 +54,16 @@ fn a_produce_for_one_ack_does_not_wait_behind_one_for_all() {
     let token = Token::new(Issuer::Partition, 1);
     partition.write(token, &mut 0, &mut Effects::default());
     assert!(partition.appended(token, Ok(()), &mut answers).is_none());
-    let rows: Vec<u32> = answers.iter().map(|(asker, _)| asker.row).collect();
+    let rows: Vec<u32> = answers.iter().map(|(requester, _)| requester.row).collect();
     assert_eq!(rows, [1], "the other one waits for the follower");
     answers.clear();
     assert_eq!(partition.next_expiry(), Some(NOW.mono.after_ms(10)));
     partition.expire_produces(NOW.mono.after_ms(9), &mut answers);
     assert!(answers.is_empty());
     partition.expire_produces(NOW.mono.after_ms(10), &mut answers);
-    let [(_, Answer::Produced { error, base_offset, .. })] = answers[..] else { panic!("one is answered") };
+    let [(_, ShardResponse::Produce { error, base_offset, .. })] = answers[..] else {
+        panic!("one is answered")
+    };
     assert_eq!(
         (error, base_offset),
         (ErrorCode::RequestTimedOut, Offset(0)),
@@ -84,7 +85,7 @@ fn each_produce_waits_for_replicas_as_long_as_it_says() {
     assert_eq!(write(&mut partition, 1, 2_000), None, "a timer runs");
     assert_eq!(write(&mut partition, 2, 10), Some(NOW.mono.after_ms(10)));
     partition.expire_produces(NOW.mono.after_ms(10), &mut answers);
-    let rows: Vec<u32> = answers.iter().map(|(asker, _)| asker.row).collect();
+    let rows: Vec<u32> = answers.iter().map(|(requester, _)| requester.row).collect();
     assert_eq!(rows, [2]);
     assert_eq!(partition.next_expiry(), Some(NOW.mono.after_ms(1_000)));
     // By now two timers run out then, and one goes on.

@@ -10,7 +10,7 @@ mod transactions;
 
 use std::sync::Arc;
 
-use broker::mesh::PartitionKey;
+use broker::messages::ids::PartitionKey;
 use metadata::image::Image;
 use protocol::{BrokerId, Map};
 use sim::queue::MS;

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use broker::Shard;
-use broker::mesh::PartitionKey;
+use broker::messages::ids::PartitionKey;
 use broker::partitions::partition::{Partition, Role};
 use metadata::delta::Delta;
 use metadata::image::Image;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use broker::coordinators::TRANSACTION_TOPIC;
-use broker::mesh::PartitionKey;
+use broker::messages::ids::PartitionKey;
 use broker::partitions::partition::Partition;
 use protocol::Reader;
 use protocol::records::EndTxnMarker;

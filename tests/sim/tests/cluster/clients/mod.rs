@@ -16,7 +16,7 @@ use std::future::poll_fn;
 use std::rc::Rc;
 use std::task::Poll;
 
-use broker::mesh::PartitionKey;
+use broker::messages::ids::PartitionKey;
 use protocol::client::find_coordinator::FindCoordinatorRequest;
 use protocol::client::metadata::MetadataRequest;
 use protocol::{ErrorCode, Message, PartitionIndex, Reader, Request, Rng};

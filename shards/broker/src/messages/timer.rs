@@ -1,14 +1,12 @@
-//! A timer wheel: many short waits, few of which run out.
+//! A shard's timers and their timer wheel, built for many short timeouts of which few expire.
 //!
-//! One slot a millisecond over four seconds; a later deadline goes round again. A deadline is rounded up to a whole
-//! millisecond, so nothing fires early. A wait that may be long is taken out when it is over; whoever leaves a short one
-//! in looks, once woken, whether it still matters.
+//! There is one slot per millisecond over four seconds; a later deadline wraps around. Deadlines are rounded up, so no timer
+//! fires early. A long timer is removed when it is no longer needed. A short one may be left in, and its handler then checks
+//! whether it still applies.
 
 use protocol::Mono;
 
-use crate::event::ConnId;
-use crate::mesh::{PartitionKey, RequestRef};
-use crate::partitions::upkeep::Round;
+use super::ids::{ConnId, PartitionKey, RequestRef};
 
 const SLOTS: usize = 4096;
 const WORDS: usize = SLOTS / 64;
@@ -16,42 +14,54 @@ const TICK_NS: u64 = 1_000_000;
 /// How many entries are looked at to find the next deadline.
 const PASSED_COUNT_MAX: usize = 256;
 
-/// What a shard has to do at some time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Due {
-    /// Something that is done to all partitions every so often.
-    Round(Round),
-    /// The next part of such rounds.
-    Slice,
-    /// A compaction has rested for as long as its rate wants.
+pub enum Timer {
+    /// Starts a periodic task.
+    Maintenance(MaintenanceTask),
+    /// Continues the running tasks with their next slice of partitions.
+    MaintenanceSlice,
+    /// Resumes a throttled compaction.
     Clean,
-    /// Go on with a partition's move to another log dir.
+    /// Resumes a replica's move to another log dir.
     Move(PartitionKey),
-    /// Try file work again that found no room.
-    FileWork,
-    /// Remove what was deleted a while ago.
+    /// Retries file work that failed for lack of a resource.
+    RetryFileWork,
+    /// Removes deleted files after their delay.
     Removal,
-    /// See to produces of a partition that its replicas have not got in time.
-    Produces(PartitionKey),
-    /// The same for its DeleteRecords.
-    Deletions(PartitionKey),
-    /// See to produces that wait until a partition's log is open.
-    Early(PartitionKey),
-    /// Ask the coordinators of transactions again that were busy.
-    Admission,
-    /// Try to open a log again.
-    Open(PartitionKey),
-    /// See to a partition's coordinator.
+    /// Expires `acks=all` produces that wait for the ISR.
+    ProduceTimeout(PartitionKey),
+    DeleteRecordsTimeout(PartitionKey),
+    /// Expires produces that wait for a new partition's log to open.
+    EarlyProduceTimeout(PartitionKey),
+    /// Retries the verifications that a transaction coordinator was too busy for.
+    RetryVerification,
+    RetryOpen(PartitionKey),
+    /// The next deadline of this partition's coordinator.
     Coordinator(PartitionKey),
-    /// Go on with lists of groups and transactions.
+    /// Continues ListGroups and ListTransactions.
     Listings,
-    /// Look at a client's request that waits.
+    /// The deadline of a pending client request.
     Request(RequestRef),
-    /// A client has waited for what it had used.
+    /// A connection's throttle time has passed.
     Unmute(ConnId),
 }
 
-/// A wheel of things that are due at some time.
+/// A periodic task over a shard's partitions.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum MaintenanceTask {
+    /// Writes checkpoint files and buffered index entries.
+    Checkpoint,
+    /// `flush.ms`
+    Sync,
+    Retention,
+    /// Looks for a log to compact.
+    Clean,
+    /// `producer.id.expiration.ms`
+    ProducerExpiration,
+    /// `replica.lag.time.max.ms`. Starts with the first follower.
+    IsrExpiration,
+}
+
 pub struct Wheel<T> {
     slots: Vec<Vec<(u64, T)>>,
     /// One bit a slot: whether it holds anything.
@@ -59,7 +69,7 @@ pub struct Wheel<T> {
     /// All slots before this tick have been emptied.
     next_tick: u64,
     len: usize,
-    /// Nothing is due before. Kept, since it is asked for after every event.
+    /// No entry is due earlier. Cached, since it is read after every event.
     deadline: Mono,
 }
 
@@ -76,7 +86,6 @@ impl<T> Default for Wheel<T> {
 }
 
 impl<T> Wheel<T> {
-    /// Adds something that is due at `deadline`.
     pub fn insert(&mut self, deadline: Mono, item: T) {
         let tick = deadline.0.div_ceil(TICK_NS).max(self.next_tick);
         self.put(tick, item);
@@ -90,7 +99,7 @@ impl<T> Wheel<T> {
         self.filled[slot / 64] |= 1 << (slot % 64);
     }
 
-    /// Takes out something that was to be due at `deadline`, if it is still there.
+    /// Removes an entry that was inserted with `deadline`, if it has not fired.
     pub fn remove(&mut self, deadline: Mono, item: &T)
     where
         T: PartialEq,
@@ -108,7 +117,7 @@ impl<T> Wheel<T> {
         }
     }
 
-    /// Hands out what is due at `now`, earliest millisecond first.
+    /// Moves the entries that are due at `now` to `due`, earliest millisecond first.
     pub fn expire(&mut self, now: Mono, due: &mut Vec<T>) {
         let last = now.0 / TICK_NS;
         if self.len == 0 {
@@ -142,15 +151,14 @@ impl<T> Wheel<T> {
         self.deadline = self.next_due();
     }
 
-    /// When [`Self::expire`] is to be called. Many entries of later rounds, or one that was taken out, make it early, nothing
-    /// makes it late.
+    /// When to call [`Self::expire`]. Never late, but early after a removal or with many entries of later rounds.
     #[must_use]
     pub fn deadline(&self) -> Mono {
         self.deadline
     }
 
-    /// When the first entry is due. Entries of later rounds are passed over, or every session would wake its core once a round; but only
-    /// so many, and then it is the time of the slot that comes next.
+    /// When the first entry is due. Entries of later rounds are skipped, or every session timeout would wake its core once a
+    /// round. After `PASSED_COUNT_MAX` entries it returns the time of the next filled slot.
     fn next_due(&self) -> Mono {
         let (mut first, mut seen_count) = (u64::MAX, 0);
         let (mut tick, end) = (self.next_tick, self.next_tick + SLOTS as u64);
@@ -171,13 +179,11 @@ impl<T> Wheel<T> {
         Mono(first.saturating_mul(TICK_NS))
     }
 
-    /// How many entries wait.
     #[must_use]
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether none waits.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len == 0

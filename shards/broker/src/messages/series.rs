@@ -1,6 +1,6 @@
-//! What a client has last measured of itself, as whoever looks at the node is shown it: names with labels, and a number for each.
+//! The latest metrics that a client has pushed (KIP-714): names with labels, and a value for each.
 //!
-//! Anybody may send anything under any name; what a name may be called elsewhere is decided where it is shown.
+//! Names are untrusted input. The admin server decides how to export them.
 //!
 //! Invariants:
 //! - there are at most [`SERIES_MAX`]. The first in order stay, so that they are the same from message to message;
@@ -10,15 +10,14 @@ use std::collections::BTreeMap;
 
 use protocol::otlp::{self, Kind, Malformed, Point};
 
-/// A Java client with everything asked of it has some hundreds.
+/// A Java client subscribed to all metrics has a few hundred.
 const SERIES_MAX: usize = 2048;
 const KEY_SIZE_MAX: usize = 512;
-/// So many are looked at: the same one may come again and again in a few bytes, and each costs the writing of its key.
+/// Bounds the work per push: a point can be repeated in a few bytes, and each repetition builds a key.
 const POINTS_MAX: usize = 4 * SERIES_MAX;
-/// Stands between the parts of a key.
+/// Separates the parts of a key.
 const BETWEEN: char = '\u{1f}';
 
-/// See the module's comment.
 #[derive(Default)]
 pub struct Series {
     /// In the order of their keys, each of which is there once.
@@ -31,7 +30,7 @@ pub struct Series {
 pub struct Row {
     /// The name, and the name and value of each label.
     key: Box<str>,
-    /// Whether it only rises.
+    /// Whether it is a monotonic counter.
     pub is_total: bool,
     /// The newest value, or the sum of all.
     pub value: f64,
@@ -44,7 +43,7 @@ impl Row {
         self.key.split(BETWEEN).next().unwrap_or_default()
     }
 
-    /// What the client says besides.
+    /// Attribute names and values.
     pub fn labels(&self) -> impl Iterator<Item = (&str, &str)> {
         let mut parts = self.key.split(BETWEEN).skip(1);
         std::iter::from_fn(move || parts.next().zip(parts.next()))
@@ -52,8 +51,7 @@ impl Row {
 }
 
 impl Series {
-    /// Reads what a client tells: of what it is asked for, which are beginnings of names. What has come since its last message is added
-    /// to what was there `before`.
+    /// Decodes a push and keeps the subscribed metrics. Delta sums are added to their values in `before`.
     pub fn read(
         data: &[u8],
         is_asked: impl Fn(&str) -> bool,
@@ -99,20 +97,19 @@ impl Series {
         place.ok().map(|place| &self.rows[place])
     }
 
-    /// All of them.
     #[must_use]
     pub fn rows(&self) -> &[Row] {
         &self.rows
     }
 
-    /// Bytes that they take.
+    /// Approximate bytes.
     #[must_use]
     pub fn size(&self) -> usize {
         self.rows.iter().map(|row| size_of::<Row>() + row.key.len()).sum()
     }
 }
 
-/// Writes down what tells a series from others. Whether it may be one; nothing is copied beyond what a key may be, however often it is sent.
+/// Builds a point's key and returns whether it is valid. Copies at most `KEY_SIZE_MAX` bytes.
 fn write_key(key: &mut String, point: &Point<'_, '_>) -> bool {
     key.clear();
     let attributes = point.attributes.iter().chain(point.resource).filter(|(_, value)| !value.is_empty());

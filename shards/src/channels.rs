@@ -11,9 +11,10 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering, fence};
 
-use broker::event::{CoreId, Event, Token};
-use broker::mesh::Mesh;
-use broker::peers::{PeerError, PeerRequest};
+use broker::messages::event::Event;
+use broker::messages::ids::{CoreId, Token};
+use broker::messages::mesh::Mesh;
+use broker::messages::peer::{PeerError, PeerRequest};
 use bytes::Bytes;
 
 use crate::backend::{Backend, Bell};
@@ -24,9 +25,9 @@ pub enum Parcel {
     /// A message of the mesh.
     Mesh(Mesh),
     /// A request over the peer seam.
-    Asked(Token, Box<PeerRequest>),
+    PeerRequest(Token, Box<PeerRequest>),
     /// Its answer.
-    Answer(Token, Result<Bytes, PeerError>),
+    PeerResponse(Token, Result<Bytes, PeerError>),
 }
 
 const _: () = assert!(size_of::<Parcel>() <= 152);
@@ -56,7 +57,7 @@ struct Incoming {
 }
 
 /// The ends of all lanes that one core holds.
-pub struct Lanes {
+pub struct Channels {
     me: CoreId,
     outgoing: Vec<Option<Outgoing>>,
     incoming: Vec<Option<Incoming>>,
@@ -64,7 +65,7 @@ pub struct Lanes {
     backlog_max: usize,
 }
 
-impl Lanes {
+impl Channels {
     /// Lanes between all cores, whose doorbells are given; one set of ends per core.
     pub fn between(bells: &[Arc<Bell>]) -> Vec<Self> {
         let count = bells.len();
@@ -124,8 +125,8 @@ impl Lanes {
                 taken += 1;
                 events.push(match parcel {
                     Parcel::Mesh(message) => Event::Mesh { from, message },
-                    Parcel::Asked(token, request) => Event::Asked { from, token, request },
-                    Parcel::Answer(token, result) => Event::Answer { token, result },
+                    Parcel::PeerRequest(token, request) => Event::PeerRequest { from, token, request },
+                    Parcel::PeerResponse(token, result) => Event::PeerResponse { token, result },
                 });
             }
             more |= taken == TURN_PARCELS_MAX;
@@ -150,7 +151,7 @@ impl Lanes {
                 .any(|lane| !lane.waiting.is_empty() && !lane.sender.is_full())
     }
 
-    /// Moves on what waits for room, as far as there is room now. Called once a turn, before [`Lanes::ring`].
+    /// Moves on what waits for room, as far as there is room now. Called once a turn, before [`Channels::ring`].
     pub fn move_on(&mut self) {
         for (to, lane) in self.outgoing.iter_mut().enumerate() {
             let Some(lane) = lane else { continue };
@@ -216,9 +217,9 @@ mod tests {
     #[test]
     fn room_that_was_made_while_the_sender_was_awake_is_seen_before_it_sleeps() {
         let bells = [(); 2].map(|()| Arc::new(Bell::new().expect("a descriptor")));
-        let mut ends = Lanes::between(&bells);
+        let mut ends = Channels::between(&bells);
         let (mut there, mut here) = (ends.remove(1), ends.remove(0));
-        let parcel = || Parcel::Answer(Token::NONE, Ok(Bytes::new()));
+        let parcel = || Parcel::PeerResponse(Token::NONE, Ok(Bytes::new()));
         (0..2 * LANE_PARCELS_MAX).for_each(|_| assert!(here.send(CoreId(1), parcel())));
         here.move_on();
         assert_eq!((here.waiting_count(), here.has_work()), (LANE_PARCELS_MAX, false));

@@ -1,0 +1,31 @@
+//! The identity of a connection's client, which travels with a forwarded request. Authorization and quotas are in
+//! `connections/client.rs`.
+
+use std::borrow::Cow;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use super::ids::ListenerId;
+use super::partition::Transactional;
+
+/// The principal of a client that has not authenticated.
+pub const ANONYMOUS: &str = "User:ANONYMOUS";
+
+/// A client, or another node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Client {
+    /// `Type:name`, as in ACLs.
+    pub principal: Cow<'static, str>,
+    pub address: SocketAddr,
+    pub listener: ListenerId,
+    /// The client id of its last request; empty if that had none.
+    pub id: String,
+    /// Software name and version from ApiVersions (KIP-511); empty before that.
+    pub software: (String, String),
+    /// Caches the transactional id of its last transactional Produce, which the next one usually repeats.
+    pub transaction: Option<Arc<Transactional>>,
+    /// The throttle time of its next response.
+    pub throttled_ms: i32,
+    /// Its last Fetch was an authorized replica fetch, which client quotas do not apply to.
+    pub is_follower: bool,
+}

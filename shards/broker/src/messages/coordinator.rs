@@ -1,0 +1,68 @@
+//! Requests to the group and transaction coordinators, their requests to other brokers, and the results of their jobs.
+
+use coordinator::ask::{Client, Marker};
+use coordinator::work::Computed;
+use coordinator::{Record, Request};
+use protocol::client::add_partitions_to_txn::AddPartitionsToTxnTransaction;
+use protocol::wire::DecodeError;
+use protocol::{Offset, ProducerId};
+use storage::SegmentId;
+
+use super::ids::PartitionKey;
+use super::io::IoResult;
+
+pub struct CoordinatorRequest {
+    pub client: Client,
+    pub request: Request,
+}
+
+/// One partition's part of a WriteTxnMarkers or AddPartitionsToTxn request to another broker.
+pub enum InterBrokerRequest {
+    WriteMarker(MarkerRequest),
+    AddPartition(AddPartitionsToTxnTransaction<'static>),
+}
+
+pub struct MarkerRequest {
+    pub topic: String,
+    pub partition: i32,
+    pub marker: Marker,
+}
+
+/// The result of a job that reads part of a coordinator's log.
+pub struct LoadedChunk {
+    pub(crate) key: PartitionKey,
+    /// Identifies the coordinator instance, so that a result for an unloaded one is dropped.
+    pub(crate) generation: u32,
+    pub(crate) result: IoResult<DecodedChunk>,
+}
+
+pub struct DecodedChunk {
+    pub(crate) entries: Vec<ReplayEntry>,
+    /// The offset after the last whole batch.
+    pub(crate) next: Offset,
+    /// The count of batches and records that could not be decoded.
+    pub(crate) unread: u64,
+    /// The segment and position of a corrupt batch.
+    pub damage: Option<(SegmentId, u32)>,
+    pub(crate) decode: Decode,
+}
+
+/// Decodes a record from its key and value; `None` for a record that the coordinator ignores.
+pub type Decode = fn(&[u8], Option<&[u8]>) -> Result<Option<Record>, DecodeError>;
+
+/// An entry of the log that a coordinator replays.
+pub enum ReplayEntry {
+    Record(Record),
+    /// Takes effect when the producer's transaction commits.
+    Transactional(ProducerId, Record),
+    /// A marker; `true` for a commit.
+    EndTransaction(ProducerId, bool),
+}
+
+/// The result of a coordinator's computation, such as an assignment.
+pub struct ComputedWork {
+    pub(crate) key: PartitionKey,
+    /// As in [`LoadedChunk`].
+    pub(crate) generation: u32,
+    pub(crate) computed: Computed,
+}

@@ -1,0 +1,165 @@
+//! The output of a core: the closed list of effects, and the buffer that collects them during a turn.
+//!
+//! Effects own their data. The event loop performs all effects of a turn in order and together: one vectored append per
+//! partition, one write per connection, one batch per other core.
+//!
+//! Invariant: a response is added only after the events it depends on (`Appended`, `Synced`, a commit of the quorum) were
+//! handled, so the loop may send it at once.
+
+use std::sync::Arc;
+
+use bytes::{Bytes, BytesMut};
+use metadata::config::dynamic::Layers;
+use storage::{Disk, FileRef};
+
+use super::ids::{ConnId, CoreId, Token};
+use super::job::{Job, JobQueue, JobResult};
+use super::log::{Level, LogLine};
+use super::mesh::Mesh;
+use super::peer::{Address, Peer, PeerError, PeerRequest};
+
+pub enum Effect {
+    /// Connects to another node; completes with `Dialed`. The timeout excludes name resolution. A frame above `frame_size_max`
+    /// closes the connection.
+    Dial {
+        token: Token,
+        address: Arc<Address>,
+        timeout_ms: i64,
+        frame_size_max: usize,
+    },
+    /// Queues `effects.bytes[from .. from + len]` for the connection.
+    Send {
+        conn: ConnId,
+        from: u32,
+        len: u32,
+    },
+    /// Queues a file range, sent straight from the page cache. A short read closes the connection, since the size has
+    /// already been sent.
+    SendFile {
+        conn: ConnId,
+        file: FileRef,
+        position: u64,
+        len: u32,
+    },
+    /// Queues a buffer without copying it.
+    SendBytes {
+        conn: ConnId,
+        bytes: Bytes,
+    },
+    /// Closes the connection once its queue has been sent.
+    Close {
+        conn: ConnId,
+    },
+    /// Mutes or unmutes the connection (back-pressure).
+    SetReading {
+        conn: ConnId,
+        on: bool,
+    },
+    /// Waits until the connection's send queue is nearly empty; completes with `Drained` or `Closed`.
+    Drain {
+        conn: ConnId,
+    },
+    /// Writes the buffers contiguously at `position`; completes with `Appended`. A partial write is reported as a failure.
+    Append {
+        token: Token,
+        file: FileRef,
+        position: u64,
+        buffers: Vec<BytesMut>,
+    },
+    /// Preallocates without changing the file's size. Errors are ignored.
+    Allocate {
+        file: FileRef,
+        from: u64,
+        len: u64,
+    },
+    /// `fdatasync`; completes with `Synced`.
+    Sync {
+        token: Token,
+        file: FileRef,
+    },
+    /// Reads at most `len` bytes without blocking the core; completes with `Read`.
+    Read {
+        token: Token,
+        file: FileRef,
+        position: u64,
+        len: u32,
+    },
+    /// Runs on a worker thread; completes with `Event::Job`.
+    Job {
+        queue: JobQueue,
+        job: Job,
+    },
+    /// Sends a message to another core.
+    Mesh {
+        to: CoreId,
+        message: Mesh,
+    },
+    /// Sends a Kafka request; completes with `Event::PeerResponse`. Only requests for the controller reach the event loop: the
+    /// machine sends the others on its own connections (`peers/links.rs`).
+    PeerRequest {
+        token: Token,
+        peer: Peer,
+        request: Box<PeerRequest>,
+    },
+    /// Responds to an `Event::PeerRequest` from core `to`, which may be this one.
+    PeerResponse {
+        to: CoreId,
+        token: Token,
+        result: Result<Bytes, PeerError>,
+    },
+    Log(Box<LogLine>),
+    /// Passes changed dynamic broker configs and connection rate quotas to the I/O layer, which enforces connection limits.
+    Reconfigure(Arc<Layers>, Vec<AddressRate>),
+    /// Sets the log level of the code outside this crate. It never becomes less verbose than the level given at startup.
+    SetLogLevel(Level),
+    /// This broker is registered, unfenced and caught up.
+    Ready,
+    /// This core has stopped cleanly: its files are closed and no operation is in flight.
+    Stopped,
+    /// Logs the reason and exits the process with status 1.
+    Fatal(Box<str>),
+}
+
+const _: () = assert!(size_of::<Effect>() <= 152);
+
+/// Connections per second allowed from an IP address; `None` is the default for all other addresses (KIP-612).
+pub type AddressRate = (Option<String>, f64);
+
+/// The effects of one pass of a turn, and the bytes of its responses.
+#[derive(Default)]
+pub struct Effects {
+    /// In the order in which they must be performed.
+    pub list: Vec<Effect>,
+    /// The bytes that [`Effect::Send`] points into.
+    pub bytes: Vec<u8>,
+}
+
+impl Effects {
+    /// Empties the buffers and keeps their capacity.
+    pub fn clear(&mut self) {
+        self.list.clear();
+        self.bytes.clear();
+    }
+
+    pub fn push(&mut self, effect: Effect) {
+        self.list.push(effect);
+    }
+
+    /// Sends `self.bytes[from..]`.
+    pub fn send_since(&mut self, conn: ConnId, from: usize) {
+        let len = self.bytes.len() - from;
+        if len > 0 {
+            self.list.push(Effect::Send { conn, from: from as u32, len: len as u32 });
+        }
+    }
+
+    pub fn job(&mut self, queue: JobQueue, job: impl FnOnce(&dyn Disk) -> JobResult + Send + 'static) {
+        self.list.push(Effect::Job { queue, job: Box::new(job) });
+    }
+
+    /// Adds a log message. The caller's source file selects its loggers.
+    #[track_caller]
+    pub fn log(&mut self, level: Level, message: &'static str, fields: Vec<(&'static str, String)>) {
+        self.list.push(Effect::Log(Box::new(LogLine::new(level, message, fields))));
+    }
+}

@@ -1,0 +1,50 @@
+//! The input of a core: the closed list of events.
+//!
+//! The event loop turns completions, readiness and messages of other cores into events and delivers them one by one. An event
+//! owns its data and knows nothing of rings or sockets beyond a connection id.
+
+use std::net::SocketAddr;
+
+use bytes::{Bytes, BytesMut};
+
+use super::ids::{ConnId, CoreId, ListenerId, Token};
+use super::io::IoResult;
+use super::job::JobResult;
+use super::mesh::Mesh;
+use super::peer::{DialError, PeerError, PeerRequest};
+
+pub enum Event {
+    /// Binds a listener id to its name. Precedes the listener's first connection.
+    ListenerAdded { listener: ListenerId, name: Box<str> },
+    /// The acceptor assigned a connection to this core. Nothing has been read from it yet.
+    Accepted { conn: ConnId, listener: ListenerId, address: SocketAddr },
+    /// Completes `Effect::Dial`. From here on the connection is like an accepted one.
+    Dialed { token: Token, result: Result<ConnId, DialError> },
+    /// A whole frame without its size prefix. It is not empty and, for a request, within `socket.request.max.bytes`.
+    Frame { conn: ConnId, frame: BytesMut },
+    /// The client shut down its sending side and may still read. The machine closes the connection after the last pending
+    /// response; only `Closed` follows.
+    InputClosed { conn: ConnId },
+    /// Either side closed the connection. The last event with this id.
+    Closed { conn: ConnId },
+    /// Completes `Effect::Drain`.
+    Drained { conn: ConnId },
+    /// Completes `Effect::Append`. The emptied list is returned for reuse.
+    Appended { token: Token, result: IoResult<()>, buffers: Vec<BytesMut> },
+    /// Completes `Effect::Sync`.
+    Synced { token: Token, result: IoResult<()> },
+    /// Completes `Effect::Read`, with fewer bytes than requested only at the end of the file.
+    Read { token: Token, result: IoResult<Bytes> },
+    /// Completes `Effect::Job`.
+    Job(JobResult),
+    /// A message from another core.
+    Mesh { from: CoreId, message: Mesh },
+    /// A Kafka request from a core of this node to the quorum's core.
+    PeerRequest { from: CoreId, token: Token, request: Box<PeerRequest> },
+    /// Completes `Effect::PeerRequest` with the response body, without header.
+    PeerResponse { token: Token, result: Result<Bytes, PeerError> },
+    /// Starts the controlled shutdown.
+    Stop,
+}
+
+const _: () = assert!(size_of::<Event>() <= 152);

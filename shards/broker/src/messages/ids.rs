@@ -1,0 +1,128 @@
+//! Identifiers that route a message: connections, cores, partitions, requests and operations in flight.
+
+use protocol::{PartitionIndex, Uuid};
+
+/// A connection of this core. The low half is a slot and the high half that slot's generation, so a late event of a closed
+/// connection matches no open one.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Debug)]
+pub struct ConnId(pub u64);
+
+/// The shards are 0 to n-1, the quorum's core is n.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Debug)]
+pub struct CoreId(pub u16);
+
+/// A listener's index in `listeners`. Listeners added at run time get the following numbers.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Debug)]
+pub struct ListenerId(pub u16);
+
+/// The module that started an operation. The completion is routed to it alone.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Debug)]
+#[repr(u8)]
+pub enum Issuer {
+    /// The completion is ignored.
+    Untracked,
+    Partition,
+    /// A client request.
+    Request,
+    /// Broker registration and heartbeats.
+    Lifecycle,
+    /// AssignReplicasToDirs.
+    Assignments,
+    /// Automatic topic creation.
+    AutoCreate,
+    /// AllocateProducerIds.
+    ProducerIds,
+    /// The metadata log.
+    Quorum,
+    Coordinator,
+    /// Replica fetchers and AlterPartition.
+    Replicas,
+    /// Connections to other nodes.
+    Links,
+}
+
+/// Identifies an operation in flight and its issuer; the completion carries the same token. Unique per core and run.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct Token(u64);
+
+impl Token {
+    /// For an operation whose completion is ignored.
+    pub const NONE: Self = Self(0);
+    const NUMBER_BITS: u32 = 56;
+
+    /// The `number`th operation of a core.
+    #[must_use]
+    pub fn new(issuer: Issuer, number: u64) -> Self {
+        debug_assert!(number >> Self::NUMBER_BITS == 0);
+        Self((issuer as u64) << Self::NUMBER_BITS | number)
+    }
+
+    #[must_use]
+    pub fn issuer(self) -> Issuer {
+        const ALL: [Issuer; 11] = [
+            Issuer::Untracked,
+            Issuer::Partition,
+            Issuer::Request,
+            Issuer::Lifecycle,
+            Issuer::Assignments,
+            Issuer::AutoCreate,
+            Issuer::ProducerIds,
+            Issuer::Quorum,
+            Issuer::Coordinator,
+            Issuer::Replicas,
+            Issuer::Links,
+        ];
+        ALL[(self.0 >> Self::NUMBER_BITS) as usize]
+    }
+}
+
+impl std::fmt::Debug for Token {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{:?}#{}", self.issuer(), self.0 & ((1 << Self::NUMBER_BITS) - 1))
+    }
+}
+
+/// A partition, by topic id.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Debug)]
+pub struct PartitionKey {
+    pub topic: Uuid,
+    pub partition: PartitionIndex,
+}
+
+/// A pending client request, on the core of its connection.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub struct RequestRef {
+    pub conn: ConnId,
+    /// Counts the requests of that connection from 0.
+    pub sequence: u32,
+}
+
+/// The return address of a request between shards.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Requester {
+    pub kind: RequesterKind,
+    /// Tells the requests of one requester apart. For a client, the index of the partition's entry in its request.
+    pub row: u32,
+    pub core: CoreId,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum RequesterKind {
+    /// A client request: a [`RequestRef`], flattened to save its padding.
+    Client { conn: ConnId, sequence: u32 },
+    /// An internal caller, such as a coordinator.
+    Internal(Token),
+    /// A follower's fetch session, which only holds watches. `topic` is the session's own number for the topic, and `row` is
+    /// the partition index.
+    FetchSession { id: i32, topic: u64 },
+}
+
+const _: () = assert!(size_of::<Requester>() == 24);
+
+impl Requester {
+    /// One partition's entry in a client request.
+    #[must_use]
+    pub fn row_of(core: CoreId, RequestRef { conn, sequence }: RequestRef, row: u32) -> Self {
+        Self { kind: RequesterKind::Client { conn, sequence }, row, core }
+    }
+}

@@ -1,0 +1,127 @@
+//! Jobs, which run on worker threads, and their results: one closed enum, so that a result is routed to its issuer alone.
+
+use std::path::PathBuf;
+
+use bytes::BytesMut;
+use protocol::records::{Reject, Verdict};
+use protocol::{EncodeError, Offset, Timestamp};
+use storage::jobs::clean::{CleanError, Cleaning, Progress};
+use storage::jobs::future::{CopyError, FutureReplica};
+use storage::jobs::open::OpenReport;
+use storage::log::Hole;
+use storage::{Disk, Loaded, Room};
+
+use super::checkpoint::CheckpointTable;
+use super::coordinator::{ComputedWork, LoadedChunk};
+use super::ids::{PartitionKey, RequestRef, Token};
+use super::io::IoResult;
+use super::quorum::QuorumJobResult;
+use super::telemetry::{NewSubscription, PushedMetrics};
+
+/// Blocking work that owns its inputs and completes with one event.
+pub type Job = Box<dyn FnOnce(&dyn Disk) -> JobResult + Send>;
+
+/// Separate queues keep background work from delaying the work that a client waits for.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum JobQueue {
+    /// Validation, recompression and other computations for a pending request. One thread per core, at the core's priority.
+    Compute,
+    /// File operations, in submission order. One thread per core.
+    File,
+    /// Replay, compaction, recovery. One unordered pool per node. Work of more than a second is split into several jobs.
+    Long,
+}
+
+/// The result of a job, with the context needed to route it.
+pub enum JobResult {
+    Validated(Box<ValidatedBatch>),
+    /// An encoded response body.
+    ResponseBody(RequestRef, Result<Box<[u8]>, EncodeError>),
+    TelemetrySubscribed(Box<NewSubscription>),
+    TelemetryPushed(Box<PushedMetrics>),
+    /// A segment roll, deletion or other operation on the files of a partition.
+    FileWork(Token, IoResult<()>),
+    /// The extent of a corrupt range in a log.
+    HoleMeasured(Token, IoResult<Option<Hole>>),
+    /// A batch was searched for a record by timestamp.
+    RecordSearched(Token, IoResult<FoundRecord>),
+    Cleaned(Token, Box<CleanerStep>),
+    Moved(Token, Box<MoveStep>),
+    /// A follower's log after truncation.
+    Truncated(Token, IoResult<Box<Loaded>>),
+    /// Logs were opened or created.
+    LogsOpened(Vec<(Token, IoResult<OpenedLog>)>),
+    /// Logs were closed for a clean shutdown.
+    LogsClosed(Vec<(Token, IoResult<()>)>),
+    /// The directories of removed replicas were renamed.
+    DirsRenamed(Vec<(Token, IoResult<()>)>),
+    /// A partition directory that the metadata does not know was renamed as stray.
+    SetAside(IoResult<()>),
+    /// The free space of a log dir's filesystem.
+    FreeSpace(u16, IoResult<Room>),
+    /// The checkpoint files of a log dir were written, `true` if with the clean shutdown marker. Returns the table.
+    CheckpointsWritten(u16, IoResult<bool>, CheckpointTable),
+    CoordinatorLoaded(Box<LoadedChunk>),
+    CoordinatorComputed(Box<ComputedWork>),
+    Quorum(Box<QuorumJobResult>),
+    /// The result is ignored.
+    Untracked,
+}
+
+const _: () = assert!(size_of::<JobResult>() <= 48);
+
+/// A batch of a Produce request that was validated on a worker thread.
+pub struct ValidatedBatch {
+    pub request: RequestRef,
+    pub(crate) row: u32,
+    pub(crate) key: PartitionKey,
+    pub(crate) records: BytesMut,
+    pub(crate) verdict: Result<Verdict, Reject>,
+}
+
+pub type FoundRecord = Option<(Offset, Timestamp)>;
+
+/// The outcome of opening a log.
+pub enum OpenedLog {
+    /// The log, its recovery report if it existed before, and what was done to its directory.
+    Log(Loaded, Option<OpenReport>, Option<DirResolution>),
+    /// The directory still belongs to a topic of the same name that is being deleted: retry.
+    Busy,
+    /// The log needs recovery, which gets a job of its own so that it delays no other log.
+    Suspect,
+}
+
+/// What was done with a partition directory that did not carry the topic's id.
+pub enum DirResolution {
+    /// It had no topic id, and the metadata assigns the partition to this log dir.
+    Adopted,
+    /// It belongs to a deleted topic of the same name, and was renamed to this.
+    SetAside(String),
+    /// It had been set aside under this name while the metadata lacked the partition.
+    Restored(String),
+}
+
+/// One step of a log's compaction.
+pub struct CleanerStep {
+    pub(crate) cleaning: Box<Cleaning>,
+    pub(crate) result: Result<Progress, CleanError>,
+}
+
+/// One step of a replica's move to another log dir.
+pub struct MoveStep {
+    pub(crate) to: u16,
+    pub(crate) replica: Option<Box<FutureReplica>>,
+    pub(crate) result: Result<MoveProgress, CopyError>,
+}
+
+pub(crate) enum MoveProgress {
+    Started,
+    /// Part or all of the log was copied.
+    Copied,
+    /// The future replica is complete and durable.
+    Settled,
+    /// The future replica became the log: its path, and the new path of the old directory.
+    Promoted(PathBuf, PathBuf),
+    /// The future replica was renamed to this path for deletion.
+    Abandoned(PathBuf),
+}

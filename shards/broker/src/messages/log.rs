@@ -1,0 +1,38 @@
+//! Log messages as values. Pure code returns them as effects, and the I/O layer formats and writes them.
+
+/// Ordered from least to most verbose.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Level {
+    /// An operator must act. A client's mistake is never an error.
+    Error,
+    /// The broker repaired or rejected something.
+    Warn,
+    /// A change of state that an operator may ask about.
+    Info,
+    Debug,
+}
+
+/// A log message and its fields.
+#[derive(Debug)]
+pub struct LogLine {
+    /// The source file that logs it.
+    file: &'static str,
+    pub level: Level,
+    /// Constant, so that operators can search for it. Values go into `fields`.
+    pub message: &'static str,
+    pub fields: Vec<(&'static str, String)>,
+}
+
+impl LogLine {
+    #[must_use]
+    #[track_caller]
+    pub fn new(level: Level, message: &'static str, fields: Vec<(&'static str, String)>) -> Self {
+        Self { file: std::panic::Location::caller().file(), level, message, fields }
+    }
+
+    /// The source path within this crate, such as `partitions/cleaning.rs`; empty for other crates.
+    #[must_use]
+    pub fn place(&self) -> &'static str {
+        self.file.split_once("broker/src/").map_or("", |(_, place)| place)
+    }
+}

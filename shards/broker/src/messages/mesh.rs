@@ -1,0 +1,131 @@
+//! Messages between cores: requests with their responses, and notifications.
+//!
+//! The core of a connection splits a client request into one [`PartitionRequest`] per partition, sends each to the shard that owns
+//! the partition, and assembles the client's response from the [`ShardResponse`]s. Channels keep the order per ordered pair of cores.
+//! Sending never fails: when a channel is full, the message is queued at the sender.
+
+use std::sync::Arc;
+
+use metadata::delta::Delta;
+use metadata::image::Image;
+use protocol::{BrokerEpoch, BrokerId, Offset};
+use storage::lookup::Outcome;
+
+use super::checkpoint::CheckpointEntries;
+use super::coordinator::{CoordinatorRequest, InterBrokerRequest};
+use super::fetch_session::SessionTransfer;
+use super::ids::{PartitionKey, Requester, Token};
+use super::partition::{PartitionRequest, ShardResponse};
+use super::quota::QuotaUsage;
+
+pub enum Mesh {
+    /// To the shard that owns the partition.
+    PartitionRequest {
+        requester: Requester,
+        key: PartitionKey,
+        request: PartitionRequest,
+    },
+    /// To the shard that owns the coordinator's partition.
+    CoordinatorRequest {
+        requester: Requester,
+        key: PartitionKey,
+        request: Box<CoordinatorRequest>,
+    },
+    /// From a core to itself, to be batched into a request to another broker.
+    InterBrokerRequest {
+        requester: Requester,
+        broker: BrokerId,
+        request: Box<InterBrokerRequest>,
+    },
+    /// For DescribeLogDirs: the sizes of these logs, or of all logs of the shard.
+    LogSizesRequest {
+        requester: Requester,
+        partitions: Option<Vec<PartitionKey>>,
+    },
+    /// Exactly one for each of the four requests above; for `PartitionRequest::Subscribe`, one more per change.
+    Response {
+        requester: Requester,
+        response: ShardResponse,
+    },
+    /// The watch left by a fetch has fired, and the requester should fetch again. A watch fires once.
+    WatchFired(Requester),
+    /// Drops the requester's watch or subscription on this partition.
+    CancelWatch {
+        requester: Requester,
+        key: PartitionKey,
+    },
+    /// A follower's fetch has returned this high watermark. Its watch now belongs to its fetch session.
+    TransferWatch {
+        requester: Requester,
+        key: PartitionKey,
+        session: Requester,
+        hw: Offset,
+    },
+    FetchSession(SessionTransfer),
+    /// To every shard.
+    MetadataPublished(Arc<MetadataUpdate>),
+    /// To the shard that owns the log dir's checkpoint files.
+    CheckpointRequest(Box<CheckpointEntries>),
+    /// The checkpoint files were written, or the write failed. The token is the receiver's.
+    CheckpointResponse {
+        token: Token,
+        is_durable: bool,
+    },
+    /// To every shard: the controller has registered this broker.
+    BrokerRegistered(BrokerEpoch),
+    /// The controlled shutdown is complete: close the logs.
+    CloseLogs,
+    /// The sender has closed all its logs. Sent to every core, after the sender's last checkpoint entries.
+    LogsClosed,
+    /// All logs of the node are closed: write the last checkpoints, and the clean shutdown marker with this epoch.
+    CloseDirs(BrokerEpoch),
+    /// The sender's log dirs are marked clean.
+    DirsClosed,
+    /// The last step of the shutdown.
+    Stop,
+    /// The sender has opened all its logs of the first metadata image; their count.
+    LogsOpened(u32),
+    /// A replica is in this log dir, not in the one that the metadata at this offset names.
+    ReplicaPlaced(PartitionKey, u16, Offset),
+    /// Log dirs for replicas that do not exist here yet: topic, partition index, log dir.
+    PreferLogDirs(Arc<[(Arc<str>, i32, u16)]>),
+    /// The quota usage of the sender's clients.
+    QuotaUsed(Vec<QuotaUsage>),
+    /// Bytes that the sender's throttled replicas sent as leaders, received as followers, and copied between log dirs.
+    ThrottledBytes([u64; 3]),
+    /// Sets a logger's level; `None` makes it inherit again.
+    SetLogLevel {
+        logger: u8,
+        level: Option<u8>,
+    },
+    /// A log dir is offline. No write to it is acknowledged any more.
+    DirFailed(u16),
+    /// To the partition's owner: a cold read has located the batch at which the reader's next fetch starts.
+    BatchLocated {
+        key: PartitionKey,
+        outcome: Outcome,
+    },
+    Cleaner(CleanerPermit),
+}
+
+const _: () = assert!(size_of::<Mesh>() <= 144);
+
+/// One shard at a time compacts a log. Shard 0 hands out the permit.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum CleanerPermit {
+    /// To shard 0: the sender has a log to compact.
+    Request,
+    /// From shard 0.
+    Grant,
+    /// To shard 0: the compaction has finished or was abandoned.
+    Release,
+}
+
+/// A metadata image and its difference from the one published before.
+pub struct MetadataUpdate {
+    pub image: Arc<Image>,
+    /// Loading a snapshot yields a delta too.
+    pub delta: Delta,
+    /// The last offset of the metadata log that the image contains.
+    pub offset: Offset,
+}

@@ -1,0 +1,27 @@
+//! The message types of a core: events in, effects out, job results, timers, and what shards send each other.
+//!
+//! Start with [`event`] and [`effect`]. There are two request/response protocols:
+//! - between shards, [`mesh::Mesh`] carries typed requests to the shard that owns a partition, and their responses;
+//! - between nodes, and from a shard to the controller, [`peer::PeerRequest`] carries encoded Kafka requests.
+//!
+//! Invariant: this folder imports nothing from the rest of the crate (`tests/tidy.rs`). A method that needs the state of a
+//! shard is defined in the module that owns that state.
+
+pub mod checkpoint;
+pub mod client;
+pub mod coordinator;
+pub mod effect;
+pub mod event;
+pub mod fetch_session;
+pub mod ids;
+pub mod io;
+pub mod job;
+pub mod log;
+pub mod mesh;
+pub mod partition;
+pub mod peer;
+pub mod quorum;
+pub mod quota;
+pub mod series;
+pub mod telemetry;
+pub mod timer;

@@ -1,0 +1,267 @@
+//! Requests to the shard that owns a partition, the responses of a shard, and notifications to a partition's subscribers.
+
+use std::sync::Arc;
+
+use bytes::BytesMut;
+use coordinator::Response;
+use coordinator::ask::Marker;
+use metadata::controller::Refusal;
+use protocol::client::describe_producers::ProducerState;
+use protocol::client::fetch::AbortedTransaction;
+use protocol::client::produce::BatchIndexAndErrorMessage;
+use protocol::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Mono, Offset, PartitionIndex, Timestamp};
+use storage::batch::BatchInfo;
+use storage::producers::Origin;
+use storage::{ReadRange, SegmentId};
+
+pub enum PartitionRequest {
+    /// Appends a validated batch. A transactional batch waits for verification unless its transaction is known to be open.
+    Produce {
+        records: BytesMut,
+        info: BatchInfo,
+        acks: Acks,
+        /// The timeout of the whole Produce request.
+        timeout_ms: i32,
+        transaction: Option<Arc<Transactional>>,
+    },
+    /// Appends a batch written by this broker, if it is still the leader in `epoch`. The response is immediate and has the planned
+    /// end; subscribers are notified of the commit or rollback.
+    Append {
+        records: BytesMut,
+        epoch: LeaderEpoch,
+        origin: Origin,
+    },
+    /// Appends a transaction marker. The response waits for its commit.
+    WriteMarker {
+        marker: Marker,
+    },
+    /// Subscribes to every [`PartitionChange`], even if the partition does not exist here yet.
+    Subscribe,
+    /// A batch that failed validation. The owner only adds the log start offset to the error response.
+    Rejected {
+        error: ErrorCode,
+        details: Option<Box<ErrorDetails>>,
+    },
+    /// Plans a read.
+    Fetch(FetchParams),
+    /// Repeats a fetch whose plan led to a corrupt batch. The owner measures the hole first.
+    FetchAfterCorruption {
+        params: FetchParams,
+        segment: SegmentId,
+        position: u32,
+    },
+    /// ListOffsets, for a timestamp or one of the special values.
+    ListOffset {
+        timestamp: Timestamp,
+        /// Offsets from here on are not visible to the requester.
+        end: ReadEnd,
+        /// A follower may respond too.
+        any_replica: bool,
+        leader_epoch: LeaderEpoch,
+    },
+    /// Advances the log start offset; -1 means the high watermark. The response waits until the new offset is durable and all live
+    /// replicas have reached it, or until the deadline.
+    DeleteRecords {
+        before: Offset,
+        deadline: Mono,
+    },
+    /// AlterReplicaLogDirs. The response waits until the move would survive a restart.
+    AlterLogDir {
+        to: u16,
+    },
+    OffsetForLeaderEpoch {
+        current: LeaderEpoch,
+        epoch: LeaderEpoch,
+    },
+    DescribeProducers,
+}
+
+/// The transactional id of a Produce request, and the request's version.
+#[derive(PartialEq, Eq, Debug)]
+pub struct Transactional {
+    pub id: String,
+    pub version: i16,
+}
+
+impl Transactional {
+    /// Whether Produce implicitly adds its partitions to the transaction (KIP-890). Older clients send AddPartitionsToTxn first.
+    #[must_use]
+    pub fn adds_partitions(&self) -> bool {
+        self.version >= 12
+    }
+}
+
+/// When a produce completes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Acks {
+    /// Once the leader has written the batch: `acks=1` and `acks=0`.
+    Leader,
+    /// Once the whole ISR has it, or with REQUEST_TIMED_OUT.
+    All { timeout_ms: i32 },
+}
+
+/// The end of the offsets that a reader may see.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ReadEnd {
+    /// For `read_committed` consumers.
+    LastStable,
+    /// For other consumers.
+    HighWatermark,
+    /// For replicas and tools.
+    LogEnd,
+}
+
+/// One partition's part of a Fetch request.
+#[derive(Clone, Copy, Debug)]
+pub struct FetchParams {
+    pub offset: Offset,
+    /// The first batch may exceed this.
+    pub max_bytes: i32,
+    /// The current leader epoch as the client knows it.
+    pub leader_epoch: LeaderEpoch,
+    pub last_fetched_epoch: LeaderEpoch,
+    /// `read_committed`: stop at the last stable offset.
+    pub committed: bool,
+    /// Leave a watch if fewer bytes than this are available; 0 leaves none.
+    pub watch_below: i32,
+    pub by: FetchedBy,
+}
+
+impl FetchParams {
+    pub(crate) fn end(&self) -> ReadEnd {
+        match self.by {
+            FetchedBy::Follower(_) => ReadEnd::LogEnd,
+            _ if self.committed => ReadEnd::LastStable,
+            _ => ReadEnd::HighWatermark,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum FetchedBy {
+    /// A reader that only the leader serves: a coordinator, or a consumer before Fetch v11.
+    LeaderOnly,
+    /// A consumer that any replica may serve (KIP-392). `neighbour` is a broker in its rack, if it should be redirected there.
+    Consumer {
+        neighbour: Option<BrokerId>,
+    },
+    Follower(FetchingReplica),
+}
+
+/// The state that a follower reports in its fetch.
+#[derive(Clone, Copy, Debug)]
+pub struct FetchingReplica {
+    pub id: BrokerId,
+    /// -1 before Fetch v15.
+    pub broker_epoch: BrokerEpoch,
+    pub log_start: Offset,
+    /// The follower's high watermark, or the largest offset if a newer one should not complete the fetch (KIP-1166).
+    pub hw: Offset,
+    /// False when a parked fetch is retried: its values may be stale by then.
+    pub is_fresh: bool,
+}
+
+/// Each variant responds to the request of the same name.
+pub enum ShardResponse {
+    /// Also for `PartitionRequest::Rejected`.
+    Produce {
+        error: ErrorCode,
+        base_offset: Offset,
+        log_append_time: Timestamp,
+        log_start: Offset,
+        details: Option<Box<ErrorDetails>>,
+    },
+    /// The planned end after the batch.
+    Append(Result<Offset, ErrorCode>),
+    WriteMarker(ErrorCode),
+    /// To a subscriber.
+    Notification(PartitionChange),
+    /// The Produce request names the partition again. Only the later batch counts, and this one gets no entry in the response.
+    Superseded,
+    /// Also for `PartitionRequest::FetchAfterCorruption`.
+    Fetch(FetchResult),
+    ListOffset {
+        error: ErrorCode,
+        timestamp: Timestamp,
+        offset: Offset,
+        leader_epoch: LeaderEpoch,
+    },
+    Coordinator(Box<Response>),
+    LogSizes(Vec<LogSize>),
+    DeleteRecords {
+        error: ErrorCode,
+        log_start: Offset,
+    },
+    AlterLogDir(ErrorCode),
+    OffsetForLeaderEpoch {
+        error: ErrorCode,
+        leader_epoch: LeaderEpoch,
+        end_offset: Offset,
+    },
+    DescribeProducers(Result<Vec<ProducerState>, Refusal>),
+}
+
+/// Delivered to a partition's subscribers in the order in which the changes happen.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum PartitionChange {
+    /// `end` is the log end offset at that moment.
+    BecameLeader { epoch: LeaderEpoch, end: Offset },
+    /// This broker is no longer the leader, or no longer has the log.
+    Resigned,
+    /// The new high watermark.
+    Committed(Offset),
+    /// A write failed. Nothing planned from this offset on is in the log.
+    RolledBack(Offset),
+}
+
+/// The error message and record errors of a partition in a Produce response (KIP-467).
+#[derive(Debug, Default)]
+pub struct ErrorDetails {
+    pub message: Option<String>,
+    pub records: Vec<BatchIndexAndErrorMessage<'static>>,
+}
+
+/// One partition's part of a Fetch response, with a file range in place of the records.
+pub struct FetchResult {
+    pub error: ErrorCode,
+    pub hw: Offset,
+    pub lso: Offset,
+    pub log_start: Offset,
+    /// `None` when there is nothing to read yet.
+    pub plan: Option<ReadRange>,
+    /// Set if the fetcher's log has diverged: the epoch and end offset up to which both logs agree.
+    pub diverging: Option<Box<(LeaderEpoch, Offset)>>,
+    pub readiness: Readiness,
+    /// For `read_committed`: the aborted transactions in the range.
+    pub aborted: Option<Box<[AbortedTransaction]>>,
+    /// The log end offset.
+    pub end: Offset,
+    /// The preferred read replica (KIP-392), or -1.
+    pub preferred: BrokerId,
+    /// The bytes count against the leader's replication throttle.
+    pub is_throttled: bool,
+}
+
+/// How a partition's result affects a fetch that may wait for `min_bytes`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Readiness {
+    /// Its bytes count, and no watch was left.
+    Final,
+    /// A watch was left.
+    Watching,
+    /// The fetch must complete now, with or without records.
+    Urgent,
+}
+
+/// One log in a DescribeLogDirs response.
+#[derive(Debug)]
+pub struct LogSize {
+    pub topic: Arc<str>,
+    pub partition: PartitionIndex,
+    /// Index in `log.dirs`.
+    pub dir: u16,
+    pub size_bytes: u64,
+    /// Offsets behind the high watermark or, for a future replica, behind the current log.
+    pub lag: i64,
+    pub is_future: bool,
+}

@@ -1,0 +1,58 @@
+//! Kafka requests to the controller and to other nodes. Bodies are encoded, so the other end may be the quorum's core of this
+//! process, another Corelog node or a Kafka node.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use protocol::BrokerId;
+
+use super::client::Client;
+
+/// The destination of a request.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub enum Peer {
+    /// The active controller.
+    Controller,
+    /// An unfenced broker.
+    Broker(BrokerId),
+    /// A given controller, for Raft messages.
+    Voter(Arc<Address>),
+}
+
+/// The endpoint of another node.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct Address {
+    /// A host name or an IP address.
+    pub host: String,
+    pub port: u16,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum DialError {
+    /// ECONNREFUSED: the host is up and the process is not.
+    Refused,
+    /// Any other failure: unknown host, no route, timeout.
+    Unreachable,
+}
+
+#[derive(Clone, Debug)]
+pub struct PeerRequest {
+    /// The API key.
+    pub key: i16,
+    pub version: i16,
+    /// Without the request header.
+    pub body: Bytes,
+    /// Set if the broker forwards a client's request, which Kafka wraps in an Envelope.
+    pub client: Option<Box<Client>>,
+}
+
+/// Why a request got no response.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum PeerError {
+    /// The request was not sent: retry later.
+    Unreachable,
+    /// The peer does not support this version of the API.
+    Unsupported,
+    /// The connection closed with the request in flight. The peer may have executed it.
+    Disconnected,
+}
