@@ -7,10 +7,14 @@
 //! - text behind `#[cfg(test)]` is not held to the rules about purity, since tests may read files;
 //! - generated code is exempt from the rules about form, never from those about dependencies.
 
+#[path = "tidy/docs.rs"]
+mod docs;
 #[path = "tidy/format.rs"]
 mod format;
 #[path = "tidy/keys.rs"]
 mod keys;
+#[path = "tidy/notices.rs"]
+mod notices;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -1,0 +1,95 @@
+//! The docs describe today's product: their links resolve, and no page or file name keeps a diary.
+
+use super::{TOP, files, report, root, walk};
+use std::path::Path;
+
+/// Phrases that tell of a past run.
+const DIARY: [&str; 7] =
+    ["we have seen", "was run again", "were run again", "second try", "last run", "earlier run", "so far we"];
+const MONTHS: &str = "January February March April May June July August September October November December";
+
+#[test]
+fn every_relative_link_resolves() {
+    let mut found = Vec::new();
+    for (name, text) in pages() {
+        let page = root().join(&name);
+        for (number, line) in prose(&text) {
+            for link in links(&line).filter(|link| !link.contains("://") && !link.starts_with("mailto:")) {
+                let (path, anchor) = link.split_once('#').unwrap_or((link, ""));
+                let target = if path.is_empty() { page.clone() } else { page.with_file_name("").join(path) };
+                if !target.exists() || !anchor.is_empty() && !has_heading(&target, anchor) {
+                    found.push(format!("{name}:{number}: {link}"));
+                }
+            }
+        }
+    }
+    report("links that do not resolve", found);
+}
+
+#[test]
+fn no_file_has_a_date_in_its_name() {
+    let mut names: Vec<String> = pages().into_iter().map(|(name, _)| name).collect();
+    TOP.iter().for_each(|top| walk(&root().join(top), &mut names));
+    names.retain(|name| has_date(name));
+    report("dated files", names);
+}
+
+#[test]
+fn no_page_tells_of_a_past_run() {
+    let mut found = Vec::new();
+    for (name, text) in pages() {
+        for (number, line) in prose(&text) {
+            if has_date(&line) || DIARY.iter().any(|phrase| line.to_lowercase().contains(phrase)) {
+                found.push(format!("{name}:{number}: {}", line.chars().take(120).collect::<String>()));
+            }
+        }
+    }
+    report("lines of a diary", found);
+}
+
+#[test]
+fn dates_and_links_are_found_in_prose_only() {
+    assert!(has_date("full-2031-02-03.md") && has_date("measured on 3 March 2031"));
+    assert!(!has_date("ports 2000-20-30000") && !has_date("May be empty"));
+    let lines: Vec<_> = prose("[a](b.md) `[c](d)`\n```\n[e](f)\n```\n[`g`](h#i)").collect();
+    assert_eq!(lines.iter().flat_map(|(_, line)| links(line)).collect::<Vec<_>>(), ["b.md", "h#i"]);
+}
+
+fn pages() -> Vec<(String, String)> {
+    let top = std::fs::read_dir(root()).expect("the repository exists").flatten();
+    let top = top.filter_map(|entry| {
+        let name = entry.file_name().into_string().ok().filter(|name| name.ends_with(".md"))?;
+        Some((name, std::fs::read_to_string(entry.path()).ok()?))
+    });
+    top.chain(files(".md")).collect()
+}
+
+/// The lines outside code blocks, with their numbers and without their inline code.
+fn prose(text: &str) -> impl Iterator<Item = (usize, String)> {
+    let mut is_fenced = false;
+    (1..).zip(text.lines()).filter_map(move |(number, line)| {
+        is_fenced ^= line.trim_start().starts_with("```");
+        (!is_fenced && !line.starts_with("    ")).then(|| (number, line.split('`').step_by(2).collect()))
+    })
+}
+
+fn links(line: &str) -> impl Iterator<Item = &str> {
+    line.split("](").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0))
+}
+
+/// Anchors are spelled as on GitHub.
+fn has_heading(page: &Path, anchor: &str) -> bool {
+    let text = std::fs::read_to_string(page).unwrap_or_default();
+    text.lines().filter(|line| line.starts_with('#')).any(|line| {
+        let title = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+        title.chars().filter(|c| c.is_alphanumeric() || matches!(c, '-' | '_')).eq(anchor.chars())
+    })
+}
+
+fn has_date(text: &str) -> bool {
+    let shape: String = text.chars().map(|c| if c.is_ascii_digit() { '0' } else { c }).collect();
+    let is_iso = shape
+        .match_indices("0000-00-00")
+        .any(|(at, date)| text[at..].starts_with("20") && !shape[at + date.len()..].starts_with('0'));
+    is_iso || MONTHS.split(' ').any(|month| shape.contains(&format!("0 {month} 0000")))
+}
