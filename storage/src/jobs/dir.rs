@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use protocol::{Offset, PartitionIndex, Timestamp, Uuid};
 
 use super::boot::BootNote;
+use super::log_start;
 use super::perform::ignore_missing;
 use crate::checkpoint::{self, PartitionOffset};
 use crate::file::{Disk, OpenMode};
@@ -55,6 +56,8 @@ pub struct LogDir {
     pub recovery_points: Option<Vec<PartitionOffset>>,
     /// Log starts, `None` if unreadable: see [`log_start`](super::log_start).
     pub log_starts: Option<Vec<PartitionOffset>>,
+    /// The file of log starts is missing, or ends before its count of entries.
+    pub lacks_log_starts: bool,
     /// High watermarks, `None` if unreadable: they start at the log start.
     pub high_watermarks: Option<Vec<PartitionOffset>>,
     /// The cleaner's progress, `None` if unreadable: it starts over.
@@ -114,7 +117,9 @@ pub fn open_log_dir(disk: &dyn Disk, dir: &Path) -> io::Result<LogDir> {
         Ok(text.map_or(Some(Vec::new()), |text| checkpoint::decode_offsets(&text).ok()))
     };
     found.recovery_points = offsets(Checkpoint::RecoveryPoint)?;
-    found.log_starts = offsets(Checkpoint::LogStart)?;
+    let log_starts = read_if_there(disk, &dir.join(names::LOG_STARTS))?.unwrap_or_default();
+    found.log_starts = checkpoint::decode_offsets(&log_starts).ok();
+    found.lacks_log_starts = log_starts.len() <= b"0\n".len();
     found.high_watermarks = offsets(Checkpoint::HighWatermark)?;
     found.cleaner = offsets(Checkpoint::Cleaner)?;
     for entry in disk.list(dir)? {
@@ -140,6 +145,18 @@ pub fn is_failure(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(5 | 6 | 13 | 19 | 30 | 107 | 116 | 117))
 }
 
+/// Tests whether a log dir takes a new file of `size_bytes`. The file is removed again; `number` keeps concurrent tests apart.
+pub fn probe(disk: &dyn Disk, dir: &Path, number: u16, size_bytes: u64) -> io::Result<()> {
+    const PIECE_BYTES: usize = 16 << 10;
+    let path = dir.join(format!(".probe-{number}.tmp"));
+    let file = disk.open(&path, OpenMode::Truncate)?;
+    // Not zeros, which some filesystems store as holes.
+    let piece = [0xa5; PIECE_BYTES];
+    let written = (0..size_bytes).step_by(PIECE_BYTES).try_for_each(|at| file.write_at(&piece, at));
+    drop(file);
+    written.and(ignore_missing(disk.remove_file(&path)))
+}
+
 /// How far the log in a partition directory reaches: base and size of its last segment.
 pub fn reach(disk: &dyn Disk, dir: &Path) -> io::Result<Option<(Offset, u64)>> {
     let files = disk.list(dir)?;
@@ -163,7 +180,10 @@ pub fn write_checkpoint<'a>(
     file: Checkpoint,
     offsets: impl ExactSizeIterator<Item = (&'a str, PartitionIndex, Offset)>,
 ) -> io::Result<()> {
-    disk.write_atomic(&dir.join(file.file_name()), &checkpoint::encode_offsets(offsets))
+    let needs_copy = file == Checkpoint::LogStart && offsets.len() > 0;
+    let text = checkpoint::encode_offsets(offsets);
+    disk.write_atomic(&dir.join(file.file_name()), &text)?;
+    if needs_copy { log_start::write_copy(disk, dir, &text) } else { Ok(()) }
 }
 
 /// Leaves the mark of a clean stop: last of all, when every log is closed and every checkpoint written.
@@ -254,7 +274,7 @@ pub fn remove_partition(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     ignore_missing(disk.remove_dir_all(dir))
 }
 
-fn read_if_there(disk: &dyn Disk, path: &Path) -> io::Result<Option<Vec<u8>>> {
+pub(super) fn read_if_there(disk: &dyn Disk, path: &Path) -> io::Result<Option<Vec<u8>>> {
     match disk.read_all(path, TEXT_BYTES_MAX) {
         Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),

@@ -14,7 +14,6 @@ use metadata::controller;
 use metadata::topics::directory::LOST;
 use protocol::{BrokerEpoch, BrokerId, Rng, Uuid};
 use raft::{Endpoint, Endpoints, RaftConfig, ReplicaKey, SnapshotId, Voter, VoterSet, snapshot};
-use storage::checkpoint::PartitionOffset;
 use storage::file::DirEntry;
 use storage::jobs::dir::{self, HeldDir, PartitionDir};
 use storage::jobs::log_start;
@@ -342,20 +341,12 @@ fn mend(
     for name in &found.odd {
         warn("a directory that is no partition's is left alone", name);
     }
-    for file in found.unreadable().collect::<Vec<_>>() {
+    let unreadable: Vec<_> = found.unreadable().collect();
+    log_start::recover(disk, path, found)?;
+    for file in unreadable {
         warn("a checkpoint file cannot be read and is begun anew", file.file_name());
-        let mut rows = Vec::new();
-        if file == dir::Checkpoint::LogStart {
-            for PartitionDir { path, name, .. } in placed(found) {
-                let (topic, partition) = (name.topic.clone(), name.partition);
-                rows.extend(log_start::by_epochs(disk, path)?.map(|offset| PartitionOffset {
-                    topic,
-                    partition,
-                    offset,
-                }));
-            }
-            found.log_starts = Some(rows.clone());
-        }
+        let rows = found.log_starts.as_deref().filter(|_| file == dir::Checkpoint::LogStart);
+        let rows = rows.unwrap_or_default();
         dir::write_checkpoint(
             disk,
             path,

@@ -106,12 +106,39 @@ fn a_log_start_outlasts_garbage_in_its_checkpoint() {
         let mut rig = ten();
         assert_eq!(delete(&mut rig, "t", &[(0, 7)]), [(0, 0, 7)]);
         rig.write("log-start-offset-checkpoint", b"junk");
+        // Kafka leaves no copy.
+        rig.write("log-start-offset-checkpoint.tmp", b"");
         epochs.into_iter().for_each(|text| rig.write("t-0/leader-epoch-checkpoint", text));
         for _ in 0..2 {
             rig.restart();
             assert_eq!(fetched(&mut rig, 7), (0, start));
         }
     }
+}
+
+/// The restart begins a leader epoch at the log start, so `leader-epoch-checkpoint` no longer shows that records were deleted.
+#[test]
+fn a_log_start_between_two_epochs_outlasts_the_loss_of_its_checkpoint() {
+    for text in [&b"junk"[..], b"", b"0\n", b"0\n1\n"] {
+        let mut rig = ten();
+        assert_eq!(delete(&mut rig, "t", &[(0, 10)]), [(0, 0, 10)]);
+        rig.restart();
+        rig.write("t-0/leader-epoch-checkpoint", b"0\n1\n6 10\n");
+        rig.write("log-start-offset-checkpoint", text);
+        for _ in 0..2 {
+            rig.restart();
+            assert_eq!(fetched(&mut rig, 10), (0, 10), "{text:?}");
+        }
+    }
+}
+
+#[test]
+fn a_copy_of_the_log_starts_is_ignored_where_the_leader_epochs_contradict_it() {
+    let mut rig = ten();
+    rig.write("log-start-offset-checkpoint", b"junk");
+    rig.write("log-start-offset-checkpoint.tmp", b"0\n1\nt 0 7\n");
+    rig.restart();
+    assert_eq!(fetched(&mut rig, 0), (0, 0));
 }
 
 #[test]

@@ -429,6 +429,7 @@ fn a_leader_whose_log_start_has_fallen_back_knows_the_epochs_from_there_on() {
     write(&mut pair.one, "c d");
     // Records before 3 were deleted, and the checkpoint of log starts was not yet written.
     pair.one.write("t-0/leader-epoch-checkpoint", b"0\n1\n7 3\n");
+    pair.one.write("log-start-offset-checkpoint", b"0\n0\n");
     pair.one.restart();
     pair.one.join();
     pair.agree_on("0@5 1@7 2@7 3@7");
