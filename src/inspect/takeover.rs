@@ -20,8 +20,10 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use storage::jobs::dir::{HeldDir, LogDir, PartitionDir, open_log_dir};
 use storage::jobs::disk::StdDisk;
+use storage::jobs::log_start;
 use storage::jobs::open::{OpenReport, OpenRules, open_log};
-use storage::names::{self, DirKind};
+use storage::log::Loaded;
+use storage::names::{self, DirKind, DirName};
 use storage::{Disk, LogConfig};
 
 const METADATA_DIR: &str = "__cluster_metadata-0";
@@ -36,6 +38,8 @@ const NAMES_COUNT_MAX: usize = 20;
 #[derive(Default)]
 struct Findings {
     refusals: Vec<String>,
+    /// Records that a start would remove.
+    truncations: Vec<String>,
     changes: Vec<String>,
     unserved: Vec<String>,
 }
@@ -49,11 +53,13 @@ pub fn report(dirs: &[&Path]) -> (String, u8) {
     let mut text = String::new();
     if !found.refusals.is_empty() {
         found.changes.clear();
+        found.truncations.clear();
     }
     for (what, lines) in [
         ("A node would not start", &found.refusals),
         ("What a start changes", &found.changes),
         ("Kept as it is, and not served", &found.unserved),
+        ("Warning: a start would truncate records. Copy these directories first", &found.truncations),
     ] {
         if !lines.is_empty() {
             let _ = writeln!(text, "{what}:\n  {}", lines.join("\n  "));
@@ -106,7 +112,11 @@ fn look(dirs: &[&Path], found: &mut Findings) -> Result<(), String> {
     let (disk, now) = (Overlay::default(), settings::wall_clock());
     let mut partitions = Vec::new();
     for dir in &dirs {
-        partitions.push(open_log_dir(&StdDisk, dir).map_err(|error| format!("{}: {error}", dir.display()))?);
+        let listed = open_log_dir(&StdDisk, dir).and_then(|mut listed| {
+            log_start::recover(&StdDisk, dir, &mut listed)?;
+            Ok(listed)
+        });
+        partitions.push(listed.map_err(|error| format!("{}: {error}", dir.display()))?);
     }
     let config = config(&dirs, &partitions, first.node_id)?;
     let examined = shards::examine::examine(config, first.cluster_id, held, &disk, now);
@@ -201,6 +211,10 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
                 continue;
             }
             DirKind::Current if name.topic != names::METADATA_TOPIC => {}
+            DirKind::Current => {
+                out.truncations.extend(metadata_truncations(partition));
+                continue;
+            }
             _ => continue,
         }
         let topic =
@@ -226,6 +240,8 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
         let disk = Overlay::default();
         match open_log(&disk, &partition.path, &rules) {
             Ok((loaded, report)) => {
+                let torn_from = torn_from(name, found, image);
+                out.truncations.extend(truncations(partition, &loaded, &report, torn_from));
                 let ends = disk.changes();
                 let is_leftover = |(path, change): &&(PathBuf, Change)| {
                     *change == Change::Removed
@@ -263,6 +279,68 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
     if leftovers > 0 {
         out.changes.push(format!("{}: {leftovers} files that Kafka has given up are removed", dir.display()));
     }
+}
+
+/// One line for each range of a log that opening it has removed. `torn_from` is the result of [`torn_from`].
+fn truncations(
+    partition: &PartitionDir,
+    loaded: &Loaded,
+    report: &OpenReport,
+    torn_from: Option<Offset>,
+) -> Vec<String> {
+    let mut lines = Vec::new();
+    if let Some((from, bytes)) = report.cut {
+        lines.push(format!("{bytes} bytes from offset {from} on, an incomplete or corrupt end of the log"));
+    }
+    if let Some(first) = report.dropped.first() {
+        lines.push(format!("{} segments from offset {first} on, after a corrupt one", report.dropped.len()));
+    }
+    if report.lost_below_recovery_point {
+        lines.push(format!("the log would end at offset {}, below its recovery point", loaded.end));
+    }
+    if report.restarted {
+        lines.push(format!("all records: the log start offset {} is above the log end", loaded.log_start));
+    } else if let Some((from, end)) = report.unconfirmed_start {
+        lines.push(format!(
+            "offsets {from} to {}, which only {} calls deleted",
+            end.0 - 1,
+            names::LOG_STARTS
+        ));
+    }
+    let is_torn = |from: &Offset| torn_from.is_some_and(|torn_from| *from >= torn_from);
+    if let Some(from) = loaded.holes.iter().map(|hole| hole.from).find(is_torn) {
+        lines.push(format!(
+            "offsets {from} to {}, after a torn write, if replicated or after a reboot",
+            loaded.end.0 - 1
+        ));
+    }
+    lines.iter().map(|line| format!("{}: {line}", partition.path.display())).collect()
+}
+
+/// The same for the metadata log, where a start rejects or repairs any corruption but a torn end.
+fn metadata_truncations(partition: &PartitionDir) -> Vec<String> {
+    let rules = OpenRules {
+        config: LogConfig::default(),
+        now: settings::wall_clock(),
+        clean: false,
+        // Only the last segment is read.
+        recovery_point: Offset(i64::MAX),
+        log_start: None,
+        holes_above_recovery_point: true,
+        is_replicated: false,
+    };
+    let Ok((loaded, report)) = open_log(&Overlay::default(), &partition.path, &rules) else {
+        return Vec::new();
+    };
+    truncations(partition, &loaded, &OpenReport { cut: report.cut, ..OpenReport::default() }, None)
+}
+
+/// The offset from which a start takes a hole for a torn write and truncates there: only after an unclean stop, and only if the topic
+/// syncs every record.
+fn torn_from(name: &DirName, found: &LogDir, image: &Image) -> Option<Offset> {
+    let is_synced = image.topic_config(&name.topic)?.get("flush.messages").is_some_and(|it| it.trim() == "1");
+    let hw = of(&found.high_watermarks, name).filter(|_| is_synced && found.clean_shutdown.is_none())?;
+    Some(hw.max(of(&found.recovery_points, name).unwrap_or_default()))
 }
 
 /// What the cluster has that is not built here yet.
@@ -370,7 +448,6 @@ mod tests {
     use protocol::Timestamp;
     use protocol::compress::{Codec, Compression};
     use protocol::records::BatchBuilder;
-    use storage::names::DirName;
 
     #[test]
     fn a_dir_of_the_metadata_log_alone_is_no_log_dir_unless_there_is_no_other() {

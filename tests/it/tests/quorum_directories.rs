@@ -326,6 +326,27 @@ fn what_lies_in_kafkas_directory_is_told_and_stays_as_it_is() {
 }
 
 #[test]
+fn inspect_takeover_warns_of_records_that_a_start_would_truncate() {
+    let node = unpacked("static-clean");
+    let data = node.folder().join("data");
+    let warnings = || {
+        let (code, text) = inspect(&[Path::new("--takeover"), &data]);
+        assert!(code == 0 && text.contains("A node may start here"), "{text}");
+        text.split_once("Warning: a start would truncate records").map(|(_, rest)| rest.to_owned())
+    };
+    assert_eq!(warnings(), None);
+    for name in ["t.only-none-0", "__cluster_metadata-0"] {
+        let files = std::fs::read_dir(data.join(name)).expect("a folder").flatten().map(|entry| entry.path());
+        let newest = files.filter(|path| path.extension() == Some("log".as_ref())).max().expect("a segment");
+        let mut bytes = std::fs::read(&newest).expect("a segment");
+        bytes.pop();
+        std::fs::write(&newest, bytes).expect("it can be written");
+        let text = warnings().expect("a warning");
+        assert!(text.lines().any(|line| line.contains(name) && line.contains("bytes from offset")), "{text}");
+    }
+}
+
+#[test]
 fn damaged_meta_properties_refuse_the_start_as_they_do_kafkas() {
     for (name, words) in [
         ("damaged-meta-properties-missing", "No readable meta.properties files found."),
