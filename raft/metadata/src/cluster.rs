@@ -94,8 +94,12 @@ impl Broker {
     /// except `LOST`, and so does every dir of a broker that told none.
     #[must_use]
     pub fn has_online_dir(&self, dir: Uuid) -> bool {
-        use crate::topics::directory::{MIGRATING, UNASSIGNED};
-        self.log_dirs.is_empty() || dir == UNASSIGNED || dir == MIGRATING || self.log_dirs.contains(&dir)
+        use crate::topics::directory::{LOST, MIGRATING, UNASSIGNED};
+        dir != LOST
+            && (self.log_dirs.is_empty()
+                || dir == UNASSIGNED
+                || dir == MIGRATING
+                || self.log_dirs.contains(&dir))
     }
 
     /// This registration after `change`.

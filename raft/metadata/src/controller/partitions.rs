@@ -10,7 +10,7 @@ use super::{
     ELECTIONS_PER_TIMER_MAX, Outcome, RECORDS_PER_REQUEST_MAX, REPLICAS_PER_REQUEST_MAX, Refusal, Turn,
 };
 use crate::records::Record;
-use crate::topics::{LeaderRecovery, Partition, PartitionChange, Topic};
+use crate::topics::{LeaderRecovery, Partition, PartitionChange, Topic, directory};
 use protocol::client::alter_partition::{
     AlterPartitionRequest, AlterPartitionResponse, RequestPartitionData, ResponsePartitionData,
     ResponseTopicData,
@@ -489,7 +489,8 @@ impl Turn<'_> {
     }
 
     /// Where the log dir of before is gone, the replica leads again from this one. But not for having been the last leader: its log
-    /// has begun anew, and the other replicas would give up theirs.
+    /// has begun anew, and the other replicas would give up theirs. A replica that comes back from `LOST` is not such a one: its
+    /// broker has reported that itself, and takes it back only when the replica may lead.
     fn place_replica(
         &self,
         topic: &Topic,
@@ -502,6 +503,7 @@ impl Turn<'_> {
         let is_emptied = partition.last_known_elr == [id]
             && partition.replicas.len() > 1
             && !partition.elr.contains(&id)
+            && partition.directory_of(id) != Some(directory::LOST)
             && !self.has_online_replica(partition, id);
         let may_lead = (!is_emptied || rules.unclean) && self.active.broker(id)?.has_online_dir(dir);
         let is_online = |r| r == id && may_lead || self.has_online_replica(partition, r);
