@@ -149,6 +149,9 @@ impl Shard {
             JobResult::DirsRenamed(left) => self.partitions.left(now, &mut self.node, left, effects),
             JobResult::SetAside(_) => self.partitions.set_aside(&mut self.node),
             JobResult::FreeSpace(dir, room) => self.partitions.measured(&mut self.node, dir, room),
+            JobResult::Probed(dir, result) => {
+                self.partitions.on_probed(now, &mut self.node, dir, result, effects)
+            }
             JobResult::CheckpointsWritten(dir, result, table) => {
                 self.dirs.written(&mut self.node, dir, result, table, effects);
             }

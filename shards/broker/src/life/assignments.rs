@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use metadata::topics::directory;
 use protocol::client::assign_replicas_to_dirs::{
     AssignReplicasToDirsRequest, RequestDirectoryData, RequestPartitionData, RequestTopicData,
 };
@@ -29,8 +30,8 @@ const RETRY_MS: i64 = 500;
 /// See the module's comment.
 pub struct Assignments {
     identity: Arc<Identity>,
-    /// What the controller does not know yet.
-    open: BTreeMap<PartitionKey, u16>,
+    /// What the controller does not know yet: directory ids.
+    open: BTreeMap<PartitionKey, Uuid>,
     /// The newest metadata by which a core has said so. This one may get it later.
     seen: Offset,
     asked: Option<Token>,
@@ -53,10 +54,10 @@ impl Assignments {
         }
     }
 
-    /// A partition lies in that log dir, says a core that has the metadata up to `seen`.
-    pub fn placed(&mut self, key: PartitionKey, dir: u16, seen: Offset) {
+    /// A partition lies in that log dir, says a core that has the metadata up to `seen`. `None` reports it as `LOST`.
+    pub fn placed(&mut self, key: PartitionKey, dir: Option<u16>, seen: Offset) {
         self.seen = self.seen.max(seen);
-        self.open.insert(key, dir);
+        self.open.insert(key, dir.map_or(directory::LOST, |dir| self.identity.dirs[usize::from(dir)].id));
     }
 
     /// When `tick` wants to be called next, while the broker is registered.
@@ -82,7 +83,7 @@ impl Assignments {
         if self.open.is_empty() || node.broker_epoch == BrokerEpoch::NONE {
             return;
         }
-        let mut by_dir: BTreeMap<u16, BTreeMap<Uuid, Vec<RequestPartitionData>>> = BTreeMap::new();
+        let mut by_dir: BTreeMap<Uuid, BTreeMap<Uuid, Vec<RequestPartitionData>>> = BTreeMap::new();
         for (key, dir) in self.open.iter().take(PARTITIONS_MAX) {
             let row = RequestPartitionData { partition_index: key.partition.0 };
             by_dir.entry(*dir).or_default().entry(key.topic).or_default().push(row);
@@ -95,10 +96,7 @@ impl Assignments {
             broker_epoch: node.broker_epoch.0,
             directories: by_dir
                 .into_iter()
-                .map(|(dir, rows)| RequestDirectoryData {
-                    id: self.identity.dirs[usize::from(dir)].id,
-                    topics: topics(rows).collect(),
-                })
+                .map(|(id, rows)| RequestDirectoryData { id, topics: topics(rows).collect() })
                 .collect(),
         };
         match peers::ask(node, Issuer::Assignments, Peer::Controller, &request, None, effects) {
@@ -146,8 +144,7 @@ impl Assignments {
                         let partition = PartitionIndex(row.partition_index);
                         let key = PartitionKey { topic: topic.topic_id, partition };
                         // It may lie elsewhere by now.
-                        let is_told = |place: &u16| self.identity.dirs[usize::from(*place)].id == dir.id;
-                        if self.open.get(&key).is_some_and(is_told) {
+                        if self.open.get(&key) == Some(&dir.id) {
                             self.open.remove(&key);
                         }
                     }

@@ -408,7 +408,7 @@ impl Lifecycle {
     }
 
     /// A partition lies in another log dir than the metadata says.
-    pub fn placed(&mut self, key: PartitionKey, dir: u16, seen: Offset) {
+    pub fn placed(&mut self, key: PartitionKey, dir: Option<u16>, seen: Offset) {
         self.assignments.placed(key, dir, seen);
     }
 

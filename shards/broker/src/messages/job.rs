@@ -59,6 +59,8 @@ pub enum JobResult {
     SetAside(IoResult<()>),
     /// The free space of a log dir's filesystem.
     FreeSpace(u16, IoResult<Room>),
+    /// A test write to a log dir.
+    Probed(u16, IoResult<()>),
     /// The checkpoint files of a log dir were written, `true` if with the clean shutdown marker. Returns the table.
     CheckpointsWritten(u16, IoResult<bool>, CheckpointTable),
     CoordinatorLoaded(Box<LoadedChunk>),

@@ -86,7 +86,8 @@ pub enum Mesh {
     /// The sender has opened all its logs of the first metadata image; their count.
     LogsOpened(u32),
     /// A replica is in this log dir, not in the one that the metadata at this offset names.
-    ReplicaPlaced(PartitionKey, u16, Offset),
+    /// `None` stands for Kafka's `LOST` directory.
+    ReplicaPlaced(PartitionKey, Option<u16>, Offset),
     /// Log dirs for replicas that do not exist here yet: topic, partition index, log dir.
     PreferLogDirs(Arc<[(Arc<str>, i32, u16)]>),
     /// The quota usage of the sender's clients.

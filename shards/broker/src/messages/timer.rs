@@ -24,6 +24,10 @@ pub enum Timer {
     Clean,
     /// Resumes a replica's move to another log dir.
     Move(PartitionKey),
+    /// Takes the next step of a replica that leaves the ISR because it cannot write.
+    Unwritable(PartitionKey),
+    /// Tests whether a log dir takes writes again.
+    Probe(u16),
     /// Retries file work that failed for lack of a resource.
     RetryFileWork,
     /// Removes deleted files after their delay.

@@ -16,9 +16,9 @@ use crate::messages::ids::PartitionKey;
 #[derive(Clone, Debug, Default)]
 pub struct FoundPartitions {
     current: Map<(String, i32), Vec<FoundDir>>,
-    /// Set aside earlier, by topic id: log dir and directory name.
-    strays: Map<(Uuid, i32), (u16, String)>,
-    /// Copies that were to become the partition's log, likewise.
+    /// Set aside earlier, by topic id: log dir and directory name. Of several, the one that reaches furthest, with its path.
+    strays: Map<(Uuid, i32), ((u16, String), PathBuf)>,
+    /// Copies that were to become the partition's log: log dir and directory name.
     futures: Map<(Uuid, i32), (u16, String)>,
     /// Directories that were to be removed. Moves leave several of one partition: the one that reaches furthest.
     deleted: Map<PartitionKey, PathBuf>,
@@ -48,6 +48,7 @@ impl FoundPartitions {
     /// records are the right ones.
     pub fn insert(&mut self, disk: &dyn Disk, dir: u16, found: &PartitionDir) -> Option<u16> {
         let partition = found.name.partition.0;
+        let reaches_further = |other: &PathBuf| reach(disk, &found.path).ok() > reach(disk, other).ok();
         match found.name.kind {
             DirKind::Current => {
                 let copies = self.current.entry((found.name.topic.clone(), partition)).or_default();
@@ -64,18 +65,17 @@ impl FoundPartitions {
                 twin
             }
             DirKind::Stray | DirKind::Future => {
-                let name = found.path.file_name().map(|name| name.to_string_lossy().into_owned());
-                let others =
-                    if found.name.kind == DirKind::Stray { &mut self.strays } else { &mut self.futures };
-                if let (Some(topic), Some(name)) = (found.topic_id, name) {
-                    others.insert((topic, partition), (dir, name));
+                let key = (found.topic_id?, partition);
+                let place = (dir, found.path.file_name()?.to_string_lossy().into_owned());
+                if found.name.kind == DirKind::Future {
+                    self.futures.insert(key, place);
+                } else if self.strays.get(&key).is_none_or(|(_, other)| reaches_further(other)) {
+                    self.strays.insert(key, (place, found.path.clone()));
                 }
                 None
             }
             DirKind::Delete => {
                 let key = PartitionKey { topic: found.topic_id?, partition: found.name.partition };
-                let reaches_further =
-                    |other: &PathBuf| reach(disk, &found.path).ok() > reach(disk, other).ok();
                 if self.deleted.get(&key).is_none_or(reaches_further) {
                     self.deleted.insert(key, found.path.clone());
                 }
@@ -96,7 +96,7 @@ impl FoundPartitions {
     #[must_use]
     pub fn stray_of(&self, name: &str, partition: PartitionIndex, topic: Uuid) -> Option<&(u16, String)> {
         let is_there = self.dir_of(name, partition, topic).is_some_and(|copy| copy.may_be_of(topic));
-        self.strays.get(&(topic, partition.0)).filter(|_| !is_there)
+        self.strays.get(&(topic, partition.0)).filter(|_| !is_there).map(|(place, _)| place)
     }
 
     /// The directory of a partition that an earlier run has left to be removed.

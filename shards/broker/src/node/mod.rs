@@ -72,6 +72,8 @@ pub struct LogDir {
     pub id: Uuid,
     /// Whether the last stop was clean.
     pub clean: bool,
+    /// It holds neither replicas nor checkpoints, as after formatting.
+    pub is_blank: bool,
     /// Directories on their way to deletion when the last run ended, and whose they say they are.
     pub leftovers: Vec<(Option<PartitionKey>, PathBuf)>,
     recovery_points: Map<(String, i32), Offset>,
@@ -93,6 +95,8 @@ impl LogDir {
             path,
             id,
             clean: found.clean_shutdown.is_some(),
+            is_blank: found.lacks_log_starts
+                && found.partitions.iter().all(|dir| dir.name.topic == storage::names::METADATA_TOPIC),
             leftovers: found
                 .partitions
                 .iter()

@@ -10,7 +10,7 @@ use protocol::{Now, Offset};
 use storage::Log;
 
 use super::Partitions;
-use super::life::{Life, is_wanted};
+use super::life::{Life, is_electable, is_wanted};
 use super::upkeep::Removal;
 use crate::messages::ids::PartitionKey;
 use crate::node::Node;
@@ -68,8 +68,7 @@ impl Partitions {
     /// log dir that is left out: this is an older copy then.
     pub(super) fn deleted_dir(&self, node: &Node, key: PartitionKey) -> Option<(u16, String)> {
         // A replica that is to catch up begins anew: what lies here may be half removed.
-        let of = node.image.partition(key.topic, key.partition)?;
-        if ![&of.isr, &of.elr, &of.last_known_elr].iter().any(|ids| ids.contains(&self.identity.id)) {
+        if !is_electable(node, key) {
             return None;
         }
         let path = self.deleted.get(&key)?.path.as_ref().filter(|_| self.absent_dir(node, key).is_none())?;

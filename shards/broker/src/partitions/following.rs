@@ -6,7 +6,9 @@
 //! - A response that tells of a divergence says nothing else (KAFKA-14704).
 //! - Batches are written as they came, and only if their checksums fit.
 //!
-//! A log with a hole is not fetched from its end: see `holes`.
+//! A log with a hole is not fetched from its end: see `holes`. Nor is a log that cannot be written (`unwritable`). It fetches from
+//! beyond any log end, naming the leader's own epoch. That acknowledges nothing and brings no records, but the response has the leader's
+//! log start offset, so DeleteRecords frees space on a full follower too.
 
 use bytes::BytesMut;
 use protocol::client::fetch::PartitionData;
@@ -27,7 +29,7 @@ use crate::messages::log::Level;
 use crate::node::Node;
 
 /// No log reaches it. A fetch from here acknowledges nothing, and is told where the epoch ends that it names.
-const BEYOND: Offset = Offset(1 << 62);
+pub(super) const BEYOND: Offset = Offset(1 << 62);
 
 /// What a follower knows within one leader epoch.
 #[derive(Default)]
@@ -123,7 +125,7 @@ impl Partitions {
             Readiness::Ready(at) if at.offset == partition.log.end() => {
                 (partition.following.may_have_joined, partition.following.spare_from) = (!is_in_sync, None);
             }
-            Readiness::Ready(_) if !is_in_sync => {
+            Readiness::Ready(_) if !is_in_sync && !partition.is_unwritable => {
                 let from = partition.hole_to_fill(node).map(|hole| hole.from);
                 if std::mem::replace(&mut partition.following.spare_from, from) != from {
                     partition.following.shown_end = None;
@@ -145,6 +147,10 @@ impl Partitions {
         effects: &mut Effects,
     ) -> Result<(), Setback> {
         let partition = self.still_at(node, key, asked)?;
+        if partition.is_unwritable {
+            self.follow_log_start(node, key, Offset(row.log_start_offset), effects);
+            return Err(Setback::Retry);
+        }
         if asked.offset == BEYOND {
             partition.following.epoch_start = Some(Offset(row.diverging_epoch.end_offset));
             self.stirred.push(key);
@@ -192,6 +198,21 @@ impl Partitions {
         self.append_replicated(now, node, key, records, effects)
     }
 
+    /// Deletes the records of an unwritable follower that its leader has deleted.
+    fn follow_log_start(&mut self, node: &mut Node, key: PartitionKey, start: Offset, effects: &mut Effects) {
+        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
+        if start > partition.log.planned_end() {
+            self.cut(node, key, Cut::anew_at(start, Vec::new()), effects);
+        } else if start > partition.log.log_start() {
+            partition.following.leader_start = start;
+            partition.following.leader_hw = partition.following.leader_hw.max(start);
+            partition.follow_leader();
+            partition.fire(&mut self.fired);
+            self.work(node, key, effects);
+            self.note_changed(key);
+        }
+    }
+
     /// The leader has nothing at the offset that was asked for, and its log begins at `start`. Whether that explains it.
     pub fn on_leader_start(
         &mut self,
@@ -221,8 +242,10 @@ impl Partitions {
     ) -> Result<(), Setback> {
         let partition = self.still_at(node, key, asked)?;
         if asked.offset == BEYOND {
-            // The leader knows no epochs.
-            partition.following.epoch_start = Some(Offset::NONE);
+            if !partition.is_unwritable {
+                // The leader knows no epochs.
+                partition.following.epoch_start = Some(Offset::NONE);
+            }
             return Err(Setback::Retry);
         }
         if end >= asked.offset {
@@ -238,7 +261,9 @@ impl Partitions {
         key: PartitionKey,
         asked: &Position,
     ) -> Result<&mut Partition, Setback> {
-        let place = |at: &Position| (at.leader_epoch, at.offset);
+        let place = |at: &Position| {
+            (at.leader_epoch, at.offset, at.offset == BEYOND && at.last_epoch == at.leader_epoch)
+        };
         let is_there = |it: &&mut Partition| matches!(it.readiness(node), Readiness::Ready(at) if place(&at) == place(asked));
         self.get(key).filter(is_there).ok_or(Setback::Retry)
     }
@@ -303,13 +328,20 @@ impl Partition {
 
     fn readiness(&self, node: &Node) -> Readiness {
         let Some((_, leader_epoch)) = self.followed() else { return Readiness::Paused };
-        if self.following.cut.is_some() || self.mending || self.log.is_held() {
+        if self.following.cut.is_some() || self.log.is_held() {
+            return Readiness::Paused;
+        }
+        let log_start = self.log.log_start();
+        if self.is_unwritable {
+            let (offset, last_epoch, hw) = (BEYOND, leader_epoch, Offset::NONE);
+            return Readiness::Ready(Position { leader_epoch, offset, last_epoch, log_start, hw });
+        }
+        if self.mending {
             return Readiness::Paused;
         }
         if self.safe_end() < self.log.planned_end() {
             return Readiness::Writing;
         }
-        let log_start = self.log.log_start();
         let hole = self.hole_to_fill(node);
         if hole.is_some() && self.following.epoch_start.is_none() && leader_epoch.0 > 0 {
             let (offset, last_epoch) = (BEYOND, LeaderEpoch(leader_epoch.0 - 1));

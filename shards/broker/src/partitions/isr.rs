@@ -4,6 +4,7 @@
 //! - The high watermark waits for the maximal ISR: the committed one and whoever is proposed, until it is known what became of that (KIP-497).
 //! - Only what a follower has said in this leader epoch counts.
 //! - One change is in flight at a time. It is forgotten when the controller has refused it for good, or the partition epoch has moved on.
+//! - An ISR that ends a reassignment and removes the leader is proposed only when its followers have every acknowledged record.
 
 use metadata::image::Image;
 use metadata::topics;
@@ -14,6 +15,8 @@ use crate::messages::partition::FetchingReplica;
 
 /// How long nothing is proposed after a refusal: the metadata that explains it is on its way.
 const REFUSED_MS: i64 = 100;
+/// How long `acks=1` is rejected at most while followers fetch the last records before a hand-over, and how long the next try waits.
+const DRAIN_MS_MAX: i64 = 2_000;
 
 /// See the module's comment. A replica that does not lead has the members from the metadata, and no followers.
 #[derive(Default)]
@@ -32,6 +35,26 @@ pub struct Isr {
     elr: Vec<BrokerId>,
     /// Followers are led past the holes before this offset.
     given_up: Offset,
+    /// The replicas that a reassignment adds.
+    adding: Vec<BrokerId>,
+    /// The replicas that it removes.
+    removing: Vec<BrokerId>,
+    drain: Option<Drain>,
+    /// The leader cannot write and gives up its leadership.
+    is_resigning: bool,
+    /// `acks=1` is rejected until then; follows from `drain` and `is_resigning`.
+    rejects_until: Mono,
+}
+
+/// A leader that a reassignment removes waits for its followers.
+#[derive(Clone, Copy)]
+struct Drain {
+    /// The follower whose joining ends the reassignment.
+    joiner: BrokerId,
+    /// No record from here on is acknowledged with `acks=1`.
+    end: Offset,
+    /// `NEVER` once the ISR is proposed.
+    until: Mono,
 }
 
 /// Another replica, as its fetches show it.
@@ -50,6 +73,8 @@ pub struct Follower {
     last_fetch: Option<(Mono, Offset)>,
     /// It is not in sync and keeps up. The high watermark waits for it, or under load it would never get there.
     is_joining: bool,
+    /// Its last fetch reached where the leader's log ended at the fetch before.
+    is_near_end: bool,
 }
 
 /// An ISR that the controller is asked for.
@@ -79,6 +104,10 @@ pub struct Measure<'a> {
     pub hw: Offset,
     /// Its log end.
     pub end: Offset,
+    /// The same with the writes in flight.
+    pub planned_end: Offset,
+    /// Whether the ISR is smaller than `min.insync.replicas`.
+    pub is_under_min_isr: bool,
 }
 
 impl Isr {
@@ -102,6 +131,8 @@ impl Isr {
             return;
         }
         self.elr.clone_from(&image.elr);
+        self.adding.clone_from(&image.adding);
+        self.removing.clone_from(&image.removing);
         self.followers.retain(|follower| image.replicas.contains(&follower.id));
         for &id in &image.replicas {
             if id != own && self.follower(id).is_none() {
@@ -113,6 +144,7 @@ impl Isr {
                     broker_epoch: BrokerEpoch::NONE,
                     last_fetch: None,
                     is_joining: false,
+                    is_near_end: false,
                 });
             }
         }
@@ -123,11 +155,34 @@ impl Isr {
         members.clone_into(&mut self.members);
         (self.partition_epoch, self.pending) = (partition_epoch, None);
         self.followers.iter_mut().for_each(|follower| follower.is_joining = false);
+        self.set_drain(None);
     }
 
     /// The controller has refused what was proposed, and has changed nothing.
     pub fn take_back(&mut self, now: Mono) {
         (self.pending, self.quiet_until) = (None, now.after_ms(REFUSED_MS));
+        self.set_drain(None);
+    }
+
+    /// Whether the leadership is about to move, so that a record which only the leader has would be lost.
+    #[must_use]
+    pub fn is_handing_over(&self, now: Mono) -> bool {
+        now < self.rejects_until
+    }
+
+    /// The leader begins or ceases to give up its leadership.
+    pub fn set_resigning(&mut self, is_resigning: bool) {
+        self.is_resigning = is_resigning;
+        self.set_drain(self.drain);
+    }
+
+    /// A follower cannot write. Nothing waits for it to join, and it is out of sync as soon as it lacks a record.
+    pub fn on_unwritable(&mut self, replica: &FetchingReplica) {
+        if let Some(follower) = self.followers.iter_mut().find(|it| it.id == replica.id) {
+            (follower.is_joining, follower.is_near_end) = (false, false);
+            (follower.caught_up_at, follower.last_fetch) = (None, None);
+            follower.log_start = replica.log_start;
+        }
     }
 
     /// The change in flight.
@@ -190,6 +245,7 @@ impl Isr {
         let reached =
             [Some(fetch), follower.last_fetch].into_iter().flatten().find(|(_, end)| offset >= *end);
         follower.caught_up_at = follower.caught_up_at.max(reached.map(|(at, _)| at));
+        follower.is_near_end = reached.is_some();
         if offset < follower.end {
             follower.caught_up_at = follower.caught_up_at.filter(|_| offset >= measure.hw);
         }
@@ -198,7 +254,7 @@ impl Isr {
         follower.broker_epoch = replica.broker_epoch;
         if self.members.contains(&replica.id) {
             if offset >= measure.hw {
-                return false;
+                return self.drain.is_some() && self.maybe_end_drain(measure);
             }
             // It lacks what is committed, and must not be elected.
             follower.caught_up_at = None;
@@ -211,8 +267,64 @@ impl Isr {
         {
             return false;
         }
+        // Below `min.insync.replicas` the high watermark stands still, and a new replica may reach it far from the log end.
+        if self.adding.contains(&replica.id) && !follower.is_near_end && measure.is_under_min_isr {
+            return false;
+        }
         follower.caught_up_at = follower.caught_up_at.or(Some(measure.now));
-        self.maybe_propose([&self.members[..], &[replica.id]].concat(), measure)
+        let members = [&self.members[..], &[replica.id]].concat();
+        if !self.removes_leader(&members) {
+            return self.maybe_propose(members, measure);
+        }
+        let may_begin = self.pending.is_none()
+            && self.drain.is_none_or(|drain| drain.until.after_ms(DRAIN_MS_MAX) <= measure.now)
+            && self.staying(&members).all(|follower| follower.is_near_end);
+        if may_begin {
+            let until = measure.now.after_ms(DRAIN_MS_MAX);
+            self.set_drain(Some(Drain { joiner: replica.id, end: measure.planned_end, until }));
+        }
+        self.maybe_end_drain(measure)
+    }
+
+    /// Whether a follower's last records are awaited for a hand-over, and must not be throttled.
+    #[must_use]
+    pub fn is_draining(&self, id: BrokerId, now: Mono) -> bool {
+        self.drain.is_some_and(|drain| drain.joiner == id && now < drain.until)
+    }
+
+    /// Whether the controller may answer this ISR by ending a reassignment that removes the leader.
+    fn removes_leader(&self, members: &[BrokerId]) -> bool {
+        // The leader is the one replica that is no follower.
+        self.removing.iter().any(|id| self.members.contains(id) && self.follower(*id).is_none())
+            && self.adding.iter().all(|id| members.contains(id) || self.removing.contains(id))
+    }
+
+    /// The followers among `members` that remain after the reassignment.
+    fn staying(&self, members: &[BrokerId]) -> impl Iterator<Item = &Follower> {
+        self.followers.iter().filter(|it| members.contains(&it.id) && !self.removing.contains(&it.id))
+    }
+
+    /// Proposes the ISR that a drain has waited for, once any of its followers could lead without a loss.
+    fn maybe_end_drain(&mut self, measure: &Measure<'_>) -> bool {
+        let Some(drain) = self.drain.filter(|drain| measure.now < drain.until) else { return false };
+        let members = [&self.members[..], &[drain.joiner]].concat();
+        // A write that failed has lowered the planned end.
+        let end = drain.end.min(measure.planned_end);
+        let is_drained = self.staying(&members).all(|follower| follower.end >= end)
+            && self
+                .follower(drain.joiner)
+                .is_some_and(|it| it.end >= measure.hw && it.is_eligible(measure.image));
+        let is_proposed = is_drained && self.maybe_propose(members, measure);
+        if is_proposed {
+            self.set_drain(Some(Drain { until: Mono::NEVER, ..drain }));
+        }
+        is_proposed
+    }
+
+    fn set_drain(&mut self, drain: Option<Drain>) {
+        self.drain = drain;
+        self.rejects_until =
+            if self.is_resigning { Mono::NEVER } else { drain.map_or(Mono(0), |it| it.until) };
     }
 
     /// Stops waiting for followers that do not keep up. Whether a change is proposed for that.

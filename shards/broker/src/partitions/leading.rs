@@ -9,6 +9,7 @@ use raft::bugs;
 use storage::names::DirName;
 
 use super::Partitions;
+use super::following::BEYOND;
 use super::isr::{Follower, Measure, Proposal};
 use super::life::Entry;
 use super::partition::{Partition, Role, not_deleted};
@@ -41,6 +42,8 @@ impl Partition {
             leader_epoch,
             hw: self.hw(),
             end: self.log.end(),
+            planned_end: self.log.planned_end(),
+            is_under_min_isr: self.is_under_min_isr(),
         })
     }
 
@@ -98,6 +101,10 @@ impl Partitions {
             return Some(FetchResult::error(code));
         }
         if let Some(row) = partition.objection(ask) {
+            if replica.is_fresh && ask.offset == BEYOND && leads == Ok(ask.last_fetched_epoch) {
+                partition.isr.on_unwritable(replica);
+                self.check_lag(now, node, key);
+            }
             return Some(row);
         }
         let hw = partition.hw();
@@ -111,6 +118,7 @@ impl Partitions {
         let is_withheld = partition.is_throttled
             && ask.offset < partition.log.end()
             && !partition.isr.members.contains(&replica.id)
+            && !partition.isr.is_draining(replica.id, now.mono)
             && self.throttles.wait_ms(now.mono, Side::Leader) > 0;
         let row = is_withheld.then(|| partition.row(false));
         let is_in_hole = ask.offset < partition.behind_holes(ask.offset);

@@ -14,7 +14,7 @@ use super::{Operation, Partitions};
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{PartitionKey, Token};
-use crate::messages::io::{IoFailure, IoResult, io_result};
+use crate::messages::io::{IoFailure, IoResult, Shortage, io_result};
 use crate::messages::job::JobResult;
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
@@ -63,6 +63,7 @@ impl Partitions {
                 self.step(node, key, effects);
             }
             Some((key, Operation::Truncate)) if !is_durable && self.may_truncate_again(node, key) => {
+                self.on_unwritable(now, node, key, 0, IoFailure::Full(Shortage::Space), effects);
                 self.try_later(
                     now,
                     node,

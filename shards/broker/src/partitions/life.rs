@@ -19,6 +19,7 @@ use std::sync::Arc;
 
 use metadata::config::topic::is_throttled;
 use metadata::delta::TopicChange;
+use metadata::topics::{self, directory};
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Now, PartitionIndex};
 use storage::names::DirName;
 
@@ -46,6 +47,8 @@ pub struct Entry {
     pub found: Option<FoundDir>,
     /// A look at it was not enough to open its log.
     pub is_suspect: bool,
+    /// Its log was gone at the start, and the controller may still elect it (`emptied`).
+    pub is_emptied: bool,
     /// How often in a row there was no room for its directory, or something in its way.
     pub tries_count: u8,
 }
@@ -73,6 +76,14 @@ impl Entry {
     pub fn open(&mut self) -> Option<&mut Partition> {
         match &mut self.life {
             Life::Open(partition) => Some(partition),
+            _ => None,
+        }
+    }
+
+    /// The partition, also while its log is being truncated.
+    pub(super) fn partition(&mut self) -> Option<&mut Partition> {
+        match &mut self.life {
+            Life::Open(partition) | Life::Truncating(partition) => Some(partition),
             _ => None,
         }
     }
@@ -142,6 +153,9 @@ impl Partitions {
                     (false, true) => self.leave(node, key, effects),
                     (false, false) => {}
                 }
+                if needs_election(self.identity.id, change.before.as_deref(), change.after.as_deref()) {
+                    self.report_dir_again(node, key);
+                }
             }
         }
         if !published.delta.brokers.is_empty() {
@@ -177,6 +191,7 @@ impl Partitions {
             is_awaited,
             found,
             is_suspect: false,
+            is_emptied: false,
             tries_count: 0,
         };
         self.entries.insert(key, entry);
@@ -202,7 +217,9 @@ impl Partitions {
 
     /// Gives a partition the role that the metadata has for it.
     pub(super) fn lead(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
+        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
+            return self.check_writable(now, node, key, effects);
+        };
         let Some(image) = node.image.partition(key.topic, key.partition).cloned() else { return };
         partition.replica_count = image.replicas.len() as i32;
         partition.adding_count = image.adding.len() as i32;
@@ -249,6 +266,7 @@ impl Partitions {
         if !is_same {
             self.turn_away(key, ErrorCode::NotLeaderOrFollower);
         }
+        self.check_writable(now, node, key, effects);
     }
 
     /// A partition is wanted here no more.
@@ -259,6 +277,7 @@ impl Partitions {
         self.refuse_early(key, ErrorCode::NotLeaderOrFollower);
         self.forget_cleaning(node, Some(key), effects);
         self.forget_move(node, key, effects);
+        self.unwritable.forget(key);
         let Some(entry) = self.entries.get_mut(&key) else { return };
         let path = match &mut entry.life {
             Life::Open(partition) => {
@@ -358,4 +377,23 @@ impl Partitions {
 pub(super) fn is_wanted(node: &Node, key: PartitionKey) -> bool {
     let partition = node.image.partition(key.topic, key.partition);
     partition.is_some_and(|partition| partition.replicas.contains(&node.identity.id))
+}
+
+/// Whether the controller may elect this broker's replica without an unclean election. Any other replica can be fetched from the leader.
+pub(super) fn is_electable(node: &Node, key: PartitionKey) -> bool {
+    let partition = node.image.partition(key.topic, key.partition);
+    partition.is_some_and(|it| {
+        [&it.isr, &it.elr, &it.last_known_elr].iter().any(|ids| ids.contains(&node.identity.id))
+    })
+}
+
+/// Whether a change takes this broker's replica out of the `LOST` directory and leaves the partition without a leader. Kafka's
+/// controller elects by the directories before a change, so it has to be told a second time.
+fn needs_election(
+    own: BrokerId,
+    before: Option<&topics::Partition>,
+    after: Option<&topics::Partition>,
+) -> bool {
+    let is_lost = |partition: &topics::Partition| partition.directory_of(own) == Some(directory::LOST);
+    before.is_some_and(is_lost) && after.is_some_and(|after| !is_lost(after) && !after.has_leader())
 }

@@ -12,6 +12,7 @@ use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::messages::io::io_result;
 use crate::messages::job::{JobResult, OpenedLog};
+use crate::node::log_dirs::Condition;
 use crate::node::{Node, TopicEntry};
 
 /// Partitions to be made: a bundle for each log dir, which is synced once for all of them.
@@ -78,7 +79,7 @@ impl Partitions {
     }
 
     /// The log dir of a new partition: the one the metadata names, or else, as where that has failed since, the one in which this
-    /// core has the fewest. A cordoned one only where there is no other.
+    /// core has the fewest. A cordoned or full one only where there is no other.
     fn choose_dir(&self, node: &Node, key: PartitionKey, counts: &mut Vec<usize>) -> u16 {
         let dirs = &self.identity.dirs;
         let named = self.named_dir(node, key);
@@ -107,7 +108,8 @@ impl Partitions {
             .map(|at| (first + at) % dirs.len())
             .min_by_key(|place| {
                 let place = *place as u16;
-                (node.dirs.is_failed(place), node.is_cordoned(place), counts[usize::from(place)])
+                let is_full = node.dirs.condition(place) == Condition::Full;
+                (node.dirs.is_failed(place), node.is_cordoned(place), is_full, counts[usize::from(place)])
             })
             .expect("a broker has a log dir");
         counts[best] += 1;

@@ -8,7 +8,7 @@
 //! closed, `leaving` how their directories go, `deleted` how they come back, `writes` and `reads` what is done to one, `upkeep` what the clock asks of all,
 //! `idle` what becomes of logs that nobody writes to, `cleaning` how logs are compacted, `moving` how they get to another log dir, `in_turn` what there may be thousands of jobs for, `checkpoints` what the files of a log dir say, `sizes` what logs take there, `report` how all stand,
 //! `transactions` what waits for their coordinator. `leading` and `isr` are about a leader's followers, `following` and `truncation` about a follower's log,
-//! `throttle` about how fast that may catch up.
+//! `throttle` about how fast that may catch up. `unwritable` and `emptied` keep a replica out of the ISR and out of elections.
 
 mod bundle;
 mod check;
@@ -17,6 +17,7 @@ pub mod cleaning;
 mod closing;
 mod deleted;
 mod early;
+mod emptied;
 pub mod following;
 mod holes;
 mod idle;
@@ -38,6 +39,7 @@ pub mod sizes;
 pub mod throttle;
 pub mod transactions;
 mod truncation;
+mod unwritable;
 pub mod upkeep;
 mod writes;
 
@@ -129,6 +131,7 @@ pub struct Partitions {
     idle: idle::Idle,
     cleaner: cleaning::Cleaner,
     moves: moving::Moves,
+    unwritable: unwritable::Unwritable,
     /// Directories without metadata that are being set aside.
     strays_under_way: u32,
     rng: Rng,
@@ -212,6 +215,7 @@ impl Partitions {
             idle: idle::Idle::default(),
             cleaner: cleaning::Cleaner::default(),
             moves: moving::Moves::default(),
+            unwritable: unwritable::Unwritable::default(),
             strays_under_way: 0,
             rng,
         }
@@ -560,6 +564,13 @@ impl Partitions {
                 self.fail_dir(node, dir);
             }
             IoFailure::Broken(_) => {}
+        }
+    }
+
+    /// A write to a log dir succeeded.
+    fn note_room(&self, node: &mut Node, dir: u16, effects: &mut Effects) {
+        if node.dirs.note_room(dir, true) {
+            effects.log(Level::Info, "the log dir has room again", vec![self.dir_field(dir)]);
         }
     }
 

@@ -202,6 +202,11 @@ impl Partitions {
         self.moves.under_way.contains_key(&key)
     }
 
+    /// Whether the controller was told of a move's new log dir. Nothing else is reported for that partition until the move has ended.
+    pub(super) fn is_move_reported(&self, key: PartitionKey) -> bool {
+        self.moves.under_way.get(&key).is_some_and(|one| one.told.is_some())
+    }
+
     /// Takes the next step of a move, unless a job is at it.
     pub(super) fn step_move(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         let Some(one) = self.moves.under_way.get_mut(&key) else { return };
@@ -257,7 +262,7 @@ impl Partitions {
             }
             if self.is_named(node, key, to) {
                 // A copy that has only begun must not pass for the log.
-                node.send(CoreId(0), Mesh::ReplicaPlaced(key, place, node.metadata_offset));
+                node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(place), node.metadata_offset));
                 return node.timers.insert(now.mono.after_ms(NAMED_MS), Timer::Move(key));
             }
             return self.begin_copy(node, key, effects);
@@ -430,7 +435,7 @@ impl Partitions {
         if let (Some(told), Some(place)) = (told, place) {
             self.forget_rows(node, key, told);
             if node.image.metadata_version().has_directory_assignment() {
-                node.send(CoreId(0), Mesh::ReplicaPlaced(key, place, node.metadata_offset));
+                node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(place), node.metadata_offset));
             }
         }
     }
@@ -605,7 +610,7 @@ impl Partitions {
         entries.tell_noted(self.core, token);
         node.send(self.identity.dir_owner(to), Mesh::CheckpointRequest(Box::new(entries)));
         if node.image.metadata_version().has_directory_assignment() {
-            node.send(CoreId(0), Mesh::ReplicaPlaced(key, to, node.metadata_offset));
+            node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(to), node.metadata_offset));
         }
         if let Some(one) = self.moves.under_way.get_mut(&key) {
             one.told = Some(to);
@@ -668,6 +673,7 @@ impl Partitions {
         }
         self.release(now, node, key, effects);
         self.tell_place(node, key, to);
+        self.check_writable(now, node, key, effects);
         // Somebody may want it elsewhere by now.
         self.step_move(now, node, key, effects);
     }

@@ -15,7 +15,7 @@ use storage::names::{DirKind, DirName};
 use storage::{Disk, Loaded, Log};
 
 use super::bundle::Bundle;
-use super::life::{Life, Stage, is_wanted};
+use super::life::{Life, Stage, is_electable, is_wanted};
 use super::making::New;
 use super::partition::Partition;
 use super::{Operation, Partitions, damaged, log_config};
@@ -51,6 +51,9 @@ struct Unknown {
     topic_id: Uuid,
     /// Whether a directory of that name was there at the start. Nobody of this run has worked on it then.
     was_found: bool,
+    /// Whether a directory without a topic id is taken for this topic's. It may be that of a deleted topic of the same name, so not
+    /// where the records can be fetched from a leader.
+    may_adopt: bool,
     /// The name of a directory that was set aside although it holds this partition.
     own_stray: Option<String>,
     /// What another topic's directory is called from now on.
@@ -77,7 +80,8 @@ impl Partitions {
             entry.life = Life::Opening;
             let (found, is_suspect) = (entry.found, entry.is_suspect);
             let own = found.filter(|copy| copy.may_be_of(key.topic));
-            if entry.is_awaited && self.may_be_lost(node, key, own) {
+            let is_awaited = entry.is_awaited;
+            if is_awaited && self.may_be_lost(node, key, own) {
                 self.entries.entry(key).and_modify(|entry| entry.life = Life::Offline);
                 self.settle(key);
                 self.refuse_early(key, ErrorCode::KafkaStorageError);
@@ -88,11 +92,21 @@ impl Partitions {
             let deleted = self.deleted_dir(node, key).filter(|_| own.is_none());
             // What was found at the start is out of date where the log has been open since.
             let future = future.filter(|_| known.is_none());
+            let was_emptied = is_awaited && own.is_none() && self.was_emptied(node, key, &topic.name);
+            // A stray may lack deletions that the leader has long compacted away. It is used only if the metadata counts on its records.
             let stray = self.identity.found.stray_of(&topic.name, key.partition, key.topic);
+            let is_replaced = self.entries[&key].is_emptied || (was_emptied && found.is_none());
+            let stray = stray.filter(|_| is_electable(node, key) && !is_replaced);
             let aside = deleted.or_else(|| stray.filter(|_| known.is_none()).cloned());
             // What the checkpoints say under this name is not said of a directory that was set aside.
             let is_told_of = future.is_some() || aside.is_none();
             let own_stray = future.or(aside);
+            if own_stray.is_none() {
+                self.entries.entry(key).and_modify(|entry| entry.is_emptied |= was_emptied);
+                if self.maybe_withhold(now, node, key, &topic, effects) {
+                    continue;
+                }
+            }
             let place = match (&own_stray, found) {
                 (Some((dir, _)), _) => *dir,
                 (None, Some(copy)) => copy.dir,
@@ -136,6 +150,9 @@ impl Partitions {
                 false => Directory::Unknown(Unknown {
                     topic_id: key.topic,
                     was_found: found.is_some(),
+                    may_adopt: found.is_some_and(|copy| copy.is_blank)
+                        || is_electable(node, key)
+                        || node.image.partition(key.topic, key.partition).is_none_or(|it| !it.has_leader()),
                     own_stray: own_stray.map(|(_, name)| name),
                     stray: DirName::marked(&topic.name, key.partition, self.random(), DirKind::Stray),
                     torn_from,
@@ -206,10 +223,13 @@ impl Partitions {
     }
 
     /// Has the controller told where a partition lies, if it has it elsewhere.
-    pub(super) fn tell_place(&self, node: &mut Node, key: PartitionKey, place: u16) {
+    pub(super) fn tell_place(&mut self, node: &mut Node, key: PartitionKey, place: u16) {
+        if self.must_stay_lost(node, key) {
+            return;
+        }
         let id = self.identity.dirs[usize::from(place)].id;
         if node.image.metadata_version().has_directory_assignment() && self.named_dir(node, key) != Some(id) {
-            node.send(CoreId(0), Mesh::ReplicaPlaced(key, place, node.metadata_offset));
+            node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(place), node.metadata_offset));
         }
     }
 
@@ -350,6 +370,7 @@ impl Partitions {
                 entry.tries_count = entry.tries_count.max(1);
                 self.refuse_early(key, ErrorCode::KafkaStorageError);
                 node.timers.insert(now.mono.after_ms(FULL_RETRY_MS), Timer::RetryOpen(key));
+                self.on_unwritable(now, node, key, 0, IoFailure::Full(lack), effects);
             }
             Err(failure) => {
                 entry.life = Life::Offline;
@@ -404,7 +425,7 @@ impl Unknown {
         let is_there = exists(disk, &path)?;
         let says = if is_there { dir::topic_of(disk, &path)? } else { None };
         let says = says.filter(|id| !is_damaged(*id, self.topic_id));
-        if is_there && (says == Some(self.topic_id) || (says.is_none() && self.was_found)) {
+        if is_there && (says == Some(self.topic_id) || (says.is_none() && self.was_found && self.may_adopt)) {
             let (loaded, report) = self.recover(disk, &path, rules)?;
             let adopted = says.is_none().then_some(DirResolution::Adopted);
             if adopted.is_some()
@@ -429,7 +450,7 @@ impl Unknown {
         {
             let mut rules = rules.clone();
             if rules.log_start.is_none()
-                && DirName::parse(&own).is_some_and(|own| own.kind == DirKind::Delete)
+                && DirName::parse(&own).is_some_and(|own| own.kind != DirKind::Future)
             {
                 rules.log_start = log_start::by_epochs(disk, &stray)?;
             }

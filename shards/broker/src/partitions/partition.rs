@@ -110,6 +110,8 @@ pub struct Partition {
     pub adding_count: i32,
     /// Whether its topic names this replica as throttled, in the role that it has.
     pub is_throttled: bool,
+    /// A write has failed, and no probe of its log dir has succeeded since (`unwritable`).
+    pub(super) is_unwritable: bool,
     pub(super) following: Following,
     pub(super) deletions: Vec<Deletion>,
     /// How many replicas there are to be.
@@ -174,6 +176,7 @@ impl Partition {
             is_reassigned: false,
             adding_count: 0,
             is_throttled: false,
+            is_unwritable: false,
             following: Following::default(),
             deletions: Vec::new(),
             replica_count: 1,
@@ -232,8 +235,14 @@ impl Partition {
             Err(code) => return Some(refused(code, None)),
         };
         let deadline = self.deadline(now, acks);
-        if acks != Acks::Leader && self.is_under_min_isr() {
-            return Some(refused(ErrorCode::NotEnoughReplicas, None));
+        match acks {
+            Acks::Leader if self.isr.is_handing_over(now.mono) => {
+                return Some(refused(ErrorCode::NotLeaderOrFollower, None));
+            }
+            Acks::All { .. } if self.is_under_min_isr() => {
+                return Some(refused(ErrorCode::NotEnoughReplicas, None));
+            }
+            _ => {}
         }
         if self.mending {
             return Some(refused(ErrorCode::KafkaStorageError, None));

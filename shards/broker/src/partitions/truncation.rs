@@ -156,7 +156,8 @@ impl Partitions {
                 entries.tell_noted(self.core, self.begin(node, key, Operation::Truncate));
             }
             Err(_) if !is_wanted(node, key) => entry.life = Life::Leaving(partition.log.dir().to_owned()),
-            Err(IoFailure::Full(_)) if !is_closing => {
+            Err(failure @ IoFailure::Full(_)) if !is_closing => {
+                self.on_unwritable(now, node, key, 0, failure, effects);
                 return self.try_later(now, node, key, "no room to truncate a log; tried again", effects);
             }
             Err(failure) => {

@@ -159,6 +159,8 @@ impl Partitions {
             Timer::MaintenanceSlice => self.slice(now, node, effects),
             Timer::Clean => self.wake_cleaning(node, effects),
             Timer::Move(key) => self.wake_move(now, node, key, effects),
+            Timer::Unwritable(key) => self.on_unwritable_due(now, node, key, effects),
+            Timer::Probe(dir) => self.probe(node, dir, effects),
             Timer::RetryFileWork => self.retry_all(node, effects),
             Timer::Removal => self.remove_due(now, node, effects),
             Timer::ProduceTimeout(key) => self.expire_produces(now, node, key),

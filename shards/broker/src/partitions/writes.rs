@@ -58,11 +58,11 @@ impl Partitions {
         }
         let dir = partition.dir;
         match result {
-            Ok(()) if node.dirs.note_room(dir, true) => {
-                effects.log(Level::Info, "the log dir has room again", vec![self.dir_field(dir)]);
+            Ok(()) => self.note_room(node, dir, effects),
+            Err(failure) => {
+                self.failed(node, dir, failure, effects);
+                self.on_unwritable(now, node, key, size, failure, effects);
             }
-            Ok(()) => {}
-            Err(failure) => self.failed(node, dir, failure, effects),
         }
         if let Some(back) = back {
             self.mend(node, key, Box::new(back), JobQueue::File, effects);
@@ -153,7 +153,10 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) {
-            if matches!(result, Err(IoFailure::Full(_))) {
+            if let Err(failure @ IoFailure::Full(_)) = result {
+                if partition.safe_end() < partition.log.end() {
+                    self.on_unwritable(now, node, key, 0, failure, effects);
+                }
                 // It has not begun, and counts as under way until it has ended.
                 self.later(now, node, key, Again::Sync(plan));
                 return self.step(node, key, effects);
@@ -197,7 +200,7 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
-        let dir = partition.dir;
+        let (dir, blocks_truncation) = (partition.dir, partition.following.cut.is_some());
         match (work, result) {
             (Work::Finish(finish), Ok(())) => {
                 partition.log.finished(&finish);
@@ -218,6 +221,9 @@ impl Partitions {
         self.note_changed(key);
         if let Err(failure) = result {
             self.failed(node, dir, failure, effects);
+            if blocks_truncation {
+                self.on_unwritable(now, node, key, 0, failure, effects);
+            }
         }
     }
 
@@ -251,6 +257,7 @@ impl Partitions {
                 // The next start cuts off what is left on a disk that has failed.
                 if !node.dirs.is_failed(dir) {
                     self.later(now, node, key, Again::Mend(back));
+                    self.on_unwritable(now, node, key, 0, failure, effects);
                 }
             }
         }

@@ -186,6 +186,8 @@ impl Links {
             Ok(_) if call.request.client.is_some() => ApiKey::Envelope,
             // A broker's session has one connection from its first moment.
             Ok(ApiKey::BrokerRegistration) => ApiKey::BrokerHeartbeat,
+            // A broker without file descriptors cannot connect, and has to report its replicas all the same.
+            Ok(ApiKey::AssignReplicasToDirs) => ApiKey::BrokerHeartbeat,
             Ok(api) => api,
             Err(_) => return call.answer(Err(PeerError::Unsupported), effects),
         };

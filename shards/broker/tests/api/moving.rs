@@ -545,7 +545,7 @@ fn a_replicas_log_dir_is_told_although_the_first_core_gets_the_metadata_last() {
     let identity = std::sync::Arc::clone(&rig.running().identity);
     let mut first = Node::new(CoreId(0), identity.clone(), Rng::new(1));
     let mut assignments = Assignments::new(identity);
-    assignments.placed(PartitionKey { topic: uuid(1), partition: PartitionIndex(0) }, 1, Offset(5));
+    assignments.placed(PartitionKey { topic: uuid(1), partition: PartitionIndex(0) }, Some(1), Offset(5));
     // Only with the sender's metadata does a missing topic mean that it is deleted.
     for (offset, is_kept) in [(4, true), (5, false)] {
         first.metadata_offset = Offset(offset);
@@ -574,7 +574,7 @@ fn a_log_dir_is_taken_back_although_the_metadata_does_not_show_the_other_one_yet
     let mut first = Node::new(CoreId(0), identity.clone(), Rng::new(1));
     first.image = replay.publish().unwrap().0.into();
     let mut assignments = Assignments::new(identity);
-    assignments.placed(key, 0, first.metadata_offset);
+    assignments.placed(key, Some(0), first.metadata_offset);
     assignments.tick(rig.now(), &mut first, &mut Effects::default());
     assert!(assignments.deadline() < Mono::NEVER, "it is still to be told");
 }

@@ -2,5 +2,6 @@
 
 mod follower;
 mod leader;
+mod resigning;
 mod script;
 mod truncation;

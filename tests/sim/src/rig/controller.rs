@@ -10,6 +10,7 @@ use bytes::Bytes;
 use metadata::image::{Image, Provenance};
 use metadata::records::Record;
 use metadata::replay::Replay;
+use protocol::client::broker_registration::BrokerRegistrationResponse;
 use protocol::{ApiKey, BrokerEpoch, LeaderEpoch, Message, Offset};
 
 use crate::node::Cast;
@@ -26,13 +27,15 @@ pub(super) struct Controller {
     records: Vec<Record>,
     replay: Option<Replay>,
     asked: Vec<(Question, PeerRequest)>,
+    registration: Option<Question>,
 }
 
 impl Controller {
     pub(super) fn is_asked(&mut self, from: CoreId, token: Token, request: PeerRequest) {
         // The broker's own life is no part of a script.
-        let own = [ApiKey::BrokerRegistration.code(), ApiKey::BrokerHeartbeat.code()];
-        if !own.contains(&request.key) {
+        if request.key == ApiKey::BrokerRegistration.code() {
+            self.registration = Some(Question(from, token));
+        } else if request.key != ApiKey::BrokerHeartbeat.code() {
             self.asked.push((Question(from, token), request));
         }
     }
@@ -62,6 +65,7 @@ impl Rig {
     pub(super) fn publish_again(&mut self) {
         self.controller.replay = None;
         self.controller.asked.clear();
+        self.controller.registration = None;
         let records = std::mem::take(&mut self.controller.records);
         if self.cast == Cast::Shards && !records.is_empty() {
             self.apply(&records);
@@ -85,6 +89,18 @@ impl Rig {
         let mut body = Vec::new();
         answer.encode(&mut body, version).expect("the answer can be encoded");
         self.settle_question(question, Ok(Bytes::from(body)));
+    }
+
+    /// Accepts the broker's registration, with its id as the broker epoch. From then on it reports the log dirs of its replicas.
+    pub fn register(&mut self) {
+        self.until("the broker registers", |rig| rig.controller.registration.is_some());
+        let question = self.controller.registration.take().expect("it was waited for");
+        let broker_epoch = self.running().identity.id.0.into();
+        self.controller_answers(
+            question,
+            4,
+            &BrokerRegistrationResponse { broker_epoch, ..Default::default() },
+        );
     }
 
     /// Nobody answers.

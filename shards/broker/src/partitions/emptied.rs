@@ -1,0 +1,97 @@
+//! A replica whose log is gone at the start: its disk was replaced or emptied, or its directory removed.
+//!
+//! The controller may still count it as the last in-sync replica, as eligible or as the last known leader. If it were elected, the other
+//! replicas would truncate to its empty log. So it is reported as `LOST` (see `unwritable`), and its log is created only once another
+//! replica leads.
+//!
+//! Invariants:
+//! - The broker stays fenced until the metadata shows `LOST`, and no directory exists before that: a restart finds the same state.
+//! - It leads only if every replica was emptied, or `unclean.leader.election.enable` is set and no other replica is online.
+
+use metadata::topics::{self, directory};
+use protocol::{Now, Offset};
+
+use super::Partitions;
+use super::life::Life;
+use super::unwritable::{is_online, report_lost};
+use crate::messages::effect::Effects;
+use crate::messages::ids::PartitionKey;
+use crate::node::{LogDir, Node, TopicEntry};
+
+impl Partitions {
+    /// Whether a replica that has no directory at the start had one before. It may also have been assigned while the broker was down.
+    pub(super) fn was_emptied(&self, node: &Node, key: PartitionKey, topic: &str) -> bool {
+        let image = node.image.partition(key.topic, key.partition);
+        if !node.image.metadata_version().has_directory_assignment()
+            || image.is_none_or(|it| it.replicas.len() < 2)
+        {
+            return false;
+        }
+        let had_records = |dir: &LogDir| {
+            let end = dir.high_watermark(topic, key.partition).max(dir.recovery_point(topic, key.partition));
+            end > Some(Offset::ZERO)
+        };
+        match self.named_dir(node, key) {
+            Some(directory::LOST) => true,
+            Some(id) if !directory::is_reserved(id) => self
+                .identity
+                .dirs
+                .iter()
+                .find(|dir| dir.id == id)
+                .is_none_or(|dir| dir.is_blank || had_records(dir)),
+            _ => false,
+        }
+    }
+
+    /// Puts off creating the log of an emptied replica while it could be elected. Returns whether it did.
+    pub(super) fn maybe_withhold(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        topic: &TopicEntry,
+        effects: &mut Effects,
+    ) -> bool {
+        let Some(entry) = self.entries.get_mut(&key).filter(|entry| entry.is_emptied) else { return false };
+        let Some(image) = node.image.partition(key.topic, key.partition) else { return false };
+        let own = self.identity.id;
+        let is_lost = image.directory_of(own) == Some(directory::LOST);
+        if image.has_leader() && image.leader != own {
+            entry.is_emptied = image.isr.contains(&own) || image.elr.contains(&own);
+            if is_lost || !entry.is_emptied {
+                return false;
+            }
+        } else if is_last_resort(node, image, topic) {
+            entry.is_emptied = false;
+            return false;
+        }
+        entry.life = Life::Waiting;
+        if is_lost {
+            self.settle(key);
+            self.tell_first(node);
+        } else {
+            report_lost(node, key);
+        }
+        let what = "the replica's log is gone; it stays offline until another replica leads, which may take an unclean election";
+        self.try_later(now, node, key, what, effects);
+        true
+    }
+
+    /// Whether an emptied replica that is catching up has to stay `LOST`: it was eligible when its broker stopped, and still is.
+    pub(super) fn must_stay_lost(&mut self, node: &Node, key: PartitionKey) -> bool {
+        let Some(entry) = self.entries.get_mut(&key) else { return false };
+        let image = node.image.partition(key.topic, key.partition);
+        entry.is_emptied &= image.is_some_and(|image| image.elr.contains(&self.identity.id));
+        entry.is_emptied
+    }
+}
+
+/// Whether this broker's emptied replica is to lead a partition that has no other leader.
+fn is_last_resort(node: &Node, image: &topics::Partition, topic: &TopicEntry) -> bool {
+    let own = node.identity.id;
+    if topic.config.unclean_leader_election_enable {
+        return !image.replicas.iter().any(|id| *id != own && is_online(node, image, *id));
+    }
+    let mut by_rank = [&image.isr, &image.elr, &image.last_known_elr, &image.replicas].into_iter().flatten();
+    image.directories.iter().all(|dir| *dir == directory::LOST) && by_rank.next() == Some(&own)
+}

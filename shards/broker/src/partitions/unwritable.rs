@@ -1,0 +1,318 @@
+//! A replica that cannot write its log (full disk, no file descriptors) leaves the ISR, and rejoins once its log dir takes writes again.
+//!
+//! AlterPartition cannot remove a leader, and fencing would take the broker's other log dirs and last replicas with it. So the replica
+//! is assigned to the `LOST` directory (AssignReplicasToDirs, KIP-858), for which any controller removes it from the ISR and elects
+//! another leader. As soon as the metadata shows that, an open log is assigned back, so that it stays electable as a last resort.
+//!
+//! ```text
+//! a write fails -> a leader waits for its followers -> LOST -> assigned back -> a probe succeeds -> it fetches and rejoins
+//! ```
+//!
+//! Each partition acts on its own failure: one that still has space or an open file keeps its role.
+//!
+//! Invariants:
+//! - The last in-sync replica stays. It retries every write, and serves reads and deletes.
+//! - From the moment a leader decides to resign it rejects `acks=1`, so the new leader lacks nothing that was acknowledged.
+//! - An unwritable follower fetches no records (`following`), so it cannot rejoin the ISR and drop out again with the next batch.
+
+use metadata::topics::{self, directory};
+use protocol::{BrokerId, Map, Mono, Now, Offset};
+use storage::jobs::dir;
+use storage::names::DirName;
+
+use super::Partitions;
+use super::life::Entry;
+use super::partition::Role;
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::{CoreId, PartitionKey};
+use crate::messages::io::{IoFailure, IoResult, io_result};
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::log::Level;
+use crate::messages::mesh::Mesh;
+use crate::messages::timer::Timer;
+use crate::node::Node;
+
+/// How long a leader waits for its followers to fetch what it has written, and how often it checks.
+const DRAIN_MS_MAX: i64 = 1_000;
+const DRAIN_CHECK_MS: i64 = 10;
+/// A resignation that the metadata does not show is repeated after this time.
+const RESEND_MS: i64 = 1_000;
+const PROBE_INTERVAL_MS: i64 = 250;
+/// A probe writes twice the size of the failed write, within these bounds.
+const PROBE_BYTES_MIN: u64 = 64 << 10;
+const PROBE_BYTES_MAX: u64 = 8 << 20;
+/// A replica that fails again within `STABLE_MS` of its recovery stays out twice as long as before, up to `BACKOFF_MS_MAX`.
+const STABLE_MS: i64 = 60_000;
+const BACKOFF_MS_MAX: i64 = 16_000;
+
+/// The replicas of this shard that cannot be written. A partition without other replicas is never among them.
+#[derive(Default)]
+pub(super) struct Unwritable {
+    replicas: Map<PartitionKey, Replica>,
+    /// Log dirs for which a probe is scheduled or in flight, with its size.
+    probe_bytes: Map<u16, u64>,
+    /// When a replica last recovered, and its backoff then.
+    recoveries: Map<PartitionKey, (Mono, i64)>,
+}
+
+struct Replica {
+    /// The log dir whose probe ends this state. `None` for a log that is not open: retrying to open or truncate it is its probe.
+    dir: Option<u16>,
+    since: Mono,
+    backoff_ms: i64,
+    state: State,
+    /// When its timer fires.
+    check_at: Mono,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum State {
+    /// It is out of the ISR, or no other replica can take over.
+    Staying,
+    /// A leader waits until its followers have reached `end`.
+    Draining { end: Offset, since: Mono },
+    /// The controller was asked to remove it.
+    Resigning { sent_at: Mono },
+}
+
+impl Partitions {
+    /// A write of `size_bytes`, or file work that writes wait for, has failed in a log dir that stays online.
+    pub(super) fn on_unwritable(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        size_bytes: u64,
+        failure: IoFailure,
+        effects: &mut Effects,
+    ) {
+        let image = node.image.partition(key.topic, key.partition);
+        if matches!(failure, IoFailure::Broken(_)) || image.is_none_or(|image| image.replicas.len() < 2) {
+            return;
+        }
+        let dir = self.get(key).map(|partition| partition.dir);
+        let Unwritable { replicas, probe_bytes, recoveries } = &mut self.unwritable;
+        let replica = replicas.entry(key).or_insert_with(|| {
+            let recent = recoveries.remove(&key).filter(|(at, _)| now.mono < at.after_ms(STABLE_MS));
+            let backoff_ms = recent.map_or(PROBE_INTERVAL_MS, |(_, ms)| (2 * ms).min(BACKOFF_MS_MAX));
+            Replica { dir, since: now.mono, backoff_ms, state: State::Staying, check_at: Mono::NEVER }
+        });
+        replica.dir = dir;
+        if let Some(dir) = dir {
+            let bytes = probe_bytes.entry(dir).or_insert_with(|| {
+                node.timers.insert(now.mono.after_ms(PROBE_INTERVAL_MS), Timer::Probe(dir));
+                PROBE_BYTES_MIN
+            });
+            *bytes = (2 * size_bytes).clamp(*bytes, PROBE_BYTES_MAX);
+        }
+        self.check_writable(now, node, key, effects);
+    }
+
+    /// The timer of an unwritable replica has fired.
+    pub(super) fn on_unwritable_due(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) {
+        if let Some(replica) = self.unwritable.replicas.get_mut(&key).filter(|it| it.check_at <= now.mono) {
+            replica.check_at = Mono::NEVER;
+            self.check_writable(now, node, key, effects);
+        }
+    }
+
+    /// Takes a replica's next step after a failure, a timer or a change of its metadata.
+    pub(super) fn check_writable(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) {
+        let is_lost = self.named_dir(node, key) == Some(directory::LOST);
+        if is_lost
+            && let Some(dir) = self.get(key).map(|partition| partition.dir)
+            && !self.is_move_reported(key)
+        {
+            self.tell_place(node, key, dir);
+        }
+        let Some(replica) = self.unwritable.replicas.get(&key) else { return };
+        let (state, dir) = (replica.state, replica.dir);
+        let open = self.get(key).map(|partition| (partition.dir, partition.role));
+        if open.is_some_and(|(open_in, role)| dir != Some(open_in) || role == Role::Offline) {
+            // The log was opened, was moved to another log dir, or has failed with its log dir.
+            return self.clear_unwritable(now, node, key);
+        }
+        let image = node.image.partition(key.topic, key.partition);
+        let state = if is_lost {
+            State::Staying
+        } else if image.is_some_and(|image| has_successor(node, image, open.is_some())) {
+            self.resign(now, node, key, state, effects)
+        } else {
+            self.withdraw(node, key, state);
+            State::Staying
+        };
+        if let Some(partition) = self.get(key) {
+            partition.is_unwritable = true;
+            partition.isr.set_resigning(state != State::Staying);
+            self.stirred.push(key);
+        }
+        let Some(replica) = self.unwritable.replicas.get_mut(&key) else { return };
+        replica.state = state;
+        let check_at = match state {
+            State::Staying => Mono::NEVER,
+            State::Draining { since, .. } if now.mono < since.after_ms(DRAIN_MS_MAX) => {
+                now.mono.after_ms(DRAIN_CHECK_MS)
+            }
+            State::Draining { .. } | State::Resigning { .. } => now.mono.after_ms(RESEND_MS),
+        };
+        if check_at < replica.check_at {
+            replica.check_at = check_at;
+            node.timers.insert(check_at, Timer::Unwritable(key));
+        }
+    }
+
+    /// The next state of a replica from which another one can take over.
+    fn resign(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        state: State,
+        effects: &mut Effects,
+    ) -> State {
+        let has_dirs = node.image.metadata_version().has_directory_assignment();
+        let is_moving = self.is_move_reported(key);
+        let partition = self.entries.get_mut(&key).and_then(Entry::open);
+        let leader = partition.filter(|partition| matches!(partition.role, Role::Leader(_)));
+        let (end, since) = match state {
+            State::Resigning { sent_at } if now.mono < sent_at.after_ms(RESEND_MS) => return state,
+            State::Resigning { .. } => (Offset::NONE, now.mono),
+            State::Draining { end, since } => (end, since),
+            State::Staying => (leader.as_ref().map_or(Offset::NONE, |it| it.log.planned_end()), now.mono),
+        };
+        let is_behind = leader.is_some_and(|leader| leader.isr.replicated(end) < end);
+        if is_moving || (is_behind && now.mono < since.after_ms(DRAIN_MS_MAX)) {
+            return State::Draining { end, since };
+        }
+        if !has_dirs {
+            // A follower is removed by its leader. A leader can only do as Kafka does.
+            let timeout_ms = self.identity.config.fixed.log_dir_failure_timeout_ms;
+            let image = node.image.partition(key.topic, key.partition);
+            if now.mono >= since.after_ms(timeout_ms) && image.is_some_and(|it| it.leader == self.identity.id)
+            {
+                let why = "a leader cannot write its log, and cannot resign below metadata.version 3.7-IV2";
+                effects.push(Effect::Fatal(why.into()));
+            }
+            return State::Draining { end, since };
+        }
+        if !matches!(state, State::Resigning { .. })
+            && let Some(entry) = self.entries.get(&key)
+        {
+            let fields = vec![("partition", DirName::current(&entry.topic, key.partition))];
+            effects.log(
+                Level::Warn,
+                "the replica cannot write its log; leaving the ISR until it can",
+                fields,
+            );
+        }
+        report_lost(node, key);
+        State::Resigning { sent_at: now.mono }
+    }
+
+    /// Replaces a resignation that the controller may not have received yet.
+    fn withdraw(&mut self, node: &mut Node, key: PartitionKey, state: State) {
+        if matches!(state, State::Resigning { .. }) {
+            self.report_dir_again(node, key);
+        }
+    }
+
+    /// Sends the log dir of an open log to the controller, whatever the metadata says of it.
+    pub(super) fn report_dir_again(&mut self, node: &mut Node, key: PartitionKey) {
+        if !self.is_move_reported(key)
+            && let Some(partition) = self.get(key)
+        {
+            node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(partition.dir), node.metadata_offset));
+        }
+    }
+
+    /// Tests a log dir that has unwritable replicas.
+    pub(super) fn probe(&mut self, node: &Node, dir: u16, effects: &mut Effects) {
+        let is_needed = self.unwritable.replicas.values().any(|replica| replica.dir == Some(dir));
+        let size_bytes = self.unwritable.probe_bytes.get(&dir).copied();
+        let Some(size_bytes) = size_bytes.filter(|_| is_needed && !node.dirs.is_failed(dir)) else {
+            self.unwritable.probe_bytes.remove(&dir);
+            return;
+        };
+        let (path, core) = (self.identity.dirs[usize::from(dir)].path.clone(), self.core.0);
+        effects.job(JobQueue::File, move |disk| {
+            JobResult::Probed(dir, io_result(dir::probe(disk, &path, core, size_bytes)))
+        });
+    }
+
+    /// A probe has ended. If it succeeded, the replicas whose backoff is over write again.
+    pub fn on_probed(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        dir: u16,
+        result: IoResult<()>,
+        effects: &mut Effects,
+    ) {
+        node.timers.insert(now.mono.after_ms(PROBE_INTERVAL_MS), Timer::Probe(dir));
+        match result {
+            Ok(()) => self.note_room(node, dir, effects),
+            Err(IoFailure::Full(_)) => return,
+            Err(failure) => return self.failed(node, dir, failure, effects),
+        }
+        // A resignation gets time to take effect: the failure may be this partition's alone.
+        let is_over = |replica: &Replica| {
+            let least_ms = if replica.state == State::Staying { 0 } else { RESEND_MS };
+            replica.dir == Some(dir) && replica.since.after_ms(replica.backoff_ms.max(least_ms)) <= now.mono
+        };
+        let over = self.unwritable.replicas.iter().filter(|(_, replica)| is_over(replica));
+        let mut keys: Vec<PartitionKey> = over.map(|(key, _)| *key).collect();
+        keys.sort_unstable();
+        keys.into_iter().for_each(|key| self.clear_unwritable(now, node, key));
+    }
+
+    fn clear_unwritable(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
+        let Some(replica) = self.unwritable.replicas.remove(&key) else { return };
+        self.unwritable.recoveries.insert(key, (now.mono, replica.backoff_ms));
+        self.withdraw(node, key, replica.state);
+        if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::partition) {
+            partition.is_unwritable = false;
+            partition.isr.set_resigning(false);
+            self.stirred.push(key);
+        }
+    }
+}
+
+impl Unwritable {
+    /// The partition is no longer assigned to this broker.
+    pub fn forget(&mut self, key: PartitionKey) {
+        self.replicas.remove(&key);
+        self.recoveries.remove(&key);
+    }
+}
+
+/// Asks the controller to take this broker's replica out of the ISR, and not to elect it.
+pub(super) fn report_lost(node: &mut Node, key: PartitionKey) {
+    node.send(CoreId(0), Mesh::ReplicaPlaced(key, None, node.metadata_offset));
+}
+
+/// Whether the controller may elect a replica, as far as its broker and log dir go.
+pub(super) fn is_online(node: &Node, image: &topics::Partition, id: BrokerId) -> bool {
+    let is_online =
+        |dir| node.image.brokers.get(&id).is_some_and(|it| it.is_active() && it.has_online_dir(dir));
+    is_online(image.directory_of(id).unwrap_or(directory::MIGRATING))
+}
+
+/// Whether this broker is in the ISR and another replica can take its place. A log that is not open serves no reads and no followers,
+/// so it also gives way to an eligible leader replica (KIP-966).
+fn has_successor(node: &Node, image: &topics::Partition, is_open: bool) -> bool {
+    let own = node.identity.id;
+    let mut others = image.isr.iter().chain(image.elr.iter().filter(|_| !is_open));
+    image.isr.contains(&own) && others.any(|id| *id != own && is_online(node, image, *id))
+}

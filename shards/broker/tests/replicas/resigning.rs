@@ -1,0 +1,313 @@
+//! Replicas that give way: one that cannot write, one whose log is gone, and a leader that a reassignment removes.
+
+use std::sync::Arc;
+
+use metadata::records::Record;
+use metadata::topics::{Partition, directory};
+use protocol::client::assign_replicas_to_dirs::{
+    AssignReplicasToDirsRequest, AssignReplicasToDirsResponse, ResponseDirectoryData, ResponsePartitionData,
+    ResponseTopicData,
+};
+use protocol::client::fetch::{FetchRequest, ReplicaState};
+use protocol::records::BatchBuilder;
+use protocol::{ApiKey, BrokerId, ErrorCode, Offset, Uuid};
+use sim::assemble::Shape;
+use sim::disk::Crash;
+use sim::faults::{Kind, Reason};
+use sim::rig::Rig;
+use sim::rig::records::{feature, partition_in, uuid};
+use storage::Disk;
+
+use crate::script::{
+    Pair, batches, broker_of, code, delete_records, deleted, fetch, isr, log, produce, proposed, row, send,
+    set, write,
+};
+
+const NOT_LEADER: Option<i16> = Some(ErrorCode::NotLeaderOrFollower as i16);
+const STORAGE_ERROR: Option<i16> = Some(ErrorCode::KafkaStorageError as i16);
+
+fn ids(list: &[i32]) -> Vec<BrokerId> {
+    list.iter().copied().map(BrokerId).collect()
+}
+
+/// Partition 0 of the replicas 1 and 2 in a leader epoch, changed by `change`.
+fn state(epoch: i32, isr: &[i32], leader: i32, change: impl FnOnce(&mut Partition)) -> Record {
+    let mut record = partition_in(epoch, 1, 0, &[1, 2], isr, leader);
+    if let Record::Partition { partition, .. } = &mut record {
+        change(Arc::make_mut(partition));
+    }
+    record
+}
+
+fn own_dir(rig: &Rig) -> Uuid {
+    rig.running().identity.dirs[0].id
+}
+
+fn acks_1(rig: &mut Rig) -> Option<i16> {
+    let sent = send(rig, 0, 1, BatchBuilder::new(Offset(0)), &["v"]);
+    code(rig, sent)
+}
+
+fn reach(rig: &mut Rig, replica_id: i32, offset: i64) {
+    let replica_state = ReplicaState { replica_id, replica_epoch: replica_id.into() };
+    row(rig, &FetchRequest { replica_state, ..fetch(offset) });
+}
+
+/// Lets time pass, and accepts every AssignReplicasToDirs. Returns the last directory that was reported for partition 0.
+fn reported(rig: &mut Rig, ms: u64) -> Option<Uuid> {
+    let mut last = None;
+    for _ in 0..=ms / 10 {
+        rig.pass(10);
+        for (question, request) in rig.asked() {
+            if request.key != ApiKey::AssignReplicasToDirs.code() {
+                continue;
+            }
+            let asked: AssignReplicasToDirsRequest =
+                sim::rig::clients::decode(&request.body, request.version);
+            let id = asked.directories[0].id;
+            let partitions = vec![ResponsePartitionData::default()];
+            let topics = vec![ResponseTopicData { topic_id: uuid(1), partitions }];
+            let directories = vec![ResponseDirectoryData { id, topics }];
+            rig.controller_answers(
+                question,
+                0,
+                &AssignReplicasToDirsResponse { directories, ..Default::default() },
+            );
+            last = Some(id);
+        }
+    }
+    last
+}
+
+/// Broker 1, which leads with broker 2 in sync.
+fn leader() -> Rig {
+    let mut rig = broker_of(1, Shape::with(&[]), &[1, 2], 1);
+    rig.register();
+    reported(&mut rig, 50);
+    rig
+}
+
+#[test]
+fn a_full_leader_resigns_once_its_follower_has_every_acknowledged_record() {
+    let mut rig = leader();
+    write(&mut rig, "a");
+    rig.fill();
+    assert_eq!((acks_1(&mut rig), acks_1(&mut rig)), (STORAGE_ERROR, NOT_LEADER));
+    assert_eq!(reported(&mut rig, 300), None);
+    reach(&mut rig, 2, 1);
+    assert_eq!(reported(&mut rig, 30), Some(directory::LOST));
+    rig.apply(&[state(6, &[2], 2, |it| it.directories[0] = directory::LOST)]);
+    assert_eq!(reported(&mut rig, 30), Some(own_dir(&rig)));
+}
+
+#[test]
+fn a_leader_without_descriptors_resigns_though_its_follower_cannot_fetch() {
+    let mut rig = leader();
+    write(&mut rig, "a");
+    rig.refuse(Kind::NewFile, "");
+    rig.fail_next(Kind::Write, "t-0", Reason::NoDescriptor);
+    assert_eq!(acks_1(&mut rig), STORAGE_ERROR);
+    assert_eq!(reported(&mut rig, 1_100), Some(directory::LOST));
+}
+
+#[test]
+fn the_last_replica_stays_and_serves_reads_until_another_is_in_sync() {
+    let mut rig = leader();
+    rig.apply(&[isr(&[1])]);
+    write(&mut rig, "a");
+    rig.fill();
+    assert_eq!((acks_1(&mut rig), acks_1(&mut rig)), (STORAGE_ERROR, STORAGE_ERROR));
+    assert_eq!(reported(&mut rig, 3_000), None);
+    assert_eq!(batches(&row(&mut rig, &fetch(0)).records.unwrap_or_default()), "0@5");
+    reach(&mut rig, 2, 1);
+    rig.apply(&[isr(&[1, 2])]);
+    assert_eq!(reported(&mut rig, 30), Some(directory::LOST));
+}
+
+/// All replicas have resigned at once. Kafka's controller elects nobody in the request that ends `LOST`.
+#[test]
+fn a_replica_of_a_partition_without_a_leader_reports_its_log_dir_twice() {
+    let mut rig = leader();
+    let dir = own_dir(&rig);
+    for named in [directory::LOST, dir] {
+        rig.apply(&[state(6, &[1], -1, |it| it.directories[0] = named)]);
+        assert_eq!(reported(&mut rig, 30), Some(dir));
+    }
+    assert_eq!(reported(&mut rig, 2_000), None);
+}
+
+#[test]
+fn a_leader_that_cannot_create_its_log_resigns() {
+    let mut rig = broker_of(1, Shape::with(&[]), &[1, 2], 0);
+    rig.register();
+    rig.fill();
+    rig.apply(&[state(5, &[1, 2], 1, |_| {})]);
+    assert_eq!(reported(&mut rig, 30), Some(directory::LOST));
+    rig.apply(&[state(6, &[2], 2, |it| it.directories[0] = directory::LOST)]);
+    assert_eq!(reported(&mut rig, 2_000), None);
+    rig.heal();
+    assert_eq!(reported(&mut rig, 1_100), Some(own_dir(&rig)));
+}
+
+#[test]
+fn a_full_leader_exits_where_the_metadata_version_has_no_log_dirs() {
+    let mut rig = broker_of(1, Shape::with(&[("log.dir.failure.timeout.ms", "3000")]), &[1, 2], 1);
+    rig.apply(&[feature("metadata.version", 14)]);
+    rig.fill();
+    assert_eq!(acks_1(&mut rig), STORAGE_ERROR);
+    rig.until("the broker exits", |rig| rig.running().fatal.is_some());
+}
+
+#[test]
+fn a_full_follower_leaves_the_isr_at_once_and_rejoins_only_when_it_can_write() {
+    let mut pair = Pair::new(&[]);
+    pair.apply(&[set("min.insync.replicas", "2")]);
+    pair.two.fill();
+    produce(&mut pair.one, 0);
+    pair.pass(100);
+    let (question, members) = proposed(&mut pair.one).expect("a proposal");
+    assert_eq!(members, "1@1");
+    pair.apply(&[isr(&[1])]);
+    pair.one.controller_fails(question, broker::messages::peer::PeerError::Unreachable);
+    // The high watermark stands at its log end, so any ordinary fetch would bring it back.
+    pair.pass(5_000);
+    assert!(proposed(&mut pair.one).is_none());
+    pair.two.heal();
+    pair.agree_on("0@5");
+    assert_eq!(proposed(&mut pair.one).expect("a proposal").1, "1@1 2@2");
+    assert!(pair.two.names("").iter().all(|name| !name.contains("probe")));
+}
+
+#[test]
+fn delete_records_reaches_a_full_follower() {
+    let mut pair = Pair::new(&[("replica.fetch.backoff.ms", "100")]);
+    write(&mut pair.one, "a b");
+    pair.agree_on("0@5 1@5");
+    pair.two.fill();
+    write(&mut pair.one, "c");
+    pair.pass(100);
+    pair.apply(&[isr(&[1])]);
+    let sent = delete_records(&mut pair.one, 2);
+    pair.pass(500);
+    assert_eq!(deleted(&mut pair.one, sent), Some((0, 2)));
+}
+
+/// Broker 1 starts without the log that it had, and the metadata says `before` of the partition.
+fn emptied(is_whole_dir: bool, before: impl FnOnce(&mut Partition)) -> Rig {
+    let mut rig = leader();
+    rig.apply(&[isr(&[1])]);
+    write(&mut rig, "a");
+    rig.pass(6_000);
+    let dir = own_dir(&rig);
+    rig.apply(&[state(6, &[], -1, |it| {
+        it.directories = vec![dir, uuid(77)];
+        before(it);
+    })]);
+    rig.close();
+    rig.disk().remove_dir_all(&rig.path("t-0")).expect("it is there");
+    for name in rig.names("").iter().filter(|name| is_whole_dir && name.ends_with("checkpoint")) {
+        rig.disk().remove_file(&rig.path(name)).expect("it is there");
+    }
+    rig.restart_after(Crash::Process);
+    rig.register();
+    rig
+}
+
+fn has_log(rig: &Rig) -> bool {
+    rig.names("").contains(&"t-0".to_owned())
+}
+
+#[test]
+fn an_emptied_last_leader_is_offline_until_another_replica_leads() {
+    for is_whole_dir in [true, false] {
+        let mut rig = emptied(is_whole_dir, |it| it.last_known_elr = ids(&[1]));
+        assert_eq!(reported(&mut rig, 500), Some(directory::LOST));
+        assert!(!rig.running().logs_open, "it must not be unfenced yet");
+        let lost = |it: &mut Partition| it.directories = vec![directory::LOST, uuid(77)];
+        rig.apply(&[state(6, &[], -1, lost)]);
+        for _ in 0..2 {
+            reported(&mut rig, 2_000);
+            assert!(rig.running().logs_open && !has_log(&rig));
+            rig.restart();
+            rig.register();
+        }
+        rig.apply(&[state(7, &[2], 2, lost)]);
+        assert_eq!(reported(&mut rig, 1_100), Some(own_dir(&rig)));
+        assert!(has_log(&rig));
+    }
+}
+
+#[test]
+fn an_emptied_replica_leads_where_every_replica_was_emptied() {
+    let mut rig = emptied(true, |it| (it.directories, it.elr) = (vec![directory::LOST; 2], ids(&[1, 2])));
+    assert_eq!(reported(&mut rig, 100), Some(own_dir(&rig)));
+}
+
+#[test]
+fn an_emptied_replica_that_is_eligible_stays_offline_while_it_catches_up() {
+    let mut rig = emptied(false, |it| (it.leader, it.isr, it.elr) = (BrokerId(2), ids(&[2]), ids(&[1])));
+    assert_eq!(reported(&mut rig, 100), Some(directory::LOST));
+    rig.apply(&[state(6, &[2], 2, |it| (it.directories[0], it.elr) = (directory::LOST, ids(&[1])))]);
+    assert_eq!((reported(&mut rig, 2_000), has_log(&rig)), (None, true));
+    rig.apply(&[state(6, &[1, 2], 2, |it| it.directories[0] = directory::LOST)]);
+    assert_eq!(reported(&mut rig, 30), Some(own_dir(&rig)));
+}
+
+#[test]
+fn a_replica_that_is_added_again_does_not_reopen_its_stray() {
+    let mut rig = leader();
+    write(&mut rig, "a");
+    rig.close();
+    rig.disk().rename(&rig.path("t-0"), &rig.path(&format!("t-0.{:032x}-stray", 1))).expect("it is there");
+    rig.apply(&[partition_in(6, 1, 0, &[2], &[2], 2)]);
+    rig.restart();
+    rig.apply(&[state(6, &[2], 2, |it| it.adding = ids(&[1]))]);
+    assert_eq!((has_log(&rig), &*batches(&log(&rig))), (true, ""));
+}
+
+/// It may be left from a deleted topic of the same name, with the same leader epochs.
+#[test]
+fn a_follower_does_not_adopt_a_directory_without_a_topic_id() {
+    let mut rig = leader();
+    write(&mut rig, "a");
+    rig.apply(&[state(6, &[2], 2, |_| {})]);
+    rig.write("t-0/partition.metadata", b"");
+    rig.restart();
+    assert_eq!(batches(&log(&rig)), "");
+    assert!(rig.names("").iter().any(|name| name.ends_with("-stray")));
+}
+
+/// The only replica moves from broker 1 to broker 2, after two records.
+fn moving(min_isr: &str) -> Rig {
+    let mut rig = broker_of(1, Shape::with(&[]), &[1], 1);
+    write(&mut rig, "a b");
+    let reassigned = state(5, &[1], 1, |it| (it.adding, it.removing) = (ids(&[2]), ids(&[1])));
+    rig.apply(&[set("min.insync.replicas", min_isr), reassigned]);
+    rig
+}
+
+#[test]
+fn a_reassignment_removes_the_leader_only_when_the_new_one_has_every_acks_1_record() {
+    let mut rig = moving("2");
+    write(&mut rig, "c d");
+    reach(&mut rig, 2, 2);
+    assert!(proposed(&mut rig).is_none(), "the high watermark says nothing below min.insync.replicas");
+    write(&mut rig, "e");
+    reach(&mut rig, 2, 4);
+    assert_eq!((proposed(&mut rig).is_none(), acks_1(&mut rig)), (true, NOT_LEADER));
+    reach(&mut rig, 2, 5);
+    assert_eq!(proposed(&mut rig).expect("a proposal").1, "1@1 2@2");
+    rig.pass(5_000);
+    assert_eq!(acks_1(&mut rig), NOT_LEADER);
+}
+
+#[test]
+fn acks_1_resumes_when_the_new_replica_stalls_in_a_hand_over() {
+    let mut rig = moving("2");
+    reach(&mut rig, 2, 0);
+    write(&mut rig, "c");
+    reach(&mut rig, 2, 2);
+    assert_eq!(acks_1(&mut rig), NOT_LEADER);
+    rig.pass(2_000);
+    assert_eq!((acks_1(&mut rig), proposed(&mut rig).is_none()), (Some(0), true));
+}
