@@ -73,6 +73,8 @@ pub struct Cluster {
     pub armed: Vec<(Cue, Fault)>,
     /// Faults that have met something.
     pub faults_count: u64,
+    /// When the last of them ends.
+    pub faults_end: u64,
     pub turns: u64,
     pub trace: Trace,
     /// The machine of each run, from run 1 on.
@@ -113,6 +115,7 @@ impl Cluster {
             heard: VecDeque::new(),
             armed: Vec::new(),
             faults_count: 0,
+            faults_end: 0,
             turns: 0,
             trace: Trace::default(),
             runs: Vec::new(),

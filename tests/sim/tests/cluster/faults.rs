@@ -82,6 +82,7 @@ impl Cluster {
     fn harm(&mut self, number: usize, harm: Harm, ms: u64) {
         self.audit.say(format_args!("FAULT node {number} for {ms} ms: {harm:?}"));
         let until = self.queue.now() + ms * MS;
+        self.faults_end = self.faults_end.max(until);
         let host = &mut self.hosts[number];
         let node = host.node.as_mut().expect("it was looked at");
         let (run, mut dirs) = (node.run, host.shape.log_dirs());

@@ -27,8 +27,8 @@ pub struct Report {
     pub marks: Marks,
 }
 
-struct Life {
-    world: Rc<RefCell<World>>,
+pub struct Life {
+    pub world: Rc<RefCell<World>>,
     /// By their numbers, until they are done.
     clients: Vec<Option<Pin<Box<dyn Future<Output = ()>>>>>,
 }
@@ -53,6 +53,9 @@ pub fn run(plan: &Plan) -> Report {
     life.pass(500);
     life.world.borrow_mut().cluster.heal();
     life.settle();
+    if plan.has_lasting_full_disks {
+        life.outlive_full_disks();
+    }
 
     life.check_idle();
     life.add(async |mut client| {
@@ -66,7 +69,7 @@ pub fn run(plan: &Plan) -> Report {
 }
 
 impl Life {
-    fn add<F: Future<Output = ()> + 'static>(&mut self, work: impl FnOnce(Client) -> F) {
+    pub fn add<F: Future<Output = ()> + 'static>(&mut self, work: impl FnOnce(Client) -> F) {
         self.world.borrow_mut().cluster.queue.push(0, Thing::Timer(self.clients.len()));
         self.clients.push(Some(Box::pin(work(Client::new(&self.world)))));
     }
@@ -81,7 +84,7 @@ impl Life {
         }
     }
 
-    fn pass(&mut self, ms: u64) {
+    pub fn pass(&mut self, ms: u64) {
         let limit = self.world.borrow().cluster.queue.now() + ms * MS;
         loop {
             let Some((number, heard)) = self.world.borrow_mut().cluster.next(limit) else { return };
@@ -94,7 +97,7 @@ impl Life {
     }
 
     /// Lets time pass until the cluster is at rest and all clients are done.
-    fn settle(&mut self) {
+    pub fn settle(&mut self) {
         const STEP_MS: u64 = 170;
         for waited_ms in (0..).step_by(STEP_MS as usize) {
             self.pass(STEP_MS);

@@ -9,6 +9,7 @@ mod bugs;
 mod clients;
 mod cluster;
 mod faults;
+mod full_disks;
 mod life;
 mod openings;
 mod plan;
@@ -25,7 +26,7 @@ use plan::{Plan, Weather};
 const COUNT: usize = 6;
 
 /// What has to happen within so many lives, or they show too little.
-const MARKS: [(usize, &str); 17] = [
+const MARKS: [(usize, &str); 18] = [
     (COUNT, "a batch is acknowledged"),
     (COUNT, "an election from the ISR"),
     (100, "an election from the ELR"),
@@ -41,6 +42,7 @@ const MARKS: [(usize, &str); 17] = [
     (100, "an offset outlives its retention"),
     (100, "the metadata log is truncated"),
     (100, "the voters change"),
+    (100, "disks stay full"),
     (500, "a snapshot is fetched"),
     (500, "a broker with empty disks"),
 ];
@@ -84,6 +86,17 @@ fn rough_lives_have_no_violation() {
     for (_, what) in MARKS.iter().filter(|(within, _)| *within <= count) {
         assert!(marks.get(what).is_some_and(|times| *times > 0), "in {count} lives not once: {what}");
     }
+}
+
+#[test]
+fn partitions_with_healthy_replicas_stay_writable_beside_full_disks() {
+    let marks = sum_up(seeds::live("FULL", 4, |seed| {
+        let mut plan = Plan::new(seed, Weather::Rough);
+        (plan.faults, plan.length_ms, plan.has_lasting_full_disks) = (Vec::new(), 1_000, true);
+        plan.nodes.iter_mut().for_each(|node| node.own_metadata_dir = true);
+        life::run(&plan)
+    }));
+    assert!(marks.contains_key("disks stay full"));
 }
 
 #[test]

@@ -141,6 +141,8 @@ pub struct Plan {
     pub clients: Vec<Work>,
     pub faults: Vec<Fault>,
     pub length_ms: u64,
+    /// After the other faults, some log dirs stay full (`full_disks`).
+    pub has_lasting_full_disks: bool,
 }
 
 /// One of these.
@@ -198,9 +200,21 @@ impl Plan {
         };
         let (clients, faults) = (clients(rng), faults(rng, nodes.len(), length_ms, apart_ms));
         let brokers = (first_broker..count).collect();
-        let mut plan = Self { seed, weather, nodes, brokers, voters, is_synced, clients, faults, length_ms };
+        let mut plan = Self {
+            seed,
+            weather,
+            nodes,
+            brokers,
+            voters,
+            is_synced,
+            clients,
+            faults,
+            length_ms,
+            has_lasting_full_disks: false,
+        };
         if weather == Weather::Rough {
             plan.maybe_add_opening(rng);
+            plan.has_lasting_full_disks = rng.one_in(3);
         }
         plan
     }

@@ -19,6 +19,7 @@ use crate::cluster::{Host, Marks};
 use crate::plan::{Cue, Plan};
 pub use files::Files;
 pub use ledger::Entry;
+pub use replicas::replica_on;
 
 /// See the module's comment.
 pub struct Audit {

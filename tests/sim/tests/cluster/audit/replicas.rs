@@ -143,7 +143,7 @@ fn bits<'a>(ids: impl IntoIterator<Item = &'a BrokerId>) -> u8 {
 }
 
 /// A broker's replica, if its log is open and in service.
-fn replica_on(host: &Host, key: PartitionKey) -> Option<&Partition> {
+pub fn replica_on(host: &Host, key: PartitionKey) -> Option<&Partition> {
     let node = host.node.as_ref()?;
     let mut open = node.shard(node.identity.owner(key).0)?.partitions().open();
     open.find(|partition| partition.key == key && partition.role != Role::Offline)

@@ -60,6 +60,16 @@ impl Client {
         }
     }
 
+    /// Retries one batch until it is acknowledged.
+    pub async fn produce_once(&mut self, topic: &'static str, partition: i32) {
+        let mut writer = Writer::new(topic, (self.producer_id().await, 0), 12);
+        assert_eq!(
+            self.write(&mut writer, partition).await,
+            Ok(()),
+            "T1 a new producer is rejected for good"
+        );
+    }
+
     async fn producer_id(&mut self) -> i64 {
         let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
         loop {
