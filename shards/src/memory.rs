@@ -20,15 +20,17 @@ fn smallest(read: &dyn Fn(&Path) -> Option<String>) -> u64 {
     let limits = groups.lines().filter_map(|line| {
         let mut fields = line.splitn(3, ':');
         let (_, controllers, path) = (fields.next()?, fields.next()?, fields.next()?);
-        let (root, file) = match controllers {
-            "" => ("/sys/fs/cgroup", "memory.max"),
-            "memory" => ("/sys/fs/cgroup/memory", "memory.limit_in_bytes"),
+        let (root, files) = match controllers {
+            // The kernel reclaims the page cache from `memory.high` on (systemd's `MemoryHigh=`).
+            "" => ("/sys/fs/cgroup", &["memory.max", "memory.high"][..]),
+            "memory" => ("/sys/fs/cgroup/memory", &["memory.limit_in_bytes"][..]),
             _ => return None,
         };
         let group = Path::new(root).join(path.trim_start_matches('/'));
         // Each group above limits those in it. In a container the own one may not be visible under its full name.
         let above = group.ancestors().take_while(|folder| folder.starts_with(root));
-        above.filter_map(|folder| read(&folder.join(file))?.trim().parse::<u64>().ok()).min()
+        let paths = above.flat_map(|folder| files.iter().map(move |file| folder.join(file)));
+        paths.filter_map(|path| read(&path)?.trim().parse::<u64>().ok()).min()
     });
     limits.chain(machine).min().unwrap_or(UNKNOWN)
 }
@@ -53,6 +55,7 @@ mod tests {
         let own = ("/sys/fs/cgroup/a/b/memory.max", "max\n");
         assert_eq!(of(&[MACHINE, group, own]), 24_576_000_000);
         assert_eq!(of(&[MACHINE, group, own, ("/sys/fs/cgroup/a/memory.max", "1000000\n")]), 1_000_000);
+        assert_eq!(of(&[MACHINE, group, own, ("/sys/fs/cgroup/a/b/memory.high", "700\n")]), 700);
         let old = ("/proc/self/cgroup", "3:cpu:/x\n4:memory:/docker/1\n");
         assert_eq!(of(&[MACHINE, old, ("/sys/fs/cgroup/memory/memory.limit_in_bytes", "500\n")]), 500);
     }

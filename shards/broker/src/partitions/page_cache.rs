@@ -13,14 +13,17 @@ pub struct PageCache {
     age_bytes: u64,
 }
 
-/// Pages used once have this part of memory at least: the kernel's ratio to those in use, for machines up to 25 GB.
-const SHARE: u64 = 16;
+/// Pages used once keep at least one part in this many of memory. The kernel allows the square root of ten times the gigabytes in
+/// active pages for each inactive one (`inactive_ratio` in `mm/vmscan.c`); machines below 25 GB get a margin.
+fn parts_count(memory: u64) -> u64 {
+    ((10 * (memory >> 30)).isqrt() + 1).max(16)
+}
 
 impl PageCache {
     /// For one of `shards` cores that have `memory` bytes together.
     #[must_use]
     pub fn new(memory: u64, shards: u16) -> Self {
-        Self { age: 0, passed: 0, age_bytes: memory / SHARE / 2 / u64::from(shards.max(1)) }
+        Self { age: 0, passed: 0, age_bytes: memory / parts_count(memory) / 2 / u64::from(shards.max(1)) }
     }
 
     /// So much is written, or read from a disk.
@@ -45,13 +48,15 @@ mod tests {
 
     #[test]
     fn two_ages_fit_into_what_pages_used_once_have() {
-        let (memory, shards) = (8 << 30, 4);
-        let mut cache = PageCache::new(memory, shards);
-        let mut passed = 0;
-        while cache.age() < 2 {
-            cache.pass(1 << 20);
-            passed += 1 << 20;
+        for (memory, parts) in [(8 << 30, 16), (100 << 30, 32), (1020 << 30, 101)] {
+            let shards = 4;
+            let mut cache = PageCache::new(memory, shards);
+            let mut passed = 0;
+            while cache.age() < 2 {
+                cache.pass(1 << 20);
+                passed += 1 << 20;
+            }
+            assert_eq!(passed * u64::from(shards), (memory / parts).next_multiple_of(8 << 20));
         }
-        assert_eq!(passed * u64::from(shards), memory / SHARE);
     }
 }
