@@ -1,18 +1,23 @@
 //! Which thread runs on which CPU, decided from what the machine allows and the operator wants.
 //!
-//! From four CPUs on each shard has one to itself, and the first is left to everything else: the quorum, the acceptor, long
-//! jobs, the log. With fewer, and where a container may have only a share of its CPUs' time, the scheduler does better.
+//! Shards are pinned only to CPUs that are this node's own: those of `corelog.cpus`, or a CPU set that was assigned to the process
+//! and that its shards fill. A process that sees all CPUs of its host may share them with other brokers or pods, which would pin to
+//! the same ones. With fewer than four CPUs, or with a quota of CPU time, the scheduler does better too.
+//!
+//! The first physical core is left to everything else: the quorum, the acceptor, the log. Shards take one hardware thread of each other
+//! core before they take a second.
 //!
 //! Pure. Knows nothing of threads.
 
+use std::cmp::Reverse;
 use std::fmt::Write;
 
 /// Shards a node may have.
 pub const SHARDS_MAX: u16 = 1024;
 /// From so many CPUs on one is worth leaving to the threads that are no shards.
 const CPUS_MIN_TO_LEAVE_ONE: usize = 4;
-/// CPUs are numbered below this.
-const NUMBERS_END: usize = 1024;
+/// CPUs are numbered below this, the most that Linux can be built for.
+pub(crate) const NUMBERS_END: usize = 8192;
 
 /// What there is.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -21,6 +26,23 @@ pub struct Usable {
     pub cpus: Vec<usize>,
     /// How many CPUs' worth of time it may have: fewer than there are where a container's quota says so.
     pub time: usize,
+    /// Whether `cpus` is a set given to this process (a cpuset, `taskset`, `CPUAffinity=`) rather than the host's online CPUs.
+    pub is_assigned: bool,
+    /// Groups of CPUs that are hardware threads of one physical core.
+    pub siblings: Vec<Vec<usize>>,
+}
+
+impl Usable {
+    /// Groups `cpus` by physical core, in the order of their first CPUs.
+    fn cores(&self, cpus: &[usize]) -> Vec<Vec<usize>> {
+        let core =
+            |cpu: &usize| self.siblings.iter().find(|all| all.contains(cpu)).map_or(*cpu, |all| all[0]);
+        let mut cpus: Vec<(usize, usize)> = cpus.iter().map(|cpu| (core(cpu), *cpu)).collect();
+        cpus.sort_unstable();
+        cpus.chunk_by(|one, next| one.0 == next.0)
+            .map(|core| core.iter().map(|(_, cpu)| *cpu).collect())
+            .collect()
+    }
 }
 
 /// Where the threads of a node run.
@@ -47,14 +69,33 @@ impl Layout {
         let cpus = named.unwrap_or(&usable.cpus);
         let time = usable.time.clamp(1, cpus.len().max(1));
         let leaves_one = time >= CPUS_MIN_TO_LEAVE_ONE;
-        let shards = wanted.map_or(time - usize::from(leaves_one), usize::from);
-        let shards = shards.clamp(1, usize::from(SHARDS_MAX));
-        let has_own = leaves_one && time == cpus.len() && shards < cpus.len();
-        let (others, pinned) = match has_own {
-            true => cpus.split_at(cpus.len() - shards),
-            false => (named.unwrap_or_default(), &[][..]),
+        let may_pin = leaves_one && time == cpus.len() && (named.is_some() || usable.is_assigned);
+        let cores = usable.cores(cpus);
+        let left = match may_pin && cores.len() >= CPUS_MIN_TO_LEAVE_ONE {
+            true => cores[0].len(),
+            false => usize::from(leaves_one),
         };
-        Ok(Self { shards: shards as u16, pinned: pinned.to_vec(), others: others.to_vec() })
+        let shards = wanted.map_or(time - left, usize::from).clamp(1, usize::from(SHARDS_MAX));
+        // An operator who asks for fewer shards than there are CPUs may run several nodes on them.
+        let is_alone = named.is_some() || wanted.is_none() || shards >= time - left;
+        if !(may_pin && is_alone && shards < cpus.len()) {
+            return Ok(Self {
+                shards: shards as u16,
+                pinned: Vec::new(),
+                others: named.unwrap_or_default().to_vec(),
+            });
+        }
+        let ranked = cores.iter().enumerate().flat_map(|(core, threads)| {
+            let threads = threads.iter().rev().enumerate();
+            threads.map(move |(thread, cpu)| (core == 0, thread, Reverse(*cpu)))
+        });
+        let mut ranked: Vec<_> = ranked.collect();
+        ranked.sort_unstable();
+        let mut pinned: Vec<usize> = ranked.into_iter().map(|(_, _, Reverse(cpu))| cpu).collect();
+        let mut others = pinned.split_off(shards);
+        pinned.sort_unstable();
+        others.sort_unstable();
+        Ok(Self { shards: shards as u16, pinned, others })
     }
 }
 
@@ -108,7 +149,8 @@ mod tests {
             ("0-63", 2, None, None, "2 anywhere"),
             ("0-63", 8, None, None, "7 anywhere"),
             // As many shards as are wanted.
-            ("0-7", 8, Some(1), None, "1 on 7, others on 0-6"),
+            ("0-7", 8, Some(1), None, "1 anywhere"),
+            ("0-7", 8, Some(1), Some("0-7"), "1 on 7, others on 0-6"),
             ("0-7", 8, Some(7), None, "7 on 1-7, others on 0"),
             ("0-7", 8, Some(8), None, "8 anywhere"),
             ("0-7", 8, Some(20), None, "20 anywhere"),
@@ -123,26 +165,47 @@ mod tests {
             ("0-3", 4, None, Some("3-4"), "4 is not usable"),
             // More than there can be shards, and a machine that says nothing.
             ("0-1023", 1024, None, None, "1023 on 1-1023, others on 0"),
+            ("0-2047", 2048, None, None, "1024 on 1024-2047, others on 0-1023"),
             ("", 1, None, None, "1 anywhere"),
         ];
         for (cpus, time, wanted, named, expected) in table {
-            let usable = Usable { cpus: parse(cpus).unwrap_or_default(), time };
-            let named = named.map(|text| parse(text).expect("a list"));
-            let text = match Layout::of(&usable, wanted, named.as_deref()) {
-                Err(NotUsable(cpu)) => format!("{cpu} is not usable"),
-                Ok(Layout { shards, pinned, others }) => {
-                    let place =
-                        if pinned.is_empty() { "anywhere".into() } else { format!("on {}", list(&pinned)) };
-                    let others = if others.is_empty() {
-                        String::new()
-                    } else {
-                        format!(", others on {}", list(&others))
-                    };
-                    format!("{shards} {place}{others}")
-                }
-            };
-            assert_eq!(text, expected, "{cpus} {time} {wanted:?} {named:?}");
+            let cpus = parse(cpus).unwrap_or_default();
+            let usable = Usable { cpus, time, is_assigned: true, siblings: Vec::new() };
+            assert_eq!(described(&usable, wanted, named), expected, "{usable:?} {wanted:?} {named:?}");
         }
+    }
+
+    fn described(usable: &Usable, wanted: Option<u16>, named: Option<&str>) -> String {
+        let named = named.map(|text| parse(text).expect("a list"));
+        match Layout::of(usable, wanted, named.as_deref()) {
+            Err(NotUsable(cpu)) => format!("{cpu} is not usable"),
+            Ok(Layout { shards, pinned, others }) => {
+                let place =
+                    if pinned.is_empty() { "anywhere".into() } else { format!("on {}", list(&pinned)) };
+                let others =
+                    if others.is_empty() { String::new() } else { format!(", others on {}", list(&others)) };
+                format!("{shards} {place}{others}")
+            }
+        }
+    }
+
+    #[test]
+    fn a_node_that_sees_the_whole_host_pins_only_to_named_cpus() {
+        let host = Usable { cpus: (0..64).collect(), time: 64, is_assigned: false, siblings: Vec::new() };
+        assert_eq!(described(&host, None, None), "63 anywhere");
+        assert_eq!(described(&host, None, Some("0-63")), "63 on 1-63, others on 0");
+    }
+
+    #[test]
+    fn the_quorum_shares_no_physical_core_with_a_shard() {
+        let host = |siblings| Usable { cpus: (0..8).collect(), time: 8, is_assigned: true, siblings };
+        let apart = host((0..4).map(|core| vec![core, core + 4]).collect());
+        assert_eq!(described(&apart, None, None), "6 on 1-3,5-7, others on 0,4");
+        assert_eq!(described(&apart, Some(7), None), "7 on 1-7, others on 0");
+        let adjacent = host((0..4).map(|core| vec![2 * core, 2 * core + 1]).collect());
+        assert_eq!(described(&adjacent, None, None), "6 on 2-7, others on 0-1");
+        assert_eq!(described(&adjacent, Some(3), Some("0-7")), "3 on 3,5,7, others on 0-2,4,6");
+        assert_eq!(described(&adjacent, None, Some("0-3")), "3 on 1-3, others on 0");
     }
 
     #[test]
@@ -150,7 +213,7 @@ mod tests {
         for (text, cpus) in [("3", &[3][..]), ("0-2,5", &[0, 1, 2, 5]), (" 7, 1 - 2,2", &[1, 2, 7])] {
             assert_eq!(parse(text).as_deref(), Some(cpus), "{text}");
         }
-        for wrong in ["", "x", "3-1", "1-", "-1", "1,,2", "1024", "0-99999999999"] {
+        for wrong in ["", "x", "3-1", "1-", "-1", "1,,2", "8192", "0-99999999999"] {
             assert_eq!(parse(wrong), None, "{wrong}");
         }
         assert_eq!(list(&[0, 1, 2, 5, 7, 8]), "0-2,5,7-8");

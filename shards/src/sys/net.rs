@@ -36,7 +36,8 @@ pub fn send(socket: BorrowedFd<'_>, slices: &[IoSlice<'_>], more: bool) -> io::R
     // SAFETY: an all-zero msghdr is a valid, empty one.
     let mut message: libc::msghdr = unsafe { mem::zeroed() };
     message.msg_iov = slices.as_ptr().cast_mut().cast();
-    message.msg_iovlen = slices.len();
+    // An int with musl, a size_t with glibc.
+    message.msg_iovlen = slices.len() as _;
     // SAFETY: `IoSlice` has the layout of `iovec`, and sendmsg only reads through it.
     check(unsafe { libc::sendmsg(socket.as_raw_fd(), &raw const message, flags) })
 }

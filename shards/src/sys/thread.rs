@@ -1,10 +1,10 @@
-//! What a thread asks of the scheduler, and what the process may have: priority, CPUs, descriptors.
+//! What a thread asks of the scheduler, and what the process may have: priority, CPUs, descriptors, locked memory.
 
 use std::io;
 use std::mem;
 
 use super::check;
-use crate::cpus::Usable;
+use crate::cpus::{self, NUMBERS_END, Usable};
 
 /// Lowers the priority of the calling thread; on Linux niceness belongs to the thread.
 pub fn set_low_priority(nice: i32) {
@@ -58,16 +58,18 @@ fn schedule(policy: i32, nicer: i32, slice_ns: u64) {
     }
 }
 
+/// A set of CPUs for the kernel. `cpu_set_t` ends at 1024, which the kernel rejects on a machine that may have more.
+type CpuMask = [libc::c_ulong; NUMBERS_END / WORD_BITS];
+const WORD_BITS: usize = libc::c_ulong::BITS as usize;
+
 /// The CPUs this process may run on, by number.
 fn usable_cpus() -> Vec<usize> {
-    // SAFETY: an all-zero set is a valid, empty one.
-    let mut set: libc::cpu_set_t = unsafe { mem::zeroed() };
+    let mut mask: CpuMask = [0; _];
     // SAFETY: the kernel writes at most the size given.
-    if unsafe { libc::sched_getaffinity(0, size_of::<libc::cpu_set_t>(), &raw mut set) } != 0 {
+    if unsafe { libc::sched_getaffinity(0, size_of::<CpuMask>(), mask.as_mut_ptr().cast()) } != 0 {
         return Vec::new();
     }
-    // SAFETY: the number is below the size of the set.
-    (0..libc::CPU_SETSIZE as usize).filter(|&cpu| unsafe { libc::CPU_ISSET(cpu, &set) }).collect()
+    (0..NUMBERS_END).filter(|cpu| mask[cpu / WORD_BITS] >> (cpu % WORD_BITS) & 1 == 1).collect()
 }
 
 /// How many CPUs' worth of time this process may have: the usable ones, or less where a container's quota says so.
@@ -77,35 +79,57 @@ pub fn cpu_count() -> usize {
 
 /// What of the machine this process may use.
 pub fn usable() -> Usable {
-    Usable { cpus: usable_cpus(), time: cpu_count() }
+    let list =
+        |name: &str| cpus::parse(&std::fs::read_to_string(format!("/sys/devices/system/cpu/{name}")).ok()?);
+    let cpus = usable_cpus();
+    let siblings = cpus.iter().filter_map(|cpu| list(&format!("cpu{cpu}/topology/thread_siblings_list")));
+    let siblings = siblings.filter(|threads| threads.len() > 1).collect();
+    let is_assigned = list("online").is_some_and(|online| online != cpus);
+    Usable { cpus, time: cpu_count(), is_assigned, siblings }
 }
 
 /// Keeps the calling thread, and those it starts from now on, on these CPUs.
 pub fn keep_on(cpus: &[usize]) -> io::Result<()> {
-    // SAFETY: an all-zero set is a valid, empty one.
-    let mut set: libc::cpu_set_t = unsafe { mem::zeroed() };
-    for &cpu in cpus.iter().filter(|cpu| **cpu < libc::CPU_SETSIZE as usize) {
-        // SAFETY: the number is below the size of the set.
-        unsafe { libc::CPU_SET(cpu, &mut set) };
+    let mut mask: CpuMask = [0; _];
+    for cpu in cpus.iter().filter(|cpu| **cpu < NUMBERS_END) {
+        mask[cpu / WORD_BITS] |= 1 << (cpu % WORD_BITS);
     }
     // SAFETY: the kernel reads the size given.
-    check(unsafe { libc::sched_setaffinity(0, size_of::<libc::cpu_set_t>(), &raw const set) as isize })
+    check(unsafe { libc::sched_setaffinity(0, size_of::<CpuMask>(), mask.as_ptr().cast()) as isize })
         .map(drop)
+}
+
+/// How often the calling thread has slept in the kernel. Being preempted or throttled by a CPU quota does not count.
+pub fn sleep_count() -> u64 {
+    // SAFETY: an all-zero rusage is valid.
+    let mut usage: libc::rusage = unsafe { mem::zeroed() };
+    // SAFETY: the kernel fills one rusage.
+    unsafe { libc::getrusage(libc::RUSAGE_THREAD, &raw mut usage) };
+    usage.ru_nvcsw as u64
 }
 
 /// Raises the limit of open descriptors as far as it may go; says where it stands then.
 pub fn raise_descriptor_limit() -> u64 {
+    raise_limit(libc::RLIMIT_NOFILE as _).unwrap_or(1024)
+}
+
+/// Raises the limit of locked memory, against which some kernels count rings, as far as it may go.
+pub fn raise_locked_memory_limit() {
+    raise_limit(libc::RLIMIT_MEMLOCK as _);
+}
+
+fn raise_limit(resource: u8) -> Option<u64> {
     let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
     // SAFETY: the kernel fills one rlimit.
-    if unsafe { libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) } != 0 {
-        return 1024;
+    if unsafe { libc::getrlimit(resource.into(), &raw mut limit) } != 0 {
+        return None;
     }
     if limit.rlim_cur < limit.rlim_max {
         let wanted = libc::rlimit { rlim_cur: limit.rlim_max, rlim_max: limit.rlim_max };
         // SAFETY: the kernel reads one rlimit.
-        if unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &raw const wanted) } == 0 {
-            return wanted.rlim_cur;
+        if unsafe { libc::setrlimit(resource.into(), &raw const wanted) } == 0 {
+            return Some(wanted.rlim_cur);
         }
     }
-    limit.rlim_cur
+    Some(limit.rlim_cur)
 }
