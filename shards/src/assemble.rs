@@ -136,13 +136,19 @@ impl Machine for Core {
 
 /// Starts a node of either role or both. Whoever wants to can look at it by the second.
 pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
-    let disk: Arc<dyn Disk> = Arc::new(RealDisk::with(&parts.locks));
+    let disk = RealDisk::with(&parts.locks);
+    for volume in disk.volumes().filter(|volume| !volume.can_allocate()) {
+        (parts.notify)(CoreId(0), volume.no_allocation_warning().into());
+    }
+    let devices = disk.volumes().map(|volume| volume.device).collect();
+    let disk: Arc<dyn Disk> = Arc::new(disk);
     let usable = sys::thread::usable();
     // Without a broker one shard is left, which sleeps until the stop.
     let wanted = if parts.config.node.is_broker { parts.shards } else { Some(1) };
     let layout = Layout::of(&usable, wanted, parts.cpus.as_deref())
         .map_err(|cpu| AssembleError::Start(StartError::Cpu(cpu.0, usable.cpus)))?;
     let mut setup = setup(&parts, Arc::clone(&disk));
+    setup.devices = devices;
     let shards = layout.shards;
     (setup.shards, setup.pinned, setup.others) = (shards, layout.pinned, layout.others);
     refuse_tiered(&*disk, &metadata_log(&parts.config))?;

@@ -20,14 +20,15 @@ use std::io::{self, IoSlice};
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 
-use broker::messages::ids::Token;
+use broker::messages::ids::{ConnId, Token};
 use bytes::BytesMut;
 use protocol::{Mono, Now};
 use storage::FileRef;
 
 use crate::buffers::Buffer;
 use crate::direct::DirectRead;
-use crate::sys;
+use crate::volume::{Access, LockUse};
+use crate::{disk, sys};
 pub use bell::Bell;
 
 /// Names a socket to the backend. Only 62 bits come back, so the number must be below 2^62.
@@ -74,6 +75,19 @@ pub struct FileTask {
     pub fd: i32,
     /// What to do.
     pub op: FileOp,
+    _lock_use: Option<LockUse>,
+}
+
+impl FileTask {
+    /// `file` is open, with the descriptor `fd`.
+    pub fn new(token: Token, file: FileRef, fd: i32, op: FileOp) -> Self {
+        let access = match op {
+            FileOp::Write { .. } | FileOp::Allocate { .. } => Some(Access::Write),
+            FileOp::Read { is_cached: false, .. } | FileOp::Direct(_) => Some(Access::Read),
+            FileOp::Read { is_cached: true, .. } | FileOp::Sync => None,
+        };
+        Self { _lock_use: access.and_then(|access| disk::use_lock(&file, access)), token, file, fd, op }
+    }
 }
 
 /// What is done to the file.
@@ -81,8 +95,8 @@ pub enum FileOp {
     /// Write the buffers, of which `done` bytes are written already; at most [`sys::file::SLICES_MAX`] slices a time.
     Write { buffers: Vec<BytesMut>, position: u64, done: usize },
     /// Read to the end of `buffer` until it holds `len` bytes; `position` is where its first byte lies. What is cached need not
-    /// be waited for.
-    Read { buffer: Buffer, position: u64, len: usize, is_cached: bool },
+    /// be waited for. With `conn` the bytes are for that connection's output and not for the machine.
+    Read { buffer: Buffer, position: u64, len: usize, is_cached: bool, conn: Option<ConnId> },
     /// Read past the page cache, without waiting for anything but the disk.
     Direct(DirectRead),
     /// `fdatasync`.
@@ -158,6 +172,11 @@ pub trait Backend: Sized {
 
     /// Whether something may have happened, as far as that can be seen without a system call. For spinning.
     fn peek(&mut self) -> bool;
+
+    /// Whether wake-ups or file operations wait for the next `enter`. Spinning would only delay their results.
+    fn has_unsubmitted(&mut self) -> bool {
+        false
+    }
 
     /// Submits, waits, and adds what happened to `ready`. An error means that the backend is beyond use.
     fn enter(&mut self, wait: Wait, ready: &mut Vec<Ready>) -> io::Result<()>;

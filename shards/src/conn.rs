@@ -22,6 +22,8 @@ use storage::FileRef;
 
 use crate::backend::Backend;
 use crate::buffers::{Buffer, Buffers};
+use crate::disk;
+use crate::volume::Access;
 
 /// A first receive has this much room.
 pub const RECEIVE_SIZE_MIN: usize = 16 << 10;
@@ -32,6 +34,8 @@ pub const RECEIVE_SIZE_MAX: usize = 256 << 10;
 pub const FRAME_ROOM_MAX: usize = 1 << 20;
 /// What is sent in one call at most, from memory or from a file.
 const SENT_SIZE_MAX: usize = 256 << 10;
+/// What is read at once in place of a `sendfile`. A client that does not take its response keeps this much memory.
+const LOAD_SIZE_MAX: usize = 128 << 10;
 /// Above this much to be sent, or received at once, a connection lets those with less go first.
 const SMALL_SIZE_MAX: usize = 16 << 10;
 /// Frames handed over in the first turn.
@@ -50,7 +54,7 @@ enum Piece {
     /// Bytes shared with somebody.
     Shared(Bytes),
     /// A range of a file, which the reference keeps open.
-    File { _file: FileRef, fd: i32, position: u64, len: usize },
+    File { file: FileRef, fd: i32, position: u64, len: usize },
 }
 
 /// What is to be sent.
@@ -64,6 +68,16 @@ struct Output {
     queued: usize,
     /// Bytes in files that are not sent yet.
     in_files: usize,
+    /// The start of the file range at the front is being read into memory.
+    is_loading: bool,
+}
+
+/// A read that replaces a `sendfile`.
+pub struct FileLoad {
+    pub conn: ConnId,
+    pub file: FileRef,
+    pub position: u64,
+    pub len: usize,
 }
 
 /// Why a connection ends.
@@ -95,8 +109,10 @@ pub enum Received {
 pub enum Flushed {
     /// Nothing is left.
     All,
-    /// The socket takes no more for now: the next change will be reported.
+    /// The socket takes no more for now, or a [`FileLoad`] is in flight: the next change will be reported.
     Blocked,
+    /// `sendfile` would wait for a write that holds the file's lock: go on with [`Conn::begin_load`].
+    Locked,
     /// What may be sent in this turn is used up.
     More,
     /// The connection is over.
@@ -454,7 +470,7 @@ impl Conn {
     pub fn queue_file(&mut self, file: FileRef, fd: i32, position: u64, len: usize) {
         if len > 0 {
             self.output.in_files += len;
-            self.output.pieces.push_back(Piece::File { _file: file, fd, position, len });
+            self.output.pieces.push_back(Piece::File { file, fd, position, len });
         }
     }
 
@@ -475,6 +491,10 @@ impl Conn {
             let want = SENT_SIZE_MAX.min(*share);
             let step = match front {
                 _ if want == 0 => return Flushed::More,
+                Piece::File { .. } if self.output.is_loading => return Flushed::Blocked,
+                Piece::File { file, .. } if disk::is_locked_for(file, Access::Write) => {
+                    return Flushed::Locked;
+                }
                 Piece::File { fd, position, len, .. } => {
                     match backend.sendfile(self.socket.as_fd(), *fd, *position, want.min(*len)) {
                         Ok(0) => return Flushed::Over(Ended::ShortFile),
@@ -520,6 +540,36 @@ impl Conn {
             spare.push(bytes);
         }
         Flushed::All
+    }
+
+    /// After [`Flushed::Locked`]: the read that brings the next bytes. Nothing is sent until [`Conn::end_load`].
+    pub fn begin_load(&mut self) -> FileLoad {
+        let Some(Piece::File { file, position, len, .. }) = self.output.pieces.front() else {
+            unreachable!("only a file range can be locked")
+        };
+        self.output.is_loading = true;
+        FileLoad { conn: self.id, file: file.clone(), position: *position, len: LOAD_SIZE_MAX.min(*len) }
+    }
+
+    /// Puts the bytes of a [`FileLoad`] in the place of the start of their range; `None` if the read failed.
+    pub fn end_load(&mut self, bytes: Option<Bytes>) -> Result<(), Ended> {
+        self.output.is_loading = false;
+        let bytes = bytes.ok_or(Ended::Broken)?;
+        let Some(Piece::File { position, len, .. }) = self.output.pieces.front_mut() else {
+            unreachable!("the range stays at the front while it is loaded")
+        };
+        if bytes.is_empty() {
+            return Err(Ended::ShortFile);
+        }
+        *position += bytes.len() as u64;
+        *len -= bytes.len();
+        if *len == 0 {
+            self.output.pieces.pop_front();
+        }
+        self.output.in_files -= bytes.len();
+        self.output.queued += bytes.len();
+        self.output.pieces.push_front(Piece::Shared(bytes));
+        Ok(())
     }
 
     /// Gives the connection a byte list to copy into, when it has none.

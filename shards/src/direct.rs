@@ -19,7 +19,7 @@ use storage::FileRef;
 use crate::sys::file::{self, cached, open_direct, read_direct};
 use crate::sys::places::{PLACE_SIZE, Place, Places};
 
-/// Where reads of whole pages begin and end.
+/// Direct reads begin and end at multiples of this, which suits every sector size. The kernel's pages may be larger.
 const PAGE_SIZE: u64 = 4096;
 /// What is cached goes on for so much more. Less is what the kernel has read ahead of a small read, and whoever takes that has it read
 /// on and on.
@@ -99,6 +99,12 @@ fn pages(position: u64, len: usize) -> (u64, usize) {
     (begin, (position + len as u64).next_multiple_of(PAGE_SIZE).saturating_sub(begin) as usize)
 }
 
+/// The start and length, in whole pages of the kernel, of the range that must be cached for a read to count as cached.
+fn cache_window(position: u64, len: usize, page_size: u64) -> (u64, u64) {
+    let begin = position - position % page_size;
+    (begin, (position + len as u64 + AHEAD_SIZE).next_multiple_of(page_size) - begin)
+}
+
 struct Opened {
     /// Keeps its address from being another's.
     _file: FileRef,
@@ -130,7 +136,8 @@ impl Direct {
         if self.is_blind || size > PLACE_SIZE {
             return Way::Kernel;
         }
-        let wide = size as u64 + AHEAD_SIZE;
+        let page_size = file::page_size();
+        let (begin, wide) = cache_window(begin, size, page_size);
         let Ok(cached) = cached(fd, begin, wide) else {
             self.is_blind = true;
             return Way::Kernel;
@@ -139,7 +146,7 @@ impl Direct {
             return Way::Cached;
         }
         let Ok(end) = file::size(fd) else { return Way::Kernel };
-        if cached.all >= end.next_multiple_of(PAGE_SIZE).saturating_sub(begin) {
+        if cached.all >= end.next_multiple_of(page_size).saturating_sub(begin) {
             return Way::Cached;
         }
         if cached.unwritten > 0 || now < self.rests_until {
@@ -195,5 +202,17 @@ impl Direct {
     /// Memory that is kept for what is read.
     pub fn memory(&self) -> usize {
         self.places.size()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_cache_window_is_whole_pages_of_any_size() {
+        assert_eq!(cache_window(69_632, 8192, 4096), (69_632, 8192 + AHEAD_SIZE));
+        assert_eq!(cache_window(69_632, 8192, 16_384), (65_536, 16_384 + AHEAD_SIZE));
+        assert_eq!(cache_window(126_976, 8192, 65_536), (65_536, 131_072 + AHEAD_SIZE));
     }
 }

@@ -2,25 +2,29 @@
 //!
 //! Everything here may block; only job threads, the start of a node and an occasional open on a core come here.
 
+use std::any::Any;
 use std::fs;
 use std::io::{self, IoSlice};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use storage::file::DirEntry;
 use storage::jobs::boot::BootNote;
 use storage::jobs::disk::{self, StdDisk};
-use storage::{Disk, File, OpenMode, Room};
+use storage::{Disk, File, FileRef, OpenMode, Room};
 
 use crate::sys;
+use crate::volume::{Access, LockUse, LockUsers, Volume};
 
 /// The filesystem of this machine.
 #[derive(Default, Debug)]
 pub struct RealDisk {
     log_dirs: Vec<Arc<LogDir>>,
+    /// With the paths of their log dirs.
+    volumes: Vec<(PathBuf, Arc<Volume>)>,
 }
 
 #[derive(Debug)]
@@ -49,10 +53,37 @@ impl LogDir {
 struct RealFile {
     file: fs::File,
     log_dir: Option<Arc<LogDir>>,
+    volume: Option<Arc<Volume>>,
+    lock_users: Option<Arc<LockUsers>>,
+}
+
+fn real(file: &FileRef) -> Option<&RealFile> {
+    file.get_if_open()?.as_any()?.downcast_ref()
+}
+
+/// The file system of an open file in a log dir.
+pub fn volume_of(file: &FileRef) -> Option<&Volume> {
+    real(file)?.volume.as_deref()
+}
+
+/// The device of an open file in a log dir; 0 for any other file.
+pub fn device_of(file: &FileRef) -> u64 {
+    volume_of(file).map_or(0, |volume| volume.device)
+}
+
+/// Whether a worker thread may hold the file's inode lock for `access`, on a file system where that blocks the opposite access.
+pub fn is_locked_for(file: &FileRef, access: Access) -> bool {
+    real(file).and_then(|file| file.lock_users.as_ref()).is_some_and(|users| users.has(access))
+}
+
+/// Announces an operation that a worker thread will perform on an open file.
+pub fn use_lock(file: &FileRef, access: Access) -> Option<LockUse> {
+    Some(real(file)?.lock_users.as_ref()?.enter(access))
 }
 
 impl File for RealFile {
     fn read_at(&self, buf: &mut [u8], position: u64) -> io::Result<usize> {
+        let _use = self.lock_users.as_ref().map(|users| users.enter(Access::Read));
         self.file.read_at(buf, position)
     }
 
@@ -88,6 +119,10 @@ impl File for RealFile {
         Some(self.file.as_raw_fd())
     }
 
+    fn as_any(&self) -> Option<&dyn Any> {
+        Some(self)
+    }
+
     fn sync_failed(&self) {
         if let Some(log_dir) = &self.log_dir {
             log_dir.sync_failed();
@@ -103,7 +138,24 @@ impl RealDisk {
             let open = fs::File::open(lock.dir()).ok()?;
             Some(Arc::new(LogDir { open, lock: lock.clone(), is_marked: AtomicBool::new(false) }))
         });
-        Self { log_dirs: log_dirs.collect() }
+        let log_dirs: Vec<Arc<LogDir>> = log_dirs.collect();
+        let volumes = log_dirs.iter().filter_map(|log_dir| {
+            let dir = log_dir.lock.dir();
+            Some((dir.to_owned(), Volume::of(dir, &log_dir.open).ok()?))
+        });
+        let volumes = Self::with_volumes(volumes).volumes;
+        Self { log_dirs, volumes }
+    }
+
+    pub(crate) fn with_volumes(volumes: impl IntoIterator<Item = (PathBuf, Volume)>) -> Self {
+        let mut volumes: Vec<_> = volumes.into_iter().map(|(dir, volume)| (dir, Arc::new(volume))).collect();
+        // One may be mounted inside another, and must then be found first.
+        volumes.sort_by_key(|(dir, _)| std::cmp::Reverse(dir.as_os_str().len()));
+        Self { log_dirs: Vec::new(), volumes }
+    }
+
+    pub(crate) fn volumes(&self) -> impl Iterator<Item = &Volume> {
+        self.volumes.iter().map(|(_, volume)| &**volume)
     }
 
     /// The log dir that a path lies in.
@@ -116,7 +168,12 @@ impl RealDisk {
 
 impl Disk for RealDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Box<dyn File>> {
-        Ok(Box::new(RealFile { file: disk::open(path, mode)?, log_dir: self.log_dir_of(path).cloned() }))
+        let file = disk::open(path, mode)?;
+        sys::file::keep_access_time(file.as_raw_fd());
+        let volume =
+            self.volumes.iter().find(|(dir, _)| path.starts_with(dir)).map(|(_, volume)| Arc::clone(volume));
+        let lock_users = volume.as_ref().and_then(|volume| volume.lock_users());
+        Ok(Box::new(RealFile { file, log_dir: self.log_dir_of(path).cloned(), volume, lock_users }))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {

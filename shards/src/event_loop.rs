@@ -179,7 +179,11 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         }
         self.sockets.tick(self.now.mono, &mut self.backend, &mut self.events);
         self.passes();
+        for (conn, result) in self.files.take_loaded() {
+            self.sockets.on_loaded(conn, result.ok(), &mut self.backend, &mut self.events);
+        }
         self.sockets.flush(self.now.mono, &mut self.backend, &mut self.events);
+        self.sockets.loads.drain(..).for_each(|load| self.files.load(load));
         self.files.start_reads(&mut self.backend, &mut self.events);
         self.files.expire(self.now.mono);
         self.channels.move_on();
@@ -306,7 +310,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 until = until.min(if flush_until > self.now.mono { flush_until } else { drain_until });
             }
         }
-        if self.spin.is_worth_it() && self.spin_until_work(until) {
+        if self.spin.is_worth_it() && !self.backend.has_unsubmitted() && self.spin_until_work(until) {
             return Wait::No;
         }
         self.backend.bell().lie_down();

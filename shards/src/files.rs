@@ -1,8 +1,8 @@
 //! File effects of one core: appends written at once, everything that could stall given to the backend.
 //!
-//! An append is written on this core as long as that is quick. When a write takes longer than it should, the kernel is
-//! holding writers back, and the file's appends go through the backend for a while, one at a time and in order. So they
-//! do while space is being kept for the file: the kernel holds its lock for that, and may wait for the disk meanwhile.
+//! An append is written on this core as long as that is quick. Otherwise it takes the *detour* through the backend, one at a time
+//! for each file and in order. That is the case while the kernel throttles writes to the device (`stalls.rs`), and while a worker
+//! thread may hold the file's lock and wait for the disk: for `fallocate`, and on XFS for a cold read (`volume.rs`).
 //!
 //! Knows nothing of partitions; what a failed write means is decided by whoever asked for it.
 //!
@@ -17,30 +17,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::messages::event::Event;
-use broker::messages::ids::Token;
+use broker::messages::ids::{ConnId, Token};
 use broker::messages::io::{IoFailure, IoResult, io_failure, sync_result};
-use bytes::BytesMut;
+use broker::messages::log::LogLine;
+use bytes::{Bytes, BytesMut};
 use protocol::{Map, Mono};
 use storage::{Disk, FileRef};
 
 use crate::backend::{Backend, FileOp, FileTask, gather};
+use crate::conn::FileLoad;
 use crate::reads::{Read, Reads};
+use crate::stalls::{Slowness, Stalls};
 use crate::sys::file::SLICES_MAX;
+use crate::volume::{Access, Volume};
+use crate::{disk, sys};
 
-/// When appends leave the core and when they come back.
-#[derive(Clone, Copy, Debug)]
-pub struct Slowness {
-    /// A write that takes longer means that the kernel holds writers back.
-    pub write_ns_max: u64,
-    /// How long appends to that file go through the backend then.
-    pub detour: Duration,
-}
-
-impl Default for Slowness {
-    fn default() -> Self {
-        Self { write_ns_max: 2_000_000, detour: Duration::from_millis(200) }
-    }
-}
+/// How often detours are checked for their end. All files of a device may have one.
+const EXPIRY_INTERVAL: Duration = Duration::from_millis(20);
 
 struct Append {
     token: Token,
@@ -61,13 +54,17 @@ struct Detour {
     until: Mono,
     /// Allocations that the backend has not given back.
     allocations_count: u32,
-    in_flight: bool,
+    /// The device and the start of the write that the backend has.
+    in_flight: Option<(u64, Mono)>,
     waiting: VecDeque<Append>,
 }
 
 impl Detour {
     fn is_over(&self, now: Mono) -> bool {
-        self.until <= now && self.allocations_count == 0 && !self.in_flight && self.waiting.is_empty()
+        self.until <= now
+            && self.allocations_count == 0
+            && self.in_flight.is_none()
+            && self.waiting.is_empty()
     }
 }
 
@@ -78,19 +75,23 @@ pub struct Files {
     allocations: Vec<FileTask>,
     detours: Map<usize, Detour>,
     reads: Reads,
-    slowness: Slowness,
+    stalls: Stalls,
+    expires_at: Mono,
+    log: Box<dyn Fn(LogLine)>,
 }
 
 impl Files {
     /// Nothing to do yet.
-    pub fn new(disk: Arc<dyn Disk>, slowness: Slowness) -> Self {
+    pub fn new(disk: Arc<dyn Disk>, slowness: Slowness, log: Box<dyn Fn(LogLine)>) -> Self {
         Self {
             disk,
             appends: Vec::new(),
             allocations: Vec::new(),
             detours: Map::default(),
             reads: Reads::default(),
-            slowness,
+            stalls: Stalls::new(slowness),
+            expires_at: Mono(0),
+            log,
         }
     }
 
@@ -139,7 +140,15 @@ impl Files {
     }
 
     fn write_group<B: Backend>(&mut self, group: &mut [Append], backend: &mut B, events: &mut Vec<Event>) {
-        let key = key_of(&group[0].file);
+        let file = &group[0].file;
+        let (key, opened) = (key_of(file), self.descriptor(file));
+        if !self.stalls.is_empty()
+            && let Some(until) = self.stalls.held_until(disk::device_of(file))
+        {
+            self.detours.entry(key).or_default().until = until;
+        } else if disk::is_locked_for(file, Access::Read) {
+            self.detours.entry(key).or_default();
+        }
         if !self.detours.is_empty()
             && let Some(detour) = self.detours.get_mut(&key)
         {
@@ -148,8 +157,8 @@ impl Files {
             return;
         }
         let total: usize = group.iter().map(Append::len).sum();
-        let (written, failure) = match self.descriptor(&group[0].file) {
-            Ok(fd) => self.write_now(fd, key, group, total, backend),
+        let (written, failure) = match opened {
+            Ok(fd) => self.write_now(fd, group, total, backend),
             Err(error) => (0, Some(io_failure(&error))),
         };
         let mut end = 0;
@@ -164,7 +173,6 @@ impl Files {
     fn write_now<B: Backend>(
         &mut self,
         fd: i32,
-        key: usize,
         group: &[Append],
         total: usize,
         backend: &mut B,
@@ -186,11 +194,12 @@ impl Files {
                 }
             }
             let began = backend.mono();
+            let sleeps = self.stalls.is_watching(began).then(|| sleep_count(backend));
             let result = backend.pwritev(fd, &slices[..count], group[0].position + written as u64);
             let now = backend.mono();
-            if now.0 - began.0 > self.slowness.write_ns_max {
-                let until = now.after(self.slowness.detour);
-                self.detours.insert(key, Detour { until, ..Detour::default() });
+            if self.stalls.is_slow_inline(began, now) {
+                let has_slept = sleeps.map(|before| sleep_count(backend) > before);
+                self.stalls.on_slow_inline_write(disk::device_of(&group[0].file), began, now, has_slept);
             }
             match result {
                 Ok(0) => return (written, Some(IoFailure::Broken(libc::EIO))),
@@ -205,7 +214,7 @@ impl Files {
     /// Starts the next append of a file on its detour, or ends the detour.
     fn go_on<B: Backend>(&mut self, key: usize, backend: &mut B, events: &mut Vec<Event>) {
         let Some(detour) = self.detours.get_mut(&key) else { return };
-        if detour.in_flight {
+        if detour.in_flight.is_some() {
             return;
         }
         while let Some(append) = detour.waiting.pop_front() {
@@ -214,8 +223,8 @@ impl Files {
                 Ok(Some(fd)) => {
                     let Append { token, file, position, buffers } = append;
                     let op = FileOp::Write { buffers, position, done: 0 };
-                    backend.start(FileTask { token, file, fd, op });
-                    detour.in_flight = true;
+                    detour.in_flight = Some((disk::device_of(&file), backend.mono()));
+                    backend.start(FileTask::new(token, file, fd, op));
                     return;
                 }
                 Ok(None) => {
@@ -239,22 +248,34 @@ impl Files {
         events: &mut Vec<Event>,
     ) {
         match self.descriptor(&file) {
-            Ok(fd) => backend.start(FileTask { token, file, fd, op: FileOp::Sync }),
+            Ok(fd) => backend.start(FileTask::new(token, file, fd, FileOp::Sync)),
             Err(error) => events.push(Event::Synced { token, result: Err(io_failure(&error)) }),
         }
     }
 
-    /// Takes a wish for space; it begins with [`Files::write_out`]. Whatever goes wrong is silent.
+    /// Takes a wish for space; it begins with [`Files::write_out`]. Only a lack of support is logged.
     pub fn allocate(&mut self, file: FileRef, from: u64, len: u64) {
-        if let Ok(fd) = self.descriptor(&file) {
+        if let Ok(fd) = self.descriptor(&file)
+            && disk::volume_of(&file).is_none_or(Volume::can_allocate)
+        {
             let op = FileOp::Allocate { from, len };
-            self.allocations.push(FileTask { token: Token::NONE, file, fd, op });
+            self.allocations.push(FileTask::new(Token::NONE, file, fd, op));
         }
     }
 
     /// Takes a read; it begins with [`Files::start_reads`].
     pub fn read(&mut self, token: Token, file: FileRef, position: u64, len: u32) {
-        self.reads.take(Read { token, file, position, len: len as usize });
+        self.reads.take(Read { token, conn: None, file, position, len: len as usize });
+    }
+
+    /// Takes a read that replaces a `sendfile`; its result comes from [`Files::take_loaded`].
+    pub fn load(&mut self, FileLoad { conn, file, position, len }: FileLoad) {
+        self.reads.take(Read { token: Token::NONE, conn: Some(conn), file, position, len });
+    }
+
+    /// The results of [`Files::load`].
+    pub fn take_loaded(&mut self) -> impl Iterator<Item = (ConnId, IoResult<Bytes>)> {
+        self.reads.loaded.drain(..)
     }
 
     /// Begins reads. Called once a turn.
@@ -314,7 +335,9 @@ impl Files {
                     events.push(ended(task.token, result, buffers));
                 }
                 if let Some(detour) = self.detours.get_mut(&key) {
-                    detour.in_flight = false;
+                    if let Some((device, began)) = detour.in_flight.take() {
+                        self.stalls.on_backend_write(device, began, backend.mono());
+                    }
                     self.go_on(key, backend, events);
                 }
             }
@@ -326,6 +349,11 @@ impl Files {
                 events.push(Event::Synced { token: task.token, result: sync_result(result) });
             }
             FileOp::Allocate { .. } => {
+                if outcome == Err(libc::EOPNOTSUPP)
+                    && let Some(warning) = disk::volume_of(&task.file).and_then(Volume::stop_allocating)
+                {
+                    (self.log)(warning);
+                }
                 if let Some(detour) = self.detours.get_mut(&key) {
                     detour.allocations_count -= 1;
                     self.go_on(key, backend, events);
@@ -343,15 +371,26 @@ impl Files {
     /// Forgets detours that are over, and what reads have not used for a while. Called once a turn.
     pub fn expire(&mut self, now: Mono) {
         self.reads.expire(now);
-        if !self.detours.is_empty() {
-            self.detours.retain(|_, detour| !detour.is_over(now));
+        if (self.detours.is_empty() && self.stalls.is_empty()) || now < self.expires_at {
+            return;
         }
+        self.expires_at = now.after(EXPIRY_INTERVAL);
+        self.detours.retain(|_, detour| !detour.is_over(now));
+        let writes = self.detours.values().filter_map(|detour| detour.in_flight);
+        let stuck = writes.filter(|(_, began)| self.stalls.is_slow_in_backend(*began, now));
+        let stuck: Vec<u64> = stuck.map(|(device, _)| device).collect();
+        self.stalls.expire(now, &stuck);
     }
 
     /// Files whose appends take the detour now.
     pub fn detour_count(&self) -> usize {
         self.detours.len()
     }
+}
+
+fn sleep_count<B: Backend>(backend: &mut B) -> u64 {
+    backend.calls().other += 1;
+    sys::thread::sleep_count()
 }
 
 fn key_of(file: &FileRef) -> usize {
@@ -371,3 +410,6 @@ fn ended(token: Token, result: IoResult<()>, mut buffers: Vec<BytesMut>) -> Even
     buffers.clear();
     Event::Appended { token, result, buffers }
 }
+
+#[cfg(test)]
+mod tests;

@@ -83,8 +83,8 @@ impl Pool {
 
     /// The pool for long jobs, one for the whole node. A compaction, of which there is one at a time, keeps one thread busy; what
     /// coordinators load has the others.
-    pub fn long(disk: &Arc<dyn Disk>) -> io::Result<Self> {
-        Self::start("jobs-long", 1 + sys::thread::cpu_count().div_ceil(4), LONG_NICE, disk)
+    pub fn long(disk: &Arc<dyn Disk>, cpus_count: usize) -> io::Result<Self> {
+        Self::start("jobs-long", 1 + cpus_count.div_ceil(4), LONG_NICE, disk)
     }
 
     fn put(&self, order: Order) {

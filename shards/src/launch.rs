@@ -7,7 +7,7 @@
 //! Knows nothing of listeners.
 
 use std::hash::{BuildHasher, RandomState};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::JoinHandle;
@@ -15,12 +15,13 @@ use std::time::{Duration, Instant};
 
 use broker::machine::Machine;
 use broker::messages::ids::CoreId;
+use broker::messages::log::{Level, LogLine};
 use metadata::config::static_config::QUEUED_REQUEST_BYTES_DEFAULT;
 
 use crate::acceptor::{Controls, Host, Load, TurnedAway};
 use crate::backend::epoll::Epoll;
-use crate::backend::pool::FilePool;
-use crate::backend::ring::Ring;
+use crate::backend::pool::FilePools;
+use crate::backend::ring::{Reserve, Ring, RingSize};
 use crate::backend::{Backend, Bell, glommio};
 use crate::buffers::{Budget, Buffers};
 use crate::channels::Channels;
@@ -39,6 +40,8 @@ pub struct Plan<F> {
     pub setup: Setup,
     /// Makes the machine of a core.
     pub machine: F,
+    /// How many CPUs' worth of time the node has. Counted before any thread is pinned.
+    pub cpus_count: usize,
 }
 
 /// Cores that run.
@@ -148,7 +151,10 @@ struct Shared<F> {
     budget: Arc<Budget>,
     releases: Arc<Releases>,
     controls: Arc<Controls>,
-    pool: Option<Arc<FilePool>>,
+    ring: RingSize,
+    shard_pools: Arc<FilePools>,
+    quorum_pools: Arc<FilePools>,
+    on_task_limit: Arc<dyn Fn() + Send + Sync>,
     long: Arc<jobs::Pool>,
     quorum: Option<CoreId>,
     /// There is a CPU for each shard, and one more.
@@ -158,7 +164,7 @@ struct Shared<F> {
 }
 
 /// Starts all cores on a backend; either all run or none does.
-pub fn launch<M, F>(runtime: Runtime, plan: &Arc<Plan<F>>) -> Result<Launched, StartError>
+pub fn launch<M, F>(runtime: Runtime, ring: RingSize, plan: &Arc<Plan<F>>) -> Result<Launched, StartError>
 where
     M: Machine + 'static,
     F: Fn(Seat) -> M + Send + Sync + 'static,
@@ -177,19 +183,23 @@ where
         turned_away: TurnedAway::default(),
     });
     // Spinning only helps whoever has a CPU to itself.
-    let has_room = !setup.pinned.is_empty() || sys::thread::cpu_count() > usize::from(setup.shards);
+    let has_room = !setup.pinned.is_empty() || plan.cpus_count > usize::from(setup.shards);
     // A CPU that was taken away meanwhile is not worth failing for.
     let keep_on = |cpus: &[usize]| drop(sys::thread::keep_on(cpus));
     if !setup.others.is_empty() {
-        // File threads of this backend work for all shards.
+        // File threads and long jobs work for all shards. Long jobs yield to the shards by their priority.
         keep_on(&[&setup.others[..], &setup.pinned].concat());
     }
-    let pool = match runtime {
-        Runtime::Ring => None,
+    let (shard_threads, quorum_threads) = match runtime {
+        Runtime::Ring => (1, 1),
         Runtime::Epoll | Runtime::Glommio => {
-            Some(Arc::new(FilePool::new(setup.tuning.file_threads.max(1)).map_err(StartError::System)?))
+            let for_shards = usize::from(setup.shards).min(FILE_THREADS_FOR_SHARDS_MAX);
+            (setup.tuning.file_threads.max(for_shards), QUORUM_FILE_THREADS)
         }
     };
+    let shard_pools = FilePools::new(&setup.devices, shard_threads).map_err(StartError::Thread)?;
+    let quorum_pools = FilePools::new(&[], quorum_threads).map_err(StartError::Thread)?;
+    let long = Arc::new(jobs::Pool::long(&setup.disk, plan.cpus_count).map_err(StartError::Thread)?);
     if !setup.others.is_empty() {
         keep_on(&setup.others);
     }
@@ -203,8 +213,11 @@ where
         budget: Budget::new(setup.queued_request_bytes_max.unwrap_or(QUEUED_REQUEST_BYTES_DEFAULT)),
         releases: Releases::new(controls.bell.clone()),
         controls: controls.clone(),
-        pool,
-        long: Arc::new(jobs::Pool::long(&setup.disk).map_err(StartError::System)?),
+        ring,
+        shard_pools,
+        quorum_pools,
+        on_task_limit: task_limit_warning(setup.notify.clone()),
+        long,
         quorum: setup.quorum.then_some(CoreId(setup.shards)),
         has_room,
         word: Word::default(),
@@ -241,7 +254,7 @@ where
         match std::thread::Builder::new().name(name).spawn(move || shared.core(runtime, post)) {
             Ok(thread) => launched.threads.push(thread),
             Err(error) => {
-                failure = Some(StartError::System(error));
+                failure = Some(StartError::Thread(error));
                 break;
             }
         }
@@ -265,6 +278,24 @@ where
     }
 }
 
+/// Without a ring each device has a file thread for every shard, up to this many.
+const FILE_THREADS_FOR_SHARDS_MAX: usize = 32;
+/// A sync of the metadata log, and a read or an allocation beside it.
+const QUORUM_FILE_THREADS: usize = 2;
+
+/// Logs, at most once a minute, that the kernel had no worker thread for a ring.
+fn task_limit_warning(notify: Notify) -> Arc<dyn Fn() + Send + Sync> {
+    let quiet_until = AtomicU64::new(0);
+    Arc::new(move || {
+        let now = clock::mono();
+        let next = |until| (until <= now.0).then_some(now.after_ms(60_000).0);
+        if quiet_until.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok() {
+            let message = "the task limit (TasksMax, pids.max, ulimit -u) is reached; using reserve threads for disk I/O";
+            notify(CoreId(0), LogLine::new(Level::Warn, message, Vec::new()).into());
+        }
+    })
+}
+
 /// Ends the process when it is dropped by a panic: a core whose machine has failed must not be replaced by silence.
 struct Fuse;
 
@@ -286,14 +317,16 @@ impl<M: Machine, F: Fn(Seat) -> M> Shared<F> {
             // With its own job threads, which are started from here.
             let _ = sys::thread::keep_on(&[*cpu]);
         }
+        let pools =
+            Arc::clone(if Some(core) == self.quorum { &self.quorum_pools } else { &self.shard_pools });
         match runtime {
             Runtime::Ring => {
-                let ring = Ring::new(post.bell.clone(), setup.tuning.ring);
+                let reserve = Reserve { pools, on_use: self.on_task_limit.clone() };
+                let ring = Ring::new(post.bell.clone(), self.ring, reserve);
                 self.drive(ring.map_err(|why| StartError::Ring(runtime, why)), post, Loop::run);
             }
             Runtime::Epoll | Runtime::Glommio => {
-                let pool = self.pool.clone().expect("made with this runtime");
-                let epoll = Epoll::new(post.bell.clone(), pool).map_err(StartError::System);
+                let epoll = Epoll::new(post.bell.clone(), pools).map_err(StartError::System);
                 let run = if runtime == Runtime::Glommio { glommio::run } else { Loop::run };
                 self.drive(epoll, post, run);
             }
@@ -304,7 +337,7 @@ impl<M: Machine, F: Fn(Seat) -> M> Shared<F> {
         let setup = &self.plan.setup;
         let jobs = || {
             Jobs::start(post.core.0, &setup.disk, post.inbox.clone(), self.long.clone())
-                .map_err(StartError::System)
+                .map_err(StartError::Thread)
         };
         let means = backend.and_then(|backend| Ok((backend, jobs()?)));
         let (answer, means) = match means {
@@ -337,6 +370,8 @@ impl<M: Machine, F: Fn(Seat) -> M> Shared<F> {
         // It has to see what arrives without asking the kernel.
         let spins = self.has_room && B::PEEKS && Some(core) != self.quorum;
         let spin = if spins { setup.tuning.spin } else { Duration::ZERO };
+        let notify = setup.notify.clone();
+        let log = Box::new(move |line: LogLine| notify(core, line.into()));
         let mut running = Loop::new(Parts {
             machine,
             backend,
@@ -346,7 +381,7 @@ impl<M: Machine, F: Fn(Seat) -> M> Shared<F> {
                 self.releases.clone(),
                 post.load,
             ),
-            files: Files::new(setup.disk.clone(), setup.tuning.slowness),
+            files: Files::new(setup.disk.clone(), setup.tuning.slowness, log),
             channels: post.channels,
             jobs,
             inbox: post.inbox,

@@ -191,17 +191,29 @@ where
     if setup.shards == 0 || setup.shards > SHARDS_MAX {
         return Err(StartError::Shards(setup.shards));
     }
+    sys::thread::raise_locked_memory_limit();
     let (mut runtime, mut fallback) = choose(setup.runtime)?;
     let descriptors = sys::thread::raise_descriptor_limit();
     let (listeners, addresses) = Listeners::open(&setup)?;
-    let plan = Arc::new(Plan { setup, machine });
-    let launched = match launch(runtime, &plan) {
-        // One small ring was allowed, but not all that are needed: the limit of locked memory is for all together.
-        Err(StartError::Ring(_, why)) if plan.setup.runtime.is_none() => {
-            (runtime, fallback) = (Runtime::Epoll, Some(why));
-            launch(runtime, &plan)?
+    let cpus_count = match setup.others.len() + setup.pinned.len() {
+        0 => sys::thread::cpu_count(),
+        _ if setup.pinned.is_empty() => sys::thread::cpu_count().min(setup.others.len()),
+        count => count,
+    };
+    let mut ring = setup.tuning.ring;
+    let plan = Arc::new(Plan { setup, machine, cpus_count });
+    let launched = loop {
+        // One small ring was allowed, but maybe not all that are needed: the limit of locked memory is for all together.
+        match (launch(runtime, ring, &plan), ring.smaller()) {
+            (Err(StartError::Ring(_, RingRefused::NoMemory)), Some(smaller)) => {
+                ring = smaller;
+                std::thread::sleep(RING_TEARDOWN);
+            }
+            (Err(StartError::Ring(_, why)), _) if plan.setup.runtime.is_none() => {
+                (runtime, fallback) = (Runtime::Epoll, Some(why));
+            }
+            (result, _) => break result?,
         }
-        result => result?,
     };
     let setup = &plan.setup;
     let stopper = Stopper {
@@ -238,9 +250,12 @@ where
         notify: setup.notify.clone(),
     };
     let thread = std::thread::Builder::new().name("acceptor".into()).spawn(move || acceptor.run());
-    running.acceptor = Some(thread.map_err(StartError::System)?);
+    running.acceptor = Some(thread.map_err(StartError::Thread)?);
     Ok(running)
 }
+
+/// The kernel frees the memory of closed rings in the background.
+const RING_TEARDOWN: Duration = Duration::from_millis(200);
 
 fn choose(wanted: Option<Runtime>) -> Result<(Runtime, Option<RingRefused>), StartError> {
     match wanted {

@@ -1,14 +1,15 @@
 //! Reads of one core: small ones first, and each in the way that costs least: out of the page cache, past it, or by a thread of the
 //! kernel that may wait for the disk.
 //!
-//! Invariant: every read ends in exactly one event, with as many bytes as the file has there.
+//! Invariant: every read ends in exactly one event, or one entry of `loaded` if it is for a connection, with as many bytes as the file has there.
 
 use std::collections::VecDeque;
 use std::io;
 
 use broker::messages::event::Event;
-use broker::messages::ids::Token;
-use broker::messages::io::io_failure;
+use broker::messages::ids::{ConnId, Token};
+use broker::messages::io::{IoResult, io_failure};
+use bytes::Bytes;
 use protocol::Mono;
 use storage::batch::HEADER_BYTES;
 use storage::{Disk, FileRef};
@@ -21,6 +22,8 @@ use crate::direct::{Direct, Way};
 pub struct Read {
     /// Comes back with the event.
     pub token: Token,
+    /// Set where the read replaces a `sendfile` to this connection.
+    pub conn: Option<ConnId>,
     /// The file.
     pub file: FileRef,
     /// Where to begin.
@@ -37,6 +40,8 @@ pub struct Reads {
     small: VecDeque<Read>,
     large: VecDeque<Read>,
     in_flight: usize,
+    /// Results of reads for connections.
+    pub loaded: Vec<(ConnId, IoResult<Bytes>)>,
 }
 
 /// Reads in flight at once; the rest waits its turn.
@@ -56,6 +61,7 @@ impl Default for Reads {
             small: VecDeque::new(),
             large: VecDeque::new(),
             in_flight: 0,
+            loaded: Vec::new(),
         }
     }
 }
@@ -83,26 +89,34 @@ impl Reads {
                     self.in_flight += 1;
                     self.start_one(read, fd, backend);
                 }
-                Err(error) => {
-                    events.push(Event::Read { token: read.token, result: Err(io_failure(&error)) });
-                }
+                Err(error) => self.ended(read.token, read.conn, Err(io_failure(&error)), events),
             }
+        }
+    }
+
+    fn ended(
+        &mut self,
+        token: Token,
+        conn: Option<ConnId>,
+        result: IoResult<Bytes>,
+        events: &mut Vec<Event>,
+    ) {
+        match conn {
+            Some(conn) => self.loaded.push((conn, result)),
+            None => events.push(Event::Read { token, result }),
         }
     }
 
     fn start_one<B: Backend>(&mut self, read: Read, fd: i32, backend: &mut B) {
         let way = match read.len > SMALL_SIZE_MAX {
+            // The machine uses `sendfile` only for cached ranges.
+            _ if read.conn.is_some() => Way::Cached,
             true => self.direct.way(&read.file, fd, read.position, read.len, backend.mono()),
             false => Way::Kernel,
         };
         match way {
             Way::Direct(direct) => {
-                backend.start(FileTask {
-                    token: read.token,
-                    file: read.file,
-                    fd,
-                    op: FileOp::Direct(direct),
-                });
+                backend.start(FileTask::new(read.token, read.file, fd, FileOp::Direct(direct)))
             }
             Way::Cached => self.start_buffered(read, fd, true, backend),
             Way::Kernel => self.start_buffered(read, fd, false, backend),
@@ -110,12 +124,12 @@ impl Reads {
     }
 
     fn start_buffered<B: Backend>(&mut self, read: Read, fd: i32, is_cached: bool, backend: &mut B) {
-        let Read { token, file, position, len } = read;
+        let Read { token, conn, file, position, len } = read;
         // A piece of a log is read with the header behind it.
         let room = len.saturating_sub(HEADER_BYTES).next_power_of_two() + HEADER_BYTES;
         let room = room.clamp(SMALL_SIZE_MAX, ROOM_MAX);
-        let op = FileOp::Read { buffer: self.buffers.take(room), position, len, is_cached };
-        backend.start(FileTask { token, file, fd, op });
+        let op = FileOp::Read { buffer: self.buffers.take(room), position, len, is_cached, conn };
+        backend.start(FileTask::new(token, file, fd, op));
     }
 
     /// Takes a read back from the backend.
@@ -126,13 +140,14 @@ impl Reads {
         backend: &mut B,
         events: &mut Vec<Event>,
     ) {
+        let conn = if let FileOp::Read { conn, .. } = task.op { conn } else { None };
         let result = match task.op {
             FileOp::Direct(direct) => {
                 let (position, len) = direct.range();
                 match self.direct.completed(direct, outcome, backend.mono()) {
                     Some(bytes) => Ok(bytes),
                     None => {
-                        let read = Read { token: task.token, file: task.file, position, len };
+                        let read = Read { token: task.token, conn, file: task.file, position, len };
                         self.start_buffered(read, task.fd, false, backend);
                         return;
                     }
@@ -161,13 +176,13 @@ impl Reads {
             }
             _ => return,
         };
-        events.push(Event::Read { token: task.token, result });
+        self.ended(task.token, conn, result, events);
         self.in_flight -= 1;
     }
 
     /// Whether reads wait that may begin in the next turn.
     pub fn has_work(&self) -> bool {
-        self.in_flight < READS_MAX && !self.is_idle()
+        (self.in_flight < READS_MAX && !self.is_idle()) || !self.loaded.is_empty()
     }
 
     /// Whether none waits to begin.

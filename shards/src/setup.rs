@@ -13,8 +13,8 @@ use storage::Disk;
 use crate::backend::ring::{RingRefused, RingSize};
 use crate::cpus;
 use crate::event_loop::Notify;
-use crate::files::Slowness;
 use crate::quotas::ConnectionLimits;
+use crate::stalls::Slowness;
 
 /// The backends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -74,7 +74,7 @@ pub struct Tuning {
     pub slowness: Slowness,
     /// The size of a core's ring.
     pub ring: RingSize,
-    /// Threads for file operations of the epoll backend.
+    /// Threads for each device's file operations without a ring; a node with more shards has more.
     pub file_threads: usize,
 }
 
@@ -121,6 +121,8 @@ pub struct Setup {
     pub others: Vec<usize>,
     /// The disk for jobs and for opening files.
     pub disk: Arc<dyn Disk>,
+    /// The devices of the log dirs, each of which gets its own file threads.
+    pub devices: Vec<u64>,
     /// Who is told of logs and of the node's life. Called on the cores: it must be quick.
     pub notify: Notify,
     /// How the machinery behaves.
@@ -147,6 +149,7 @@ impl Setup {
             pinned: Vec::new(),
             others: Vec::new(),
             disk,
+            devices: Vec::new(),
             notify,
             tuning: Tuning::default(),
         }
@@ -208,7 +211,9 @@ pub enum StartError {
     Bind { listener: String, address: SocketAddr, error: io::Error },
     /// `corelog.cpus` names a CPU that is not among those this process may use.
     Cpu(usize, Vec<usize>),
-    /// Threads or descriptors could not be had.
+    /// A thread could not be started.
+    Thread(io::Error),
+    /// Descriptors or kernel memory could not be had.
     System(io::Error),
 }
 
@@ -230,6 +235,10 @@ impl std::fmt::Display for StartError {
             Self::Bind { listener, address, error } => {
                 write!(f, "listener {listener}: cannot listen on {address}: {error}")
             }
+            Self::Thread(error) => write!(
+                f,
+                "cannot start a thread: {error}; raise the task limit (TasksMax, pids.max, ulimit -u) or lower corelog.shards"
+            ),
             Self::System(error) => write!(f, "{error}"),
         }
     }

@@ -27,7 +27,7 @@ use storage::FileRef;
 use crate::acceptor::Load;
 use crate::backend::{Backend, Bell, Readiness, WatchKey};
 use crate::buffers::Buffers;
-use crate::conn::{Conn, Ended, Flushed, Received};
+use crate::conn::{Conn, Ended, FileLoad, Flushed, Received};
 use crate::table::Table;
 use pressure::Pressure;
 
@@ -98,6 +98,8 @@ pub struct Sockets {
     /// Connections whose turn comes later; empty but within a call.
     put_off: Vec<ConnId>,
     to_flush: Vec<ConnId>,
+    /// Reads that connections need in place of `sendfile`; the loop starts them after each flush.
+    pub loads: Vec<FileLoad>,
     pressure: Pressure,
     /// When each connection is to be looked at for idleness; one entry each.
     idle: BinaryHeap<Reverse<(Mono, ConnId)>>,
@@ -156,6 +158,7 @@ impl Sockets {
             to_read: VecDeque::new(),
             put_off: Vec::new(),
             to_flush: Vec::new(),
+            loads: Vec::new(),
             pressure: Pressure::default(),
             idle: BinaryHeap::new(),
             lingering: VecDeque::new(),
@@ -361,6 +364,25 @@ impl Sockets {
         }
     }
 
+    /// Takes the result of one of `loads`; `None` if the read failed.
+    pub fn on_loaded<B: Backend>(
+        &mut self,
+        id: ConnId,
+        bytes: Option<Bytes>,
+        backend: &mut B,
+        events: &mut Vec<Event>,
+    ) {
+        let Some(conn) = self.table.get(id) else { return };
+        match conn.end_load(bytes) {
+            Ok(()) if conn.to_flush => {}
+            Ok(()) => {
+                conn.to_flush = true;
+                self.to_flush.push(id);
+            }
+            Err(ended) => self.end(id, ended, backend, events),
+        }
+    }
+
     /// Stops reading from a connection or goes on.
     pub fn set_reading(&mut self, id: ConnId, on: bool) {
         let Some(conn) = self.table.get(id) else { return };
@@ -471,6 +493,7 @@ impl Sockets {
             match outcome {
                 Flushed::All if conn.closing => self.close(id, backend, events),
                 Flushed::All | Flushed::Blocked => {}
+                Flushed::Locked => self.loads.push(conn.begin_load()),
                 Flushed::More => {
                     conn.to_flush = true;
                     self.put_off.push(id);

@@ -37,12 +37,14 @@ fn a_shard_keeps_to_its_cpu_with_its_jobs_and_the_others_keep_to_theirs() {
             ("files-1", one),
             ("quorum", one),
             ("acceptor", one),
-            ("jobs-long", one),
         ];
         // A thread takes its name once it runs.
         eventually("all threads have their names and CPUs", || {
             let threads = threads();
-            expected.iter().all(|(name, cpu)| threads.contains(&((*name).to_owned(), vec![*cpu])))
+            let mut all = vec![one, other];
+            all.dedup();
+            threads.contains(&("jobs-long".to_owned(), all))
+                && expected.iter().all(|(name, cpu)| threads.contains(&((*name).to_owned(), vec![*cpu])))
         });
         node.stop();
     }

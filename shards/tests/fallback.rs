@@ -73,6 +73,16 @@ fn a_limit_that_allows_the_trial_but_not_all_rings_leads_to_epoll_too() {
 }
 
 #[test]
+fn smaller_rings_are_tried_before_epoll() {
+    filtered(libc::ENOMEM, 16, || {
+        let node = start(Runtime::Epoll, 3, |setup| setup.runtime = None);
+        assert_ne!(node.running.fallback(), Some(RingRefused::NoMemory));
+        assert_eq!(node.connect().call(b'E', b"x"), b"x");
+        node.stop();
+    });
+}
+
+#[test]
 fn asking_for_the_ring_where_it_is_refused_is_an_error_that_says_what_to_change() {
     filtered(libc::EPERM, 0, || {
         let setup = shards::Setup {

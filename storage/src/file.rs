@@ -43,6 +43,10 @@ pub trait File: Send + Sync {
     fn raw_fd(&self) -> Option<i32> {
         None
     }
+    /// The implementation, for what only the edge knows of its own files.
+    fn as_any(&self) -> Option<&dyn std::any::Any> {
+        None
+    }
     /// Hears that a sync by the descriptor has failed.
     fn sync_failed(&self) {}
 }

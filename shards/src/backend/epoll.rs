@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use protocol::Mono;
 
-use super::pool::{FilePool, Finished};
+use super::pool::{FilePools, Finished};
 use super::{Backend, Bell, Calls, FileTask, Readiness, Ready, Wait, WatchKey};
 use crate::sys::wait::{self, EpollEvents};
 
@@ -22,7 +22,7 @@ pub struct Epoll {
     set: OwnedFd,
     events: EpollEvents,
     bell: Arc<Bell>,
-    pool: Arc<FilePool>,
+    pool: Arc<FilePools>,
     finished: Arc<Finished>,
     back: Vec<(FileTask, Result<usize, i32>)>,
     in_flight: usize,
@@ -31,7 +31,7 @@ pub struct Epoll {
 
 impl Epoll {
     /// A set that watches nothing but the core's bell.
-    pub fn new(bell: Arc<Bell>, pool: Arc<FilePool>) -> io::Result<Self> {
+    pub fn new(bell: Arc<Bell>, pool: Arc<FilePools>) -> io::Result<Self> {
         let set = wait::epoll()?;
         wait::epoll_add(set.as_fd(), bell.event(), wait::IN, BELL)?;
         Ok(Self {

@@ -1,7 +1,8 @@
-//! A few threads that do file operations for cores without a ring.
+//! Threads that do file operations for cores without a ring, and for rings to which the kernel gives no worker.
 //!
-//! One pool serves all cores of the node. An operation is moved in with everything it owns and moved out again through
-//! the core's own list; the pool keeps nothing.
+//! The shards share one pool for each device and the quorum has its own, so a disk that hangs blocks only its own operations. All
+//! threads are started with the node: a task limit that is reached later does not affect them. An operation is moved in with
+//! everything it owns and moved out again through the core's own list; the pool keeps nothing.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,7 +10,7 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::JoinHandle;
 
 use super::{Bell, FileOp, FileTask, gather};
-use crate::sys;
+use crate::{disk, sys};
 
 /// Where finished operations wait for their core.
 pub struct Finished {
@@ -59,28 +60,47 @@ struct Queue {
     closed: bool,
 }
 
+/// The pools that a core uses, by device. The first also serves files on other devices.
+pub struct FilePools(Vec<(u64, FilePool)>);
+
+impl FilePools {
+    /// Starts `count` threads for each distinct device, or for one pool if no device is named.
+    pub fn new(devices: &[u64], count: usize) -> io::Result<Arc<Self>> {
+        let mut devices = if devices.is_empty() { vec![0] } else { devices.to_vec() };
+        devices.sort_unstable();
+        devices.dedup();
+        let pools = devices.into_iter().map(|device| Ok((device, FilePool::new(count)?)));
+        Ok(Arc::new(Self(pools.collect::<io::Result<_>>()?)))
+    }
+
+    /// Hands an operation over. Bounded by the callers: a core limits what it has in flight.
+    pub fn start(&self, task: FileTask, finished: Arc<Finished>) {
+        let device = disk::device_of(&task.file);
+        let (_, pool) = self.0.iter().find(|(other, _)| *other == device).unwrap_or(&self.0[0]);
+        pool.start(task, finished);
+    }
+}
+
 /// The threads. Dropping it waits until they have done what was given to them.
-pub struct FilePool {
+struct FilePool {
     shared: Arc<Shared>,
     threads: Vec<JoinHandle<()>>,
 }
 
 impl FilePool {
-    /// Starts `count` threads.
-    pub fn new(count: usize) -> io::Result<Self> {
+    fn new(count: usize) -> io::Result<Self> {
         let shared = Arc::new(Shared { queue: Mutex::default(), more: Condvar::new() });
-        let mut threads = Vec::with_capacity(count);
+        let mut pool = Self { shared, threads: Vec::with_capacity(count) };
         for index in 0..count {
-            let shared = shared.clone();
-            let thread =
-                std::thread::Builder::new().name(format!("file-{index}")).spawn(move || work(&shared))?;
-            threads.push(thread);
+            let shared = pool.shared.clone();
+            pool.threads.push(
+                std::thread::Builder::new().name(format!("file-{index}")).spawn(move || work(&shared))?,
+            );
         }
-        Ok(Self { shared, threads })
+        Ok(pool)
     }
 
-    /// Hands an operation over. Bounded by the callers: a core limits what it has in flight.
-    pub fn start(&self, task: FileTask, finished: Arc<Finished>) {
+    fn start(&self, task: FileTask, finished: Arc<Finished>) {
         let mut queue = self.shared.queue.lock().unwrap_or_else(PoisonError::into_inner);
         queue.waiting.push_back((task, finished));
         drop(queue);
@@ -116,7 +136,8 @@ fn work(shared: &Shared) {
     }
 }
 
-fn perform(task: &mut FileTask) -> io::Result<usize> {
+/// Does an operation on the calling thread.
+pub fn perform(task: &mut FileTask) -> io::Result<usize> {
     let fd = task.fd;
     match &mut task.op {
         FileOp::Write { buffers, position, done } => {
@@ -131,5 +152,43 @@ fn perform(task: &mut FileTask) -> io::Result<usize> {
         FileOp::Direct(read) => read.perform(),
         FileOp::Sync => sys::file::fdatasync(fd).map(|()| 0),
         FileOp::Allocate { from, len } => sys::file::allocate_keeping_size(fd, *from, *len).map(|()| 0),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::messages::ids::Token;
+    use storage::FileHandle;
+
+    use super::*;
+    use crate::disk::RealDisk;
+    use crate::volume::Volume;
+
+    #[test]
+    fn a_device_whose_threads_all_hang_blocks_no_other() {
+        let top = std::env::temp_dir().join(format!("corelog-pool-{}", std::process::id()));
+        let disk = RealDisk::with_volumes([1, 2].map(|device: u64| {
+            let dir = top.join(device.to_string());
+            std::fs::create_dir_all(&dir).unwrap();
+            let volume = Volume::new(&dir, device, 0);
+            (dir, volume)
+        }));
+        let pools = FilePools::new(&[2, 1, 2], 1).unwrap();
+        let sync = |name: &str, finished: &Arc<Finished>| {
+            let file = FileHandle::new(top.join(name));
+            let fd = file.get(&disk).unwrap().raw_fd().unwrap();
+            pools.start(FileTask::new(Token::NONE, file, fd, FileOp::Sync), Arc::clone(finished));
+        };
+        let bell = Arc::new(Bell::new().unwrap());
+        let (stuck, free) = (Finished::new(Arc::new(Bell::new().unwrap())), Finished::new(bell.clone()));
+        // The only thread of device 1 cannot hand its operation back.
+        let hang = stuck.list.lock().unwrap();
+        bell.lie_down();
+        sync("1/a", &stuck);
+        sync("2/a", &free);
+        sys::wait::poll_readable(&[bell.event()], &mut Vec::new(), 60_000).unwrap();
+        assert!(free.any() && !stuck.any());
+        drop(hang);
+        std::fs::remove_dir_all(&top).unwrap();
     }
 }

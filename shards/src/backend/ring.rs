@@ -7,16 +7,19 @@
 //! - the ring is used by the thread that made it and by no other (`SINGLE_ISSUER`), and completions appear only inside
 //!   `enter` (`DEFER_TASKRUN`);
 //! - whatever the kernel may touch lies in a slot of `slots` until its completion is seen, and the ring is dropped only
-//!   when no slot is in use.
+//!   when no slot is in use;
+//! - a file operation never ends in `ECANCELED`. The kernel cancels, without beginning it, what it cannot start a worker thread for
+//!   (`pids.max`, `RLIMIT_NPROC`); the [`Reserve`] does such an operation instead.
 
 use std::io;
 use std::os::fd::{AsRawFd, BorrowedFd};
 use std::sync::Arc;
 
-use io_uring::{IoUring, cqueue, opcode, squeue, types};
+use io_uring::{EnterFlags, IoUring, cqueue, opcode, squeue, types};
 use protocol::Mono;
 
 use super::epoll::readiness;
+use super::pool::{FilePools, Finished};
 use super::{Backend, Bell, Calls, FileOp, FileTask, Readiness, Ready, Wait, WatchKey, gather};
 use crate::sys::file::SLICES_MAX;
 use crate::sys::wait;
@@ -88,6 +91,22 @@ pub struct RingSize {
     pub completions: u32,
 }
 
+impl RingSize {
+    /// The next size to try when locked memory is short, down to one that still serves a busy core.
+    #[must_use]
+    pub fn smaller(self) -> Option<Self> {
+        let smaller = Self { submissions: self.submissions / 4, completions: self.completions / 4 };
+        (smaller.submissions >= 16).then_some(smaller)
+    }
+}
+
+/// Threads for the operations that the kernel has no worker for.
+pub struct Reserve {
+    pub pools: Arc<FilePools>,
+    /// Called for each such operation.
+    pub on_use: Arc<dyn Fn() + Send + Sync>,
+}
+
 /// Something the kernel works on. The index of the slot travels as user data.
 #[derive(Default)]
 struct Slot {
@@ -104,7 +123,14 @@ pub struct Ring {
     bell: Arc<Bell>,
     /// Completions taken out to make room while submitting; the next `enter` hands them over.
     early: Vec<Ready>,
+    /// Operations that the kernel has.
     in_flight: usize,
+    reserve: Reserve,
+    /// Operations that the reserve has, and where they come back.
+    reserved_count: usize,
+    finished: Arc<Finished>,
+    /// From Linux 6.15 on: keeps a sleeping core from being counted as waiting for a disk.
+    wait_flags: EnterFlags,
     calls: Calls,
 }
 
@@ -140,11 +166,17 @@ impl Ring {
     }
 
     /// A ring for the calling thread, which must be the one that uses it.
-    pub fn new(bell: Arc<Bell>, size: RingSize) -> Result<Self, RingRefused> {
+    pub fn new(bell: Arc<Bell>, size: RingSize, reserve: Reserve) -> Result<Self, RingRefused> {
         let ring = build(size)?;
         bell.set_ring_fd(ring.as_raw_fd());
+        let wait_flags =
+            if ring.params().is_feature_no_iowait() { EnterFlags::NO_IOWAIT } else { EnterFlags::empty() };
         let mut this = Self {
             ring,
+            reserve,
+            reserved_count: 0,
+            finished: Finished::new(bell.clone()),
+            wait_flags,
             slots: Vec::new(),
             free: Vec::new(),
             bell,
@@ -217,18 +249,22 @@ impl Ring {
     fn enter_once(&mut self, wait: Wait) -> io::Result<usize> {
         self.calls.enter += 1;
         match wait {
-            Wait::No => {
+            Wait::No | Wait::Until(Mono::NEVER) => {
                 let queued = self.ring.submission().len() as u32;
-                let flags = io_uring::EnterFlags::GETEVENTS.bits();
+                let (want, flags) = (u32::from(wait != Wait::No), EnterFlags::GETEVENTS | self.wait_flags);
                 // SAFETY: no argument is passed, and the entries submitted obey `push`.
-                unsafe { self.ring.submitter().enter::<libc::sigset_t>(queued, 0, flags, None) }
+                unsafe { self.ring.submitter().enter::<libc::sigset_t>(queued, want, flags.bits(), None) }
             }
-            Wait::Until(Mono::NEVER) => self.ring.submit_and_wait(1),
             Wait::Until(until) => {
                 let limit = types::Timespec::from(until.since(self.mono()));
-                self.ring.submitter().submit_with_args(1, &types::SubmitArgs::new().timespec(&limit))
+                let args = types::SubmitArgs::new().timespec(&limit);
+                self.ring.submitter().submit_with_args_and_flags(1, &args, self.wait_flags)
             }
         }
+    }
+
+    fn has_reserved_results(&self) -> bool {
+        self.reserved_count > 0 && self.finished.any()
     }
 
     fn take_back(&mut self, index: u32, result: i32) -> Option<Ready> {
@@ -237,6 +273,12 @@ impl Ring {
         slot.iovecs.clear();
         self.free.push(index);
         self.in_flight -= 1;
+        if result == -libc::ECANCELED {
+            (self.reserve.on_use)();
+            self.reserved_count += 1;
+            self.reserve.pools.start(task, self.finished.clone());
+            return None;
+        }
         let outcome = usize::try_from(result).map_err(|_| -result);
         if let (FileOp::Read { buffer, len, .. }, Ok(got)) = (&mut task.op, outcome) {
             let filled = buffer.bytes.len() + got;
@@ -323,7 +365,7 @@ impl Backend for Ring {
                     .offset(*position + *done as u64)
                     .build()
             }
-            FileOp::Read { buffer, position, len, is_cached } => {
+            FileOp::Read { buffer, position, len, is_cached, .. } => {
                 let have = buffer.bytes.len();
                 let free = buffer.bytes.spare_capacity_mut();
                 let want = free.len().min(*len - have) as u32;
@@ -351,15 +393,19 @@ impl Backend for Ring {
     }
 
     fn in_flight(&self) -> usize {
-        self.in_flight
+        self.in_flight + self.reserved_count
     }
 
     fn peek(&mut self) -> bool {
-        self.ring.submission().taskrun() || !self.ring.completion().is_empty()
+        self.ring.submission().taskrun() || !self.ring.completion().is_empty() || self.has_reserved_results()
+    }
+
+    fn has_unsubmitted(&mut self) -> bool {
+        !self.ring.submission().is_empty()
     }
 
     fn enter(&mut self, wait: Wait, ready: &mut Vec<Ready>) -> io::Result<()> {
-        let wait = if self.early.is_empty() { wait } else { Wait::No };
+        let wait = if self.early.is_empty() && !self.has_reserved_results() { wait } else { Wait::No };
         if let Err(error) = self.enter_once(wait) {
             match error.raw_os_error() {
                 // The deadline, a signal, or no room for the moment: what is there is taken, and the next turn tries again.
@@ -369,6 +415,12 @@ impl Backend for Ring {
         }
         ready.append(&mut self.early);
         self.reap(ready);
+        if self.has_reserved_results() {
+            let mut back = Vec::new();
+            self.finished.take(&mut back);
+            self.reserved_count -= back.len();
+            ready.extend(back.into_iter().map(|(task, outcome)| Ready::File(task, outcome)));
+        }
         Ok(())
     }
 }
@@ -402,7 +454,8 @@ mod tests {
         Ring::probe().ok()?;
         let bell = Arc::new(Bell::new().expect("a descriptor"));
         let size = RingSize { submissions: 8, completions: 16 };
-        let mut ring = Ring::new(bell, size).expect("probed");
+        let reserve = Reserve { pools: FilePools::new(&[], 1).expect("a thread"), on_use: Arc::new(|| ()) };
+        let mut ring = Ring::new(bell, size, reserve).expect("probed");
         let (here, there) = UnixStream::pair().expect("two descriptors");
         ring.watch(KEY, here.as_fd()).expect("a place");
         let mut ready = Vec::new();
@@ -448,5 +501,44 @@ mod tests {
         ring.enter(Wait::Until(began.after_ms(20)), &mut Vec::new()).expect("the ring works");
         let took = ring.mono().since(began);
         assert!(took >= Duration::from_millis(20), "{took:?}");
+    }
+
+    #[test]
+    fn a_sync_that_the_kernel_had_no_worker_for_is_done_by_the_reserve() {
+        let Some((mut ring, _here, _there)) = watching() else { return };
+        let path = std::env::temp_dir().join(format!("corelog-reserve-{}", std::process::id()));
+        let open = std::fs::File::create(&path).expect("a writable folder");
+        let file = storage::FileHandle::new(path.clone());
+        let index = ring.slot();
+        let task = FileTask::new(broker::messages::ids::Token::NONE, file, open.as_raw_fd(), FileOp::Sync);
+        (ring.slots[index as usize].task, ring.in_flight) = (Some(task), 1);
+        assert!(ring.take_back(index, -libc::ECANCELED).is_none());
+        let mut ready = Vec::new();
+        while ring.in_flight() > 0 {
+            ring.bell.lie_down();
+            ring.enter(Wait::Until(Mono::NEVER), &mut ready).expect("the ring works");
+        }
+        assert!(matches!(ready[..], [Ready::File(_, Ok(0))]));
+        std::fs::remove_file(path).expect("it is there");
+    }
+
+    #[test]
+    fn a_wake_up_is_unsubmitted_until_the_next_enter() {
+        let (Some((mut ring, _a, _b)), Some((other, _c, _d))) = (watching(), watching()) else { return };
+        assert!(!ring.has_unsubmitted());
+        other.bell.lie_down();
+        ring.wake(&other.bell);
+        assert!(ring.has_unsubmitted());
+        ring.enter(Wait::No, &mut Vec::new()).expect("the ring works");
+        assert!(!ring.has_unsubmitted());
+    }
+
+    #[test]
+    fn a_wait_is_not_counted_as_iowait_where_the_kernel_allows() {
+        let Some((ring, _here, _there)) = watching() else { return };
+        assert_eq!(
+            ring.wait_flags.contains(EnterFlags::NO_IOWAIT),
+            ring.ring.params().is_feature_no_iowait()
+        );
     }
 }

@@ -4,7 +4,7 @@
 //! the call. A wrong number is an error of the call and nothing worse.
 
 use std::io::{self, IoSlice};
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::OpenOptionsExt;
 
 use bytes::BytesMut;
@@ -40,7 +40,36 @@ pub fn pread(file: i32, bytes: &mut BytesMut, len: usize, position: u64) -> io::
 pub fn open_direct(file: i32) -> io::Result<OwnedFd> {
     let options = libc::O_DIRECT | libc::O_CLOEXEC;
     let path = format!("/proc/self/fd/{file}");
-    Ok(std::fs::OpenOptions::new().read(true).custom_flags(options).open(path)?.into())
+    let direct = std::fs::OpenOptions::new().read(true).custom_flags(options).open(path)?;
+    set_status_flags(direct.as_raw_fd(), libc::O_DIRECT | libc::O_NOATIME);
+    Ok(direct.into())
+}
+
+/// Keeps reads of a file that was opened without status flags from updating its access time. With `relatime` the first read after
+/// each append would, and would wait for the file system's journal.
+pub fn keep_access_time(file: i32) {
+    set_status_flags(file, libc::O_NOATIME);
+}
+
+/// Only a file's owner may set `O_NOATIME`; for other users the flags stay as they are.
+fn set_status_flags(file: i32, flags: i32) {
+    // SAFETY: plain call without pointers.
+    unsafe { libc::fcntl(file, libc::F_SETFL, flags) };
+}
+
+/// The magic number of the file system that holds a file.
+pub fn filesystem_kind(file: i32) -> io::Result<u32> {
+    let mut stat = std::mem::MaybeUninit::<libc::statfs>::zeroed();
+    // SAFETY: `stat` has room for the answer.
+    check(unsafe { libc::fstatfs(file, stat.as_mut_ptr()) as isize })?;
+    // SAFETY: zeroed memory is a valid statfs, and the call has filled it.
+    Ok(unsafe { stat.assume_init() }.f_type as u32)
+}
+
+/// The size of the kernel's pages: 4 KiB on x86-64, and up to 64 KiB on aarch64.
+pub fn page_size() -> u64 {
+    // SAFETY: plain call without pointers. The C library answers it without a system call.
+    u64::try_from(unsafe { libc::sysconf(libc::_SC_PAGESIZE) }).unwrap_or(4096)
 }
 
 /// Reads into a place past the page cache, `position` and `len` being those of whole pages. Does not wait for whoever writes to
@@ -61,14 +90,14 @@ pub struct Cached {
 
 /// What of a range lies in the page cache. An error where the kernel cannot say, before 6.5.
 pub fn cached(file: i32, position: u64, len: u64) -> io::Result<Cached> {
-    const PAGE_SIZE: u64 = 4096;
     let range = [position, len];
     // Pages that are cached, dirty, being written, evicted, evicted lately.
     let mut pages = [0_u64; 5];
     // SAFETY: both arrays have the layout of the kernel's structs.
     check(unsafe { libc::syscall(SYS_CACHESTAT, file, range.as_ptr(), pages.as_mut_ptr(), 0) as isize })?;
     let [all, dirty, writing, ..] = pages;
-    Ok(Cached { all: all * PAGE_SIZE, unwritten: (dirty + writing) * PAGE_SIZE })
+    let page_size = page_size();
+    Ok(Cached { all: all * page_size, unwritten: (dirty + writing) * page_size })
 }
 
 /// The same number on all machines.

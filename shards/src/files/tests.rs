@@ -1,0 +1,229 @@
+//! File effects on file systems and disks that a test machine may not have, against a backend whose operations end on command.
+
+use std::os::fd::{AsFd, BorrowedFd};
+use std::os::unix::net::UnixStream;
+use std::path::PathBuf;
+use std::sync::Mutex;
+
+use storage::FileHandle;
+
+use super::*;
+use crate::backend::{Bell, Calls, Ready, Wait, WatchKey, pool};
+use crate::conn::{Conn, Flushed};
+use crate::disk::RealDisk;
+use crate::volume::{Volume, XFS};
+
+const EXT4: u32 = 0xef53;
+
+struct Manual {
+    calls: Calls,
+    bell: Arc<Bell>,
+    now: Mono,
+    /// How long an inline write takes.
+    write_ms: i64,
+    started: VecDeque<FileTask>,
+}
+
+impl Backend for Manual {
+    const PEEKS: bool = false;
+
+    fn mono(&self) -> Mono {
+        self.now
+    }
+
+    fn calls(&mut self) -> &mut Calls {
+        &mut self.calls
+    }
+
+    fn bell(&self) -> &Arc<Bell> {
+        &self.bell
+    }
+
+    fn wake(&mut self, _: &Bell) {}
+
+    fn watch(&mut self, _: WatchKey, _: BorrowedFd<'_>) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn unwatch(&mut self, _: WatchKey) {}
+
+    fn start(&mut self, task: FileTask) {
+        self.started.push_back(task);
+    }
+
+    fn in_flight(&self) -> usize {
+        self.started.len()
+    }
+
+    fn peek(&mut self) -> bool {
+        false
+    }
+
+    fn enter(&mut self, _: Wait, _: &mut Vec<Ready>) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn pwritev(&mut self, file: i32, slices: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
+        self.calls.pwritev += 1;
+        self.now = self.now.after_ms(self.write_ms);
+        sys::file::pwritev(file, slices, position)
+    }
+}
+
+/// A core with the log dirs `a` and `b` on two devices.
+struct Core {
+    dir: PathBuf,
+    disk: Arc<RealDisk>,
+    files: Files,
+    backend: Manual,
+    events: Vec<Event>,
+    log: Arc<Mutex<Vec<LogLine>>>,
+}
+
+impl Core {
+    fn new(name: &str, kind: u32) -> Self {
+        let dir = std::env::temp_dir().join(format!("corelog-files-{name}-{}", std::process::id()));
+        let volumes = [("a", 1), ("b", 2)].map(|(name, device)| {
+            std::fs::create_dir_all(dir.join(name)).unwrap();
+            (dir.join(name), Volume::new(&dir.join(name), device, kind))
+        });
+        let disk = Arc::new(RealDisk::with_volumes(volumes));
+        let log = Arc::new(Mutex::new(Vec::new()));
+        let sink = Arc::clone(&log);
+        let files = Files::new(
+            disk.clone(),
+            Slowness::default(),
+            Box::new(move |line| sink.lock().unwrap().push(line)),
+        );
+        let bell = Arc::new(Bell::new().unwrap());
+        let backend =
+            Manual { calls: Calls::default(), bell, now: Mono(1), write_ms: 0, started: VecDeque::new() };
+        Self { dir, disk, files, backend, events: Vec::new(), log }
+    }
+
+    fn file(&self, name: &str) -> FileRef {
+        FileHandle::new(self.dir.join(name))
+    }
+
+    /// Whether the append was written inline.
+    fn append(&mut self, file: &FileRef, position: u64, bytes: &[u8]) -> bool {
+        let before = self.backend.calls.pwritev;
+        self.files.append(Token::NONE, file.clone(), position, vec![bytes.into()]);
+        self.files.write_out(&mut self.backend, &mut self.events);
+        self.backend.calls.pwritev > before
+    }
+
+    /// Performs and completes the oldest operation in flight.
+    fn complete(&mut self) {
+        let mut task = self.backend.started.pop_front().expect("an operation in flight");
+        let outcome = Ok(pool::perform(&mut task).unwrap());
+        self.files.completed(task, outcome, &mut self.backend, &mut self.events);
+    }
+
+    fn pass(&mut self, ms: i64) {
+        self.backend.now = self.backend.now.after_ms(ms);
+        self.files.expire(self.backend.now);
+    }
+}
+
+impl Drop for Core {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_dir_all(&self.dir);
+    }
+}
+
+#[test]
+fn a_stalled_append_detours_every_file_of_its_device_and_no_other() {
+    let mut core = Core::new("stall", EXT4);
+    let [stalled, neighbour, third, elsewhere] = ["a/0", "a/1", "a/2", "b/0"].map(|name| core.file(name));
+    core.backend.write_ms = 500;
+    assert!(core.append(&stalled, 0, b"x"));
+    core.backend.write_ms = 0;
+    assert!(!core.append(&neighbour, 0, b"x"));
+    assert!(core.append(&elsewhere, 0, b"x"));
+    core.pass(60_000);
+    assert!(!core.append(&third, 0, b"x"), "the device has not finished a write yet");
+    core.complete();
+    core.complete();
+    core.pass(60_000);
+    assert!(core.append(&stalled, 1, b"x") && core.append(&neighbour, 1, b"x"));
+    assert_eq!(core.files.detour_count(), 0);
+}
+
+#[test]
+fn appends_wait_off_the_core_for_a_cold_read_only_on_xfs() {
+    for (kind, is_inline) in [(EXT4, true), (XFS, false)] {
+        let mut core = Core::new("cold", kind);
+        let file = core.file("a/0");
+        assert!(core.append(&file, 0, b"old"));
+        // The reader is another core.
+        let mut reader = Files::new(core.disk.clone(), Slowness::default(), Box::new(drop));
+        reader.read(Token::NONE, file.clone(), 0, 3);
+        reader.start_reads(&mut core.backend, &mut core.events);
+        let read = core.backend.started.pop_front().expect("the read is in flight");
+        assert_eq!(core.append(&file, 3, b"new"), is_inline);
+        drop(read);
+        if !is_inline {
+            core.complete();
+        }
+        assert!(core.append(&file, 6, b"more"));
+        assert_eq!(std::fs::read(file.path()).unwrap(), b"oldnewmore");
+    }
+}
+
+#[test]
+fn sendfile_is_replaced_by_a_read_while_a_write_holds_the_xfs_lock() {
+    for (kind, sendfiles) in [(EXT4, 1), (XFS, 0)] {
+        let mut core = Core::new("sendfile", kind);
+        let file = core.file("a/0");
+        assert!(core.append(&file, 0, b"records"));
+        core.files.allocate(file.clone(), 7, 4096);
+        core.files.write_out(&mut core.backend, &mut core.events);
+        let _stuck = core.backend.started.pop_front().expect("the allocation is in flight");
+        let (here, there) = UnixStream::pair().unwrap();
+        let mut conn = Conn::new(ConnId(1), here.into(), None, ([127, 0, 0, 1], 1).into(), 100, Mono(0));
+        conn.queue_copy(b"<");
+        conn.queue_file(file.clone(), core.files.descriptor(&file).unwrap(), 2, 4);
+        conn.queue_copy(b">");
+        let flush =
+            |conn: &mut Conn, core: &mut Core| conn.flush(&mut core.backend, &mut 1000, &mut Vec::new());
+        if kind == XFS {
+            assert_eq!(flush(&mut conn, &mut core), Flushed::Locked);
+            core.files.load(conn.begin_load());
+            core.files.start_reads(&mut core.backend, &mut core.events);
+            assert_eq!(flush(&mut conn, &mut core), Flushed::Blocked);
+            core.complete();
+            let (_, result) = core.files.take_loaded().next().expect("the read has ended");
+            assert_eq!(conn.end_load(result.ok()), Ok(()));
+        }
+        assert_eq!(flush(&mut conn, &mut core), Flushed::All);
+        let mut received = BytesMut::with_capacity(100);
+        sys::net::recv(there.as_fd(), &mut received, 100).unwrap();
+        assert_eq!((&received[..], core.backend.calls.sendfile), (&b"<cord>"[..], sendfiles));
+    }
+}
+
+#[test]
+fn unsupported_fallocate_is_logged_once_and_not_tried_again() {
+    let mut core = Core::new("nfs", EXT4);
+    let allocate = |core: &mut Core, name: &str| {
+        core.files.allocate(core.file(name), 0, 4096);
+        core.files.write_out(&mut core.backend, &mut core.events);
+        core.backend.started.pop_front()
+    };
+    for task in [allocate(&mut core, "a/0"), allocate(&mut core, "a/1")] {
+        core.files.completed(task.unwrap(), Err(libc::EOPNOTSUPP), &mut core.backend, &mut core.events);
+    }
+    assert_eq!(core.log.lock().unwrap().len(), 1);
+    assert!(allocate(&mut core, "a/2").is_none());
+    assert!(allocate(&mut core, "b/0").is_some());
+}
+
+#[test]
+fn reading_a_segment_does_not_update_its_access_time() {
+    let core = Core::new("atime", EXT4);
+    let file = core.file("a/0");
+    let fd = core.files.descriptor(&file).unwrap();
+    // SAFETY: plain call without pointers.
+    assert_ne!(unsafe { libc::fcntl(fd, libc::F_GETFL) } & libc::O_NOATIME, 0);
+}

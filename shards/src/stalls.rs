@@ -1,0 +1,142 @@
+//! Decides from the duration of writes which devices a core must not append to inline.
+//!
+//! The kernel throttles writers by device, so one stalled write moves the appends to all files of that device to worker threads.
+//! Those writes are the probe: the device stays *held* until they have been quick for a while. A hold lasts a multiple of the stall
+//! that caused it, which bounds the share of its time that a core spends finding out that a disk is still slow.
+//!
+//! A write also looks slow when the thread was preempted or its container ran out of CPU quota. Telling these apart takes a system
+//! call before the write, so a first slow write only starts a period in which writes are *watched*.
+//!
+//! Pure.
+
+use std::time::Duration;
+
+use protocol::Mono;
+
+/// When appends leave the core and when they come back.
+#[derive(Clone, Copy, Debug)]
+pub struct Slowness {
+    /// An inline write that takes longer may have been throttled by the kernel.
+    pub write_ns_max: u64,
+    /// The shortest time for which appends then go through the backend.
+    pub detour: Duration,
+}
+
+impl Default for Slowness {
+    fn default() -> Self {
+        Self { write_ns_max: 2_000_000, detour: Duration::from_millis(200) }
+    }
+}
+
+/// Multiple of `write_ns_max` above which preemption is no likely cause: by default one period of a CPU quota.
+const CERTAIN_FACTOR: u64 = 50;
+/// Multiple of `write_ns_max` above which a write through the backend is slow. Its time includes two thread switches.
+const BACKEND_FACTOR: u64 = 10;
+/// A hold lasts this multiple of the stall, so a core is stalled for about 5% of its time at most.
+const HOLD_FACTOR: u32 = 20;
+const HOLD_MAX: Duration = Duration::from_secs(30);
+
+/// The stalls that one core has seen.
+pub struct Stalls {
+    slowness: Slowness,
+    watched_until: Mono,
+    /// Devices and the ends of their holds.
+    held: Vec<(u64, Mono)>,
+}
+
+impl Stalls {
+    pub fn new(slowness: Slowness) -> Self {
+        Self { slowness, watched_until: Mono(0), held: Vec::new() }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.held.is_empty()
+    }
+
+    pub fn held_until(&self, device: u64) -> Option<Mono> {
+        self.held.iter().find(|(other, _)| *other == device).map(|(_, until)| *until)
+    }
+
+    /// Whether the caller should find out if its next inline write sleeps.
+    pub fn is_watching(&self, now: Mono) -> bool {
+        now < self.watched_until
+    }
+
+    pub fn is_slow_inline(&self, began: Mono, now: Mono) -> bool {
+        now.0 - began.0 > self.slowness.write_ns_max
+    }
+
+    pub fn is_slow_in_backend(&self, began: Mono, now: Mono) -> bool {
+        now.0.saturating_sub(began.0) > self.slowness.write_ns_max.saturating_mul(BACKEND_FACTOR)
+    }
+
+    /// `has_slept` is whether the thread slept in the kernel during the write; `None` if the write was not watched.
+    pub fn on_slow_inline_write(&mut self, device: u64, began: Mono, now: Mono, has_slept: Option<bool>) {
+        let is_certain = now.0 - began.0 > self.slowness.write_ns_max.saturating_mul(CERTAIN_FACTOR);
+        let until = self.end_of_hold(began, now);
+        match has_slept {
+            None if !is_certain => self.watched_until = until,
+            Some(false) => {}
+            None | Some(true) => self.hold(device, until),
+        }
+    }
+
+    /// A slow one prolongs a hold but starts none: it may have waited for `fallocate` or for a free thread.
+    pub fn on_backend_write(&mut self, device: u64, began: Mono, now: Mono) {
+        if self.is_slow_in_backend(began, now) && self.held_until(device).is_some() {
+            self.hold(device, self.end_of_hold(began, now));
+        }
+    }
+
+    /// Ends the holds that are over, except for devices on which a slow write is still in flight.
+    pub fn expire(&mut self, now: Mono, stuck: &[u64]) {
+        self.held.retain(|(device, until)| now < *until || stuck.contains(device));
+    }
+
+    fn end_of_hold(&self, began: Mono, now: Mono) -> Mono {
+        now.after((now.since(began) * HOLD_FACTOR).min(HOLD_MAX).max(self.slowness.detour))
+    }
+
+    fn hold(&mut self, device: u64, until: Mono) {
+        match self.held.iter_mut().find(|(other, _)| *other == device) {
+            Some((_, end)) => *end = until.max(*end),
+            None => self.held.push((device, until)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn ms(ms: u64) -> Mono {
+        Mono(ms * 1_000_000)
+    }
+
+    #[test]
+    fn a_write_that_only_lost_its_cpu_holds_no_device() {
+        let mut stalls = Stalls::new(Slowness::default());
+        assert!(!stalls.is_watching(ms(0)));
+        stalls.on_slow_inline_write(1, ms(0), ms(5), None);
+        assert!(stalls.is_empty() && stalls.is_watching(ms(6)));
+        stalls.on_slow_inline_write(1, ms(10), ms(150), Some(false));
+        assert!(stalls.is_empty() && !stalls.is_watching(ms(205)));
+        stalls.on_slow_inline_write(1, ms(160), ms(165), Some(true));
+        assert_eq!((stalls.held_until(1), stalls.held_until(2)), (Some(ms(365)), None));
+    }
+
+    #[test]
+    fn a_hold_grows_with_the_stall_and_lasts_while_backend_writes_are_slow() {
+        let mut stalls = Stalls::new(Slowness::default());
+        stalls.on_slow_inline_write(1, ms(0), ms(500), None);
+        assert_eq!(stalls.held_until(1), Some(ms(10_500)));
+        stalls.on_backend_write(1, ms(10_400), ms(10_410));
+        stalls.on_backend_write(2, ms(0), ms(10_410));
+        assert_eq!((stalls.held_until(1), stalls.held_until(2)), (Some(ms(10_500)), None));
+        stalls.expire(ms(11_000), &[1]);
+        stalls.on_backend_write(1, ms(10_450), ms(20_000));
+        assert_eq!(stalls.held_until(1), Some(ms(50_000)));
+        stalls.expire(ms(50_000), &[]);
+        assert!(stalls.is_empty());
+    }
+}

@@ -1,0 +1,110 @@
+//! What the cores need to know of the file system under a log dir, and who holds a file's inode lock there.
+//!
+//! XFS takes the inode lock for every buffered read, `sendfile` included, and exclusively for a write; it keeps the lock while it
+//! waits for the disk. A core must therefore not touch a file inline while a worker thread may be waiting with the opposite kind of
+//! access. The appending core and the reading core are often different, so the counts are atomics in the open file. They are hints:
+//! a lost race costs one wait and no correctness.
+
+use std::fs;
+use std::io;
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+
+use broker::messages::log::{Level, LogLine};
+
+use crate::sys;
+
+/// Numbers that `statfs` reports.
+pub const XFS: u32 = 0x5846_5342;
+const ZFS: u32 = 0x2fc1_2fc1;
+
+/// The file system of one log dir.
+#[derive(Debug)]
+pub struct Volume {
+    dir: PathBuf,
+    /// Log dirs with the same number share a disk's write throttling and file threads.
+    pub device: u64,
+    reads_take_lock: bool,
+    can_allocate: AtomicBool,
+}
+
+impl Volume {
+    /// Examines the open log dir `dir`.
+    pub fn of(dir: &Path, open: &fs::File) -> io::Result<Self> {
+        let kind = sys::file::filesystem_kind(open.as_raw_fd()).unwrap_or(0);
+        Ok(Self::new(dir, open.metadata()?.dev(), kind))
+    }
+
+    pub fn new(dir: &Path, device: u64, kind: u32) -> Self {
+        // ZFS accepts `fallocate` but reserves nothing.
+        let can_allocate = AtomicBool::new(kind != ZFS);
+        Self { dir: dir.to_owned(), device, reads_take_lock: kind == XFS, can_allocate }
+    }
+
+    /// The counts for a newly opened file, where they are needed.
+    pub fn lock_users(&self) -> Option<Arc<LockUsers>> {
+        self.reads_take_lock.then(Arc::default)
+    }
+
+    /// Whether `fallocate` reserves space here, as far as is known.
+    pub fn can_allocate(&self) -> bool {
+        self.can_allocate.load(Ordering::Relaxed)
+    }
+
+    /// Records that `fallocate` is not supported. Only the first caller gets the warning.
+    pub fn stop_allocating(&self) -> Option<LogLine> {
+        self.can_allocate.swap(false, Ordering::Relaxed).then(|| self.no_allocation_warning())
+    }
+
+    pub fn no_allocation_warning(&self) -> LogLine {
+        let message = "the file system cannot reserve space; continuing without preallocation or a metadata log reserve";
+        LogLine::new(Level::Warn, message, vec![("dir", self.dir.display().to_string())])
+    }
+}
+
+/// A kind of operation that may hold the inode lock while it waits for the disk.
+#[derive(Clone, Copy)]
+pub enum Access {
+    /// A read of bytes that may not be cached.
+    Read,
+    /// An append or `fallocate`.
+    Write,
+}
+
+/// Operations in flight on worker threads for one file, by [`Access`].
+#[derive(Default, Debug)]
+pub struct LockUsers([AtomicU32; 2]);
+
+/// Counts one operation until it is dropped.
+pub struct LockUse(Arc<LockUsers>, Access);
+
+impl LockUsers {
+    pub fn enter(self: &Arc<Self>, access: Access) -> LockUse {
+        self.0[access as usize].fetch_add(1, Ordering::Relaxed);
+        LockUse(Arc::clone(self), access)
+    }
+
+    pub fn has(&self, access: Access) -> bool {
+        self.0[access as usize].load(Ordering::Relaxed) > 0
+    }
+}
+
+impl Drop for LockUse {
+    fn drop(&mut self) {
+        self.0.0[self.1 as usize].fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn zfs_is_known_not_to_reserve_space() {
+        assert!(!Volume::new(Path::new("/data"), 1, ZFS).can_allocate());
+        assert!(Volume::new(Path::new("/data"), 1, XFS).can_allocate());
+    }
+}
