@@ -57,7 +57,7 @@ pub static STATIC_QUOTA: Table = Table::new(&STATIC_QUOTA_KEYS, &sorted(&STATIC_
 pub static IP_QUOTA: Table = Table::new(&IP_QUOTA_KEYS, &sorted(&IP_QUOTA_KEYS));
 
 /// Prefixes of keys that other parts of Kafka read from the file and no table names.
-const FOREIGN_PREFIXES: [&str; 3] = ["rlmm.config.", "rsm.config.", "config.providers."];
+const FOREIGN_PREFIXES: [&str; 2] = ["rlmm.config.", "rsm.config."];
 /// Keys of the same kind: the standard authorizer's.
 const FOREIGN: [&str; 2] = ["super.users", "allow.everyone.if.no.acl.found"];
 
@@ -115,12 +115,17 @@ pub fn is_dynamic(name: &str) -> bool {
 /// Whether Corelog knows the key, from the tables or as one that a part of Kafka reads by itself.
 pub fn is_known(name: &str) -> bool {
     broker_key(name).is_some()
-        || FOREIGN.contains(&name)
+        || is_of_missing_plugin(name)
         || STATIC_QUOTA.get(name).is_some()
         || static_quotas::is_idle(name)
         || name == policy::POLICIES
         || name.starts_with(policy::PREFIX)
-        || FOREIGN_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+        || name.starts_with("config.providers.")
+}
+
+/// Whether the key configures Kafka's authorizer or a tiered storage plugin, neither of which is implemented.
+pub fn is_of_missing_plugin(name: &str) -> bool {
+    FOREIGN.contains(&name) || FOREIGN_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// Whether a value, in Kafka's text form, is one that Corelog cannot accept at run time; with the reason.

@@ -97,6 +97,8 @@ fn notices(originals: &Props, node: &NodeConfig) -> Notices {
                 notices.unknown.push(name.clone());
             } else if static_quotas::is_idle(name) {
                 notices.tuning.push(name.clone());
+            } else if keys::is_of_missing_plugin(name) {
+                notices.unbuilt.push(name.clone());
             }
             continue;
         };
