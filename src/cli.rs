@@ -1,9 +1,9 @@
-//! The command line: arguments to a command, and the texts of help and usage.
+//! The command line: arguments to a command. The help texts are in `help.rs`.
 //!
 //! Invariant: nothing is read or written here; a wrong command line is a text to print, with exit code 1.
 
-use crate::cluster;
 use crate::log::{Format, Level};
+use crate::{cluster, help};
 
 /// What was asked for.
 #[derive(Debug, PartialEq)]
@@ -48,6 +48,8 @@ pub struct StartOptions {
     pub log_format: Option<Format>,
     /// Go on in the background.
     pub is_daemon: bool,
+    /// Started as `kafka-server-start.sh`.
+    pub is_script: bool,
 }
 
 /// Which of the running nodes to stop; all of them when nothing is said.
@@ -90,91 +92,11 @@ pub enum InitialVoters {
     Given(String),
 }
 
-const HELP: &str = "\
-corelog - a drop-in replacement for the Apache Kafka 4.4 broker
-
-  corelog                                          development mode: on loopback, data in ./data
-  corelog start FILE [--override KEY=VALUE]...     one node, with Kafka's own server.properties
-  corelog stop [--node-id N] [--process-role ROLE] SIGTERM to the nodes of this binary, or those of that id or role
-  corelog storage format -t CLUSTER_ID -c FILE ... formats the log directories; also: info, random-uuid,
-                                                   version-mapping, feature-dependencies; --help of each
-  corelog cluster start [-n 3]                     a cluster on this machine, for trying; for operators also: drain,
-                                                   restore, fill, check-downgrade, recover; --help of each
-  corelog TOOL ...                                 Kafka's tool of that name; --help of each
-  corelog topics undelete --topic NAME ...         brings back a topic that has just been deleted
-  corelog link-tools DIR                           makes links in DIR that are called as Kafka's scripts
-  corelog config check FILE [--override KEY=VALUE] what of a server.properties is not followed, and why
-  corelog inspect [--takeover] DIR...              what lies in log directories, and whether a node may start on them
-  corelog --version | --help
-
-Also of the first two:
-  --override KEY=VALUE    a setting that wins over the file's
-  --log-level LEVEL       error, warn, info, debug (or CORELOG_LOG)
-  --log-format FORMAT     human, logfmt, json, kafka (or CORELOG_LOG_FORMAT); human on a terminal, logfmt elsewhere
-
-Links named as Kafka's scripts behave as these, with .sh or without it.
-";
-
-/// The help, with the tools.
-fn help() -> String {
-    let mut text = format!("{HELP}\nTools:");
-    let mut width = usize::MAX;
-    for tool in tools::TOOLS {
-        if width.saturating_add(tool.name.len() + 2) > 110 {
-            text += "\n ";
-            width = 1;
-        }
-        text += &format!(" {}", tool.name);
-        width += 1 + tool.name.len();
-    }
-    text + "\n"
-}
-
 /// Kafka's words.
 const SCRIPT_START_USAGE: &str =
     "USAGE: kafka-server-start.sh [-daemon] server.properties [--override property=value]*";
 
-const START_USAGE: &str =
-    "usage: corelog start [-daemon] FILE [--override KEY=VALUE]... [--log-level LEVEL] [--log-format FORMAT]";
-
-const STOP_USAGE: &str = "\
-usage: corelog stop [--node-id N] [--process-role ROLE]
-
-Sends SIGTERM to the nodes that run this executable as this user; a node then shuts down in order, which the command does
-not wait for. Also as kafka-server-stop.sh.
-
-  --node-id N             only the node with this node.id
-  --process-role ROLE     only nodes with this role, or with all of these: broker, controller, broker,controller
-
-Exit code: 0 when something was asked to stop, 1 when there is nothing.
-";
-
-const LINK_TOOLS_USAGE: &str = "\
-usage: corelog link-tools DIR
-
-Makes links to this executable in DIR, one for each of Kafka's scripts that it stands in for, under the script's name. Links that are
-there are made anew; other files of such a name stay, and are told.
-";
-
-const CHECK_USAGE: &str = "\
-usage: corelog config check FILE [--override KEY=VALUE]...
-
-Says what of a server.properties is refused, unknown or without effect, each with its line; starts nothing.
-
-Exit code: 0 when a node would start and every key is known, 1 when it would not start, 2 when a key is not known.
-";
-
-const INSPECT_USAGE: &str = "\
-usage: corelog inspect DIR
-       corelog inspect --takeover DIR...
-
-Reads every batch of the logs in DIR, a log directory or the directory of one partition, and says what lies there and what cannot be read.
-With --takeover: whether a node may start on these log directories, which may be Kafka's, and what that would change. Name all directories of
-log.dirs and metadata.log.dir then. Changes nothing; the node must not run.
-
-Exit code: 0 when all is well, 1 when it cannot be read or a node would not start; without --takeover 2 when something is damaged.
-";
-
+/// The usage lines that `kafka-storage.sh` prints above an error.
 const STORAGE_USAGE: &str = "\
 usage: kafka-storage [-h]
                      {info,format,version-mapping,feature-dependencies,random-uuid}
@@ -190,37 +112,17 @@ usage: kafka-storage format [-h] --config CONFIG --cluster-id CLUSTER_ID
                      --initial-controllers INITIAL_CONTROLLERS]
 ";
 
-const FORMAT_OPTIONS: &str = "
-Formats the directories of log.dirs and metadata.log.dir in CONFIG. Do it once, before the first start.
-
-  -h, --help              this text
-  --config, -c CONFIG     the server.properties of the node
-  --cluster-id, -t CLUSTER_ID
-                          the id of the cluster, the same on all its nodes: one that random-uuid gave
-  --standalone, -s        a quorum of this node alone; not with controller.quorum.voters
-  --initial-controllers, -I INITIAL_CONTROLLERS
-                          a quorum of these: id@host:port:directory-id,...
-  --no-initial-controllers, -N
-                          the node joins a quorum that others form
-  --release-version, -r RELEASE_VERSION
-                          the release whose features are on, such as 4.0; the newest where it is not given
-  --feature, -f FEATURE   a feature at another level, NAME=LEVEL; may be given again
-  --ignore-formatted, -g  leave formatted directories as they are, and format the others
-  --add-scram, -S ADD_SCRAM
-                          refused: SASL is not built yet
-
-One of -s, -I and -N is needed on a controller, unless controller.quorum.voters is set.
-";
-
-/// What follows the usage of the other commands of the tool.
-const STORAGE_OPTIONS: [(&str, &str); 4] = [
-    ("info", "\nSays whether the directories of CONFIG are formatted, and for whom.\n"),
-    (
-        "version-mapping",
-        "\nSays which levels of features a release has, such as 4.0; the newest where it is not given.\n",
-    ),
-    ("feature-dependencies", "\nSays what a feature at a level needs: NAME=LEVEL. May be given again.\n"),
-    ("random-uuid", "\nPrints a new id for a cluster.\n"),
+/// The options of the storage tool: the commands that have each, its long and short name, and whether it takes a value.
+const STORAGE_OPTIONS: [(&[&str], &str, char, bool); 9] = [
+    (&["info", "format"], "--config", 'c', true),
+    (&["format"], "--cluster-id", 't', true),
+    (&["format"], "--add-scram", 'S', true),
+    (&["format"], "--ignore-formatted", 'g', false),
+    (&["format", "version-mapping"], "--release-version", 'r', true),
+    (&["format", "feature-dependencies"], "--feature", 'f', true),
+    (&["format"], "--standalone", 's', false),
+    (&["format"], "--no-initial-controllers", 'N', false),
+    (&["format"], "--initial-controllers", 'I', true),
 ];
 
 /// The names of Kafka's scripts that are answered to, beside those of tools.
@@ -245,42 +147,67 @@ pub fn parse(name: &str, args: impl Iterator<Item = String>) -> Result<Command, 
         }
         _ => {}
     }
-    if let [first, word, rest @ ..] = args.as_slice()
+    if let [first, rest @ ..] = args.as_slice()
         && first == "cluster"
-        && let Some(command) = cluster::parse(word, rest)
+        && let Some(command) = cluster::parse(rest)
     {
         return command;
     }
     let first = args.as_slice().first().cloned();
+    let rest = || Vec::from(&args.as_slice()[1..]).into_iter();
     match first.as_deref() {
-        Some("--help" | "-h" | "help") => Ok(Command::Help(help())),
+        Some("--help" | "-h" | "help") => help_of(rest().as_slice()).map(Command::Help),
         Some("--version" | "-V" | "version") => Ok(Command::Version),
-        Some("start") => start(args.by_ref().skip(1).collect::<Vec<_>>().into_iter(), false),
-        Some("config") => check_config(args.by_ref().skip(1).collect::<Vec<_>>().into_iter()),
-        Some("inspect") => inspect(args.by_ref().skip(1)),
-        Some("stop") => stop(args.by_ref().skip(1).collect::<Vec<_>>().into_iter()),
-        Some("storage") => storage(args.by_ref().skip(1).collect::<Vec<_>>().into_iter()),
-        Some("link-tools") => match (args.nth(1), args.next()) {
-            (Some(dir), None) if !dir.starts_with('-') => Ok(Command::LinkTools(dir)),
-            (Some(help), None) if matches!(help.as_str(), "-h" | "--help") => {
-                Ok(Command::Help(LINK_TOOLS_USAGE.to_string()))
-            }
-            _ => Err(LINK_TOOLS_USAGE.trim_end().to_string()),
+        Some("start") => start(rest(), false),
+        Some("config") => check_config(rest()),
+        Some("inspect") => inspect(rest()),
+        Some("stop") => stop(rest()),
+        Some("storage") => storage(rest()),
+        Some("link-tools") => match rest().as_slice() {
+            all if all.iter().any(|arg| is_help(arg)) => Ok(Command::Help(help::LINK_TOOLS.into())),
+            [] => Err(help::usage_error("link-tools", "DIR is missing")),
+            [dir] if !dir.starts_with('-') => Ok(Command::LinkTools(dir.clone())),
+            [.., last] => Err(help::unexpected("link-tools", last)),
         },
         Some(word) if !word.starts_with('-') => match tools::find(word) {
-            Some(tool) => Ok(Command::Tool { name: tool.name, args: args.skip(1).collect() }),
-            None => Err(format!("corelog: unknown command '{word}'\n\n{}", help())),
+            Some(tool) => Ok(Command::Tool { name: tool.name, args: rest().collect() }),
+            None => Err(help::unknown_command(word)),
         },
         _ => {
             let mut options = StartOptions::default();
             while let Some(arg) = args.next() {
-                if !start_option(&arg, &mut args, &mut options)? {
-                    return Err(format!("corelog: unknown option '{arg}'\n\n{}", help()));
+                if is_help(&arg) {
+                    return Ok(Command::Help(help::overview()));
+                } else if !start_option(&arg, &mut args, &mut options)? {
+                    let known = ["--override", "--log-level", "--log-format", "--help", "--version"];
+                    let hint = help::suggestion(arg.split('=').next().unwrap_or_default(), known);
+                    return Err(format!(
+                        "corelog: unknown option '{arg}'{hint}\nRun `corelog --help` for usage."
+                    ));
                 }
             }
             Ok(Command::Develop(options))
         }
     }
+}
+
+pub fn is_help(arg: &str) -> bool {
+    matches!(arg, "--help" | "-h")
+}
+
+/// What `corelog help WORDS` prints: the help of the longest command that the words start with.
+fn help_of(words: &[String]) -> Result<String, String> {
+    let Some(first) = words.first().filter(|word| *word != "help" && !is_help(word)) else {
+        return Ok(help::overview());
+    };
+    let own = |name: &str| help::of(if name == "config" { "config check" } else { name }).map(str::to_owned);
+    let find = |name: &str| own(name).or_else(|| tools::find(name).map(tools::help::text));
+    let of_two = words.get(1).and_then(|second| {
+        let name = format!("{first} {second}");
+        // The other commands of `cluster` are those of Kafka's tool.
+        find(&name).or_else(|| tools::find(first).map(tools::help::text))
+    });
+    of_two.or_else(|| find(first)).ok_or_else(|| help::unknown_command(first))
 }
 
 pub type Args = std::vec::IntoIter<String>;
@@ -292,15 +219,16 @@ pub fn start_option(arg: &str, args: &mut Args, options: &mut StartOptions) -> R
         _ => (arg, None),
     };
     let mut value = |name: &str| {
-        attached.clone().or_else(|| args.next()).ok_or_else(|| format!("corelog: {name} wants a value"))
+        attached.clone().or_else(|| args.next()).ok_or_else(|| format!("corelog: {name} needs a value"))
     };
     match option {
         "--override" => {
             let pair = value("--override")?;
-            let (key, text) = pair
-                .split_once('=')
-                .filter(|(key, _)| !key.trim().is_empty())
-                .ok_or_else(|| format!("corelog: --override wants KEY=VALUE, not '{pair}'"))?;
+            // As in Kafka, a key alone sets the empty value.
+            let (key, text) = pair.split_once('=').unwrap_or((&pair, ""));
+            if key.trim().is_empty() || key.starts_with('-') {
+                return Err(format!("corelog: --override needs KEY=VALUE, not '{pair}'"));
+            }
             options.overrides.push((key.trim().to_string(), text.trim().to_string()));
         }
         "--log-level" => {
@@ -319,60 +247,72 @@ pub fn start_option(arg: &str, args: &mut Args, options: &mut StartOptions) -> R
 }
 
 fn start(mut args: Args, is_script: bool) -> Result<Command, String> {
-    let (mut file, mut options) = (None, StartOptions::default());
-    let usage = if is_script { SCRIPT_START_USAGE } else { START_USAGE };
+    let (mut file, mut options) = (None, StartOptions { is_script, ..StartOptions::default() });
     while let Some(arg) = args.next() {
         if arg == "-daemon" {
             options.is_daemon = true;
-        } else if arg == "--help" || arg == "-h" {
-            return Ok(Command::Help(if is_script { format!("{usage}\n") } else { help() }));
+        } else if is_help(&arg) {
+            return Ok(Command::Help(if is_script {
+                format!("{SCRIPT_START_USAGE}\n")
+            } else {
+                help::START.into()
+            }));
         } else if arg == "--version" {
             return Ok(Command::Version);
         } else if start_option(&arg, &mut args, &mut options)? {
         } else if file.is_none() && !arg.starts_with('-') {
             file = Some(arg);
+        } else if is_script {
+            return Err(format!("corelog: unexpected argument '{arg}'\n{SCRIPT_START_USAGE}"));
         } else {
-            return Err(format!("corelog: unexpected argument '{arg}'\n{usage}"));
+            return Err(help::unexpected("start", &arg));
         }
     }
-    let file = file.ok_or_else(|| usage.to_string())?;
-    Ok(Command::Start { file, options })
+    match file {
+        Some(file) => Ok(Command::Start { file, options }),
+        None if is_script => Err(SCRIPT_START_USAGE.to_owned()),
+        None => Err(help::usage_error("start", "FILE is missing")),
+    }
 }
 
 fn check_config(mut args: Args) -> Result<Command, String> {
     let (mut words, mut options) = (Vec::new(), StartOptions::default());
     while let Some(arg) = args.next() {
-        if arg == "--help" || arg == "-h" {
-            return Ok(Command::Help(CHECK_USAGE.to_string()));
+        if is_help(&arg) {
+            return Ok(Command::Help(help::CONFIG_CHECK.into()));
         } else if arg.starts_with("--override") && start_option(&arg, &mut args, &mut options)? {
+        } else if arg.starts_with("--") {
+            let hint = "\nFor the configs of topics and brokers, use `corelog configs`.";
+            return Err(help::unexpected("config check", &arg) + if words.is_empty() { hint } else { "" });
         } else {
             words.push(arg);
         }
     }
-    match <[String; 2]>::try_from(words) {
-        Ok([check, file]) if check == "check" => {
-            Ok(Command::CheckConfig { file, overrides: options.overrides })
+    match &words[..] {
+        [check, file] if check == "check" => {
+            Ok(Command::CheckConfig { file: file.clone(), overrides: options.overrides })
         }
-        _ => Err(CHECK_USAGE.to_string()),
+        [check, _, extra, ..] if check == "check" => Err(help::unexpected("config check", extra)),
+        [other, ..] if other != "check" => Err(help::unexpected("config check", other)),
+        _ => Err(help::usage_error("config check", "FILE is missing")),
     }
 }
 
-fn inspect(args: impl Iterator<Item = String>) -> Result<Command, String> {
+fn inspect(args: Args) -> Result<Command, String> {
     let (mut dirs, mut takes_over) = (Vec::new(), false);
     for arg in args {
         match arg.as_str() {
             "--takeover" => takes_over = true,
-            "--help" | "-h" => return Ok(Command::Help(INSPECT_USAGE.to_string())),
-            option if option.starts_with('-') => {
-                return Err(format!("corelog: unexpected argument '{option}'\n\n{INSPECT_USAGE}"));
-            }
+            "--help" | "-h" => return Ok(Command::Help(help::INSPECT.into())),
+            option if option.starts_with('-') => return Err(help::unexpected("inspect", option)),
             _ => dirs.push(arg),
         }
     }
-    if dirs.is_empty() || (dirs.len() > 1 && !takes_over) {
-        return Err(INSPECT_USAGE.trim_end().to_string());
+    match dirs.len() {
+        0 => Err(help::usage_error("inspect", "DIR is missing")),
+        2.. if !takes_over => Err(help::usage_error("inspect", "several directories need --takeover")),
+        _ => Ok(Command::Inspect { dirs, takes_over }),
     }
-    Ok(Command::Inspect { dirs, takes_over })
 }
 
 fn stop(mut args: Args) -> Result<Command, String> {
@@ -385,11 +325,11 @@ fn stop(mut args: Args) -> Result<Command, String> {
         let slot = match option {
             "--node-id" => &mut wanted.node_id,
             "--process-role" => &mut wanted.process_role,
-            "--help" | "-h" => return Ok(Command::Help(STOP_USAGE.to_string())),
-            _ => return Err(format!("corelog: unexpected argument '{arg}'\n\n{STOP_USAGE}")),
+            "--help" | "-h" => return Ok(Command::Help(help::STOP.into())),
+            _ => return Err(help::unexpected("stop", &arg)),
         };
         let value =
-            attached.or_else(|| args.next()).ok_or_else(|| format!("corelog: {option} wants a value"))?;
+            attached.or_else(|| args.next()).ok_or_else(|| format!("corelog: {option} needs a value"))?;
         *slot = Some(value);
     }
     if wanted.node_id.is_some() && wanted.process_role.is_some() {
@@ -402,8 +342,13 @@ fn storage(mut args: Args) -> Result<Command, String> {
     let Some(command) = args.next() else {
         return Err(format!("{STORAGE_USAGE}kafka-storage: error: too few arguments"));
     };
-    if matches!(command.as_str(), "-h" | "--help") {
-        return Ok(Command::Help(STORAGE_USAGE.to_string()));
+    if is_help(&command) {
+        return Ok(Command::Help(help::STORAGE.into()));
+    }
+    if let Some(text) = help::of(&format!("storage {command}"))
+        && args.as_slice().iter().any(|arg| is_help(arg))
+    {
+        return Ok(Command::Help(text.into()));
     }
     let usage = match command.as_str() {
         "format" => FORMAT_USAGE.to_string(),
@@ -424,46 +369,17 @@ fn storage(mut args: Args) -> Result<Command, String> {
     let mut config = None;
     let mut cluster_id = None;
     let mut format = FormatArgs::default();
-    while let Some(arg) = args.next() {
-        let (option, attached) = match arg.split_once('=') {
-            Some((option, value)) if option.starts_with("--") => {
-                (option.to_string(), Some(value.to_string()))
-            }
-            _ if arg.len() > 2 && arg.starts_with('-') && !arg.starts_with("--") => {
-                (arg.chars().take(2).collect(), Some(arg.chars().skip(2).collect::<String>()))
-            }
-            _ => (arg.clone(), None),
-        };
-        if matches!(option.as_str(), "-h" | "--help") {
-            let mut others = STORAGE_OPTIONS.iter().filter(|(name, _)| *name == command);
-            return Ok(Command::Help(usage + others.next().map_or(FORMAT_OPTIONS, |(_, text)| text)));
-        }
-        let mut value = || {
-            attached
-                .clone()
-                .or_else(|| args.next())
-                .ok_or_else(|| wrong(&format!("argument {option}: expected one argument")))
-        };
-        match (command.as_str(), option.as_str()) {
-            ("info" | "format", "--config" | "-c") => config = Some(value()?),
-            ("format", "--cluster-id" | "-t") => cluster_id = Some(value()?),
-            ("format", "--add-scram" | "-S") => format.add_scram.push(value()?),
-            ("format", "--ignore-formatted" | "-g") => format.is_ignoring_formatted = true,
-            ("format" | "version-mapping", "--release-version" | "-r") => {
-                format.release_version = Some(value()?)
-            }
-            ("format" | "feature-dependencies", "--feature" | "-f") => format.features.push(value()?),
-            ("format", "--standalone" | "-s") => {
-                choose(&mut format.voters, InitialVoters::Standalone, &wrong)?
-            }
-            ("format", "--no-initial-controllers" | "-N") => {
-                choose(&mut format.voters, InitialVoters::Absent, &wrong)?
-            }
-            ("format", "--initial-controllers" | "-I") => {
-                let given = InitialVoters::Given(value()?);
-                choose(&mut format.voters, given, &wrong)?;
-            }
-            _ => return Err(wrong(&format!("unrecognized arguments: '{arg}'"))),
+    for (option, value) in storage_options(&command, args).map_err(|why| wrong(&why))? {
+        match option {
+            'c' => config = Some(value),
+            't' => cluster_id = Some(value),
+            'S' => format.add_scram.push(value),
+            'g' => format.is_ignoring_formatted = true,
+            'r' => format.release_version = Some(value),
+            'f' => format.features.push(value),
+            's' => choose(&mut format.voters, InitialVoters::Standalone, &wrong)?,
+            'N' => choose(&mut format.voters, InitialVoters::Absent, &wrong)?,
+            _ => choose(&mut format.voters, InitialVoters::Given(value), &wrong)?,
         }
     }
     let required = |value: Option<String>, names: &str| {
@@ -483,6 +399,51 @@ fn storage(mut args: Args) -> Result<Command, String> {
             Storage::Format(format)
         }
     }))
+}
+
+/// Reads options as Kafka's parser does, into their short names and values. A long name may be abbreviated, short flags may be
+/// joined, and a value may be attached, with or without `=`.
+fn storage_options(command: &str, mut args: Args) -> Result<Vec<(char, String)>, String> {
+    let known = || STORAGE_OPTIONS.iter().filter(|(commands, ..)| commands.contains(&command));
+    let mut options = Vec::new();
+    while let Some(arg) = args.next() {
+        let unknown = || format!("unrecognized arguments: '{arg}'");
+        let (&(_, long, short, takes_value), attached) = if arg.starts_with("--") {
+            let (name, attached) =
+                arg.split_once('=').map_or((&*arg, None), |(name, value)| (name, Some(value)));
+            match known().filter(|(_, long, ..)| long.starts_with(name)).collect::<Vec<_>>()[..] {
+                [] => return Err(unknown()),
+                [option] => (option, attached),
+                ref several => {
+                    let names: Vec<&str> = several.iter().map(|(_, long, ..)| *long).collect();
+                    return Err(format!("ambiguous option: {name} could match {}", names.join(", ")));
+                }
+            }
+        } else {
+            let mut letters = arg.strip_prefix('-').ok_or_else(unknown)?.chars();
+            loop {
+                let letter = letters.next();
+                let option = known().find(|(_, _, short, _)| Some(*short) == letter).ok_or_else(unknown)?;
+                let (&(_, _, short, takes_value), rest) = (option, letters.as_str());
+                if takes_value || rest.is_empty() || rest.starts_with('=') {
+                    break (option, (!rest.is_empty()).then(|| rest.strip_prefix('=').unwrap_or(rest)));
+                }
+                options.push((short, String::new()));
+            }
+        };
+        let value = match (takes_value, attached) {
+            (true, Some(value)) => value.to_owned(),
+            (true, None) => {
+                args.next().ok_or_else(|| format!("argument {long}/-{short}: expected one argument"))?
+            }
+            (false, Some(value)) => {
+                return Err(format!("argument {long}/-{short}: ignore implicit argument '{value}'"));
+            }
+            (false, None) => String::new(),
+        };
+        options.push((short, value));
+    }
+    Ok(options)
 }
 
 fn choose(
@@ -530,8 +491,12 @@ mod tests {
     #[test]
     fn a_link_named_like_kafkas_script_behaves_as_it() {
         let plain = read("corelog start a.properties --override x=y=z");
-        assert_eq!(plain, read("/opt/kafka/bin/kafka-server-start.sh a.properties --override x=y=z"));
         let Ok(Command::Start { file, options }) = plain else { panic!("{plain:?}") };
+        let as_script = StartOptions { is_script: true, overrides: options.overrides.clone(), ..options };
+        assert_eq!(
+            read("/opt/kafka/bin/kafka-server-start.sh a.properties --override x=y=z"),
+            Ok(Command::Start { file: file.clone(), options: as_script })
+        );
         assert_eq!(
             (file.as_str(), options.overrides),
             ("a.properties", vec![("x".to_string(), "y=z".to_string())])
@@ -557,6 +522,51 @@ mod tests {
             "kafka-storage.sh format --cluster-id=abc --config f --standalone --feature a=1 --feature b=2",
         );
         assert_eq!(long, read("kafka-storage.sh format -t abc -cf -s -f a=1 -fb=2"));
+        assert_eq!(long, read("kafka-storage.sh format -t=abc -c=f -s -f=a=1 -f=b=2"));
+        assert_eq!(long, read("kafka-storage.sh format --cluster abc --conf=f -sf a=1 --feat b=2"));
+    }
+
+    #[test]
+    fn an_override_without_a_value_sets_the_empty_one() {
+        assert!(read("corelog start f --override broker.rack").is_ok());
+        assert_eq!(
+            read("corelog start f --override broker.rack"),
+            read("corelog start f --override broker.rack=")
+        );
+    }
+
+    #[test]
+    fn help_with_a_command_is_that_commands_help() {
+        for (name, text) in help::COMMANDS {
+            assert_eq!(read(&format!("corelog help {name}")), Ok(Command::Help(text.into())), "{name}");
+            assert_eq!(read(&format!("corelog {name} --help")), Ok(Command::Help(text.into())), "{name}");
+        }
+        for tool in tools::help::all().filter(|tool| tool.name != "cluster") {
+            assert_eq!(
+                read(&format!("corelog help {}", tool.name)),
+                Ok(Command::Help(tools::help::text(tool)))
+            );
+        }
+    }
+
+    #[test]
+    fn a_mistyped_command_or_option_suggests_the_nearest() {
+        for (line, meant) in [
+            ("corelog topcs --list", "topics"),
+            ("corelog help consumer-group", "consumer-groups"),
+            ("corelog strat f", "start"),
+            ("corelog format", "storage format"),
+            ("corelog server.properties", "start server.properties"),
+            ("corelog cluster drian", "drain"),
+            ("corelog --overide a=b", "--override"),
+            ("corelog start f --loglevel=debug", "--log-level"),
+            ("corelog start --daemon f", "-daemon"),
+            ("corelog inspect --take-over d", "--takeover"),
+            ("corelog cluster start --prot 1", "--port"),
+        ] {
+            let error = read(line).expect_err(line);
+            assert!(error.contains(&format!("Did you mean '{meant}'?")), "{line}: {error}");
+        }
     }
 
     #[test]
@@ -564,14 +574,14 @@ mod tests {
         for (line, words) in [
             ("corelog help", "development mode"),
             ("corelog start -h", "development mode"),
-            ("corelog stop --help", "only the node with this node.id"),
-            ("kafka-server-stop.sh --help", "only the node with this node.id"),
+            ("corelog stop --help", "Stop only the node with this node.id"),
+            ("kafka-server-stop.sh --help", "Stop only the node with this node.id"),
             ("kafka-server-start.sh --help", "USAGE: kafka-server-start.sh"),
             ("corelog config --help", "every key is known"),
             ("corelog inspect --help", "what that would change"),
             ("corelog storage --help", "random-uuid"),
             ("corelog storage format --help", "a quorum of this node alone"),
-            ("kafka-storage.sh info -h", "whether the directories of CONFIG are formatted"),
+            ("kafka-storage.sh info -h", "log directories are formatted"),
         ] {
             let Ok(Command::Help(text)) = read(line) else { panic!("{line}") };
             assert!(text.contains(words) && text.ends_with('\n'), "{line}: {text}");
@@ -595,9 +605,9 @@ mod tests {
             ),
             ("corelog storage random-uuid extra", "unrecognized arguments: 'extra'"),
             ("corelog frob", "unknown command 'frob'"),
-            ("corelog start", "usage: corelog start"),
-            ("corelog config check", "usage: corelog config check"),
-            ("corelog config show f", "usage: corelog config check"),
+            ("corelog start", "Usage: corelog start"),
+            ("corelog config check", "Usage: corelog config check"),
+            ("corelog config show f", "Usage: corelog config check"),
             ("kafka-server-start.sh", "USAGE: kafka-server-start.sh"),
             ("corelog stop --now", "unexpected argument '--now'"),
             ("corelog --log-level loud", "--log-level loud: must be one of error, warn, info, debug"),
@@ -606,7 +616,19 @@ mod tests {
                 "bin/kafka-acls.sh --list",
                 "only for kafka-server-start.sh, kafka-server-stop.sh, kafka-storage.sh, kafka-topics.sh",
             ),
-            ("corelog start f --override x", "wants KEY=VALUE"),
+            ("corelog start f --override =x", "needs KEY=VALUE"),
+            ("corelog start f --override --log-level", "needs KEY=VALUE"),
+            ("corelog storage format --i", "ambiguous option: --i could match"),
+            (
+                "corelog storage format --standalone=false",
+                "argument --standalone/-s: ignore implicit argument 'false'",
+            ),
+            ("corelog storage info -t x", "unrecognized arguments: '-t'"),
+            ("corelog cluster", "drain"),
+            ("corelog cluster start --replicas 3", "unexpected argument '--replicas'"),
+            ("corelog cluster start -n 33", "-n must be a number from 1 to 32"),
+            ("corelog cluster start --port=x", "--port must be a number"),
+            ("corelog cluster recover f --froce", "unexpected argument '--froce'"),
             ("corelog start f g", "unexpected argument 'g'"),
         ] {
             let refused = read(line).expect_err(line);

@@ -1,14 +1,12 @@
-//! `corelog config check FILE`: what a settings file says to this broker, before a node is started with it.
+//! `corelog config check FILE`: what a node would do with a config file, without starting one or reading a log directory.
 //!
-//! Each key that is not simply followed is told with its line: what refuses and why, what nobody knows with the key that may have
-//! been meant, what belongs to things that are not built, and what has no effect here. Starts nothing, and reads no log dir.
+//! Lists, each with its line, the keys that are rejected, unknown, probably mistaken, not implemented or without effect.
 //!
 //! Exit code: 0 where a node would start and every key is known, 1 where it would not start, 2 where a key is not known.
 
-use crate::console;
 use crate::settings::{self, Settings};
+use crate::{config_warnings, console};
 use metadata::config::keys;
-use metadata::config::properties::{self, Entry};
 use std::fmt::Write as _;
 
 /// Keys that Kafka had before its release 4.
@@ -35,75 +33,69 @@ const GONE: [&str; 20] = [
     "reserved.broker.max.id",
 ];
 
-/// Checks a file, and says what is to be said.
+/// Prints the report and returns the exit code.
 pub fn run(file: &str, overrides: &[(String, String)]) -> u8 {
-    let settings = match settings::load(file, overrides) {
-        Ok(settings) => settings,
-        Err(why) => return console::answer(&format!("A node would not start:\n  {why}\n"), 1),
+    let (report, code) = match settings::load(file, overrides) {
+        Ok(settings) => report(&settings, overrides),
+        Err(why) => (format!("A node would not start:\n  {}\n", console::visible(&why)), 1),
     };
-    // It was read a moment ago.
-    let text = std::fs::read(file).unwrap_or_default();
-    let entries = properties::parse(&text).unwrap_or_default();
-    let (report, code) = report(&settings, &entries, overrides);
     console::answer(&report, code)
 }
 
-fn report(settings: &Settings, entries: &[Entry], overrides: &[(String, String)]) -> (String, u8) {
-    let place = |key: &str| {
-        let line = entries.iter().rev().find(|entry| entry.key == key).map(|entry| entry.line);
-        match line.filter(|_| !overrides.iter().any(|(name, _)| name == key)) {
-            Some(line) => format!("line {line}: {key}"),
-            None => format!("--override {key}"),
-        }
-    };
+fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
     let mut report = String::new();
-    let mut tell = |what: &str, lines: Vec<String>| {
-        if !lines.is_empty() {
-            let _ = writeln!(report, "{what}:");
-            for line in lines {
-                let _ = writeln!(report, "  {line}");
-            }
+    let mut section = |title: &str, rows: Vec<(&String, Option<String>)>| {
+        let line = |key: &String| {
+            let entry = settings.entries.iter().rev().find(|entry| entry.key == *key);
+            entry.map(|entry| entry.line).filter(|_| !overrides.iter().any(|(name, _)| name == key))
+        };
+        let mut rows: Vec<_> = rows.into_iter().map(|(key, remark)| (line(key), key, remark)).collect();
+        rows.sort();
+        if !rows.is_empty() {
+            let _ = writeln!(report, "{title}:");
+        }
+        for (line, key, remark) in rows {
+            let place = line.map_or("--override".to_owned(), |line| format!("line {line}:"));
+            let remark = remark.map(|remark| format!(" ({remark})")).unwrap_or_default();
+            let _ = writeln!(report, "  {place} {}{remark}", console::visible(key));
         }
     };
-    let refused = settings.notices.refused.iter();
-    let refused: Vec<String> = refused.map(|one| format!("{}: {}", place(&one.key), one.why)).collect();
-    let unknown: Vec<String> =
-        settings.unknown_keys().map(|key| format!("{}{}", place(key), meant(key))).collect();
-    let code = match (refused.is_empty(), unknown.is_empty()) {
-        (false, _) => 1,
-        (true, false) => 2,
-        (true, true) => 0,
+    let (notices, warnings) = (&settings.notices, config_warnings::find(settings));
+    let has_warning = |key: &String| warnings.iter().any(|warning| warning.key == *key);
+    section("Rejected", notices.refused.iter().map(|one| (&one.key, Some(one.why.to_owned()))).collect());
+    section("Unknown keys (ignored)", settings.unknown_keys().map(|key| (key, hint(key))).collect());
+    section("Warnings", warnings.iter().map(|one| (&one.key, Some(one.reason.clone()))).collect());
+    section("Not implemented (ignored)", notices.unbuilt.iter().map(|key| (key, None)).collect());
+    let tuning = notices.tuning.iter().filter(|key| !has_warning(key));
+    section("No effect in Corelog (ignored)", tuning.map(|key| (key, None)).collect());
+    let count = settings.entries.len();
+    let (verdict, code) = match (notices.refused.is_empty(), settings.unknown_keys().next()) {
+        (false, _) => ("A node would not start with these settings.".to_owned(), 1),
+        (true, Some(_)) => {
+            (format!("A node would start with these {count} settings, and ignore the unknown keys."), 2)
+        }
+        (true, None) => (format!("A node would start with these {count} settings."), 0),
     };
-    tell("A node would not start, because this cannot be honoured", refused);
-    tell("Nobody knows these keys, and they have no effect", unknown);
-    let places = |keys: &[String]| keys.iter().map(|key| place(key)).collect();
-    tell("Not built yet, accepted without effect", places(&settings.notices.unbuilt));
-    tell("Nothing to be tuned here, accepted without effect", places(&settings.notices.tuning));
-    let count = entries.len();
-    let end = match code {
-        0 => format!("A node would start with these {count} settings."),
-        1 => "A node would not start with these settings.".to_owned(),
-        _ => format!("A node would start with these {count} settings, but for the keys that nobody knows."),
-    };
-    (report + &end + "\n", code)
+    (report + &verdict + "\n", code)
 }
 
-/// What may have been meant by a key that nobody knows.
-fn meant(key: &str) -> String {
-    if key.starts_with("zookeeper.") || GONE.contains(&key) {
-        return " (Kafka has no such key since release 4)".to_owned();
+/// What may have been meant by an unknown key.
+pub fn hint(key: &str) -> Option<String> {
+    // Also finds a key that is spelled like a variable of Kafka's container image.
+    let key = key.strip_prefix("KAFKA_").unwrap_or(key).to_ascii_lowercase().replace(['_', '-'], ".");
+    if key.starts_with("zookeeper.") || GONE.contains(&key.as_str()) {
+        return Some("removed in Kafka 4.0".to_owned());
     }
-    if let Some(broker) = keys::topic_synonym(key).or_else(|| keys::group_synonym(key)) {
-        return format!(" (of single topics or groups; for all of them it is {broker})");
+    let synonym = keys::topic_synonym(&key).or_else(|| keys::group_synonym(&key));
+    if let Some(broker) = synonym.filter(|broker| *broker != key) {
+        return Some(format!("a topic or group config; the broker's default is {broker}"));
     }
-    let own = settings::OWN_KEYS.iter().copied();
+    let own = settings::OWN_KEYS.iter().map(|own| own.name);
     let known = keys::BROKER.keys().iter().filter(|known| !known.internal).map(|known| known.name).chain(own);
-    let nearest = known.map(|known| (distance(key, known), known)).min();
-    // Further away it is another word.
-    match nearest.filter(|(steps, _)| *steps <= 1 + key.len() / 6) {
-        Some((_, known)) => format!(" (is it {known}?)"),
-        None => String::new(),
-    }
+    let edits_max = 1 + key.len() / 6;
+    let candidates = known.filter(|known| known.len().abs_diff(key.len()) <= edits_max);
+    let (edits, nearest) = candidates.map(|known| (distance(&key, known), known)).min()?;
+    (edits <= edits_max).then(|| format!("did you mean {nearest}?"))
 }
 
 /// How many letters are to be put in, left out, changed or swapped with the next one to make one word of the other.
@@ -130,16 +122,9 @@ fn distance(one: &str, other: &str) -> usize {
 mod tests {
     use super::*;
 
-    const GOOD: &str = "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@localhost:9093\n\
-                        listeners=PLAINTEXT://:9092,CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER\n";
-
     fn check(more: &str, overrides: &[(&str, &str)]) -> (String, u8) {
-        let text = format!("{GOOD}{more}");
-        let entries = properties::parse(text.as_bytes()).expect("sound");
         let overrides: Vec<_> = overrides.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
-        let props = properties::into_props(entries.clone());
-        let settings = settings::from_props(props, &overrides, Some("FILE")).expect("it can be read");
-        report(&settings, &entries, &overrides)
+        report(&settings::tests::with(more, &overrides), &overrides)
     }
 
     #[test]
@@ -150,22 +135,26 @@ mod tests {
     #[test]
     fn every_key_that_is_not_followed_is_told_with_its_line() {
         let more = "num.io.threads=9\nlog.retention.hour=1\nzookeeper.connect=a\nretention.ms=5\nsomething.else=1\n\
-                    corelog.shard=2\n";
+                    corelog.shard=2\nKAFKA_NUM_PARTITIONS=2\nclear\\u001b[2J=1\nbroker.rack='a'\nsuper.users=User:a\n";
         let (said, code) = check(more, &[("remote.log.storage.system.enable", "true")]);
-        let expected = "\
-A node would not start, because this cannot be honoured:
-  --override remote.log.storage.system.enable: ";
-        assert!(said.starts_with(expected), "{said}");
-        let (_, rest) = said.split_once("Nobody knows").expect("there are some");
         assert_eq!(
-            rest,
-            " these keys, and they have no effect:
-  line 11: corelog.shard (is it corelog.shards?)
-  line 7: log.retention.hour (is it log.retention.hours?)
-  line 9: retention.ms (of single topics or groups; for all of them it is log.retention.ms)
+            said,
+            "\
+Rejected:
+  --override remote.log.storage.system.enable (tiered storage is not built yet)
+Unknown keys (ignored):
+  line 7: log.retention.hour (did you mean log.retention.hours?)
+  line 8: zookeeper.connect (removed in Kafka 4.0)
+  line 9: retention.ms (a topic or group config; the broker's default is log.retention.ms)
   line 10: something.else
-  line 8: zookeeper.connect (Kafka has no such key since release 4)
-Nothing to be tuned here, accepted without effect:
+  line 11: corelog.shard (did you mean corelog.shards?)
+  line 12: KAFKA_NUM_PARTITIONS (did you mean num.partitions?)
+  line 13: clear\\u{1b}[2J
+Warnings:
+  line 14: broker.rack (the quotes are part of the value; remove them)
+Not implemented (ignored):
+  line 15: super.users
+No effect in Corelog (ignored):
   line 6: num.io.threads
 A node would not start with these settings.
 "

@@ -4,11 +4,11 @@
 //!
 //! Invariant: a directory is formatted only when it is missing or empty.
 
-use crate::bootstrap;
 use crate::cli::{FormatArgs, InitialVoters};
 use crate::format::Plan;
 use crate::meta_properties::{FILE, MetaProperties};
 use crate::settings::{self, Settings};
+use crate::{bootstrap, console};
 use metadata::config::Props;
 use protocol::Uuid;
 use std::path::Path;
@@ -142,15 +142,16 @@ pub fn welcome(settings: &Settings, uses: &str) -> Option<String> {
     };
     // What listens on every address is to be tried at one that can be connected to.
     let near = addresses(false, "127.0.0.1").into_iter().next().unwrap_or_default();
+    let corelog = console::program();
     Some(format!(
         "\nCorelog {} is ready, as Apache Kafka {}.\n\n  \
          listens on   {}   (controller: {})\n  \
          data         {}\n  \
          uses         {uses}\n\n\
          Try:\n  \
-         echo hello | kcat -b {near} -t greetings -P\n  \
-         kcat -b {near} -t greetings -C -e\n  \
-         kafka-topics.sh --bootstrap-server {near} --list\n\n\
+         {corelog} topics --bootstrap-server {near} --create --if-not-exists --topic greetings\n  \
+         echo hello | {corelog} console-producer --bootstrap-server {near} --topic greetings\n  \
+         {corelog} console-consumer --bootstrap-server {near} --topic greetings --from-beginning --max-messages 1\n\n\
          Ctrl-C stops it.\n",
         env!("CARGO_PKG_VERSION"),
         settings::KAFKA_VERSION,

@@ -27,7 +27,10 @@ pub fn run(dir: &str) -> u8 {
         match make(&target, &link) {
             Ok(()) => drop(writeln!(made, "{}", link.display())),
             Err(e) => {
-                console::complain(&format!("corelog: {}: {e}", link.display()));
+                let is_file = e.kind() == ErrorKind::AlreadyExists;
+                let hint =
+                    if is_file { "; only links are replaced, so choose another directory" } else { "" };
+                console::complain(&format!("corelog: {}: {e}{hint}", link.display()));
                 code = 1;
             }
         }

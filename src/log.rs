@@ -94,6 +94,8 @@ struct Log {
 }
 
 static LOG: OnceLock<Log> = OnceLock::new();
+/// A second destination, always in Kafka's layout.
+static COPY: OnceLock<Writer> = OnceLock::new();
 /// How loud lines may be beyond the level of the start, as a number of [`Level`].
 static RAISED: AtomicU8 = AtomicU8::new(0);
 
@@ -136,6 +138,14 @@ pub fn init(level: Option<Level>, format: Option<Format>) -> Result<(), String> 
     Ok(())
 }
 
+/// Also writes every further line to `file`.
+pub fn copy_to(file: impl std::io::Write + Send + 'static) -> std::io::Result<()> {
+    let missing =
+        |count: u64| line(Format::Kafka, now_ms(), Level::Warn, "dropped log messages", &[("count", &count)]);
+    let _ = COPY.set(Writer::start(file, missing)?);
+    Ok(())
+}
+
 /// How many lines nobody has read in time.
 pub fn dropped_count() -> u64 {
     LOG.get().map_or(0, |log| log.writer.dropped_count())
@@ -143,8 +153,8 @@ pub fn dropped_count() -> u64 {
 
 /// Gives what was said a moment to be read. Called before the process ends.
 pub fn flush() {
-    if let Some(log) = LOG.get() {
-        log.writer.flush(LAST_WORDS);
+    for writer in LOG.get().map(|log| &log.writer).into_iter().chain(COPY.get()) {
+        writer.flush(LAST_WORDS);
     }
 }
 
@@ -189,6 +199,9 @@ fn write(level: Level, message: &str, fields: &[Field]) {
         return;
     }
     log.writer.put(line(log.format, now_ms(), level, message, fields));
+    if let Some(copy) = COPY.get() {
+        copy.put(line(Format::Kafka, now_ms(), level, message, fields));
+    }
 }
 
 fn now_ms() -> i64 {

@@ -11,9 +11,12 @@ mod bootstrap;
 mod cli;
 mod cluster;
 mod config_check;
+mod config_warnings;
 mod console;
 mod development;
+mod environment;
 mod format;
+mod help;
 mod inspect;
 mod link_tools;
 mod log;
@@ -21,8 +24,11 @@ mod log_dirs;
 mod meta_properties;
 mod node;
 mod os;
+#[cfg(test)]
+mod reference;
 mod settings;
 mod signal;
+mod start_script;
 mod stop;
 mod storage_tool;
 mod systemd;
@@ -78,10 +84,20 @@ fn start(settings: Result<settings::Settings, String>, options: &cli::StartOptio
         return 1;
     }
     if options.is_daemon {
-        return node::detach();
+        // The caller is gone by the time the background process reads its settings, so they are checked here too.
+        return match settings.and_then(|settings| settings.check_supported()) {
+            Ok(()) => start_script::detach(options.is_script),
+            Err(why) => {
+                console::complain(&format!("corelog: {}", console::visible(&why)));
+                1
+            }
+        };
+    }
+    if options.is_script {
+        start_script::open_server_log();
     }
     let code = match settings {
-        Ok(settings) => node::run_node(settings),
+        Ok(settings) => node::run_node(settings, options.is_script),
         Err(why) => {
             log::error(&why, &[]);
             1

@@ -6,19 +6,18 @@
 use crate::admin::{self, Life};
 use crate::log_dirs::LogDirs;
 use crate::settings::{self, Settings};
-use crate::{console, development, log, os, signal, systemd};
+use crate::{
+    config_check, config_warnings, console, development, environment, log, os, signal, start_script, systemd,
+};
 use shards::assemble::{self, Parts};
 use shards::{Notice, Running};
-use std::io::Write;
-use std::os::unix::process::CommandExt;
-use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
 /// Runs a node until it is asked to stop; the exit code.
-pub fn run_node(settings: Settings) -> u8 {
-    match run(&settings) {
+pub fn run_node(settings: Settings, is_script: bool) -> u8 {
+    match run(&settings, is_script) {
         Ok(()) => 0,
         Err(why) => {
             log::error(&why, &[]);
@@ -27,8 +26,9 @@ pub fn run_node(settings: Settings) -> u8 {
     }
 }
 
-fn run(settings: &Settings) -> Result<(), String> {
-    tell(settings)?;
+fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
+    report_ineffective(settings);
+    settings.check_supported()?;
     let (events, seen) = channel();
     let signals = signal::listen().map_err(|e| format!("no thread for signals: {e}"))?;
     forward(signals, events.clone());
@@ -61,7 +61,7 @@ fn run(settings: &Settings) -> Result<(), String> {
     if let Some(why) = running.fallback() {
         log::warn("io_uring is refused; going on with epoll", &[("why", &why)]);
     }
-    let result = serve(settings, &mut running, &seen, &life);
+    let result = serve(settings, &mut running, &seen, &life, is_script);
     drop(running);
     if result.is_ok() {
         dirs.release(if node.is_broker { &node.log_dirs } else { &[] });
@@ -82,12 +82,16 @@ fn serve(
     running: &mut Running,
     seen: &Receiver<Seen>,
     life: &Life,
+    is_script: bool,
 ) -> Result<(), String> {
     loop {
         match seen.recv() {
             Ok(Seen::Ready) => {
                 life.ready();
                 greet(settings, running);
+                if is_script {
+                    start_script::announce(settings);
+                }
             }
             Ok(Seen::Signal) => break,
             Ok(Seen::Fatal(why)) => return Err(why.into()),
@@ -109,7 +113,7 @@ fn serve(
 
 fn greet(settings: &Settings, running: &Running) {
     let count = running.stats().len().saturating_sub(1);
-    let uses = format!("{count} shards, {}", running.runtime().name());
+    let uses = format!("{count} shard{}, {}", if count == 1 { "" } else { "s" }, running.runtime().name());
     let cpus = match running.pinned() {
         [] => "any".to_string(),
         pinned => shards::cpus::list(pinned),
@@ -117,9 +121,7 @@ fn greet(settings: &Settings, running: &Running) {
     log::info("ready", &[("shards", &count), ("cpus", &cpus), ("runtime", &running.runtime().name())]);
     systemd::ready(running.pulse());
     if let Some(text) = development::welcome(settings, &uses) {
-        // Nobody need listen, and a reader that does not read must not keep this thread.
-        let greeting = move || drop(std::io::stdout().write_all(format!("{text}\n").as_bytes()));
-        let _ = std::thread::Builder::new().name("greeting".into()).spawn(greeting);
+        console::print_in_background(text + "\n");
     }
 }
 
@@ -144,50 +146,24 @@ fn forward(signals: Receiver<i32>, events: Sender<Seen>) {
     });
 }
 
-/// Says what the file holds that has no effect, and refuses what cannot be ignored.
-fn tell(settings: &Settings) -> Result<(), String> {
+/// Logs every setting and environment variable that does not do what it seems to.
+fn report_ineffective(settings: &Settings) {
     for key in settings.unknown_keys() {
-        log::warn("unknown setting", &[("key", key)]);
+        match config_check::hint(key) {
+            Some(hint) => log::warn("unknown setting", &[("key", key), ("hint", &hint)]),
+            None => log::warn("unknown setting", &[("key", key)]),
+        }
+    }
+    for warning in config_warnings::find(settings) {
+        log::warn("setting may not work as intended", &[("key", &warning.key), ("why", &warning.reason)]);
     }
     if !settings.notices.tuning.is_empty() {
         let keys = settings.notices.tuning.join(",");
-        log::info("settings without a counterpart here, accepted without effect", &[("keys", &keys)]);
+        log::info("settings have no effect in Corelog", &[("keys", &keys)]);
     }
     if !settings.notices.unbuilt.is_empty() {
         let keys = settings.notices.unbuilt.join(",");
-        log::warn("settings of what is not built yet, accepted without effect", &[("keys", &keys)]);
+        log::warn("settings have no effect: their feature is not implemented", &[("keys", &keys)]);
     }
-    match settings.refusals().as_slice() {
-        [] => Ok(()),
-        refusals => Err(format!("settings that cannot be honoured yet: {}", refusals.join("; "))),
-    }
-}
-
-/// Goes on in the background: the same command line without `-daemon`, in a process group of its own, its output in
-/// `$LOG_DIR/kafkaServer.out` as Kafka's scripts do it.
-pub fn detach() -> u8 {
-    match spawn_detached() {
-        Ok(()) => 0,
-        Err(e) => {
-            console::complain(&format!("corelog: cannot go on in the background: {e}"));
-            1
-        }
-    }
-}
-
-fn spawn_detached() -> std::io::Result<()> {
-    let folder = std::env::var("LOG_DIR").unwrap_or_else(|_| "logs".to_string());
-    std::fs::create_dir_all(&folder)?;
-    let out = std::fs::File::options().create(true).append(true).open(format!("{folder}/kafkaServer.out"))?;
-    let mut args = std::env::args_os();
-    let name = args.next().unwrap_or_default();
-    Command::new(std::env::current_exe()?)
-        .arg0(name)
-        .args(args.filter(|a| a != "-daemon"))
-        .stdin(Stdio::null())
-        .stdout(out.try_clone()?)
-        .stderr(out)
-        .process_group(0)
-        .spawn()?;
-    Ok(())
+    environment::report(settings);
 }

@@ -89,6 +89,18 @@ pub fn end_with_parent(command: &mut std::process::Command) {
     }
 }
 
+/// Makes the process that this starts ignore SIGHUP, as `nohup` does.
+pub fn ignore_hangup(command: &mut std::process::Command) {
+    use std::os::unix::process::CommandExt;
+    // SAFETY: between fork and exec there is one system call, which involves no memory.
+    unsafe {
+        command.pre_exec(|| match libc::signal(libc::SIGHUP, libc::SIG_IGN) {
+            libc::SIG_ERR => Err(io::Error::last_os_error()),
+            _ => Ok(()),
+        });
+    }
+}
+
 fn end_signals() -> libc::sigset_t {
     // SAFETY: zeroed sets are what sigemptyset expects to initialise; the calls get valid signal numbers; the old
     // action is read into a struct for which all zeros are valid.

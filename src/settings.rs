@@ -4,6 +4,7 @@
 //! Errors name the file, line and column where the fault stands. What a key means is decided in `metadata::config`; but
 //! for the keys that Kafka does not know, `corelog.*`.
 
+use crate::console;
 use metadata::config::Props;
 use metadata::config::error::ConfigError;
 use metadata::config::properties::{self, Entry};
@@ -33,6 +34,10 @@ pub struct Settings {
     pub admin: Option<String>,
     /// Where they come from; `None` in development mode.
     pub file: Option<String>,
+    /// The file's assignments, before overrides and providers.
+    pub entries: Vec<Entry>,
+    /// Values that hold a `${...}` reference, before it was resolved.
+    references: Vec<String>,
 }
 
 const RUNTIME: &str = "corelog.runtime";
@@ -46,8 +51,31 @@ const TELEMETRY: &str = "corelog.client.telemetry";
 /// Read where it is used.
 const PRODUCERS: &str = "corelog.producers.max";
 
-/// Keys that Kafka does not know.
-pub const OWN_KEYS: [&str; 6] = [RUNTIME, SHARDS, CPUS, ADMIN, TELEMETRY, PRODUCERS];
+/// A key that Kafka does not have.
+pub struct OwnKey {
+    pub name: &'static str,
+    /// The default and the meaning, for `docs/reference/config.md`.
+    #[cfg_attr(not(test), expect(dead_code, reason = "a test generates the page"))]
+    pub doc: [&'static str; 2],
+}
+
+pub const OWN_KEYS: [OwnKey; 6] = [
+    OwnKey {
+        name: RUNTIME,
+        doc: ["`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"],
+    },
+    OwnKey { name: SHARDS, doc: ["One per CPU; CPUs - 1 with four or more", "The number of shards"] },
+    OwnKey { name: CPUS, doc: ["All that the process may use", "The CPUs to run on, such as `0-3,8`"] },
+    OwnKey {
+        name: ADMIN,
+        doc: ["`localhost:9404`", "`HOST:PORT` for metrics and health checks; empty turns them off"],
+    },
+    OwnKey {
+        name: TELEMETRY,
+        doc: ["`false`", "Whether clients may push their metrics (KIP-714), shown at `/metrics`"],
+    },
+    OwnKey { name: PRODUCERS, doc: ["`1048576`", "How many producers a partition remembers"] },
+];
 
 impl Settings {
     /// Every log directory and the metadata log directory, each once, in the order of their names.
@@ -62,12 +90,13 @@ impl Settings {
 
     /// Keys that nobody knows, in the order of the notices.
     pub fn unknown_keys(&self) -> impl Iterator<Item = &String> {
-        self.notices.unknown.iter().filter(|key| !OWN_KEYS.contains(&key.as_str()))
+        self.notices.unknown.iter().filter(|key| !OWN_KEYS.iter().any(|own| own.name == *key))
     }
 
     /// How the directories of these settings are formatted, for people who have not done so.
     pub fn how_to_format(&self) -> String {
         let Some(file) = &self.file else { return String::new() };
+        let file = console::shell_word(file);
         let is_set = |key: &str| self.config.originals().contains_key(key);
         let default = if is_set("log.dirs") || is_set("log.dir") {
             String::new()
@@ -100,18 +129,31 @@ impl Settings {
         format!("{default}Format once, with the log.dirs of the file{how}")
     }
 
-    /// The keys that keep this node from starting, by name and with the reason; the empty list is the good one.
-    pub fn refusals(&self) -> Vec<String> {
-        self.notices.refused.iter().map(|r| format!("{}: {}", r.key, r.why)).collect()
+    /// Fails with the keys whose values cannot be ignored and are not supported.
+    pub fn check_supported(&self) -> Result<(), String> {
+        let refused: Vec<String> =
+            self.notices.refused.iter().map(|r| format!("{}: {}", r.key, r.why)).collect();
+        if refused.is_empty() { Ok(()) } else { Err(format!("unsupported settings: {}", refused.join("; "))) }
+    }
+
+    /// Whether a value takes this environment variable through a config provider.
+    pub fn refers_to_variable(&self, name: &str) -> bool {
+        let reference = format!(":{name}}}");
+        self.references.iter().any(|value| value.contains(&reference))
     }
 }
 
 /// Reads a file and puts the overrides over it.
 pub fn load(file: &str, overrides: &[(String, String)]) -> Result<Settings, String> {
     let text = std::fs::read(file).map_err(|e| format!("{file}: {e}"))?;
-    let entries = properties::parse(&text).map_err(|e| format!("{file}: {e}"))?;
-    from_props(properties::into_props(entries.clone()), overrides, Some(file))
-        .map_err(|e| located(file, &text, &entries, overrides, &e))
+    parse(file, &text, overrides)
+}
+
+fn parse(file: &str, text: &[u8], overrides: &[(String, String)]) -> Result<Settings, String> {
+    let entries = properties::parse(text).map_err(|e| format!("{file}: {e}"))?;
+    let settings = from_props(properties::into_props(entries.clone()), overrides, Some(file))
+        .map_err(|e| located(file, text, &entries, overrides, &e))?;
+    Ok(Settings { entries, ..settings })
 }
 
 /// Checks assignments.
@@ -121,13 +163,18 @@ pub fn from_props(
     file: Option<&str>,
 ) -> Result<Settings, ConfigError> {
     props.extend(overrides.iter().cloned());
+    let references = props.values().filter(|value| value.contains("${")).cloned().collect();
     tools::providers::resolve(&mut props)?;
-    let runtime = own(&props, RUNTIME, "Must be ring, epoll or glommio", Runtime::parse)?;
+    let runtime = own(&props, RUNTIME, "Must be ring, epoll or glommio", |text| {
+        Runtime::parse(&text.to_ascii_lowercase())
+    })?;
     let shards = own(&props, SHARDS, &format!("Must be a number from 1 to {SHARDS_MAX}"), |text| {
         text.parse().ok().filter(|count| (1..=SHARDS_MAX).contains(count))
     })?;
     let cpus = own(&props, CPUS, "Must be a list of CPUs such as 0-3,8", cpus::parse)?;
-    own(&props, TELEMETRY, "Must be true or false", |text| text.parse::<bool>().ok())?;
+    let telemetry =
+        own(&props, TELEMETRY, "Must be true or false", |text| text.to_ascii_lowercase().parse().ok())?;
+    props.extend(telemetry.map(|is_on: bool| (TELEMETRY.to_owned(), is_on.to_string())));
     own(&props, PRODUCERS, "Must be a number from 1 to 2147483647", |text| {
         text.parse::<i32>().ok().filter(|count| *count > 0)
     })?;
@@ -138,7 +185,17 @@ pub fn from_props(
     })?;
     let admin = Some(admin.unwrap_or_else(|| ADMIN_DEFAULT.to_owned())).filter(|address| !address.is_empty());
     let (config, notices) = StaticConfig::load(props)?;
-    Ok(Settings { config, notices, runtime, shards, cpus, admin, file: file.map(str::to_string) })
+    Ok(Settings {
+        config,
+        notices,
+        runtime,
+        shards,
+        cpus,
+        admin,
+        file: file.map(str::to_string),
+        entries: Vec::new(),
+        references,
+    })
 }
 
 /// A key of our own, which Kafka does not know and therefore lets stand in a file of its own.
@@ -219,7 +276,7 @@ pub fn rng() -> Rng {
 }
 
 #[cfg(test)]
-mod tests {
+pub mod tests {
     use super::*;
     use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -237,6 +294,18 @@ mod tests {
 
     const GOOD: &str = "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@localhost:9093\n\
                         listeners=PLAINTEXT://:9092,CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER\n";
+
+    /// The settings of a valid file of five lines, followed by `more`.
+    pub fn with(more: &str, overrides: &[(String, String)]) -> Settings {
+        parse("FILE", format!("{GOOD}{more}").as_bytes(), overrides).expect("valid settings")
+    }
+
+    #[test]
+    fn own_keys_take_words_in_any_case() {
+        let settings = with("corelog.client.telemetry=TRUE \ncorelog.runtime=Epoll", &[]);
+        assert_eq!(settings.config.originals()[TELEMETRY], "true");
+        assert_eq!(settings.runtime.map(Runtime::name), Some("epoll"));
+    }
 
     #[test]
     fn a_fault_is_told_with_its_place() {

@@ -4,10 +4,10 @@
 //! its message is printed.
 
 use crate::cli::Storage;
-use crate::console;
 use crate::format::Plan;
 use crate::meta_properties::MetaProperties;
 use crate::settings::{self, Settings};
+use crate::{config_warnings, console};
 use protocol::Uuid;
 use std::fmt::Write as _;
 use tools::features;
@@ -22,6 +22,11 @@ pub fn run(command: &Storage) -> u8 {
         Storage::FeatureDependencies { features } => features::feature_dependencies(features).map(|t| (t, 0)),
         Storage::Info { config } => settings::load(config, &[]).map(|s| info(&s)),
         Storage::Format(args) => settings::load(&args.config, &[]).and_then(|settings| {
+            for warning in
+                config_warnings::find(&settings).iter().filter(|one| config_warnings::is_path(&one.key))
+            {
+                console::complain(&format!("Warning: {}: {}", warning.key, warning.reason));
+            }
             let mut rng = settings::rng();
             let plan = Plan::new(args, &settings, &mut rng)?;
             plan.run(&mut rng, settings::wall_clock(), &mut std::io::stdout()).map(|()| (String::new(), 0))

@@ -10,6 +10,7 @@ use crate::{console, os, settings, signal};
 use client::Connection;
 use protocol::Uuid;
 use std::fmt::Write as _;
+use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -18,6 +19,7 @@ use std::time::Duration;
 
 pub const NODES_MAX: u16 = 32;
 const CONTROLLERS_MAX: u16 = 3;
+const PORT_DEFAULT: u16 = 9092;
 const FILE: &str = "server.properties";
 const LOG: &str = "server.log";
 
@@ -26,13 +28,15 @@ const LOG: &str = "server.log";
 pub struct Shape {
     pub count: Option<u16>,
     pub dir: String,
-    pub port: u16,
+    pub port: Option<u16>,
     pub overrides: Vec<(String, String)>,
 }
 
 struct Node {
     folder: PathBuf,
     address: String,
+    /// Starts it again from a shell.
+    command: String,
     process: Child,
 }
 
@@ -71,20 +75,39 @@ fn prepare(shape: &Shape) -> Result<Vec<PathBuf>, String> {
     let folders = |count: u16| (1..=count).map(|id| dir.join(format!("node-{id}")));
     let found: Vec<PathBuf> = folders(NODES_MAX).take_while(|folder| folder.join(FILE).exists()).collect();
     if !found.is_empty() && shape.count.is_none_or(|count| usize::from(count) == found.len()) {
+        let first = settings::load(&found[0].join(FILE).to_string_lossy(), &[])?;
+        let has =
+            |port: u16| first.config.node.listeners.iter().any(|at| i32::from(at.port) == i32::from(port));
+        if let Some(port) = shape.port.filter(|port| !has(*port)) {
+            console::complain(&format!(
+                "corelog: --port {port} has no effect: the cluster in {} keeps its ports. Remove it, or pass another --dir",
+                shape.dir
+            ));
+        }
         return Ok(found);
     }
     let count = shape.count.unwrap_or(3);
     if std::fs::read_dir(&dir).is_ok_and(|mut entries| entries.next().is_some()) {
         return Err(format!(
-            "{} is not empty and has no cluster of {count} nodes: nothing was touched. Name another place with --dir",
+            "{} is not empty and holds no cluster of {count} nodes; nothing was touched. Pass another --dir",
             shape.dir
         ));
+    }
+    let port = shape.port.unwrap_or(PORT_DEFAULT);
+    // Checked before the files are written, because the directory keeps its ports from then on.
+    if !shape.overrides.iter().any(|(key, _)| key == "listeners") {
+        let of_controllers = (0..count.min(CONTROLLERS_MAX)).map(|node| port + 10 * node + 1);
+        for port in (0..count).map(|node| port + 10 * node).chain(of_controllers) {
+            TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| {
+                format!("cannot listen on port {port}: {error}. Choose other ports with --port")
+            })?;
+        }
     }
     let mut rng = settings::rng();
     let args = FormatArgs { cluster_id: Uuid::random(&mut rng).to_string(), ..FormatArgs::default() };
     for (id, folder) in (1..).zip(folders(count)) {
         std::fs::create_dir_all(&folder).map_err(failed)?;
-        std::fs::write(folder.join(FILE), properties(id, count, shape.port, &folder)).map_err(failed)?;
+        std::fs::write(folder.join(FILE), properties(id, count, port, &folder)).map_err(failed)?;
         let settings = settings::load(&folder.join(FILE).to_string_lossy(), &[])?;
         Plan::new(&args, &settings, &mut rng)?.run(&mut rng, settings::wall_clock(), &mut std::io::sink())?;
     }
@@ -143,7 +166,12 @@ impl Node {
             command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).process_group(0).spawn()
         };
         let process = spawn().map_err(|error| format!("{}: {error}", folder.display()))?;
-        Ok(Self { folder, address, process })
+        let mut command =
+            format!("corelog start {}", console::shell_word(&folder.join(FILE).to_string_lossy()));
+        for (key, value) in &shape.overrides {
+            let _ = write!(command, " --override {}", console::shell_word(&format!("{key}={value}")));
+        }
+        Ok(Self { folder, address, command, process })
     }
 
     /// Says so if it has ended.
@@ -155,7 +183,8 @@ impl Node {
         }
         let folder = self.folder.display();
         console::complain(&format!(
-            "A node has ended ({status}); see {folder}/{LOG}. To start it again: corelog start {folder}/{FILE}"
+            "The node at {} has exited ({status}); see {folder}/{LOG}. To restart it: {}",
+            self.address, self.command
         ));
         false
     }
@@ -167,15 +196,16 @@ impl Node {
 }
 
 fn welcome(nodes: &[Node]) -> String {
-    let mut text = format!("A cluster of {} nodes is ready.\n\n", nodes.len());
+    let plural = if nodes.len() == 1 { "" } else { "s" };
+    let mut text = format!("A cluster of {} node{plural} is ready.\n\n", nodes.len());
     for node in nodes {
         let _ = writeln!(text, "  {}   pid {}   {}", node.address, node.process.id(), node.folder.display());
     }
-    let near = &nodes[0].address;
+    let (corelog, near) = (console::program(), &nodes[0].address);
     text + &format!(
         "\nTry:\n  \
-         corelog topics --bootstrap-server {near} --create --topic greetings --partitions 6\n  \
-         corelog metadata-quorum --bootstrap-server {near} describe --status\n\n\
+         {corelog} topics --bootstrap-server {near} --create --topic greetings --partitions 6\n  \
+         {corelog} metadata-quorum --bootstrap-server {near} describe --status\n\n\
          Ctrl-C stops it.\n"
     )
 }

@@ -6,7 +6,7 @@ mod local;
 mod recover;
 
 use crate::cli::{self, Args, StartOptions, start_option};
-use crate::console;
+use crate::{console, help};
 
 /// What was asked for.
 #[derive(Debug, PartialEq)]
@@ -15,55 +15,43 @@ pub enum Command {
     Recover { file: String, is_forced: bool },
 }
 
-const USAGE: &str = "\
-usage: corelog cluster COMMAND ...
-
-  start                   a cluster on this machine, for trying
-  drain, restore          moves all leadership off a broker, and back
-  fill                    plans a new broker's share of every topic
-  check-downgrade         says what forbids the way back to a release
-  recover                 goes on with one controller when most are lost for good
-
-As kafka-cluster.sh: cluster-id, list-endpoints, api-versions, unregister, unregister-controller.
-
-Each has a --help of its own.
-";
-
-const START_USAGE: &str = "\
-usage: corelog cluster start [-n NODES] [--dir DIR] [--port PORT] [--override KEY=VALUE]...
-
-Starts a cluster on this machine's loopback, a process for each node, and stops it on Ctrl-C. All are brokers, the first three also controllers.
-
-  -n NODES                1 to 32; 3 if not given, or as many as DIR has
-  --dir DIR               has a folder for each node, with its server.properties, data and server.log; ./cluster if not given
-  --port PORT             of the first node's clients; 9092 if not given. The next two are for its controller and its metrics, and each further
-                          node has its three 10 higher. A node that DIR has keeps its ports
-  --override KEY=VALUE    a setting of all nodes, for this run
-";
-
-const RECOVER_USAGE: &str = "\
-usage: corelog cluster recover FILE [--force]
-
-For a cluster that has lost most of its controllers for good. Says how far the metadata log of the node with this server.properties reaches.
-With --force it makes that controller the only voter, with what it has. The node must not run.
-";
-
 /// Reads what follows `cluster`; `None` if it is for Kafka's tool.
-pub fn parse(word: &str, rest: &[String]) -> Option<Result<cli::Command, String>> {
+pub fn parse(words: &[String]) -> Option<Result<cli::Command, String>> {
+    let Some((word, rest)) = words.split_first() else { return Some(Err(help::CLUSTER.trim_end().into())) };
     let args = rest.to_vec();
-    let (usage, command) = match word {
-        "--help" | "-h" => return Some(Ok(cli::Command::Help(USAGE.to_owned()))),
-        "start" => (START_USAGE, start(args.into_iter())),
-        "recover" => (RECOVER_USAGE, recover(args)),
+    let (text, command) = match word.as_str() {
+        "--help" | "-h" => return Some(Ok(cli::Command::Help(help::CLUSTER.into()))),
+        "start" => (help::CLUSTER_START, start(args.into_iter())),
+        "recover" => (help::CLUSTER_RECOVER, recover(args)),
+        _ if word.starts_with('-') || kafkas_commands().any(|name| name == word) => return None,
         _ => {
-            return tools::find(&format!("cluster {word}"))
-                .map(|tool| Ok(cli::Command::Tool { name: tool.name, args }));
+            let tool = tools::find(&format!("cluster {word}")).ok_or_else(|| {
+                let known =
+                    ["start", "recover"].into_iter().chain(maintenance_commands()).chain(kafkas_commands());
+                help::usage_error(
+                    "cluster",
+                    &format!("unknown command '{word}'{}", help::suggestion(word, known)),
+                )
+            });
+            return Some(tool.map(|tool| cli::Command::Tool { name: tool.name, args }));
         }
     };
-    if rest.iter().any(|arg| arg == "--help" || arg == "-h") {
-        return Some(Ok(cli::Command::Help(usage.to_owned())));
+    if rest.iter().any(|arg| cli::is_help(arg)) {
+        return Some(Ok(cli::Command::Help(text.into())));
     }
-    Some(command.map(cli::Command::Cluster).ok_or_else(|| usage.trim_end().to_owned()))
+    Some(command.map(cli::Command::Cluster))
+}
+
+fn kafkas_commands() -> impl Iterator<Item = &'static str> {
+    let commands = match tools::cluster_tool::TOOL.grammar {
+        tools::Grammar::Nested(commands) => commands,
+        tools::Grammar::Flat => &[],
+    };
+    commands.iter().map(|command| command.name)
+}
+
+fn maintenance_commands() -> impl Iterator<Item = &'static str> {
+    tools::maintenance::TOOLS.iter().filter_map(|tool| tool.name.strip_prefix("cluster "))
 }
 
 /// Does it; the exit code.
@@ -80,28 +68,41 @@ pub fn run(command: &Command) -> u8 {
     })
 }
 
-fn start(mut args: Args) -> Option<Command> {
-    let (mut count, mut dir, mut port, mut options) =
-        (None, "cluster".to_owned(), 9092, StartOptions::default());
+fn start(mut args: Args) -> Result<Command, String> {
+    let mut shape = local::Shape { count: None, dir: "cluster".into(), port: None, overrides: Vec::new() };
+    let mut options = StartOptions::default();
     while let Some(arg) = args.next() {
-        match arg.as_str() {
-            "-n" => {
-                count =
-                    Some(args.next()?.parse().ok().filter(|count| (1..=local::NODES_MAX).contains(count))?)
-            }
-            "--dir" => dir = args.next()?,
-            "--port" => port = args.next()?.parse().ok().filter(|port| (1..=65_000).contains(port))?,
-            _ if arg.starts_with("--override") && start_option(&arg, &mut args, &mut options).ok()? => {}
-            _ => return None,
+        let (option, attached) =
+            arg.split_once('=').map_or((&*arg, None), |(name, value)| (name, Some(value)));
+        let wrong = |mistake: &str| help::usage_error("cluster start", &format!("{option} {mistake}"));
+        let mut value =
+            || attached.map(str::to_owned).or_else(|| args.next()).ok_or_else(|| wrong("needs a value"));
+        let number = |text: String, max: u16| {
+            let number = text.parse().ok().filter(|number| (1..=max).contains(number));
+            number.ok_or_else(|| wrong(&format!("must be a number from 1 to {max}, not '{text}'")))
+        };
+        match option {
+            "-n" => shape.count = Some(number(value()?, local::NODES_MAX)?),
+            "--dir" => shape.dir = value()?,
+            "--port" => shape.port = Some(number(value()?, 65_000)?),
+            "--override" => _ = start_option(&arg, &mut args, &mut options)?,
+            _ => return Err(help::unexpected("cluster start", &arg)),
         }
     }
-    Some(Command::Start(local::Shape { count, dir, port, overrides: options.overrides }))
+    Ok(Command::Start(local::Shape { overrides: options.overrides, ..shape }))
 }
 
-fn recover(args: Vec<String>) -> Option<Command> {
-    let (forces, files): (Vec<String>, Vec<String>) = args.into_iter().partition(|arg| arg == "--force");
-    let [file] = <[String; 1]>::try_from(files).ok()?;
-    Some(Command::Recover { file, is_forced: !forces.is_empty() })
+fn recover(args: Vec<String>) -> Result<Command, String> {
+    let (mut file, mut is_forced) = (None, false);
+    for arg in args {
+        match arg.as_str() {
+            "--force" => is_forced = true,
+            _ if file.is_none() && !arg.starts_with('-') => file = Some(arg),
+            _ => return Err(help::unexpected("cluster recover", &arg)),
+        }
+    }
+    let file = file.ok_or_else(|| help::usage_error("cluster recover", "FILE is missing"))?;
+    Ok(Command::Recover { file, is_forced })
 }
 
 #[cfg(test)]
@@ -110,13 +111,9 @@ mod tests {
 
     #[test]
     fn the_help_names_every_command() {
-        let tools::Grammar::Nested(kafkas) = tools::cluster_tool::TOOL.grammar else {
-            panic!("it has commands")
-        };
-        let ours = tools::maintenance::TOOLS.iter().filter_map(|tool| tool.name.strip_prefix("cluster "));
-        let words: Vec<_> = USAGE.split([' ', '\n', ',', '.']).collect();
-        assert!(ours.clone().count() > 0);
-        for name in kafkas.iter().map(|command| command.name).chain(ours) {
+        let words: Vec<_> = help::CLUSTER.split([' ', '\n', ',', '.']).collect();
+        assert!(kafkas_commands().count() > 0 && maintenance_commands().count() > 0);
+        for name in kafkas_commands().chain(maintenance_commands()) {
             assert!(words.contains(&name), "{name}");
         }
     }

@@ -24,11 +24,11 @@ const EPOCHS_AHEAD: i32 = 100_000;
 const PRODUCER_IDS_AHEAD: i64 = 1_000_000_000;
 
 const WARNING: &str = "
-WARNING: whatever the lost controllers decided after that is lost.
-  - Topics made since are unknown, and brokers set their records aside. Topics deleted since are back, empty.
-  - Configs, quotas and reassignments are as they were then.
-  - A replica that has fallen out of sync since may become a leader: then acknowledged records are lost.
-  - The other controllers must never start on their old metadata logs again: together they would be a second cluster.
+WARNING: everything that the lost controllers committed after this offset is lost.
+  - Topics created since are unknown, and their directories become strays. Topics deleted since are back, empty.
+  - Configs, quotas and reassignments are rolled back to this offset.
+  - A replica that has left the ISR since may become leader, which loses acknowledged records.
+  - The other controllers must never start on their old metadata logs again: they would form a second cluster.
 ";
 
 /// What is to be printed.
@@ -37,21 +37,21 @@ pub fn run(file: &str, is_forced: bool) -> Result<String, String> {
     let (node, now) = (&settings.config.node, Now { mono: Mono(0), wall: settings::wall_clock() });
     let dir = Path::new(&node.metadata_log_dir);
     if LogDirs::is_in_use(dir) {
-        return Err(format!("a node runs on {}. Stop all nodes of the cluster first", dir.display()));
+        return Err(format!("a node is running on {}. Stop all nodes of the cluster first", dir.display()));
     }
     let lock = || LogDirs::open(&[dir.to_owned()], node, "", &mut settings::rng(), now.wall);
     let locked = is_forced.then(lock).transpose()?;
     let (image, unread) = shards::examine::salvage(&StdDisk, dir)?;
     let at = image.provenance;
     let text = format!(
-        "The metadata log of node {} has {} topics and {} brokers. It reaches to epoch {}, offset {}, written {}.\n{}{WARNING}\n",
+        "The metadata log of node {} has {} topics and {} brokers. It ends at epoch {}, offset {}, written {}.\n{}{WARNING}\n",
         node.id,
         image.topics().values().count(),
         image.brokers.values().count(),
         at.epoch,
         at.last,
         tools::calendar::log_time(at.timestamp.0),
-        unread.map(|why| format!("Behind that it is damaged: {why}\n")).unwrap_or_default(),
+        unread.map(|why| format!("After that it is corrupt: {why}\n")).unwrap_or_default(),
     );
     let Some(locked) = locked else {
         return Ok(text
@@ -60,7 +60,7 @@ pub fn run(file: &str, is_forced: bool) -> Result<String, String> {
     };
     let own = node.advertised_controller.first().filter(|_| node.is_controller);
     let own =
-        own.ok_or_else(|| format!("this node is no controller. Copy its {} to one", bootstrap::FOLDER))?;
+        own.ok_or_else(|| format!("this node is not a controller. Copy its {} to one", bootstrap::FOLDER))?;
     let config = RaftConfig::controller(BrokerId(node.id), locked.dirs[0].id, &locked.cluster_id);
     let host = own.host.clone().unwrap_or_else(os::host_name);
     let voter = RaftConfig { listener: own.name.clone(), ..config }.listening_on(&host, own.port).as_voter();
@@ -72,7 +72,7 @@ pub fn run(file: &str, is_forced: bool) -> Result<String, String> {
         .map_err(|error| format!("{}: {error}", folder.display()))?;
     Ok(format!(
         "{text}Node {} is the only voter now; its old files are in {}.\n\
-         1. On EVERY node, take controller.quorum.voters out and set controller.quorum.bootstrap.servers={host}:{}\n\
+         1. On EVERY node, remove controller.quorum.voters and set controller.quorum.bootstrap.servers={host}:{}\n\
          2. On the other controllers, remove {}.\n\
          3. Start the nodes that still have their records, and NONE with empty disks. Where partitions have no leader after broker.session.timeout.ms:\n   \
          corelog leader-election --bootstrap-server BROKER --election-type unclean --all-topic-partitions\n\

@@ -1,5 +1,8 @@
 //! How a node starts, refuses to start, and ends; nothing of what it serves.
 
+#[path = "start_and_stop/operators.rs"]
+mod operators;
+
 use it::binary;
 use it::folder::Folder;
 use it::node::{Node, free_ports};
@@ -170,7 +173,7 @@ fn what_is_not_built_is_refused_by_name_before_anything_is_opened() {
         let refused = command.output().expect("the binary runs");
         let said = String::from_utf8_lossy(&refused.stderr);
         assert_eq!(refused.status.code(), Some(1), "{overrides:?}: {said}");
-        assert!(said.contains("settings that cannot be honoured yet: "), "{overrides:?}: {said}");
+        assert!(said.contains("unsupported settings: "), "{overrides:?}: {said}");
         assert!(
             said.contains(&format!("{key}: ")) && said.contains("not built yet"),
             "{overrides:?}: {said}"
@@ -205,8 +208,8 @@ fn what_is_set_without_effect_is_named_at_the_start() {
     assert!(node.stop().success());
     let log = node.log();
     for said in [
-        "msg=\"settings without a counterpart here, accepted without effect\" keys=num.io.threads",
-        "msg=\"settings of what is not built yet, accepted without effect\" keys=group.share.max.size,ssl.protocol",
+        "msg=\"settings have no effect in Corelog\" keys=num.io.threads",
+        "msg=\"settings have no effect: their feature is not implemented\" keys=group.share.max.size,ssl.protocol",
         "msg=\"unknown setting\" key=my.key",
     ] {
         assert!(log.contains(said), "{said}: {log}");
@@ -459,7 +462,10 @@ fn development_mode_takes_an_empty_file_system_and_names_an_address_to_connect_t
     let asked = Command::new("kill").arg(node.id().to_string()).status().expect("kill is everywhere");
     assert!(node.wait().expect("it was started here").success() && asked.success());
     assert!(greeting.contains(&format!("listens on   0.0.0.0:{broker}")), "{greeting}");
-    assert!(greeting.contains(&format!("kcat -b 127.0.0.1:{broker} ")), "{greeting}");
+    assert!(
+        greeting.contains(&format!("console-producer --bootstrap-server 127.0.0.1:{broker} ")),
+        "{greeting}"
+    );
 }
 
 #[test]

@@ -64,7 +64,12 @@ fn kafkas_stock_file_is_formatted_and_serves() {
     });
     let said = end(node);
     assert!(serves, "{said}");
-    assert!(lacks(&said, "unknown setting") && lacks(&said, "cannot be honoured"), "{said}");
+    assert!(
+        lacks(&said, "unknown setting")
+            && lacks(&said, "unsupported settings")
+            && lacks(&said, "may not work as intended"),
+        "{said}"
+    );
 }
 
 /// Ends the node and gives what it has said.

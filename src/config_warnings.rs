@@ -1,0 +1,144 @@
+//! Likely mistakes in a configuration that Kafka would accept without a word: quotes, a trailing comment, a key set twice.
+//!
+//! A node logs them at startup, and `corelog config check` lists them.
+//!
+//! Invariants: a warning never changes how a value is read, because Kafka must find the same directories and listeners. No
+//! warning quotes a value, which may be a secret.
+
+use crate::settings::{OWN_KEYS, Settings};
+use metadata::config::key::{Class, Listener};
+use metadata::config::properties::Entry;
+use metadata::config::{keys, policy};
+
+/// One likely mistake.
+#[derive(Debug, PartialEq)]
+pub struct Warning {
+    pub key: String,
+    pub reason: String,
+}
+
+/// Corelog serves the beans of this reporter itself, over HTTP.
+const JMX_REPORTER: &str = "org.apache.kafka.common.metrics.JmxReporter";
+const PATH_KEYS: [&str; 4] = ["log.dirs", "log.dir", "metadata.log.dir", "cordoned.log.dirs"];
+
+/// Whether the key names directories.
+pub fn is_path(key: &str) -> bool {
+    PATH_KEYS.contains(&key)
+}
+
+/// All warnings about these settings, by key.
+pub fn find(settings: &Settings) -> Vec<Warning> {
+    let mut warnings = Vec::new();
+    for (key, value) in settings.config.originals() {
+        let is_known = keys::is_known(key) || OWN_KEYS.iter().any(|own| own.name == key);
+        let reasons = [
+            is_known.then(|| misread(key, value.trim())).flatten().map(str::to_owned),
+            inactive(settings, key, value).map(str::to_owned),
+            repeated(&settings.entries, key),
+        ];
+        warnings.extend(reasons.into_iter().flatten().map(|reason| Warning { key: key.clone(), reason }));
+    }
+    warnings
+}
+
+/// Syntax of shells and other config formats that a properties file takes literally.
+fn misread(key: &str, value: &str) -> Option<&'static str> {
+    let any_item = |holds: fn(&str) -> bool| value.split(',').map(str::trim).any(holds);
+    let latin1: Option<Vec<u8>> = value.chars().map(|c| u8::try_from(c).ok()).collect();
+    let is_secret = keys::broker_key(key).is_some_and(|key| key.is_secret());
+    if !value.is_ascii() && latin1.is_some_and(|bytes| str::from_utf8(&bytes).is_ok()) {
+        Some(
+            "the value is UTF-8 but is read as ISO-8859-1, as Kafka reads it; write other characters as \\uXXXX",
+        )
+    } else if is_secret {
+        None
+    } else if any_item(|item| item.starts_with(['"', '\''])) {
+        Some("the quotes are part of the value; remove them")
+    } else if value.contains(" #") || value.contains("\t#") {
+        Some("the text after # is part of the value; put the comment on a line of its own")
+    } else if value.contains("${") || any_item(|item| item.starts_with('$')) {
+        Some("the variable is not expanded; use ${env:NAME} with a config provider, and check that it is set")
+    } else if is_path(key) && any_item(|item| item.starts_with('~')) {
+        Some("~ is not expanded; give the full path")
+    } else if is_path(key) && any_item(|item| [";", ":/", " /"].iter().any(|gap| item.contains(gap))) {
+        Some("only a comma separates directories; other characters are part of the path")
+    } else {
+        None
+    }
+}
+
+/// Settings that are valid, but that nothing acts on in this configuration.
+fn inactive(settings: &Settings, key: &str, value: &str) -> Option<&'static str> {
+    let originals = settings.config.originals();
+    let names_policy = ["create.topic.policy.class.name", "alter.config.policy.class.name"]
+        .iter()
+        .any(|key| originals.get(*key).is_some_and(|class| class.trim() == policy::CLASS));
+    if matches!(key, "metric.reporters" | "kafka.metrics.reporters") {
+        let is_custom = value.split(',').map(str::trim).any(|class| !["", JMX_REPORTER].contains(&class));
+        is_custom.then_some(
+            "Java metrics reporters cannot be loaded and will report nothing; scrape /metrics instead",
+        )
+    } else if keys::STATIC_QUOTA.get(key).is_some() && settings.config.quotas.is_none() {
+        Some("no effect unless client.quota.callback.class names Strimzi's StaticQuotaCallback")
+    } else if (key == policy::POLICIES || key.starts_with(policy::PREFIX)) && !names_policy {
+        Some("no effect unless create.topic.policy.class.name or alter.config.policy.class.name is set")
+    } else if keys::listener_base(key).is_some() {
+        let base = keys::broker_key(key).filter(|base| base.class == Class::Honoured)?;
+        (base.listener == Listener::No).then_some("no effect: this key cannot be set for one listener")
+    } else {
+        None
+    }
+}
+
+fn repeated(entries: &[Entry], key: &str) -> Option<String> {
+    let mut all = entries.iter().rev().filter(|entry| entry.key == key);
+    let last = all.next()?;
+    let earlier = all.find(|entry| entry.value.trim() != last.value.trim())?;
+    Some(format!("also set on line {} with another value; line {} wins", earlier.line, last.line))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::settings::tests::with;
+
+    #[test]
+    fn likely_mistakes_are_reported_by_key() {
+        for (lines, key, words) in [
+            ("log.dirs=\"/data\"", "log.dirs", "quotes"),
+            ("log.dirs=/a, '/b'", "log.dirs", "quotes"),
+            ("broker.rack=\u{201c}east\u{201d}", "broker.rack", "UTF-8"),
+            ("metadata.log.dir=/donn\u{e9}es", "metadata.log.dir", "UTF-8"),
+            ("broker.rack=east # the old hall", "broker.rack", "comment"),
+            ("log.dirs=$HOME/data", "log.dirs", "not expanded"),
+            ("broker.rack=${env:RACK}", "broker.rack", "not expanded"),
+            ("log.dirs=~/data", "log.dirs", "~"),
+            ("log.dirs=/a;/b", "log.dirs", "comma"),
+            ("log.dirs=/a /b", "log.dirs", "comma"),
+            ("log.retention.hours=720\nlog.retention.hours=1", "log.retention.hours", "line 6 with another"),
+            ("metric.reporters=org.example.Reporter", "metric.reporters", "report nothing"),
+            ("kafka.metrics.reporters=org.example.Reporter", "kafka.metrics.reporters", "report nothing"),
+            ("client.quota.callback.static.fetch=9", "client.quota.callback.static.fetch", "no effect"),
+            ("topic.policy.enable=true", "topic.policy.enable", "no effect"),
+            ("listener.name.a.num.partitions=2", "listener.name.a.num.partitions", "one listener"),
+        ] {
+            let warnings = super::find(&with(lines, &[]));
+            let is_reported = matches!(&warnings[..], [one] if one.key == key && one.reason.contains(words));
+            assert!(is_reported, "{lines}: {warnings:?}");
+        }
+    }
+
+    #[test]
+    fn correct_settings_get_no_warning() {
+        for lines in [
+            "log.dirs=/a, /b c",
+            "log.dirs=/donn\\u00e9es",
+            "num.partitions=2\nnum.partitions=2 ",
+            "metric.reporters=org.apache.kafka.common.metrics.JmxReporter",
+            "metric.reporters=",
+            "ssl.key.password=\"$ecret #1",
+            "listener.name.plaintext.max.connections=5",
+        ] {
+            assert_eq!(super::find(&with(lines, &[])), [], "{lines}");
+        }
+    }
+}

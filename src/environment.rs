@@ -1,0 +1,93 @@
+//! Environment variables that Kafka's scripts and container image act on and Corelog does not. A node names them at startup.
+//!
+//! Invariant: values are never logged, because they may hold secrets.
+
+use crate::log;
+use crate::settings::Settings;
+use std::collections::BTreeMap;
+
+/// What a variable was meant to configure.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Purpose {
+    Config,
+    Jmx,
+    Logging,
+    /// Java options, which may load an agent or a login module.
+    JavaOptions,
+    JvmTuning,
+}
+
+/// Logs the variables that have no effect, in one message per purpose.
+pub fn report(settings: &Settings) {
+    let mut by_purpose: BTreeMap<Purpose, Vec<String>> = BTreeMap::new();
+    for (name, value) in std::env::vars_os() {
+        let name = name.to_string_lossy().into_owned();
+        if let Some(purpose) = purpose(&name, &value.to_string_lossy())
+            && !settings.refers_to_variable(&name)
+        {
+            by_purpose.entry(purpose).or_default().push(name);
+        }
+    }
+    for (purpose, mut names) in by_purpose {
+        names.sort();
+        let hint = match purpose {
+            Purpose::Config => "set the key in server.properties or with --override",
+            Purpose::Jmx => "there is no JMX port; metrics are served over HTTP on corelog.admin.listener",
+            Purpose::Logging => "use --log-level and --log-format",
+            Purpose::JavaOptions | Purpose::JvmTuning => "there is no JVM",
+        };
+        let write = if purpose == Purpose::JvmTuning { log::info } else { log::warn };
+        write("environment variables have no effect", &[("variables", &names.join(",")), ("hint", &hint)]);
+    }
+}
+
+fn purpose(name: &str, value: &str) -> Option<Purpose> {
+    // Kubernetes sets these in every pod for a service whose name starts with "kafka".
+    let is_service_link = value.starts_with("tcp://")
+        || name.ends_with("_SERVICE_HOST")
+        || name.contains("_SERVICE_PORT")
+        || (name.contains("_PORT_") && name.contains("_TCP"));
+    if value.is_empty() || is_service_link {
+        return None;
+    }
+    Some(match name {
+        "JMX_PORT" => Purpose::Jmx,
+        "CLUSTER_ID" => Purpose::Config,
+        "EXTRA_ARGS" => Purpose::JavaOptions,
+        _ => match name.strip_prefix("KAFKA_")? {
+            "HOME" | "VERSION" => return None,
+            "OPTS" => Purpose::JavaOptions,
+            "HEAP_OPTS" | "JVM_PERFORMANCE_OPTS" | "GC_LOG_OPTS" | "DEBUG" => Purpose::JvmTuning,
+            rest if rest.starts_with("JMX_") => Purpose::Jmx,
+            rest if rest.contains("LOG4J") => Purpose::Logging,
+            _ => Purpose::Config,
+        },
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn kafkas_variables_are_recognised_and_kubernetes_service_links_are_not() {
+        for (name, value, expected) in [
+            ("JMX_PORT", "9999", Some(Purpose::Jmx)),
+            ("KAFKA_JMX_OPTS", "-Dx", Some(Purpose::Jmx)),
+            ("KAFKA_LOG4J_OPTS", "-Dx", Some(Purpose::Logging)),
+            ("KAFKA_OPTS", "-javaagent:x", Some(Purpose::JavaOptions)),
+            ("KAFKA_HEAP_OPTS", "-Xmx1G", Some(Purpose::JvmTuning)),
+            ("KAFKA_NUM_PARTITIONS", "7", Some(Purpose::Config)),
+            ("KAFKA_CFG_NODE_ID", "7", Some(Purpose::Config)),
+            ("CLUSTER_ID", "abc", Some(Purpose::Config)),
+            ("JMX_PORT", "", None),
+            ("KAFKA_HOME", "/opt/kafka", None),
+            ("KAFKA_PORT", "tcp://service:9092", None),
+            ("KAFKA_PORT_9092_TCP_PROTO", "tcp", None),
+            ("KAFKA_SERVICE_HOST", "service", None),
+            ("PATH", "/bin", None),
+        ] {
+            assert_eq!(purpose(name, value), expected, "{name}");
+        }
+    }
+}

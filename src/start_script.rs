@@ -1,0 +1,171 @@
+//! What `kafka-server-start.sh` does around the broker: `-daemon`, the files in `LOG_DIR`, and the log messages that start
+//! scripts and test containers wait for.
+
+use crate::settings::Settings;
+use crate::{console, log, os};
+use std::fs::File;
+use std::io::{self, Write};
+use std::os::fd::AsFd;
+use std::os::unix::fs::MetadataExt;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+/// Above this size `server.log` becomes `server.log.1`, replacing the previous one.
+const SERVER_LOG_BYTES_MAX: u64 = 100 << 20;
+
+/// Runs the same command line in the background, without `-daemon`. Returns the exit code for the caller.
+pub fn detach(is_script: bool) -> u8 {
+    let dir = log_dir(is_script).unwrap_or_else(|| "logs".into());
+    let out = dir.join("kafkaServer.out");
+    match spawn(&dir, &out, is_script) {
+        Ok(()) => 0,
+        Err(error) => {
+            let out = out.display();
+            console::complain(&format!(
+                "corelog: cannot start in the background with output in {out}: {error}. LOG_DIR selects another directory"
+            ));
+            1
+        }
+    }
+}
+
+fn spawn(dir: &Path, out: &Path, is_script: bool) -> io::Result<()> {
+    std::fs::create_dir_all(dir)?;
+    let out = File::options().create(true).append(true).open(out)?;
+    let mut args = std::env::args_os();
+    let mut command = Command::new(std::env::current_exe()?);
+    command.arg0(args.next().unwrap_or_default()).args(args.filter(|arg| arg != "-daemon"));
+    if is_script {
+        // A script that waits for the start must not find the previous run's message. `server.log` keeps the history.
+        if out.metadata()?.is_file() {
+            out.set_len(0)?;
+        }
+        command.env("LOG_DIR", dir);
+    }
+    os::ignore_hangup(&mut command);
+    command.stdin(Stdio::null()).stdout(out.try_clone()?).stderr(out).process_group(0).spawn().map(drop)
+}
+
+/// `LOG_DIR`, or else `logs` in the installation whose `bin` holds the script.
+fn log_dir(is_script: bool) -> Option<PathBuf> {
+    if let Some(dir) = std::env::var_os("LOG_DIR").filter(|dir| !dir.is_empty()) {
+        return Some(dir.into());
+    }
+    let mut script = PathBuf::from(std::env::args_os().next().filter(|_| is_script)?);
+    if script.components().count() == 1 {
+        let path = std::env::var_os("PATH")?;
+        script = std::env::split_paths(&path).map(|dir| dir.join(&script)).find(|file| file.exists())?;
+    }
+    installation(&script.parent()?.canonicalize().ok()?).map(|home| home.join("logs"))
+}
+
+/// The system's own `bin` directories belong to no installation of Kafka.
+fn installation(bin: &Path) -> Option<&Path> {
+    let is_system = |home: &Path| ["/", "/usr", "/usr/local"].iter().any(|system| home == Path::new(system));
+    bin.parent().filter(|home| bin.ends_with("bin") && !is_system(home))
+}
+
+/// Copies the log to `server.log` from now on, if there is a directory for it. The node runs without the file if it must.
+pub fn open_server_log() {
+    let Some(dir) = log_dir(true) else { return };
+    let path = dir.join("server.log");
+    let opened = std::fs::create_dir_all(&dir).and_then(|()| ServerLog::open(&path, SERVER_LOG_BYTES_MAX));
+    if let Err(error) = opened.and_then(log::copy_to) {
+        log::warn(
+            "cannot open the log file; logging to standard error only",
+            &[("file", &path.display()), ("error", &error)],
+        );
+    }
+}
+
+/// Logs the phrases that scripts wait for. Those that read only standard output, where Kafka logs, find them there too.
+pub fn announce(settings: &Settings) {
+    let node = &settings.config.node;
+    let broker = format!("[BrokerServer id={}]", node.id);
+    let mut messages = vec![format!("[KafkaRaftServer nodeId={}] Kafka Server started", node.id)];
+    if node.is_broker {
+        let states = ["Transitioning from RECOVERY to RUNNING.", "Transition from STARTING to STARTED"];
+        messages.splice(..0, states.map(|state| format!("{broker} {state}")));
+    }
+    for message in &messages {
+        log::info(message, &[]);
+    }
+    if file_id(io::stdout()) != file_id(io::stderr()) {
+        console::print_in_background(messages.join("\n") + "\n");
+    }
+}
+
+fn file_id(stream: impl AsFd) -> Option<(u64, u64)> {
+    let metadata = File::from(stream.as_fd().try_clone_to_owned().ok()?).metadata().ok()?;
+    Some((metadata.dev(), metadata.ino()))
+}
+
+/// A log file that keeps one predecessor.
+struct ServerLog {
+    path: PathBuf,
+    file: File,
+    bytes_max: u64,
+}
+
+impl ServerLog {
+    fn open(path: &Path, bytes_max: u64) -> io::Result<Self> {
+        let file = File::options().create(true).append(true).open(path)?;
+        Ok(Self { path: path.to_owned(), file, bytes_max })
+    }
+
+    fn maybe_roll(&mut self) -> io::Result<()> {
+        let metadata = self.file.metadata()?;
+        let at_path = std::fs::metadata(&self.path).map(|metadata| metadata.ino());
+        let was_moved = at_path.ok() != Some(metadata.ino());
+        if !was_moved && metadata.len() < self.bytes_max {
+            return Ok(());
+        }
+        if !was_moved {
+            std::fs::rename(&self.path, self.path.with_extension("log.1"))?;
+        }
+        *self = Self::open(&self.path, self.bytes_max)?;
+        Ok(())
+    }
+}
+
+impl Write for ServerLog {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        // If the roll fails, the open file takes the message and the next write retries.
+        let _ = self.maybe_roll();
+        self.file.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_bin_directory_outside_the_system_has_logs_beside_it() {
+        assert_eq!(installation(Path::new("/opt/kafka/bin")), Some(Path::new("/opt/kafka")));
+        for other in ["/bin", "/usr/bin", "/usr/local/bin", "/opt/links"] {
+            assert_eq!(installation(Path::new(other)), None, "{other}");
+        }
+    }
+
+    #[test]
+    fn server_log_rolls_at_its_size_and_is_reopened_after_logrotate() {
+        let dir = std::env::temp_dir().join(format!("corelog-server-log-{}", std::process::id()));
+        std::fs::create_dir_all(&dir).unwrap();
+        let mut log = ServerLog::open(&dir.join("server.log"), 8).unwrap();
+        for line in ["one\n", "two\n", "three\n"] {
+            log.write_all(line.as_bytes()).unwrap();
+        }
+        std::fs::rename(dir.join("server.log"), dir.join("rotated")).unwrap();
+        log.write_all(b"four\n").unwrap();
+        let texts =
+            ["server.log.1", "rotated", "server.log"].map(|name| std::fs::read_to_string(dir.join(name)));
+        std::fs::remove_dir_all(&dir).unwrap();
+        assert_eq!(texts.map(Result::unwrap), ["one\ntwo\n", "three\n", "four\n"]);
+    }
+}
