@@ -1,5 +1,7 @@
 //! How a node starts, refuses to start, and ends; nothing of what it serves.
 
+#[path = "start_and_stop/manual.rs"]
+mod manual;
 #[path = "start_and_stop/operators.rs"]
 mod operators;
 

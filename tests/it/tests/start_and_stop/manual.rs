@@ -1,0 +1,217 @@
+//! Runs every `sh` block of the README, the quick start and the migration page, in order.
+//!
+//! A `text` block after it is the expected output: its lines must appear in that order, and `...` matches anything. Ports and
+//! Kafka's paths are replaced, the built binary stands in for `cargo run --release`, and `tests/run` only lists its parts.
+
+use it::folder::Folder;
+use it::node::{Node, free_ports};
+use it::process::Process;
+use it::{archive, binary};
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+#[test]
+fn the_readme_runs_as_printed() {
+    let kafka = archive::unpacked("static-clean");
+    let mut reader = Reader::new(consecutive_ports(), Some(&kafka));
+    // The page itself puts the binary on the PATH.
+    reader.exports.clear();
+    reader.follow("README.md");
+    assert!(kafka.data().join(".kafka_cleanshutdown").exists());
+}
+
+#[test]
+fn the_quick_start_runs_as_printed() {
+    Reader::new(consecutive_ports(), None).follow("docs/quickstart.md");
+}
+
+#[test]
+fn the_migration_page_takes_over_a_directory_that_kafka_wrote() {
+    let kafka = archive::unpacked("static-clean");
+    let output = Reader::new(kafka.address().port(), Some(&kafka)).follow("docs/migrate.md");
+    assert!(output.contains("A node would start") && output.lines().any(|line| line == "t.tx"), "{output}");
+}
+
+/// The first of the ports that `corelog cluster start -n 3` needs.
+fn consecutive_ports() -> u16 {
+    std::iter::repeat_with(free_ports::<23>).find(|ports| ports[22] == ports[0] + 22).expect("it is endless")
+        [0]
+}
+
+fn repository() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+}
+
+/// A user who types what a page says.
+struct Reader {
+    /// The commands that keep running, each with the file of its output. Declared first, to end before the folder goes.
+    terminals: Vec<(Process, PathBuf)>,
+    folder: Folder,
+    port: u16,
+    replacements: Vec<(String, String)>,
+    /// The `export` lines so far, which precede every command.
+    exports: String,
+    last_start: String,
+}
+
+impl Reader {
+    fn new(port: u16, kafka: Option<&Node>) -> Self {
+        let folder = Folder::new("manual");
+        // A copy, because `corelog stop` ends every node of its executable, and other tests run theirs.
+        std::fs::create_dir_all(folder.join("target/release")).expect("writable");
+        let copied = Command::new("cp").arg(binary()).arg(folder.join("target/release/corelog")).status();
+        assert!(copied.expect("cp is everywhere").success());
+        let ports =
+            [9092, 9093, 9102, 9112].map(|from| (format!(":{from}"), format!(":{}", port + (from - 9092))));
+        let mut replacements = ports.to_vec();
+        replacements.push(("tests/run".into(), format!("'{}/tests/run' --list", repository().display())));
+        replacements.push(("cargo run --release".into(), "target/release/corelog".into()));
+        if let Some(kafka) = kafka {
+            replacements
+                .push(("/etc/kafka/server.properties".into(), kafka.properties().display().to_string()));
+            replacements.push(("/var/lib/kafka".into(), kafka.data().display().to_string()));
+        }
+        let exports = "export PATH=\"$PWD/target/release:$PATH\"\n".to_owned();
+        Self { terminals: Vec::new(), folder, port, replacements, exports, last_start: String::new() }
+    }
+
+    /// Returns everything that was printed.
+    fn follow(mut self, page: &str) -> String {
+        let mut text = std::fs::read_to_string(repository().join(page)).expect("the page exists");
+        for (from, to) in &self.replacements {
+            text = text.replace(from, to);
+        }
+        let (mut all, mut output) = (String::new(), String::new());
+        for block in text.split("```").skip(1).step_by(2) {
+            match block.split_once('\n').expect("a fenced block") {
+                ("sh", commands) => {
+                    let commands = commands.replace("\\\n", "");
+                    let commands =
+                        commands.lines().map(|line| line.split(" #").next().unwrap_or_default().trim());
+                    output = commands.map(|command| self.run(command)).collect();
+                    all += &output;
+                }
+                ("text", expected) => {
+                    let mut lines = output.lines();
+                    for pattern in expected.lines().filter(|line| !line.is_empty()) {
+                        assert!(
+                            lines.any(|line| matches(pattern, line)),
+                            "{page}: no {pattern:?} in:\n{output}"
+                        );
+                    }
+                }
+                (other, _) => panic!("{page}: a block of {other:?} is neither run nor compared"),
+            }
+        }
+        assert!(!all.is_empty(), "{page} has no commands");
+        for (process, _) in &self.terminals {
+            assert!(
+                Command::new("kill").arg(process.id().to_string()).status().is_ok_and(|done| done.success())
+            );
+        }
+        self.wait_for_all_to_exit();
+        all
+    }
+
+    fn run(&mut self, command: &str) -> String {
+        let port = self.port;
+        match command.split(' ').collect::<Vec<_>>()[..] {
+            ["corelog" | "target/release/corelog"] => self.start(
+                &format!(
+                    "{command} --override listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{0} \
+                     --override controller.quorum.bootstrap.servers=127.0.0.1:{0} --override corelog.admin.listener=",
+                    port + 1
+                ),
+                "Ctrl-C",
+            ),
+            ["corelog", "cluster", "start", ..] => self.start(&format!("{command} --port {port}"), "Ctrl-C"),
+            ["corelog", "start", ..] => {
+                self.last_start = format!("{command} --override corelog.admin.listener=");
+                self.start(&self.last_start.clone(), "msg=ready")
+            }
+            ["export", ..] => {
+                self.exports += &format!("{command}\n");
+                String::new()
+            }
+            ["corelog", "stop"] => {
+                let output = self.run_to_end(command);
+                self.wait_for_all_to_exit();
+                output
+            }
+            ["corelog", "stop", ..] => self.run_to_end(command) + &self.wait_for_output("has exited"),
+            _ => {
+                // A later section may say "take over one node as above".
+                if self.terminals.is_empty() && command.contains("--bootstrap-server") {
+                    self.start(&self.last_start.clone(), "msg=ready");
+                }
+                self.run_to_end(command)
+            }
+        }
+    }
+
+    fn spawn(&self, command: &str, output: &Path) -> Process {
+        let file = File::create(output).expect("writable");
+        let mut shell = Command::new("sh");
+        shell.arg("-c").arg(format!("{}{command}", self.exports)).current_dir(self.folder.path());
+        shell.env("PWD", self.folder.path()).stdin(Stdio::null());
+        Process::start(shell.stdout(file.try_clone().expect("a descriptor")).stderr(file))
+    }
+
+    fn run_to_end(&self, command: &str) -> String {
+        let file = self.folder.join("output");
+        let mut process = self.spawn(command, &file);
+        succeeds(&mut process, command, &file)
+    }
+
+    fn start(&mut self, command: &str, ready: &str) -> String {
+        let file = self.folder.join(&format!("terminal-{}", self.terminals.len()));
+        self.terminals.push((self.spawn(&format!("exec {command}"), &file), file));
+        self.wait_for_output(ready)
+    }
+
+    /// Waits until the newest terminal shows these words, and returns all that it shows.
+    fn wait_for_output(&self, words: &str) -> String {
+        let (_, file) = self.terminals.last().expect("a command is running");
+        poll(words, file, || Some(read(file)).filter(|output| output.contains(words)))
+    }
+
+    fn wait_for_all_to_exit(&mut self) {
+        for (mut process, file) in self.terminals.drain(..) {
+            succeeds(&mut process, "a controlled shutdown", &file);
+        }
+    }
+}
+
+fn succeeds(process: &mut Process, what: &str, file: &Path) -> String {
+    let status = poll(what, file, || process.try_wait().expect("it was started here"));
+    assert!(status.success(), "{what}: {status}\n{}", read(file));
+    read(file)
+}
+
+fn poll<T>(what: &str, file: &Path, mut result: impl FnMut() -> Option<T>) -> T {
+    let deadline = Instant::now() + Duration::from_secs(60);
+    loop {
+        if let Some(result) = result() {
+            return result;
+        }
+        assert!(Instant::now() < deadline, "timed out waiting for {what}:\n{}", read(file));
+        std::thread::sleep(Duration::from_millis(10));
+    }
+}
+
+fn read(file: &Path) -> String {
+    std::fs::read_to_string(file).expect("it was created here")
+}
+
+/// Compares a whole line, ignoring the amount of white space.
+fn matches(pattern: &str, line: &str) -> bool {
+    // The markers anchor the first and last part.
+    let normal = |text: &str| format!("^{}$", text.split_whitespace().collect::<Vec<_>>().join(" "));
+    let line = normal(line);
+    normal(pattern)
+        .split("...")
+        .try_fold(line.as_str(), |rest, part| Some(rest.split_once(part)?.1))
+        .is_some()
+}
