@@ -179,8 +179,11 @@ pub fn from_props(
         text.parse::<i32>().ok().filter(|count| *count > 0)
     })?;
     let admin = own(&props, ADMIN, "Must be HOST:PORT, or empty for none", |text| {
+        // The address is often copied from a scrape config or a browser.
+        let text = text.strip_prefix("http://").map_or(text, |url| url.split('/').next().unwrap_or(url));
+        let is_host = |host: &str| !host.is_empty() && !host.contains(['/', ' ', '"', '\'', ',']);
         let is_address =
-            text.rsplit_once(':').is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok());
+            text.rsplit_once(':').is_some_and(|(host, port)| is_host(host) && port.parse::<u16>().is_ok());
         (is_address || text.is_empty()).then(|| text.to_owned())
     })?;
     let admin = Some(admin.unwrap_or_else(|| ADMIN_DEFAULT.to_owned())).filter(|address| !address.is_empty());
@@ -305,6 +308,16 @@ pub mod tests {
         let settings = with("corelog.client.telemetry=TRUE \ncorelog.runtime=Epoll", &[]);
         assert_eq!(settings.config.originals()[TELEMETRY], "true");
         assert_eq!(settings.runtime.map(Runtime::name), Some("epoll"));
+    }
+
+    #[test]
+    fn the_admin_listener_may_be_an_http_url_but_no_other() {
+        for value in ["[::1]:9404", "http://[::1]:9404", "http://[::1]:9404/metrics"] {
+            assert_eq!(with(&format!("{ADMIN}={value}"), &[]).admin.as_deref(), Some("[::1]:9404"));
+        }
+        for value in ["https://localhost:9404", "PLAINTEXT://localhost:9404", "localhost:1,localhost:2"] {
+            assert!(refused(GOOD, &[(ADMIN, value)]).contains("Must be HOST:PORT"), "{value}");
+        }
     }
 
     #[test]
