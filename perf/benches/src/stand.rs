@@ -329,6 +329,7 @@ fn identity(dir: &Path) -> Identity {
             Vec::new(),
         ),
         authorizer: |_, _, _, _, _| true,
+        slices: broker::node::Slices::DEFAULT,
         config,
     }
 }

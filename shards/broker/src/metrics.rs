@@ -60,6 +60,7 @@ pub struct Metrics {
     pub faults: FaultCounts,
     /// Of queues that were full.
     pub refused: RefusedCounts,
+    pub deferred: DeferredCounts,
     /// Of the coordinators of transactions, and of groups.
     pub loads: [LoadTimes; 2],
 }
@@ -104,6 +105,32 @@ pub struct RefusedCounts {
     pub topic_creations: u64,
     /// Fetches that were answered at once, though they wanted to wait.
     pub fetch_waits: u64,
+}
+
+/// How often the coordinators' work was too much for one turn. The simulator checks that it reaches each of these paths.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub struct DeferredCounts {
+    /// Target assignments that a job computed.
+    pub assignments: u64,
+    pub load_slices: u64,
+    /// Of timers, and of walks over all groups.
+    pub maintenance_slices: u64,
+    pub list_slices: u64,
+    /// Of requests that name many groups.
+    pub request_slices: u64,
+    /// Responses that a job encoded.
+    pub responses: u64,
+}
+
+impl std::ops::AddAssign for DeferredCounts {
+    fn add_assign(&mut self, other: Self) {
+        self.assignments += other.assignments;
+        self.load_slices += other.load_slices;
+        self.maintenance_slices += other.maintenance_slices;
+        self.list_slices += other.list_slices;
+        self.request_slices += other.request_slices;
+        self.responses += other.responses;
+    }
 }
 
 /// How long coordinators took to read their partitions.

@@ -86,6 +86,12 @@ impl Shard {
         &self.partitions
     }
 
+    /// How often work on groups was left to a later turn or to a job.
+    #[must_use]
+    pub fn deferred_counts(&self) -> crate::metrics::DeferredCounts {
+        self.node.metrics.deferred
+    }
+
     /// The requests, and all that they reach beside themselves.
     fn requests<'a>(&'a mut self, now: Now, effects: &'a mut Effects) -> (&'a mut Requests, Turn<'a>) {
         let Self { node, partitions, producer_ids, .. } = self;
@@ -126,6 +132,9 @@ impl Shard {
                 self.wake(now, pushed.request, Wake::Pushed(pushed), effects)
             }
             JobResult::ResponseBody(request, body) => self.wake(now, request, Wake::Body(body), effects),
+            JobResult::GroupsDecoded(request, groups) => {
+                self.wake(now, request, Wake::Groups(groups), effects)
+            }
             JobResult::FileWork(token, result) => {
                 self.partitions.worked(now, &mut self.node, token, result, effects);
             }

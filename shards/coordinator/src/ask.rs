@@ -6,7 +6,7 @@
 //!   the client may use them, and puts what it refuses into the answer itself;
 //! - records of one [`Write`] are appended together, as one batch, and writes in the order in which they came out;
 //! - an answer leaves when everything that came out before it, and with it, is committed. If that is taken back, whoever waits is
-//!   told so by the host, in the shape of the answer that was owed.
+//!   told so by the host, in the shape of the answer that was owed. The exceptions are those of [`Request::reads_committed`].
 //!
 //! The coordinator's promise: each request is answered once, some long after they came (a join waits for others).
 
@@ -98,6 +98,19 @@ pub enum Request {
 }
 
 impl Request {
+    /// Whether the response shows only what the log has committed, so that it need not wait for any write.
+    #[must_use]
+    pub fn reads_committed(&self) -> bool {
+        match self {
+            Self::List(_) | Self::Describe(_) | Self::ConsumerDescribe(_) => true,
+            // The epoch of a KIP-848 member is checked against the newest state.
+            Self::Fetch { group, require_stable } => {
+                !require_stable && group.member_id.is_none() && group.member_epoch < 0
+            }
+            _ => false,
+        }
+    }
+
     /// The group or the transactional id that it is about; none where it is about all of a partition.
     #[must_use]
     pub fn group(&self) -> Option<&str> {

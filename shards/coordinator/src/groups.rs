@@ -5,7 +5,8 @@
 //! member was last heard of) begins anew with every load, as with Kafka.
 //!
 //! Here is what all kinds of groups share: who a request is for, writes and their undoing, timers. `classic/` and `consumer/` know
-//! the two kinds of members, `offsets.rs` what is committed, `upkeep.rs` what is done for all.
+//! the two kinds of members, `offsets.rs` what is committed, `upkeep.rs` what is done for all, `uncommitted.rs` the state before
+//! each write that is in flight.
 //!
 //! Invariants:
 //! - loading the log's records again gives what the records have made of a coordinator that ran;
@@ -13,18 +14,19 @@
 //! - a group is held from its first record to its tombstone, even if all it ever committed is gone; `due` has each group at most once, at
 //!   its deadline.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use protocol::client::list_groups::ListedGroup;
 use protocol::group::group_metadata::GroupMetadataKey;
 use protocol::{ErrorCode, Mono, Now, ProducerId, Rng};
 
 use crate::ask::{Asker, Client, Kind, Output, Request, Write, WriteId};
+use crate::log::LogEvent;
 use crate::offsets::{Access, Offsets, Retention};
 use crate::record::Record;
 use crate::settings::{GroupSettings, Settings};
 use crate::topics::{Topic, Topics};
+use crate::uncommitted::Uncommitted;
 use crate::upkeep::Upkeep;
 use crate::work::Computed;
 use crate::{checks, classic, consumer, offsets, transactional};
@@ -64,17 +66,35 @@ pub struct Held {
 /// What held before a record, or before a transaction has ended.
 pub(crate) enum Before {
     Offset(offsets::Before),
+    /// Nothing was held under this name.
+    Absent(Arc<str>),
+    /// A classic group wrote its record; for a static member's replacement, if it was only that.
+    ClassicWrite(Arc<str>, Option<Box<classic::Replaced>>),
+    /// The classic group that a tombstone has removed. Its record would not bring back the members' other protocols, nor a rebalance.
+    Classic(Arc<str>, Box<classic::Group>),
     /// Of anything else, the record that held.
     Record(Record),
 }
 
 impl Before {
-    fn group(&self) -> &str {
+    pub(crate) fn group(&self) -> &str {
         match self {
             Self::Offset(before) => &before.key.group,
+            Self::Absent(name) | Self::ClassicWrite(name, _) | Self::Classic(name, _) => name,
             Self::Record(record) => record.group(),
         }
     }
+}
+
+/// What a rollback has done to one group.
+#[derive(Default)]
+struct Rollback {
+    /// Its members were restored, so their timers may be missing or stale.
+    has_new_members: bool,
+    /// Its conversion to a classic group was rolled back.
+    was_classic: bool,
+    /// It is a classic group that is ahead of its record.
+    has_lost_assignment: bool,
 }
 
 /// See the module's comment.
@@ -93,10 +113,13 @@ pub struct Groups {
     pub(crate) is_loaded: bool,
     /// The newest write that came out.
     written: WriteId,
-    /// For each write that is not committed yet, what held before: oldest first.
-    undo: VecDeque<(WriteId, Vec<Before>)>,
+    pub(crate) uncommitted: Uncommitted,
+    /// Heartbeats that wait for the assignor.
+    pub(crate) deferred: consumer::Deferred,
     /// What holds already and goes out with the next write, each with what held before.
     put: Vec<(Record, Before)>,
+    /// Log events that go out after the next write.
+    events: Vec<LogEvent>,
 }
 
 impl Groups {
@@ -113,7 +136,9 @@ impl Groups {
             due: BTreeSet::new(),
             is_loaded: false,
             written: WriteId(0),
-            undo: VecDeque::new(),
+            uncommitted: Uncommitted::default(),
+            deferred: consumer::Deferred::default(),
+            events: Vec::new(),
             put: Vec::new(),
         }
     }
@@ -177,7 +202,12 @@ impl Groups {
             out.push(Output::Answer(asker, refusal));
             return;
         }
-        self.wake(world, &name, out);
+        let (was_held, first_write) = (self.held.contains_key(&*name), WriteId(self.written.0 + 1));
+        let reads_committed = request.reads_committed();
+        // Waking may write, and a read is not to be rejected with that write.
+        if !reads_committed {
+            self.wake(world, &name, out);
+        }
         // An empty group of KIP-848 gives way to the first classic member.
         let is_consumer = match self.group(&name) {
             Some(Group::Consumer(group)) => !matches!(request, Request::Join(_)) || !group.is_empty(),
@@ -205,6 +235,9 @@ impl Groups {
             Request::Sync(sync) => classic::sync(self, world, asker, sync, out),
             Request::Heartbeat(heartbeat) => classic::heartbeat(self, world, asker, &heartbeat, out),
             Request::Commit(commit) => offsets::commit(self, world, asker, client, commit, out),
+            Request::Fetch { group, .. } if reads_committed => {
+                offsets::fetch_committed(self, asker, &group, out);
+            }
             Request::Fetch { group, require_stable } => {
                 offsets::fetch(self, asker, &group, require_stable, out);
             }
@@ -227,53 +260,71 @@ impl Groups {
             | Request::ListTransactions(..)
             | Request::Resolve(_) => unreachable!("the host asks transactions of that"),
         }
+        if !was_held {
+            self.uncommitted.mark_created(first_write, &name);
+        }
         self.rearm(&name);
     }
 
     /// Everything up to this write is committed.
     pub fn committed(&mut self, upto: WriteId) {
-        while self.undo.front().is_some_and(|(id, _)| *id <= upto) {
-            self.undo.pop_front();
-        }
+        self.uncommitted.commit(upto);
     }
 
     /// This write and all behind it are not in the log and never will be. The host refuses those who wait for them.
-    pub fn taken_back(&mut self, world: &World<'_>, from: WriteId, out: &mut Vec<Output>) {
-        let mut names = BTreeMap::new();
-        let mut new_classics = BTreeSet::new();
-        while self.undo.back().is_some_and(|(id, _)| *id >= from) {
-            let (_, before) = self.undo.pop_back().expect("the loop's condition looked at it");
-            for before in before.into_iter().rev() {
-                let is_offset =
-                    matches!(before, Before::Offset(_) | Before::Record(Record::OffsetCommit(..)));
-                *names.entry(Arc::<str>::from(before.group())).or_insert(false) |= !is_offset;
-                let record = match before {
-                    Before::Offset(before) => {
-                        self.restore_offset(before);
-                        continue;
-                    }
-                    Before::Record(record) => record,
-                };
-                if let Record::GroupMetadata(key, None) = &record
-                    && let Some(Group::Classic(group)) = self.group_mut(&key.group)
-                {
-                    group.refuse_waiting(ErrorCode::CoordinatorNotAvailable, out);
-                    new_classics.insert(key.group.to_string());
-                }
-                self.apply(record);
+    ///
+    /// Gives back the heartbeats that waited for the assignor and depend on these writes: the host rejects them too.
+    pub fn taken_back(&mut self, world: &World<'_>, from: WriteId, out: &mut Vec<Output>) -> Vec<Asker> {
+        let mut touched = BTreeMap::<Arc<str>, Rollback>::new();
+        while let Some(undo) = self.uncommitted.pop_from(from) {
+            for before in undo.into_iter().rev() {
+                let rollback = touched.entry(before.group().into()).or_default();
+                self.undo(world, before, rollback, out);
             }
         }
-        for (name, has_new_members) in names {
+        for (name, rollback) in touched {
             match self.group_mut(&name) {
-                Some(Group::Classic(_)) if has_new_members => classic::taken_back(self, world, &name, out),
-                Some(Group::Consumer(group)) if has_new_members => {
-                    group.is_no_classic |= new_classics.contains(&*name);
-                    consumer::taken_back(self, world, &name, out);
+                Some(Group::Classic(_)) => {
+                    if rollback.has_new_members {
+                        classic::resume(self, world, &name, out);
+                    }
+                    if rollback.has_lost_assignment {
+                        classic::taken_back(self, world, &name, out);
+                    }
                 }
-                Some(_) => {}
+                Some(Group::Consumer(group)) if rollback.has_new_members => {
+                    group.is_no_classic |= rollback.was_classic;
+                    consumer::taken_back(self, world, &name, from);
+                }
+                Some(Group::Consumer(_)) => {}
                 None => self.drop_vacant(&name),
             }
             self.rearm(&name);
+        }
+        self.deferred.take_back(from)
+    }
+
+    fn undo(&mut self, world: &World<'_>, before: Before, rollback: &mut Rollback, out: &mut Vec<Output>) {
+        if matches!(before, Before::Classic(..) | Before::Record(_)) {
+            rollback.has_new_members = true;
+            // A classic group that is here now came after this write, and is about to be replaced.
+            if let Some(Group::Classic(group)) = self.group_mut(before.group()) {
+                group.refuse_waiting(ErrorCode::CoordinatorNotAvailable, out);
+                (rollback.was_classic, rollback.has_lost_assignment) = (true, false);
+            }
+        }
+        match before {
+            Before::Absent(_) => {}
+            Before::Offset(before) => self.restore_offset(before),
+            Before::ClassicWrite(name, replaced) => {
+                let is_reverted =
+                    replaced.is_some_and(|replaced| classic::revert(self, world, &name, *replaced, out));
+                rollback.has_lost_assignment |= !is_reverted;
+            }
+            Before::Classic(name, group) => {
+                self.held.entry(name).or_default().group = Some(Group::Classic(*group));
+            }
+            Before::Record(record) => _ = self.apply(record),
         }
     }
 
@@ -333,17 +384,32 @@ impl Groups {
         self.put.push((record, before));
     }
 
+    /// Adds the record of a change that is made already to the next [`Groups::write`].
+    pub(crate) fn put_applied(&mut self, record: Record, before: Before) {
+        self.put.push((record, before));
+    }
+
+    /// Logs an event after the next [`Groups::write`].
+    pub(crate) fn log(&mut self, event: LogEvent) {
+        self.events.push(event);
+    }
+
+    /// The newest write that the present state depends on, including records that were only put.
+    pub(crate) fn newest_write(&self) -> WriteId {
+        WriteId(self.written.0 + u64::from(!self.put.is_empty()))
+    }
+
     /// Lets records hold from now on, and has them written as one batch, behind those that were put. Answers pushed behind it leave when it
     /// is committed.
     pub(crate) fn write(&mut self, records: Vec<Record>, out: &mut Vec<Output>) {
         for record in records {
             self.put(record);
         }
-        if self.put.is_empty() {
-            return;
+        if !self.put.is_empty() {
+            let (records, undo) = std::mem::take(&mut self.put).into_iter().unzip();
+            self.put_out(Kind::Plain, records, undo, out);
         }
-        let (records, undo) = std::mem::take(&mut self.put).into_iter().unzip();
-        self.put_out(Kind::Plain, records, undo, out);
+        out.extend(self.events.drain(..).map(Output::Log));
     }
 
     pub(crate) fn put_out(
@@ -354,7 +420,7 @@ impl Groups {
         out: &mut Vec<Output>,
     ) {
         self.written.0 += 1;
-        self.undo.push_back((self.written, undo));
+        self.uncommitted.push(self.written, undo);
         out.push(Output::Write(Write { id: self.written, kind, records }));
     }
 
@@ -400,12 +466,12 @@ impl Groups {
         let before = match record {
             Record::OffsetCommit(key, value) => return Before::Offset(held.offsets.apply(key, value)),
             Record::GroupMetadata(key, value) => classic::apply(&mut held.group, key, value),
-            record => consumer::apply(&mut held.group, record),
+            record => Before::Record(consumer::apply(&mut held.group, record)),
         };
         if held.group.is_none() {
             self.drop_vacant(before.group());
         }
-        Before::Record(before)
+        before
     }
 
     /// The members under that name are no more.
@@ -433,8 +499,8 @@ impl Groups {
             return;
         }
         match held.group {
-            Some(Group::Classic(_)) => classic::loaded(self, world, name, out),
-            Some(Group::Consumer(_)) => consumer::loaded(self, world, name, out),
+            Some(Group::Classic(_)) => classic::loaded(self, world, name, None, out),
+            Some(Group::Consumer(_)) => consumer::loaded(self, world, name),
             None => {}
         }
     }
@@ -514,22 +580,6 @@ impl Held {
             Some(Group::Classic(group)) => ("classic", group.state_name()),
             Some(Group::Consumer(group)) => ("consumer", group.state()),
             None => ("classic", "Empty"),
-        }
-    }
-
-    /// What ListGroups shows.
-    pub(crate) fn listed(&self, name: &str) -> ListedGroup<'static> {
-        let (kind, state) = self.state();
-        let protocol_type = match &self.group {
-            Some(Group::Classic(group)) => group.protocol_type.clone().unwrap_or_default(),
-            Some(Group::Consumer(_)) => "consumer".to_owned(),
-            None => String::new(),
-        };
-        ListedGroup {
-            group_id: name.to_owned().into(),
-            protocol_type: protocol_type.into(),
-            group_state: state.into(),
-            group_type: kind.into(),
         }
     }
 }

@@ -19,7 +19,8 @@ use protocol::group::offset_commit::{OffsetCommitKey, OffsetCommitValue};
 use protocol::{ErrorCode, ProducerId, Timestamp, Uuid};
 
 use crate::ask::{Asker, Client, Output, Response};
-use crate::groups::{Group, Groups, World};
+use crate::events;
+use crate::groups::{self, Group, Groups, World};
 use crate::open_offsets::{OpenOffsets, Undo};
 use crate::record::Record;
 
@@ -196,17 +197,11 @@ impl Offsets {
         require_stable: bool,
     ) -> OffsetFetchResponsePartitions<'static> {
         let is_unstable = require_stable && self.open.has(topic, partition_index);
-        // What was committed of an earlier topic of that name says nothing of this one.
-        let is_of_topic = |id: Uuid| id.is_zero() || topic_id.is_zero() || id == topic_id;
-        let value =
-            self.get(topic, partition_index).filter(|value| !is_unstable && is_of_topic(value.topic_id));
+        let value = self.get(topic, partition_index).filter(|_| !is_unstable);
         let error = if is_unstable { ErrorCode::UnstableOffsetCommit } else { ErrorCode::None };
         OffsetFetchResponsePartitions {
-            partition_index,
-            committed_offset: value.map_or(-1, |value| value.offset),
-            committed_leader_epoch: value.map_or(-1, |value| value.leader_epoch),
-            metadata: Some(value.map_or_else(|| "".into(), |value| value.metadata.clone())),
             error_code: error.code(),
+            ..fetched(topic_id, partition_index, value)
         }
     }
 
@@ -389,6 +384,78 @@ pub fn refusal(request: &OffsetCommitRequest<'static>, error: ErrorCode) -> Offs
     OffsetCommitResponse { topics: topics.collect(), ..OffsetCommitResponse::default() }
 }
 
+fn fetched(
+    topic_id: Uuid,
+    partition_index: i32,
+    value: Option<&OffsetCommitValue<'static>>,
+) -> OffsetFetchResponsePartitions<'static> {
+    // What was committed of an earlier topic of that name says nothing of this one.
+    let value =
+        value.filter(|value| value.topic_id.is_zero() || topic_id.is_zero() || value.topic_id == topic_id);
+    OffsetFetchResponsePartitions {
+        partition_index,
+        committed_offset: value.map_or(-1, |value| value.offset),
+        committed_leader_epoch: value.map_or(-1, |value| value.leader_epoch),
+        metadata: Some(value.map_or_else(|| "".into(), |value| value.metadata.clone())),
+        error_code: ErrorCode::None.code(),
+    }
+}
+
+/// OffsetFetch of one group, as of the high watermark.
+pub fn fetch_committed(
+    groups: &Groups,
+    asker: Asker,
+    request: &OffsetFetchRequestGroup<'static>,
+    out: &mut Vec<Output>,
+) {
+    // The oldest write of a partition comes last, and has the value that the log has committed.
+    let mut values = BTreeMap::new();
+    for before in groups.uncommitted.of_group(&request.group_id) {
+        if let groups::Before::Offset(before) = before {
+            values.insert((&*before.key.topic, before.key.partition), before.committed.as_ref());
+        }
+    }
+    if values.is_empty() {
+        return fetch(groups, asker, request, false, out);
+    }
+    let offsets = groups.held.get(&*request.group_id).map(|held| &held.offsets);
+    let mut topics = Vec::<OffsetFetchResponseTopics<'static>>::new();
+    if let Some(wanted) = &request.topics {
+        for topic in wanted {
+            let partition = |index: &i32| {
+                let value = values.get(&(&*topic.name, *index)).copied();
+                fetched(topic.topic_id, *index, value.unwrap_or_else(|| offsets?.get(&topic.name, *index)))
+            };
+            let partitions = topic.partition_indexes.iter().map(partition).collect();
+            topics.push(OffsetFetchResponseTopics {
+                name: topic.name.clone(),
+                topic_id: topic.topic_id,
+                partitions,
+            });
+        }
+    } else {
+        for (topic, partitions) in offsets.iter().flat_map(|offsets| &offsets.topics) {
+            for (index, value) in partitions {
+                values.entry((topic, *index)).or_insert(Some(value));
+            }
+        }
+        for ((name, index), value) in values.into_iter().filter(|(_, value)| value.is_some()) {
+            let partition = fetched(Uuid::ZERO, index, value);
+            match topics.last_mut().filter(|topic| topic.name == name) {
+                Some(topic) => topic.partitions.push(partition),
+                None => topics.push(OffsetFetchResponseTopics {
+                    name: name.to_owned().into(),
+                    topic_id: Uuid::ZERO,
+                    partitions: vec![partition],
+                }),
+            }
+        }
+    }
+    let group_id = request.group_id.clone();
+    let response = OffsetFetchResponseGroup { group_id, topics, ..OffsetFetchResponseGroup::default() };
+    out.push(Output::Answer(asker, Response::Fetch(response)));
+}
+
 /// OffsetFetch, of one group. One that is not there has committed nothing.
 pub fn fetch(
     groups: &Groups,
@@ -466,6 +533,8 @@ pub fn delete(
             }
         }
     }
+    let event = events::offsets_deleted(&request.group_id, "OffsetDelete request", &records);
     groups.write(records, out);
+    out.extend(event.map(Output::Log));
     out.push(Output::Answer(asker, Response::DeleteOffsets(response)));
 }

@@ -8,17 +8,19 @@ const MULTIPLIER: i64 = -7_046_029_254_386_353_131;
 
 /// Sorts things that lie in a table of `count`; they come in the order of their names.
 pub fn sort_as_table<T>(things: &mut [T], count: usize, name: impl Fn(&T) -> &str) {
+    things.reverse();
+    things.sort_by_cached_key(|thing| slot(name(thing), count));
+}
+
+/// The slot of a name in a table of `count` entries.
+pub fn slot(name: &str, count: usize) -> u64 {
     let mut bits = 1;
     while count * 3 > 4 << bits {
         bits += 1;
     }
-    things.reverse();
-    things.sort_by_cached_key(|thing| {
-        let hash = name(thing)
-            .encode_utf16()
-            .fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
-        (i64::from(hash).wrapping_mul(MULTIPLIER) as u64) >> (64 - bits)
-    });
+    let hash =
+        name.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
+    (i64::from(hash).wrapping_mul(MULTIPLIER) as u64) >> (64 - bits)
 }
 
 #[cfg(test)]

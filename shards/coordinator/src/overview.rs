@@ -1,5 +1,7 @@
 //! DescribeGroups, DeleteGroups and ListGroups: a group as a whole, whatever protocol its members speak.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -10,16 +12,18 @@ use protocol::client::list_groups::{ListGroupsResponse, ListedGroup};
 
 use crate::ask::{Asker, Client, Output, Response};
 use crate::classic;
-use crate::groups::{Group, Groups};
+use crate::events::{self, CLASSIC, CONSUMER};
+use crate::groups::Groups;
 use crate::offsets::Access;
-use crate::order::sort_as_table;
+use crate::order::slot;
+use crate::uncommitted::Committed;
 
 /// How much [`Groups::count`] looks at at once: each offset, and each group as some more.
 pub const GROUPS_SLICE: usize = 4_000;
 const GROUP_AS_OFFSETS_COUNT: usize = 20;
 
 /// All that [`Held::state`](crate::groups::Held::state) names.
-const TYPES: [&str; 2] = ["classic", "consumer"];
+const TYPES: [&str; 2] = [CLASSIC, CONSUMER];
 const STATES: [&str; 6] =
     ["Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Stable"];
 
@@ -91,11 +95,11 @@ impl Groups {
 
     /// DescribeGroups, of one group. A group of KIP-848 is none that it knows; clients learn that from version 6 on (KIP-1043).
     pub(crate) fn describe(&self, asker: Asker, client: &Client, name: &str, out: &mut Vec<Output>) {
-        let held = self.held.get(name);
+        let held = self.committed_group(name);
         let is_unserved = self.unserved.contains(name);
-        let mut group = match held.map(|held| &held.group) {
-            Some(Some(Group::Classic(group))) if !is_unserved => group.describe(),
-            Some(None) if !is_unserved => classic::Group::default().describe(),
+        let mut group = match &held {
+            Some(Committed::Classic(group)) if !is_unserved => group.describe(),
+            Some(Committed::Simple) if !is_unserved => classic::Group::default().describe(),
             _ => {
                 let mut group = DescribedGroup { group_state: "Dead".into(), ..DescribedGroup::default() };
                 if client.version >= 6 {
@@ -118,8 +122,10 @@ impl Groups {
         let error = checked.err().unwrap_or(ErrorCode::None);
         if let Ok(held) = checked {
             let mut records = held.offsets.tombstones(name, |_, _, _| true);
+            let event = events::group_deleted(name, records.len());
             records.extend(held.tombstones(name));
             self.write_apart(records, out);
+            out.push(event.into());
         }
         let result = DeletableGroupResult {
             group_id: name.to_owned().into(),
@@ -135,14 +141,61 @@ impl Groups {
         self.held.len()
     }
 
-    /// ListGroups.
+    /// ListGroups, in one slice.
     pub(crate) fn list(&self, asker: Asker, filter: &GroupFilter, out: &mut Vec<Output>) {
-        let served = self.held.iter().filter(|(name, _)| !self.unserved.contains(*name));
-        let wanted = served.filter(|(_, held)| filter.wants(held.state()));
-        let mut groups: Vec<ListedGroup<'static>> = wanted.map(|(name, held)| held.listed(name)).collect();
-        sort_as_table(&mut groups, self.held.len(), |group| &group.group_id);
-        let response = ListGroupsResponse { groups, ..ListGroupsResponse::default() };
-        out.push(Output::Answer(asker, Response::List(response)));
+        let mut listing = Listing::default();
+        self.list_slice(filter, &mut listing, usize::MAX);
+        out.push(Output::Answer(asker, Response::List(listing.into_response())));
+    }
+
+    /// Adds the next groups to a ListGroups response, as of the high watermark. Returns how many it has looked at: fewer than
+    /// `count_max` once the listing is complete.
+    pub fn list_slice(&self, filter: &GroupFilter, listing: &mut Listing, count_max: usize) -> usize {
+        let table_count = *listing.table_count.get_or_insert(self.held.len());
+        let after = listing.after.clone();
+        let mut count = 0;
+        for name in self.names_after(after.as_deref()).take(count_max) {
+            count += 1;
+            listing.after = Some(Arc::clone(name));
+            let Some(group) = self.committed_group(name).filter(|_| !self.unserved.contains(name)) else {
+                continue;
+            };
+            let (kind, state, protocol_type) = match &group {
+                Committed::Simple => (CLASSIC, "Empty", ""),
+                Committed::Classic(group) => {
+                    (CLASSIC, group.state_name(), group.protocol_type.as_deref().unwrap_or_default())
+                }
+                Committed::Consumer(group) => (CONSUMER, group.state(), "consumer"),
+            };
+            if filter.wants((kind, state)) {
+                let listed = ListedGroup {
+                    group_id: name.to_string().into(),
+                    protocol_type: protocol_type.to_owned().into(),
+                    group_state: state.into(),
+                    group_type: kind.into(),
+                };
+                listing.groups.insert((slot(name, table_count), Reverse(listing.groups.len())), listed);
+            }
+        }
+        count
+    }
+}
+
+/// A ListGroups response that is built over several turns. A group that exists all the while is in it once.
+#[derive(Default)]
+pub struct Listing {
+    /// The last name that was looked at.
+    after: Option<Arc<str>>,
+    /// How many groups there were at the start; Kafka's order depends on it.
+    table_count: Option<usize>,
+    /// In the order of the response.
+    groups: BTreeMap<(u64, Reverse<usize>), ListedGroup<'static>>,
+}
+
+impl Listing {
+    #[must_use]
+    pub fn into_response(self) -> ListGroupsResponse<'static> {
+        ListGroupsResponse { groups: self.groups.into_values().collect(), ..ListGroupsResponse::default() }
     }
 }
 

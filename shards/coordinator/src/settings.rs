@@ -40,6 +40,49 @@ pub struct Settings {
     pub consumer_migration: Migration,
     /// `group.consumer.regex.refresh.interval.ms`
     pub consumer_regex_refresh_interval_ms: i64,
+    pub slices: Slices,
+}
+
+/// How much work is done in one turn of a shard before the rest is left to a later turn or to a job. No config key sets these; the
+/// simulator makes them small, so that a few groups reach the same paths as many.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Slices {
+    /// Partitions, members and subscribed topics of a target assignment that is computed inline.
+    pub assignment_size_max: usize,
+    /// Offsets that expiration, and other walks over all groups, look at. A group counts as 20 more.
+    pub maintenance_offsets_count: usize,
+    /// Groups whose timers are handled.
+    pub timer_groups_count: usize,
+    /// Records that a loading coordinator replays.
+    pub load_records_count: usize,
+    /// Groups or transactional ids that ListGroups and ListTransactions look at.
+    pub list_count: usize,
+    /// Groups of one request, such as DescribeGroups or OffsetFetch, that are passed to their coordinators.
+    pub request_groups_count: usize,
+    /// Groups, members and partitions in the responses to those; a larger response is encoded in a job.
+    pub response_entries_count: usize,
+}
+
+impl Slices {
+    /// Each is a fraction of a millisecond of work.
+    pub const DEFAULT: Self = Self {
+        assignment_size_max: 2_000,
+        maintenance_offsets_count: 4_000,
+        timer_groups_count: 200,
+        load_records_count: 1_500,
+        list_count: 1_000,
+        request_groups_count: 250,
+        response_entries_count: 4_000,
+    };
+    pub const SMALL: Self = Self {
+        assignment_size_max: 0,
+        maintenance_offsets_count: 1,
+        timer_groups_count: 1,
+        load_records_count: 3,
+        list_count: 1,
+        request_groups_count: 1,
+        response_entries_count: 2,
+    };
 }
 
 /// What may be set for one group (`kafka-configs.sh --entity-type groups`); the broker's defaults are in it already.

@@ -11,12 +11,12 @@ use protocol::group::offset_commit::OffsetCommitValue;
 use protocol::{Mono, Timestamp, Uuid};
 
 use crate::ask::Output;
+use crate::events;
 use crate::groups::{Groups, World};
 use crate::offsets::Retention;
 use crate::topics::Topic;
 
-/// How many offsets a walk looks at before others have their turn. A group counts as some more.
-const SLICE_OFFSETS_COUNT: usize = 4_000;
+/// What a group costs a walk, in offsets.
 const GROUP_AS_OFFSETS_COUNT: usize = 20;
 
 /// The walks that are to be made.
@@ -95,7 +95,7 @@ impl Groups {
         }
         let Some(mut walk) = self.upkeep.walks.pop_front() else { return };
         let mut looked_at = 0;
-        while looked_at < SLICE_OFFSETS_COUNT {
+        while looked_at < world.settings.slices.maintenance_offsets_count {
             let from = walk.last.take().map_or(Bound::Unbounded, Bound::Excluded);
             let next = self.held.range::<Arc<str>, _>((from, Bound::Unbounded)).next();
             let Some((name, held)) = next else { return };
@@ -136,10 +136,13 @@ impl Groups {
                 is_expired
             });
         }
+        let mut logged = Vec::from_iter(events::offsets_expired(name, &records));
         if is_all && held.is_idle() {
             records.extend(held.tombstones(name));
+            logged.push(events::group_expired(name));
         }
         self.write_apart(records, out);
+        out.extend(logged.into_iter().map(Output::Log));
     }
 
     /// Takes away what a group has committed of topics that are no more, but not of newer ones with their names.
@@ -148,7 +151,9 @@ impl Groups {
         let records = held
             .offsets
             .tombstones(name, |topic, value, _| is_of_deleted_topic(world, deleted, topic, value));
+        let event = events::offsets_deleted(name, "topic deleted", &records);
         self.write_apart(records, out);
+        out.extend(event.map(Output::Log));
     }
 }
 

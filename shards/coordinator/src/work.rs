@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use protocol::group::consumer_group_regular_expression::ConsumerGroupRegularExpressionValue;
 
+use crate::ask::Asker;
 use crate::consumer::assignor::{Assignor, Partitions, Spec, Subscriber};
 use crate::consumer::expression::Expression;
-use crate::consumer::heartbeat::Waiting;
 use crate::topics::Names;
 
 /// What an expression matches, as it is written.
@@ -23,7 +23,7 @@ pub struct Work {
     pub group: String,
     pub task: Task,
     /// Who is answered when it is done.
-    pub waiting: Option<Waiting>,
+    pub waiting: Option<Asker>,
 }
 
 /// What is to be computed.
@@ -39,7 +39,7 @@ pub enum Task {
         timestamp: i64,
     },
     /// What each member is to own in that epoch.
-    Assign { assignor: Assignor, spec: Spec, epoch: i32 },
+    Assign { assignor: Assignor, spec: Spec, epoch: i32, job: u64 },
 }
 
 /// What came of it.
@@ -48,7 +48,7 @@ pub struct Computed {
     /// The group that it is for.
     pub group: String,
     pub outcome: Outcome,
-    pub waiting: Option<Waiting>,
+    pub waiting: Option<Asker>,
 }
 
 /// The outcome of the task of the same name.
@@ -57,7 +57,7 @@ pub enum Outcome {
     /// What each expression matches.
     Match(Vec<(String, Matched)>),
     /// The target of each member.
-    Assign { epoch: i32, targets: Vec<(Subscriber, Arc<Partitions>)> },
+    Assign { epoch: i32, job: u64, targets: Vec<(Subscriber, Arc<Partitions>)> },
 }
 
 impl Work {
@@ -78,9 +78,9 @@ impl Work {
                 };
                 Outcome::Match(expressions.into_iter().map(matched).collect())
             }
-            Task::Assign { assignor, spec, epoch } => {
+            Task::Assign { assignor, spec, epoch, job } => {
                 let targets = assignor.assign(&spec);
-                Outcome::Assign { epoch, targets: spec.members.into_iter().zip(targets).collect() }
+                Outcome::Assign { epoch, job, targets: spec.members.into_iter().zip(targets).collect() }
             }
         };
         Computed { group: self.group, outcome, waiting: self.waiting }

@@ -10,10 +10,12 @@ use crate::api::fetch::stream::{self, ColdMemory, Stream};
 use crate::api::fetch::wait::FetchWait;
 use crate::api::forward::Forward;
 use crate::api::gather::{Finish, Gather};
+use crate::api::groups::sliced::{self, Sliced};
 use crate::api::produce;
 use crate::api::telemetry;
 use crate::api::{Cx, Outcome, encode, fetch, forward, init_producer_id};
 use crate::connections::reply::RequestHead;
+use crate::messages::coordinator::DecodedGroups;
 use crate::messages::fetch_session::FetchSession;
 use crate::messages::ids::{RequestRef, Token};
 use crate::messages::io::IoResult;
@@ -27,6 +29,8 @@ use crate::messages::timer::{Timer, Wheel};
 pub enum Wait {
     /// Answers about its partitions.
     Gather(Box<Gather>),
+    /// The coordinators of a slice of its groups, or the time for the next slice.
+    Groups(Box<Sliced>),
     /// Data, or time.
     Fetch(Box<FetchWait>),
     /// A disk or the socket, while a fetch is being answered.
@@ -57,6 +61,8 @@ pub enum Wake {
     Hurry,
     /// A job has validated a batch.
     Validated(Box<ValidatedBatch>),
+    /// A job has decoded a request about groups.
+    Groups(Option<Box<DecodedGroups>>),
     /// Cold bytes are read.
     Read(Token, IoResult<Bytes>),
     /// The client has taken what it was sent.
@@ -85,6 +91,7 @@ impl Wait {
     pub fn head(&self) -> RequestHead {
         match self {
             Self::Gather(gather) => gather.head,
+            Self::Groups(sliced) => sliced.head,
             Self::Fetch(fetch) => fetch.head,
             Self::Stream(stream) => stream.head,
             Self::Forward(forward) => forward.head,
@@ -98,6 +105,7 @@ impl Wait {
     pub fn since(&self) -> Mono {
         match self {
             Self::Gather(gather) => gather.since,
+            Self::Groups(sliced) => sliced.since,
             Self::Fetch(fetch) => fetch.since,
             Self::Stream(stream) => stream.since,
             Self::Forward(forward) => forward.since,
@@ -132,6 +140,10 @@ impl Wait {
             (Self::Forward(forward), Wake::Due) => {
                 forward.retry_at.is_some_and(|at| at <= now).then_some(Wake::Due)
             }
+            (Self::Groups(sliced), Wake::Answer(row, ShardResponse::Coordinator(response))) => {
+                sliced.fill(row, *response).then_some(Wake::Complete)
+            }
+            (Self::Groups(sliced), Wake::Due) => sliced.resume_at.map(|_| Wake::Due),
             (_, wake) => Some(wake),
         }
     }
@@ -141,6 +153,11 @@ impl Wait {
         match (self, wake) {
             (Self::Gather(gather), Wake::Complete) => cx.wait_for(gather),
             (Self::Gather(gather), Wake::Validated(validated)) => produce::validated(cx, gather, *validated),
+            (Self::Groups(sliced), Wake::Groups(decoded)) => {
+                sliced::on_decoded(cx, sliced, decoded.map(|decoded| *decoded))
+            }
+            (Self::Groups(sliced), Wake::Complete) => sliced::on_slice_complete(cx, sliced),
+            (Self::Groups(sliced), Wake::Due) => sliced::send_slice(cx, sliced),
             (Self::Fetch(fetch), Wake::Complete) => fetch::proceed(cx, fetch),
             (Self::Fetch(fetch), Wake::Fired(row)) => fetch::ask_again(cx, fetch, row),
             (Self::Fetch(fetch), Wake::Roused(place)) => fetch::standing::add_row(cx, fetch, place),
@@ -217,6 +234,7 @@ impl Waiting {
                 Some(fetch.deadline)
             }
             Wait::Forward(forward) => forward.retry_at,
+            Wait::Groups(sliced) => sliced.resume_at,
             _ => None,
         };
         if let Some(due) = due {

@@ -102,11 +102,13 @@ impl AnyCoordinator {
         }
     }
 
-    pub fn taken_back(&mut self, sight: Sight<'_>, from: WriteId, out: &mut Vec<Output>) {
+    /// Returns the waiting requests that depend on these writes.
+    pub fn taken_back(&mut self, sight: Sight<'_>, from: WriteId, out: &mut Vec<Output>) -> Vec<Asker> {
         match self {
             Self::Groups(groups) => sight.of_groups(|world| groups.taken_back(world, from, out)),
             Self::Transactions(transactions) => {
                 sight.of_transactions(|world| transactions.taken_back(world, from, out));
+                Vec::new()
             }
         }
     }

@@ -1,20 +1,22 @@
 //! ListGroups and ListTransactions ask all coordinators of a core at once, and each goes over all that it holds. Where that is much,
-//! they take turns: one partition's coordinator is the least that is asked, and the next one waits for the next millisecond.
+//! the rest waits for the next millisecond. Groups are listed in slices, as of the high watermark; transactions one coordinator at a time.
 //!
 //! Invariant: while a question waits, the timer runs.
 
 use std::collections::VecDeque;
 
+use coordinator::{Listing, Request, Response};
 use protocol::{ErrorCode, Mono};
 
+use super::any::AnyCoordinator;
 use super::{Coordinators, State};
 use crate::messages::coordinator::CoordinatorRequest;
 use crate::messages::ids::{PartitionKey, Requester};
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::ShardResponse;
 use crate::messages::timer::Timer;
 use crate::turn::Turn;
 
-/// When so many groups or transactional ids have been looked at, others have their turn.
-const SLICE_COUNT: usize = 1_000;
 /// Whoever comes behind so many questions is told to come again.
 const WAITING_COUNT_MAX: usize = 10_000;
 
@@ -22,6 +24,8 @@ const WAITING_COUNT_MAX: usize = 10_000;
 #[derive(Default)]
 pub struct Listings {
     waiting: VecDeque<(Requester, PartitionKey, CoordinatorRequest)>,
+    /// The groups found so far for the first of `waiting`.
+    partial: Listing,
     looked_at: usize,
     /// When `looked_at` begins anew.
     next_slice: Mono,
@@ -52,13 +56,32 @@ impl Coordinators {
         if self.listings.next_slice <= turn.now.mono {
             (self.listings.looked_at, self.listings.next_slice) = (0, turn.now.mono.after_ms(1));
         }
-        while self.listings.looked_at < SLICE_COUNT
-            && let Some((asker, key, question)) = self.listings.waiting.pop_front()
+        let count_max = turn.node.identity.slices.list_count;
+        while self.listings.looked_at < count_max
+            && let Some((requester, key, question)) = self.listings.waiting.pop_front()
         {
-            if let Some(State::Serving(served)) = self.hosts.get(&key).map(|host| &host.state) {
-                self.listings.looked_at += served.coordinator().held_count();
+            let mut listing = std::mem::take(&mut self.listings.partial);
+            let coordinator = match self.hosts.get(&key).map(|host| &host.state) {
+                Some(State::Serving(served)) => Some(served.coordinator()),
+                _ => None,
+            };
+            let (Some(AnyCoordinator::Groups(groups)), Request::List(filter)) =
+                (coordinator, &question.request)
+            else {
+                self.listings.looked_at += coordinator.map_or(0, AnyCoordinator::held_count);
+                self.ask_here(turn, requester, key, question);
+                continue;
+            };
+            let count = groups.list_slice(filter, &mut listing, count_max);
+            self.listings.looked_at += count;
+            if count < count_max {
+                let response = ShardResponse::Coordinator(Box::new(Response::List(listing.into_response())));
+                turn.node.send(requester.core, Mesh::Response { requester, response });
+            } else {
+                turn.node.metrics.deferred.list_slices += 1;
+                self.listings.partial = listing;
+                self.listings.waiting.push_front((requester, key, question));
             }
-            self.ask_here(turn, asker, key, question);
         }
         if !self.listings.waiting.is_empty() {
             turn.node.timers.insert(self.listings.next_slice, Timer::Listings);

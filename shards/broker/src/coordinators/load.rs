@@ -18,8 +18,6 @@ use crate::messages::coordinator::{Decode, DecodedChunk, ReplayEntry};
 
 /// How much of the log is taken apart at once.
 pub const PIECE_BYTES_MAX: i32 = 128 << 10;
-/// How many records are taken in at once, a fraction of a millisecond's work. A piece holds more only if it is compressed.
-const SLICE_COUNT: usize = 1_500;
 /// What one batch may unpack to.
 const UNPACKED_BYTES_MAX: u64 = 1 << 30;
 
@@ -79,8 +77,8 @@ impl Load {
 
     /// Whether the next piece is to be read: none is on its way, and what is at hand will be taken in soon.
     #[must_use]
-    pub fn wants_more(&self) -> bool {
-        !self.is_busy && self.next < self.end && self.entries.len() <= SLICE_COUNT
+    pub fn wants_more(&self, slice_count: usize) -> bool {
+        !self.is_busy && self.next < self.end && self.entries.len() <= slice_count
     }
 
     /// Whether everything is read and taken in.
@@ -90,8 +88,8 @@ impl Load {
     }
 
     /// Takes in the next records. Returns whether more are at hand.
-    pub fn take_in(&mut self) -> bool {
-        let count = SLICE_COUNT.min(self.entries.len());
+    pub fn take_in(&mut self, slice_count: usize) -> bool {
+        let count = slice_count.min(self.entries.len());
         self.taken_in += count as u64;
         for entry in self.entries.drain(..count) {
             self.coordinator.replay(entry);

@@ -66,6 +66,9 @@ const ADD_PARTITIONS_VERSION: i16 = 5;
 /// How long to wait before the log is read again where it could not be.
 const AGAIN_MS: i64 = 100;
 
+const GROWN: &str = "partitions were added to a coordinator topic; they stay unused until this broker restarts, and then most \
+                     groups or transactional ids map to a partition that does not hold their state";
+
 /// The partition that a group or a transactional id belongs to, of so many.
 #[must_use]
 pub fn partition_of(group: &str, count: i32) -> PartitionIndex {
@@ -92,11 +95,12 @@ pub fn of_request(node: &Node, request: &Request) -> Option<PartitionKey> {
     place_of(node, topic, request.group()?)
 }
 
-/// The partition of a coordinators' topic that a name belongs to, if the topic is there.
+/// The partition of a coordinators' topic that a name belongs to, if the topic is there. As in Kafka, partitions that are added to the
+/// topic count only from the next start: the running coordinators hold the state.
 #[must_use]
 pub fn place_of(node: &Node, topic: &str, name: &str) -> Option<PartitionKey> {
     let topic = node.topic_named(topic)?;
-    Some(PartitionKey { topic: topic.id, partition: partition_of(name, topic.partitions) })
+    Some(PartitionKey { topic: topic.id, partition: partition_of(name, topic.initial_partitions) })
 }
 
 /// Asks the coordinator of a transaction whether partitions belong to it, or has them added (KIP-890). An [`ShardResponse::Coordinator`] comes for it.
@@ -214,6 +218,20 @@ impl Coordinators {
             }
             if !is_of_groups && topic.kind == TopicChange::Created {
                 self.doubt_all(turn);
+            }
+            if let Some(grown) = turn.node.topic(topic.topic.id)
+                && self.core == CoreId(0)
+                && topic
+                    .partitions
+                    .iter()
+                    .any(|change| change.key.0 >= grown.initial_partitions && change.before.is_none())
+            {
+                let fields = vec![
+                    ("topic", grown.name.to_string()),
+                    ("from", grown.initial_partitions.to_string()),
+                    ("to", grown.partitions.to_string()),
+                ];
+                turn.effects.log(Level::Warn, GROWN, fields);
             }
             for change in &topic.partitions {
                 let key = PartitionKey { topic: topic.topic.id, partition: change.key };
@@ -441,13 +459,15 @@ impl Coordinators {
             let Some(next) = turn.partitions.readable_from(key, load.next) else { return };
             load.next = next;
         }
-        if load.wants_more() {
+        let slice_count = turn.node.identity.slices.load_records_count;
+        if load.wants_more(slice_count) {
             let ask = fetch(load.next, load.epoch);
             self.read(turn, key, PartitionRequest::Fetch(ask));
         }
         let Some(host) = self.hosts.get_mut(&key) else { return };
         let State::Loading(load) = &mut host.state else { return };
-        if load.take_in() {
+        if load.take_in(slice_count) {
+            turn.node.metrics.deferred.load_slices += 1;
             self.arm(turn, key, turn.now.mono);
         } else if load.is_done() {
             self.serve(turn, key);

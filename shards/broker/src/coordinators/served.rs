@@ -6,6 +6,8 @@
 //! is appended for a moment, so that a full disk is not asked again and again; where one producer alone was refused, all others go on.
 
 use coordinator::ask::Kind;
+use coordinator::log::LogEvent;
+use coordinator::work::Task;
 use coordinator::{Asker as Number, Output, Request, Response, WriteId};
 use protocol::{ErrorCode, LeaderEpoch, Map, Mono, Offset, ProducerId};
 use storage::producers::Origin;
@@ -26,9 +28,6 @@ use crate::turn::Turn;
 /// How long nothing is appended after a write has failed.
 const AGAIN_MS: i64 = 100;
 
-/// How many groups have what is due carried out before others have their turn.
-const TICK_GROUPS_COUNT: usize = 200;
-
 /// Somebody who waits for an answer.
 struct Asked {
     asker: Requester,
@@ -37,6 +36,8 @@ struct Asked {
     /// What they are told if the coordinator goes while it lets them wait: only members that join or wait for what they
     /// are to own are let wait, in either protocol, and who ends a transaction.
     refusal: Option<Response>,
+    /// The response waits for no write: see [`Request::reads_committed`].
+    reads_committed: bool,
 }
 
 /// See the module's comment.
@@ -110,7 +111,10 @@ impl Served {
             may_wait.then(|| refusal::to_request(&request, client.version, ErrorCode::NotCoordinator));
         self.next += 1;
         let number = Number(self.next);
-        self.asked.insert(number, Asked { asker, version: client.version, refusal });
+        self.asked.insert(
+            number,
+            Asked { asker, version: client.version, refusal, reads_committed: request.reads_committed() },
+        );
         self.act(turn, view, |coordinator, sight, out| {
             coordinator.request(sight, number, &client, request, out);
         });
@@ -138,9 +142,36 @@ impl Served {
         let sight = Sight { now: turn.now, view };
         let mut out = Vec::new();
         act(&mut self.coordinator, sight, &mut out);
-        while let Some(refused) = self.carry_out(turn, &mut out) {
-            self.coordinator.taken_back(sight, refused, &mut out);
+        self.carry_out_all(turn, sight, out);
+    }
+
+    fn carry_out_all(&mut self, turn: &mut Turn<'_>, sight: Sight<'_>, mut out: Vec<Output>) {
+        while let Some((refused, code)) = self.carry_out(turn, &mut out) {
+            self.roll_back(turn, sight, refused, code, &mut out);
         }
+    }
+
+    /// Has the coordinator undo its writes from this one on, and rejects the heartbeats that waited for the assignor after them.
+    fn roll_back(
+        &mut self,
+        turn: &mut Turn<'_>,
+        sight: Sight<'_>,
+        from: WriteId,
+        code: ErrorCode,
+        out: &mut Vec<Output>,
+    ) {
+        for number in self.coordinator.taken_back(sight, from, out) {
+            if let Some(response) = self.asked.get_mut(&number).and_then(|asked| asked.refusal.take()) {
+                self.refuse(turn, number, response, code);
+            }
+        }
+    }
+
+    /// The fields that name this coordinator's partition, and the error of a write.
+    fn with_partition(&self, event: LogEvent, code: ErrorCode) -> LogEvent {
+        let is_of_groups = matches!(self.coordinator, AnyCoordinator::Groups(_));
+        let topic = if is_of_groups { super::TOPIC } else { super::TRANSACTION_TOPIC };
+        event.with("partition", format_args!("{topic}-{}", self.key.partition.0)).with("error", code.name())
     }
 
     /// Sends the markers that may leave.
@@ -158,16 +189,26 @@ impl Served {
     }
 
     /// Empties `out`. If no batch can hold a write, that and everything behind it is refused; says which it was.
-    fn carry_out(&mut self, turn: &mut Turn<'_>, out: &mut Vec<Output>) -> Option<WriteId> {
+    fn carry_out(&mut self, turn: &mut Turn<'_>, out: &mut Vec<Output>) -> Option<(WriteId, ErrorCode)> {
         let deadline = turn.now.mono.after_ms(self.commit_timeout_ms);
         let mut refused: Option<(WriteId, ErrorCode)> = None;
         for output in out.drain(..) {
             match (output, refused) {
                 (Output::Write(write), None) => {
                     let taken = self.journal.write(turn.now.wall, &write);
-                    refused = taken.err().map(|code| (write.id, refusal::of_append(code)));
+                    let Err(code) = taken else { continue };
+                    refused = Some((write.id, refusal::of_append(code)));
+                    let event =
+                        LogEvent::warn("coordinator records do not fit in a batch; rejecting the change")
+                            .maybe_with("id", write.records.first().map(coordinator::Record::group));
+                    self.event_log.write(turn.now.mono, self.with_partition(event, code), turn.effects);
                 }
                 (Output::Write(_), Some(_)) => {}
+                (Output::Answer(number, response), _)
+                    if self.asked.get(&number).is_some_and(|asked| asked.reads_committed) =>
+                {
+                    self.answer(turn, number, response);
+                }
                 (Output::Answer(number, response), None) => {
                     if let Some(response) = self.journal.answer(number, response, deadline) {
                         self.answer(turn, number, response);
@@ -184,6 +225,8 @@ impl Served {
                 (Output::Log(event), None) => self.event_log.write(turn.now.mono, event, turn.effects),
                 (Output::Mark(_) | Output::Log(_), Some(_)) => {}
                 (Output::Compute(work), _) => {
+                    turn.node.metrics.deferred.assignments +=
+                        u64::from(matches!(work.task, Task::Assign { .. }));
                     let (key, life) = (self.key, self.life);
                     turn.effects.job(JobQueue::Compute, move |_| {
                         JobResult::CoordinatorComputed(Box::new(ComputedWork {
@@ -195,7 +238,7 @@ impl Served {
                 }
             }
         }
-        refused.map(|(id, _)| id)
+        refused
     }
 
     fn answer(&mut self, turn: &mut Turn<'_>, number: Number, response: Response) {
@@ -261,6 +304,8 @@ impl Served {
         self.journal.take_back(from);
         if !refusal::is_of_producer(code) {
             self.again_at = turn.now.mono.after_ms(AGAIN_MS);
+            let event = LogEvent::warn("coordinator write failed; rolling back and rejecting its requests");
+            self.event_log.write(turn.now.mono, self.with_partition(event, code), turn.effects);
         }
         let code = refusal::of_append(code);
         while let Some((behind, number, response)) = self.journal.undone(from) {
@@ -269,7 +314,9 @@ impl Served {
             let code = if is_to_blame { code } else { refusal::of_others(code) };
             self.refuse(turn, number, response, code);
         }
-        self.act(turn, view, |coordinator, sight, out| coordinator.taken_back(sight, from, out));
+        let (sight, mut out) = (Sight { now: turn.now, view }, Vec::new());
+        self.roll_back(turn, sight, from, refusal::of_others(code), &mut out);
+        self.carry_out_all(turn, sight, out);
     }
 
     /// Something is due.
@@ -279,7 +326,7 @@ impl Served {
             let code = refusal::of_append(ErrorCode::RequestTimedOut);
             self.refuse(turn, number, response, code);
         }
-        for _ in 0..TICK_GROUPS_COUNT {
+        for _ in 0..turn.node.identity.slices.timer_groups_count {
             let mut has_more = false;
             if self.coordinator.deadline() <= turn.now.mono {
                 // Where there is none yet, the next look finds one.
@@ -290,6 +337,8 @@ impl Served {
                 break;
             }
         }
+        turn.node.metrics.deferred.maintenance_slices +=
+            u64::from(self.coordinator.deadline() <= turn.now.mono);
     }
 
     /// When something is due next.

@@ -138,6 +138,7 @@ pub fn settings(node: &Node) -> Settings {
         consumer_regex_refresh_interval_ms: i64::from(
             dynamic.read::<i32>("group.consumer.regex.refresh.interval.ms"),
         ),
+        slices: node.identity.slices,
     }
 }
 

@@ -66,3 +66,10 @@ pub struct ComputedWork {
     pub(crate) generation: u32,
     pub(crate) computed: Computed,
 }
+
+/// A client request that names many groups, as one coordinator request for each.
+pub struct DecodedGroups {
+    pub requests: Vec<Request>,
+    /// The client asks for its authorized operations (KIP-430).
+    pub includes_operations: bool,
+}

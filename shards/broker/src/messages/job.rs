@@ -12,7 +12,7 @@ use storage::log::Hole;
 use storage::{Disk, Loaded, Room};
 
 use super::checkpoint::CheckpointTable;
-use super::coordinator::{ComputedWork, LoadedChunk};
+use super::coordinator::{ComputedWork, DecodedGroups, LoadedChunk};
 use super::ids::{PartitionKey, RequestRef, Token};
 use super::io::IoResult;
 use super::quorum::QuorumJobResult;
@@ -37,6 +37,8 @@ pub enum JobResult {
     Validated(Box<ValidatedBatch>),
     /// An encoded response body.
     ResponseBody(RequestRef, Result<Box<[u8]>, EncodeError>),
+    /// A large request about groups was decoded; none if it is invalid.
+    GroupsDecoded(RequestRef, Option<Box<DecodedGroups>>),
     TelemetrySubscribed(Box<NewSubscription>),
     TelemetryPushed(Box<PushedMetrics>),
     /// A segment roll, deletion or other operation on the files of a partition.

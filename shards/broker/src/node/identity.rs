@@ -202,6 +202,7 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
         cluster: origin.cluster,
         takes_telemetry: origin.config.originals().get(TELEMETRY).is_some_and(|text| text.trim() == "true"),
         authorizer: |_, _, _, _, _| true,
+        slices: super::Slices::DEFAULT,
         config: origin.config,
     })
 }

@@ -16,6 +16,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+pub use coordinator::settings::Slices;
 use metadata::config::Props;
 use metadata::config::dynamic::Layers;
 use metadata::config::static_config::StaticConfig;
@@ -200,6 +201,7 @@ pub struct Identity {
     pub takes_telemetry: bool,
     /// Who may do what: everybody everything, until ACLs are followed.
     pub authorizer: Authorizer,
+    pub slices: Slices,
 }
 
 impl Identity {
@@ -233,6 +235,8 @@ pub struct TopicEntry {
     pub id: Uuid,
     /// How many partitions it has; they are numbered from 0.
     pub partitions: i32,
+    /// How many it had when this run of the broker first saw it.
+    pub initial_partitions: i32,
     /// All its configs, resolved.
     pub config: Arc<TopicConfig>,
     /// What a Produce to it is checked against; version and time are the request's.
@@ -489,7 +493,9 @@ impl Node {
             ..ValidateRules::default()
         };
         let place = TopicPlace::default();
-        TopicEntry { name: Arc::clone(name), id, partitions, config, rules, place }
+        let known = self.by_id.get(&id).map(|known| known.initial_partitions);
+        let initial_partitions = known.filter(|count| *count > 0).unwrap_or(partitions);
+        TopicEntry { name: Arc::clone(name), id, partitions, initial_partitions, config, rules, place }
     }
 
     fn insert(&mut self, mut entry: TopicEntry) -> Arc<TopicEntry> {

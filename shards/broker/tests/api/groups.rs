@@ -2,9 +2,11 @@
 
 use broker::coordinators::partition_of;
 use metadata::records::{Record, Resource};
+use protocol::client::consumer_group_describe::ConsumerGroupDescribeRequest;
 use protocol::client::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use protocol::client::delete_groups::DeleteGroupsRequest;
 use protocol::client::describe_groups::DescribeGroupsRequest;
+use protocol::client::describe_transactions::DescribeTransactionsRequest;
 use protocol::client::find_coordinator::FindCoordinatorRequest;
 use protocol::client::heartbeat::HeartbeatRequest;
 use protocol::client::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
@@ -114,9 +116,11 @@ fn an_answer_leaves_once_what_it_says_is_committed() {
     for group in ["a", "b"] {
         rig.hold().appends = true;
         let sent = commit(&mut rig, group, &[7, 8]);
-        let later = ask_for(&mut rig, &[group]);
+        let groups = vec![OffsetFetchRequestGroup { group_id: group.into(), ..Default::default() }];
+        let later = rig.send(9, &OffsetFetchRequest { groups, require_stable: true, ..Default::default() });
         assert_eq!(codes(&mut rig, sent), "-");
         assert!(rig.answer(later).is_none(), "nobody is told what may be lost");
+        assert_eq!(committed(&mut rig, &[group]), format!("{group}=-1,-1"), "as of the high watermark");
         rig.release();
         assert_eq!(codes(&mut rig, sent), "0:0 1:0");
         assert!(rig.answer(later).is_some());
@@ -521,4 +525,150 @@ fn many_groups_are_listed_over_several_turns() {
     assert_eq!(last.error_code, ErrorCode::CoordinatorLoadInProgress.code());
     // Four questions each, of which three are answered and 10,000 wait.
     assert_eq!(crate::bounds::refused(&rig, 0).listings, 5);
+}
+
+#[test]
+fn requests_that_name_many_groups_are_served_over_several_turns() {
+    let mut rig = Rig::shards(&[]);
+    rig.apply(&[feature("group.version", 1)]);
+    rig.topic("__consumer_offsets", OFFSETS, 1);
+    rig.topic("t", TOPIC, 2);
+    let names = Vec::from_iter((0..5_000).map(|number| format!("g{number}")));
+    let names = Vec::from_iter(names.iter().map(String::as_str));
+    for name in &names[..1_200] {
+        let sent = commit(&mut rig, name, &[1]);
+        assert_eq!(codes(&mut rig, sent), "0:0");
+    }
+    let ids = || names.iter().map(|name| (*name).into()).collect();
+    let listed = rig.send(5, &ListGroupsRequest::default());
+    let described = rig.send(5, &DescribeGroupsRequest { groups: ids(), ..Default::default() });
+    let consumers = rig.send(1, &ConsumerGroupDescribeRequest { group_ids: ids(), ..Default::default() });
+    let fetched = ask_for(&mut rig, &names);
+    assert!(rig.answer(listed).is_none() && rig.answer(described).is_none());
+    assert!(rig.answer(consumers).is_none() && rig.answer(fetched).is_none());
+    assert_eq!(committed(&mut rig, &["g7"]), "g7=1,-1", "others are served meanwhile");
+    rig.pass(100);
+    assert_eq!(rig.answer(listed).expect("it is complete").groups.len(), 1_200);
+    assert_eq!(rig.answer(consumers).expect("it is complete").groups.len(), names.len());
+    let described = rig.answer(described).expect("it is complete").groups;
+    let fetched = rig.answer(fetched).expect("it is complete").groups;
+    for (at, name) in names.iter().enumerate() {
+        let (state, offset) = if at < 1_200 { ("Empty", 1) } else { ("Dead", -1) };
+        assert_eq!((&*described[at].group_id, &*described[at].group_state), (*name, state));
+        assert_eq!(
+            (&*fetched[at].group_id, fetched[at].topics[0].partitions[0].committed_offset),
+            (*name, offset)
+        );
+    }
+
+    let deleted = rig.send(2, &DeleteGroupsRequest { groups_names: ids() });
+    assert_eq!(committed(&mut rig, &["g0", "g1199"]), "g0=-1,-1 g1199=1,-1");
+    rig.pass(100);
+    let results = rig.answer(deleted).expect("it is complete").results;
+    assert_eq!(results.iter().filter(|result| result.error_code == 0).count(), 1_200);
+    assert_eq!(rig.lines("group deleted"), 500);
+    rig.pass(10_000);
+    assert_eq!(rig.lines("suppressed repeated coordinator log messages event=group deleted count=700"), 1);
+}
+
+#[test]
+fn groups_are_listed_and_described_while_a_write_is_in_flight() {
+    let mut rig = two_cores();
+    let first = commit(&mut rig, "a", &[1]);
+    assert_eq!(codes(&mut rig, first), "0:0");
+    rig.hold().appends = true;
+    let pending = [commit(&mut rig, "a", &[2]), commit(&mut rig, "c", &[2])];
+    assert_eq!(rig.ask(5, &ListGroupsRequest::default()).groups.len(), 1);
+    let request = DescribeGroupsRequest { groups: vec!["a".into(), "c".into()], ..Default::default() };
+    let states = Vec::from_iter(rig.ask(5, &request).groups.into_iter().map(|group| group.group_state));
+    assert_eq!(states, ["Empty", "Dead"]);
+    assert_eq!(committed(&mut rig, &["a", "c"]), "a=1,-1 c=-1,-1");
+    assert_eq!(pending.map(|sent| codes(&mut rig, sent)), ["-", "-"]);
+}
+
+#[test]
+fn heartbeat_that_waits_for_the_assignor_is_rejected_with_its_write() {
+    for (is_too_large, code) in [(true, ErrorCode::UnknownServerError), (false, ErrorCode::NotCoordinator)] {
+        let mut rig = two_cores();
+        let mut records =
+            vec![feature("group.version", 1), Record::Topic { name: "large".into(), id: uuid(3) }];
+        records.extend((0..2_500).map(|index| partition(3, index, &[2], &[2], 2)));
+        rig.apply(&records);
+        rig.hold().jobs = true;
+        let mut topics = vec!["large".into()];
+        if is_too_large {
+            topics.extend((0..5_000).map(|number| format!("{number:240}").into()));
+        } else {
+            rig.refuse(Kind::Write, &format!("__consumer_offsets-{}", partition_of("a", 2).0));
+        }
+        let request = ConsumerGroupHeartbeatRequest {
+            group_id: "a".into(),
+            member_id: "m".into(),
+            rebalance_timeout_ms: 10_000,
+            subscribed_topic_names: Some(topics),
+            topic_partitions: Some(Vec::new()),
+            ..Default::default()
+        };
+        assert_eq!(rig.ask(1, &request).error_code, code.code());
+        let line = match is_too_large {
+            true => {
+                "coordinator records do not fit in a batch; rejecting the change id=a partition=__consumer_offsets-1"
+            }
+            false => {
+                "coordinator write failed; rolling back and rejecting its requests partition=__consumer_offsets-1"
+            }
+        };
+        assert_eq!(rig.lines(line), 1);
+        rig.run_jobs();
+    }
+}
+
+#[test]
+fn coordinators_keep_their_keys_when_an_internal_topic_grows() {
+    const TRANSACTIONS: u8 = 3;
+    let mut rig = two_cores();
+    rig.topic("__transaction_state", TRANSACTIONS, 2);
+    let names = ["a", "b", "c", "d", "e"];
+    for name in names {
+        let sent = commit(&mut rig, name, &[5]);
+        assert_eq!(codes(&mut rig, sent), "0:0");
+    }
+    for topic in [OFFSETS, TRANSACTIONS] {
+        rig.apply(&Vec::from_iter((2..7).map(|index| partition(topic, index, &[2], &[2], 2))));
+    }
+    assert_eq!(committed(&mut rig, &names), "a=5,-1 b=5,-1 c=5,-1 d=5,-1 e=5,-1");
+    let transactional_ids = names.map(Into::into).into();
+    let states = rig.ask(0, &DescribeTransactionsRequest { transactional_ids }).transaction_states;
+    assert!(
+        states.iter().all(|state| state.error_code == ErrorCode::TransactionalIdNotFound.code()),
+        "{states:?}"
+    );
+    assert_eq!(rig.lines("partitions were added to a coordinator topic"), 2);
+}
+
+#[test]
+fn rebalance_is_logged_and_steady_heartbeats_and_commits_are_not() {
+    let mut rig = two_cores();
+    let sent = rig.send(3, &join("a"));
+    rig.pass(5);
+    let member_id = rig.answer(sent).expect("nobody else is waited for").member_id;
+    let sync = SyncGroupRequest {
+        group_id: "a".into(),
+        generation_id: 1,
+        member_id: member_id.clone(),
+        ..Default::default()
+    };
+    assert_eq!(rig.ask(3, &sync).error_code, 0);
+    assert_eq!(rig.lines("group rebalance started group=a type=classic epoch=1 reason=member joined"), 1);
+    assert_eq!(rig.lines("group rebalance completed group=a type=classic epoch=1 members=1"), 1);
+    let heartbeat =
+        HeartbeatRequest { group_id: "a".into(), generation_id: 1, member_id, ..Default::default() };
+    let count = rig.lines("");
+    for offset in 0..10 {
+        assert_eq!(rig.ask(3, &heartbeat).error_code, 0);
+        let sent = commit(&mut rig, "b", &[offset]);
+        assert_eq!(codes(&mut rig, sent), "0:0");
+        rig.pass(2_000);
+    }
+    assert_eq!(rig.lines(""), count);
 }

@@ -6,8 +6,9 @@
 use protocol::ErrorCode;
 use protocol::client::join_group::{JoinGroupRequest, JoinGroupResponse, JoinGroupResponseMember};
 
-use super::{Due, Group, Member, State, Step, members_count_max, refusal};
+use super::{Due, Group, Member, Replaced, State, Step, members_count_max, refusal};
 use crate::ask::{Asker, Client, Response};
+use crate::events::{self, Cause};
 
 /// How long a new member is waited for that cannot send heartbeats because its JoinGroup is not answered yet.
 const NEW_MEMBER_TIMEOUT_MS: i64 = 5 * 60 * 1000;
@@ -78,17 +79,21 @@ impl Group {
             is_new: true,
             ..Member::default()
         };
+        let fields = member.fields(&member_id);
+        let cause = |reason| Cause::by(reason, fields).with_client_reason(request.reason.as_deref());
         match old_id {
-            Some(old_id) if is_unknown => self.rejoin_static(&old_id, &member_id, member, step),
+            Some(old_id) if is_unknown => {
+                self.rejoin_static(&old_id, &member_id, member, &cause("static member rejoined"), step);
+            }
             _ if is_unknown || is_pending => {
                 if let Some(initial) = &mut self.initial {
                     initial.has_new_member = true;
                 }
                 self.add(member_id.clone(), &protocol_type, member);
                 self.hear_of(&member_id, step.now.mono.after_ms(NEW_MEMBER_TIMEOUT_MS));
-                self.maybe_rebalance(step);
+                self.maybe_rebalance(&cause(events::JOINED), step);
             }
-            _ => self.rejoin(&member_id, member, step),
+            _ => self.rejoin(&member_id, member, cause, step),
         }
     }
 
@@ -110,7 +115,13 @@ impl Group {
     }
 
     /// A member joins again.
-    fn rejoin(&mut self, member_id: &str, news: Member, step: &mut Step<'_>) {
+    fn rejoin(
+        &mut self,
+        member_id: &str,
+        news: Member,
+        cause: impl FnOnce(&'static str) -> Cause,
+        step: &mut Step<'_>,
+    ) {
         let is_same = self.members[member_id].protocols == news.protocols;
         let is_leader = self.leader.as_deref() == Some(member_id);
         // Who has lost the answer is given it again. A leader who joins a stable group has seen something that asks for another assignment.
@@ -125,18 +136,30 @@ impl Group {
             step.answer(asker, Response::Join(response));
         } else {
             self.update(member_id, news, step);
-            self.maybe_rebalance(step);
+            let reason = if is_same { "leader rejoined" } else { "member rejoined with other metadata" };
+            self.maybe_rebalance(&cause(reason), step);
         }
     }
 
     /// A static member has started anew. Where nothing else changes, it goes on with what it had, and the others notice nothing.
-    fn rejoin_static(&mut self, old_id: &str, member_id: &str, news: Member, step: &mut Step<'_>) {
+    fn rejoin_static(
+        &mut self,
+        old_id: &str,
+        member_id: &str,
+        news: Member,
+        cause: &Cause,
+        step: &mut Step<'_>,
+    ) {
         let old_leader = self.leader.clone().unwrap_or_default();
+        step.log(events::member_replaced(step.name, old_id, cause));
         self.replace(old_id, member_id, step);
+        let old = self.members[member_id].clone();
         self.update(member_id, news, step);
         match self.state {
             State::Stable if self.protocol == self.choose_protocol() => {
-                step.records.push(self.record(step.name));
+                let (old_id, new_id) = (old_id.to_owned(), member_id.to_owned());
+                let replaced = Replaced { old_id, new_id, generation: self.generation, old };
+                step.records.push((self.record(step.name), Some(Box::new(replaced))));
                 let Some((asker, version)) = self.end_wait_for_join(member_id) else { return };
                 let mut response = self.joined(member_id);
                 // Before version 9 a leader cannot be told to leave the assignment as it is, so he is not told that he leads.
@@ -148,7 +171,7 @@ impl Group {
                 }
                 step.answer(asker, Response::Join(response));
             }
-            State::Stable | State::CompletingRebalance => self.prepare_rebalance(step),
+            State::Stable | State::CompletingRebalance => self.prepare_rebalance(cause, step),
             State::PreparingRebalance | State::Empty => self.maybe_complete_join(step),
         }
     }

@@ -8,6 +8,7 @@ use protocol::{ErrorCode, Mono};
 
 use super::{Due, Group, Member, State, Step, refusal};
 use crate::ask::{Asker, Output, Response};
+use crate::events::{self, Cause, MemberFields};
 
 impl Member {
     /// What it says in that protocol.
@@ -79,6 +80,22 @@ impl Group {
             self.leader = self.members.keys().next().cloned();
         }
         refuse(&mut member, "", ErrorCode::UnknownMemberId, &mut step.answers);
+    }
+
+    /// Removes a member after a timeout. Returns the cause for the rebalance that follows.
+    pub(super) fn expire(&mut self, member_id: &str, reason: &'static str, step: &mut Step<'_>) -> Cause {
+        let cause = Cause::by(reason, self.member_fields(member_id));
+        step.log(events::member_expired(step.name, &cause));
+        self.remove(member_id, step);
+        cause
+    }
+
+    /// Of a pending member only the id is known.
+    pub(super) fn member_fields(&self, member_id: &str) -> MemberFields {
+        match self.members.get(member_id) {
+            Some(member) => member.fields(member_id),
+            None => MemberFields { id: member_id.to_owned(), ..MemberFields::default() },
+        }
     }
 
     /// A static member has come back under a new id: it takes the place of the old one, who is fenced.
@@ -181,9 +198,9 @@ impl Group {
         if expires > step.now.mono {
             self.hear_of(member_id, expires);
         } else if member.is_new || !member.is_waiting() {
-            self.remove(member_id, step);
+            let cause = self.expire(member_id, events::SESSION_TIMEOUT, step);
             match self.state {
-                State::Stable | State::CompletingRebalance => self.prepare_rebalance(step),
+                State::Stable | State::CompletingRebalance => self.prepare_rebalance(&cause, step),
                 State::PreparingRebalance if self.has_all_joined() => self.complete_join(step),
                 State::PreparingRebalance | State::Empty => {}
             }

@@ -5,7 +5,8 @@
 //! is in it, `join.rs` decides who may come in, `rebalance.rs` leads from one generation to the next, `record.rs` writes and reads it.
 //!
 //! A group is stable as soon as the leader's assignment is on its way to the log. The answers wait until it is there, so nobody can tell the
-//! difference; if it never gets there, all join again.
+//! difference; if it never gets there, all join again. A write that only replaces a static member, or converts the group, is rolled back
+//! without a rebalance.
 //!
 //! Invariants:
 //! - who waits for a join does not wait for a sync; nobody waits while the group is empty or stable;
@@ -29,7 +30,9 @@ use protocol::{ErrorCode, Mono, Now, Rng, Timestamp};
 
 use crate::ask::{Asker, Client, Output, Response};
 use crate::checks;
-use crate::groups::{self, Groups, World};
+use crate::events::{Cause, MemberFields};
+use crate::groups::{self, Before, Groups, World};
+use crate::log::LogEvent;
 use crate::offsets::{Access, Retention};
 use crate::record::Record;
 use crate::settings::Settings;
@@ -94,6 +97,8 @@ pub struct Group {
     pending_syncs: BTreeSet<String>,
     /// While the first members are waited for.
     initial: Option<Initial>,
+    /// When the group was last empty or stable, while it rebalances.
+    rebalance_began: Option<Mono>,
     timers: Timers<Due>,
 }
 
@@ -120,18 +125,43 @@ pub struct Member {
     looked_at: Option<Mono>,
 }
 
+/// What undoes the replacement of a static member in a stable group.
+pub struct Replaced {
+    old_id: String,
+    new_id: String,
+    generation: i32,
+    old: Member,
+}
+
 /// One event for a group: what it may look at, and what comes of it. Records are written first, so that the answers wait for them.
 struct Step<'a> {
     name: &'a str,
     now: Now,
     settings: &'a Settings,
-    records: Vec<Record>,
+    /// Each with what undoes it, if that needs no rebalance.
+    records: Vec<(Record, Option<Box<Replaced>>)>,
+    /// Responses and log events.
     answers: Vec<Output>,
 }
 
 impl Step<'_> {
     fn answer(&mut self, asker: Asker, response: Response) {
         self.answers.push(Output::Answer(asker, response));
+    }
+
+    fn log(&mut self, event: LogEvent) {
+        self.answers.push(event.into());
+    }
+}
+
+impl Member {
+    fn fields(&self, id: &str) -> MemberFields {
+        MemberFields {
+            id: id.to_owned(),
+            instance_id: self.instance_id.clone(),
+            client_id: self.client_id.clone(),
+            client_host: self.client_host.clone(),
+        }
     }
 }
 
@@ -148,27 +178,32 @@ fn act<T>(
         Step { name, now: world.now, settings: world.settings, records: Vec::new(), answers: Vec::new() };
     let result = event(group, &mut step);
     let Step { records, answers, .. } = step;
-    groups.write(records, out);
+    for (record, replaced) in records {
+        groups.put_applied(record, Before::ClassicWrite(name.into(), replaced));
+    }
+    groups.write(Vec::new(), out);
     out.extend(answers);
     Some(result)
 }
 
-/// Lets a record hold; gives back the one that held before. A group that runs is what its newest record says, or ahead of it.
-pub fn apply(
+/// Lets a record hold; gives back what held before. A group that runs is what its newest record says, or ahead of it.
+pub(crate) fn apply(
     group: &mut Option<groups::Group>,
     key: GroupMetadataKey<'static>,
     value: Option<GroupMetadataValue<'static>>,
-) -> Record {
-    let before = match group {
-        Some(groups::Group::Classic(group)) => Some(group.value()),
-        _ => None,
-    };
-    match (value, &group) {
-        (Some(_), Some(groups::Group::Classic(_))) | (None, Some(groups::Group::Consumer(_))) => {}
+) -> Before {
+    match (value, group.take()) {
+        (Some(_), running @ Some(groups::Group::Classic(_))) => {
+            *group = running;
+            return Before::ClassicWrite(key.group.into(), None);
+        }
+        (None, Some(groups::Group::Classic(removed))) => {
+            return Before::Classic(key.group.into(), Box::new(removed));
+        }
         (Some(value), _) => *group = Some(groups::Group::Classic(Group::from_value(value))),
-        (None, _) => *group = None,
+        (None, other) => *group = other,
     }
-    Record::GroupMetadata(key, before)
+    Before::Record(Record::GroupMetadata(key, None))
 }
 
 /// The record of a group that has just come to be.
@@ -177,13 +212,34 @@ pub fn new_group(name: &str, now: Timestamp) -> Record {
     Group { since: now, ..Group::default() }.record(name)
 }
 
-/// The group has come out of its record: members have their session timeout from now on.
-pub fn loaded(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
+/// The group has come out of its record: members have their session timeout from now on. `cause` is what made it a classic group, if
+/// the record was not loaded from the log.
+pub(crate) fn loaded(
+    groups: &mut Groups,
+    world: &World<'_>,
+    name: &str,
+    cause: Option<&Cause>,
+    out: &mut Vec<Output>,
+) {
     act(groups, world, name, out, |group, step| {
         group.hear_of_all(step);
-        if group.state == State::PreparingRebalance || group.members.len() > members_count_max(step.settings)
-        {
-            group.prepare_rebalance(step);
+        if group.state == State::PreparingRebalance {
+            group.prepare_rebalance(cause.unwrap_or(&Cause::new("loaded during a rebalance")), step);
+        } else if group.members.len() > members_count_max(step.settings) {
+            group.prepare_rebalance(&Cause::new("more members than group.max.size"), step);
+        }
+    });
+}
+
+/// The group's removal was rolled back. Its members were not served meanwhile, so their timeouts start anew.
+pub fn resume(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
+    act(groups, world, name, out, |group, step| {
+        group.hear_of_all(step);
+        let end = step.now.mono.after_ms(group.rebalance_timeout_ms().into());
+        for due in [Due::Join, Due::Sync] {
+            if group.initial.is_none() && group.timers.get(&due).is_some() {
+                group.timers.set(due, end);
+            }
         }
     });
 }
@@ -193,9 +249,32 @@ pub fn taken_back(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut 
     act(groups, world, name, out, |group, step| {
         if matches!(group.state, State::Stable | State::CompletingRebalance) {
             group.hear_of_all(step);
-            group.prepare_rebalance(step);
+            group.prepare_rebalance(&Cause::new("the assignment could not be written"), step);
         }
     });
+}
+
+/// A static member's replacement could not be written: the old member is back, and the others go on. Returns false if the group has
+/// left that generation.
+pub fn revert(
+    groups: &mut Groups,
+    world: &World<'_>,
+    name: &str,
+    replaced: Replaced,
+    out: &mut Vec<Output>,
+) -> bool {
+    let Replaced { old_id, new_id, generation, old } = replaced;
+    let reverted = act(groups, world, name, out, |group, step| {
+        let is_unchanged = group.state == State::Stable
+            && group.generation == generation
+            && group.members.contains_key(&new_id);
+        if is_unchanged {
+            group.update(&new_id, old, step);
+            group.replace(&new_id, &old_id, step);
+        }
+        is_unchanged
+    });
+    reverted == Some(true)
 }
 
 /// Something is due.

@@ -10,19 +10,22 @@ use protocol::wire::{DecodeError, Reader};
 
 use super::{Due, Group, Initial, State, Step, left};
 use crate::ask::{Asker, Response};
+use crate::events::{self, CLASSIC, Cause};
 
 impl Group {
     /// Something has changed that asks for a new assignment. One that is under way takes it in.
-    pub(super) fn maybe_rebalance(&mut self, step: &mut Step<'_>) {
+    pub(super) fn maybe_rebalance(&mut self, cause: &Cause, step: &mut Step<'_>) {
         if self.state == State::PreparingRebalance {
             self.maybe_complete_join(step);
         } else {
-            self.prepare_rebalance(step);
+            self.prepare_rebalance(cause, step);
         }
     }
 
     /// All have to join again.
-    pub(super) fn prepare_rebalance(&mut self, step: &mut Step<'_>) {
+    pub(super) fn prepare_rebalance(&mut self, cause: &Cause, step: &mut Step<'_>) {
+        step.log(events::rebalance_started(step.name, CLASSIC, self.generation.wrapping_add(1), cause));
+        self.rebalance_began.get_or_insert(step.now.mono);
         if self.state == State::CompletingRebalance {
             for member in self.members.values_mut() {
                 member.assignment.clear();
@@ -80,7 +83,7 @@ impl Group {
             (member.waiting_join.is_none() && member.instance_id.is_none()).then(|| id.clone())
         };
         for member_id in self.members.iter().filter_map(missing).collect::<Vec<_>>() {
-            self.remove(&member_id, step);
+            self.expire(&member_id, events::JOIN_TIMEOUT, step);
         }
         if !self.has_joined_leader() && !self.members.is_empty() {
             // Only static members are left, and none of them has come. A timeout of 0 must not have them looked at without end.
@@ -93,7 +96,8 @@ impl Group {
         self.pending_syncs.clear();
         if self.members.is_empty() {
             self.enter(State::Empty, step);
-            step.records.push(self.record(step.name));
+            step.records.push((self.record(step.name), None));
+            self.log_completion(step);
             return;
         }
         self.enter(State::CompletingRebalance, step);
@@ -206,10 +210,10 @@ impl Group {
                 Response::Sync(SyncGroupResponse { error_code, ..SyncGroupResponse::default() }),
             );
         }
-        if self.state == State::CompletingRebalance {
-            if self.leader.as_deref() != Some(&*request.member_id) {
-                return;
-            }
+        if self.state != State::CompletingRebalance {
+            // No other member waits in a stable group.
+            self.answer_sync(&request.member_id, ErrorCode::None, step);
+        } else if self.leader.as_deref() == Some(&*request.member_id) {
             for member in self.members.values_mut() {
                 member.assignment.clear();
             }
@@ -218,42 +222,56 @@ impl Group {
                     member.assignment = given.assignment.into_owned();
                 }
             }
-            step.records.push(self.record(step.name));
+            step.records.push((self.record(step.name), None));
             self.enter(State::Stable, step);
+            self.log_completion(step);
+            self.answer_syncs(ErrorCode::None, step);
         }
-        self.answer_syncs(ErrorCode::None, step);
+    }
+
+    fn log_completion(&mut self, step: &mut Step<'_>) {
+        let time = (self.rebalance_began.take().unwrap_or(step.now.mono), step.now.mono);
+        let event =
+            events::rebalance_completed(step.name, CLASSIC, self.generation, self.members.len(), time);
+        step.log(
+            event.maybe_with("assignor", self.protocol.as_ref()).maybe_with("leader", self.leader.as_ref()),
+        );
     }
 
     /// Gives all who wait for it their assignment, or an error.
     fn answer_syncs(&mut self, error: ErrorCode, step: &mut Step<'_>) {
-        let waiting =
-            |(id, member): (&String, &mut super::Member)| Some((id.clone(), member.waiting_sync.take()?));
-        for (member_id, asker) in self.members.iter_mut().filter_map(waiting).collect::<Vec<_>>() {
-            let member = &self.members[&member_id];
-            let mut response = SyncGroupResponse {
-                error_code: error.code(),
-                assignment: member.assignment.clone().into(),
-                ..SyncGroupResponse::default()
-            };
-            if error.is_none() {
-                response.protocol_type = self.protocol_type.clone().map(Into::into);
-                response.protocol_name = self.protocol.clone().map(Into::into);
-            }
-            let expires = step.now.mono.after_ms(member.session_timeout_ms.into());
-            step.answer(asker, Response::Sync(response));
-            self.hear_of(&member_id, expires);
+        let waiting = self.members.iter().filter(|(_, member)| member.waiting_sync.is_some());
+        for member_id in waiting.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+            self.answer_sync(&member_id, error, step);
         }
+    }
+
+    fn answer_sync(&mut self, member_id: &str, error: ErrorCode, step: &mut Step<'_>) {
+        let Some(member) = self.members.get_mut(member_id) else { return };
+        let Some(asker) = member.waiting_sync.take() else { return };
+        let mut response = SyncGroupResponse {
+            error_code: error.code(),
+            assignment: member.assignment.clone().into(),
+            ..SyncGroupResponse::default()
+        };
+        if error.is_none() {
+            response.protocol_type = self.protocol_type.clone().map(Into::into);
+            response.protocol_name = self.protocol.clone().map(Into::into);
+        }
+        let expires = step.now.mono.after_ms(member.session_timeout_ms.into());
+        step.answer(asker, Response::Sync(response));
+        self.hear_of(member_id, expires);
     }
 
     /// Who has not asked for his assignment is gone.
     pub(super) fn end_sync(&mut self, step: &mut Step<'_>) {
-        if self.pending_syncs.is_empty() {
-            return;
-        }
+        let mut first = None;
         for member_id in std::mem::take(&mut self.pending_syncs) {
-            self.remove(&member_id, step);
+            first.get_or_insert(self.expire(&member_id, events::SYNC_TIMEOUT, step));
         }
-        self.prepare_rebalance(step);
+        if let Some(cause) = first {
+            self.prepare_rebalance(&cause, step);
+        }
     }
 
     /// LeaveGroup. An administrator names static members by their instance ids alone.
@@ -262,7 +280,7 @@ impl Group {
         request: &LeaveGroupRequest<'static>,
         step: &mut Step<'_>,
     ) -> Vec<MemberResponse<'static>> {
-        let mut answers = Vec::new();
+        let (mut answers, mut first) = (Vec::new(), None);
         for member in &request.members {
             let instance_id = member.group_instance_id.as_deref();
             let found = if member.member_id.is_empty() {
@@ -274,20 +292,25 @@ impl Group {
                 self.check_member(&member.member_id, instance_id).map(|()| member.member_id.to_string())
             };
             if let Ok(member_id) = &found {
+                let reason = if member.member_id.is_empty() { events::REMOVED } else { events::LEFT };
+                let cause = Cause::by(reason, self.member_fields(member_id))
+                    .with_client_reason(member.reason.as_deref());
+                step.log(events::member_left(step.name, &cause));
+                first.get_or_insert(cause);
                 self.remove(member_id, step);
             }
             answers.push(left(member, found.map(|_| ())));
         }
-        if answers.iter().any(|answer| answer.error_code == ErrorCode::None.code())
+        if let Some(cause) = first
             && self.state != State::Empty
         {
-            self.maybe_rebalance(step);
+            self.maybe_rebalance(&cause, step);
         }
         answers
     }
 
     /// The longest that any member wants to be waited for.
-    fn rebalance_timeout_ms(&self) -> i32 {
+    pub(super) fn rebalance_timeout_ms(&self) -> i32 {
         self.members.values().map(|member| member.rebalance_timeout_ms).max().unwrap_or(0).max(0)
     }
 

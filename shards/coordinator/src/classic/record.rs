@@ -14,7 +14,7 @@ impl Group {
     }
 
     /// Of what members say, only what they say in the chosen protocol is written.
-    pub(super) fn value(&self) -> GroupMetadataValue<'static> {
+    fn value(&self) -> GroupMetadataValue<'static> {
         let protocol = self.protocol.as_deref().unwrap_or_default();
         let members = self.members.iter().map(|(id, member)| MemberMetadata {
             member_id: id.clone().into(),

@@ -19,6 +19,7 @@ use super::heartbeat::{check_instance, check_room};
 use super::member::{self, About, State};
 use super::{Refusal, embedded, membership, migration};
 use crate::ask::{Asker, Client, Output, Response};
+use crate::events::{self, Cause, MemberFields};
 use crate::groups::{Groups, World};
 use crate::settings::Migration;
 use crate::work::Work;
@@ -86,10 +87,22 @@ fn try_join(
     let downgrades = old.as_ref().is_some_and(is_last);
     let epoch_before = group.epoch();
 
+    let cause = |reason| {
+        let member = MemberFields {
+            id: id.clone(),
+            instance_id: instance.map(str::to_owned),
+            client_id: client.id.clone(),
+            client_host: client.host.clone(),
+        };
+        Cause::by(reason, member).with_client_reason(request.reason.as_deref())
+    };
+    groups.deferred.supersede(name, &id);
     if let Some(old) = old.filter(|_| is_unknown) {
+        groups.log(events::member_replaced(name, &old, &cause("static member rejoined")));
         membership::replace(groups, name, &old, &id);
     }
     let before = membership::group(groups, name).member(&id).map(|about| (**about).clone());
+    let reason = if before.is_none() { events::JOINED } else { events::SUBSCRIPTION_CHANGED };
     let about = About {
         instance_id: request.group_instance_id.clone(),
         rack_id: subscription.rack_id.filter(|rack| !rack.is_empty()),
@@ -116,7 +129,7 @@ fn try_join(
     let change = membership::describe(groups, name, &id, about);
     membership::maybe_match(groups, world, name, last_match, change, out);
     let is_new = change.names || change.expression;
-    membership::maybe_bump(groups, world, name, is_new);
+    membership::maybe_bump(groups, world, name, is_new.then(|| cause(reason)));
     let group = membership::group(groups, name);
     let lacks_target = downgrades && group.assignment_epoch() < group.epoch();
     if !downgrades && let Some(task) = membership::maybe_assign(groups, world, name) {
@@ -131,7 +144,8 @@ fn try_join(
     if downgrades {
         // Who still waits for partitions of its target would not hear that it has them: a stable classic group tells nobody to join again.
         let rebalances = lacks_target || !membership::group(groups, name).is_reconciled();
-        migration::downgrade(groups, world, name, &BTreeSet::new(), epoch_before, rebalances, out);
+        let cause = rebalances.then(|| cause("static member rejoined"));
+        migration::downgrade(groups, world, name, &BTreeSet::new(), epoch_before, cause.as_ref(), out);
     } else {
         let now = world.now.mono;
         let timers = &mut membership::group_mut(groups, name).timers;
@@ -150,14 +164,8 @@ fn try_join(
 
 /// Whether the member knows a protocol that all other classic members know.
 fn check_protocols(group: &Group, request: &JoinGroupRequest<'static>) -> Result<(), Refusal> {
-    // Of thousands of names on either side each is looked at once.
-    let mut shared: BTreeSet<&str> = request.protocols.iter().map(|protocol| &*protocol.name).collect();
-    for classic in group.members().values().filter_map(|about| about.classic_member_metadata.as_ref()) {
-        let known: BTreeSet<&str> =
-            classic.supported_protocols.iter().map(|protocol| &*protocol.name).collect();
-        shared.retain(|name| known.contains(name));
-    }
-    if request.protocol_type == "consumer" && !shared.is_empty() {
+    let is_shared = request.protocols.iter().any(|protocol| group.is_common_protocol(&protocol.name));
+    if request.protocol_type == "consumer" && is_shared {
         Ok(())
     } else {
         Err(Refusal { error: ErrorCode::InconsistentGroupProtocol, message: None })
@@ -257,7 +265,7 @@ pub fn heartbeat(
     let group = membership::group(groups, name);
     if group.classic_members_count() == group.members().len() {
         // The policy may leave only classic members here. Then no other heartbeat leads to the next target.
-        membership::maybe_bump(groups, world, name, false);
+        membership::maybe_bump(groups, world, name, None);
         if let Some(task) = membership::maybe_assign(groups, world, name) {
             out.push(Output::Compute(Box::new(Work { group: name.to_owned(), task, waiting: None })));
         }
@@ -314,7 +322,7 @@ pub fn leave(
     let name = &*request.group_id;
     let group = membership::group(groups, name);
     let mut gone = BTreeSet::new();
-    let mut answers = Vec::new();
+    let (mut answers, mut causes) = (Vec::new(), Vec::new());
     for member in request.members {
         let found = match member.group_instance_id.as_deref() {
             Some(instance) if !member.member_id.is_empty() => {
@@ -329,14 +337,24 @@ pub fn leave(
             None => Err(ErrorCode::UnknownMemberId),
         };
         let error = found.as_ref().err().copied().unwrap_or(ErrorCode::None);
-        gone.extend(found);
+        if let Ok(id) = found {
+            let reason = if member.member_id.is_empty() { events::REMOVED } else { events::LEFT };
+            let cause =
+                Cause::by(reason, group.member_fields(&id)).with_client_reason(member.reason.as_deref());
+            causes.extend(gone.insert(id).then_some(cause));
+        }
         answers.push(MemberResponse {
             member_id: member.member_id,
             group_instance_id: member.group_instance_id,
             error_code: error.code(),
         });
     }
-    super::fence(groups, world, name, &gone, out);
+    for cause in &causes {
+        groups.log(events::member_left(name, cause));
+    }
+    if let Some(cause) = causes.first() {
+        super::fence(groups, world, name, &gone, cause, out);
+    }
     groups.write(Vec::new(), out);
     let answer = LeaveGroupResponse { members: answers, ..LeaveGroupResponse::default() };
     out.push(Output::Answer(asker, Response::Leave(checks::leave_answer(client, answer))));

@@ -15,7 +15,9 @@ use protocol::group::consumer_group_target_assignment_member::{
 use protocol::{ErrorCode, Map, Mono, Uuid};
 
 use super::assignor::Partitions;
-use super::member::{self, About, Current};
+use super::member::{self, About, Current, State};
+use crate::ask::WriteId;
+use crate::events::MemberFields;
 use crate::offsets::Access;
 use crate::record::Record;
 use crate::timers::Timers;
@@ -37,7 +39,7 @@ pub enum Due {
 }
 
 /// See the module's comment.
-#[derive(Default, Debug)]
+#[derive(Clone, Default, Debug)]
 pub struct Group {
     /// The group's epoch, and the hash of the topics that it is for.
     epoch: Option<(i32, i64)>,
@@ -61,6 +63,10 @@ pub struct Group {
     /// How many members would have an assignor.
     assignors: Counts,
     classic_members_count: usize,
+    /// How many classic members support a protocol.
+    classic_protocols: Counts,
+    /// How many members are stable in each epoch.
+    stable_counts: BTreeMap<i32, usize>,
 
     pub timers: Timers<Due>,
     /// Which version of the cluster's topics the epoch's hash was compared with.
@@ -69,14 +75,24 @@ pub struct Group {
     pub is_matching: bool,
     /// When records of it were taken back last, in milliseconds since 1970: perhaps because what an expression matches finds no room in one.
     pub taken_back_at: Option<i64>,
-    /// The epoch whose target is being computed beside the core.
-    pub assigning: Option<i32>,
+    /// The job that computes a target.
+    pub assigning: Option<Assigning>,
+    /// When the group was last empty or stable, while it rebalances.
+    pub rebalance_began: Option<Mono>,
     /// It was to become a classic group, and that could not be written: a record may have no room for all members.
     pub is_no_classic: bool,
 }
 
+/// A target assignment that is computed in a job.
+#[derive(Clone, Copy, Debug)]
+pub struct Assigning {
+    pub job: u64,
+    /// The newest write when the job started; none once that is rolled back, and the result is of no use.
+    pub depends_on: Option<WriteId>,
+}
+
 /// How often something is there. What is not there has no entry.
-#[derive(Default, Debug)]
+#[derive(Clone, Default, Debug)]
 struct Counts(BTreeMap<String, u32>);
 
 impl Counts {
@@ -210,6 +226,22 @@ impl Group {
         self.classic_members_count
     }
 
+    /// Whether every classic member supports that protocol.
+    #[must_use]
+    pub fn is_common_protocol(&self, name: &str) -> bool {
+        self.classic_protocols.get(name) as usize == self.classic_members_count
+    }
+
+    pub(crate) fn member_fields(&self, id: &str) -> MemberFields {
+        let about = self.member(id);
+        MemberFields {
+            id: id.to_owned(),
+            instance_id: about.and_then(|about| about.instance_id.as_deref()).map(str::to_owned),
+            client_id: about.map(|about| about.client_id.to_string()).unwrap_or_default(),
+            client_host: about.map(|about| about.client_host.to_string()).unwrap_or_default(),
+        }
+    }
+
     /// The assignor that most members would have; of those that as many would have, the one the broker names first.
     #[must_use]
     pub fn assignor<'a>(&self, names: &'a [String]) -> &'a str {
@@ -237,7 +269,15 @@ impl Group {
     #[must_use]
     pub fn is_reconciled(&self) -> bool {
         let epoch = self.assignment_epoch();
-        self.abouts.keys().all(|id| self.current(id).is_reconciled_to(epoch))
+        // The count spares the walk while the group reconciles. It may include records that a compacted log has left of former members.
+        self.stable_counts.get(&epoch).copied().unwrap_or(0) >= self.abouts.len()
+            && self.abouts.keys().all(|id| self.current(id).is_reconciled_to(epoch))
+    }
+
+    /// Whether a target is still to be computed or reached.
+    #[must_use]
+    pub fn is_rebalancing(&self) -> bool {
+        !matches!(self.state(), "Empty" | "Stable")
     }
 
     /// Its state, as Kafka names it.
@@ -345,8 +385,17 @@ impl Group {
                         _ => _ = self.owners.remove(&partition),
                     }
                 }
+                if let Some(current) = before.as_ref().filter(|current| current.state == State::Stable) {
+                    match self.stable_counts.get_mut(&current.epoch) {
+                        Some(count) if *count > 1 => *count -= 1,
+                        _ => _ = self.stable_counts.remove(&current.epoch),
+                    }
+                }
                 if let Some(value) = value {
                     let current = Current::from_value(&value);
+                    if current.state == State::Stable {
+                        *self.stable_counts.entry(current.epoch).or_default() += 1;
+                    }
                     for partition in current.owned() {
                         *self.owners.entry(partition).or_default() += 1;
                     }
@@ -421,6 +470,10 @@ impl Group {
         }
         if let Some(assignor) = about.server_assignor.as_deref() {
             count(&mut self.assignors, assignor);
+        }
+        let protocols = about.classic_member_metadata.iter().flat_map(|classic| &classic.supported_protocols);
+        for name in protocols.map(|protocol| &*protocol.name).collect::<BTreeSet<_>>() {
+            count(&mut self.classic_protocols, name);
         }
     }
 }

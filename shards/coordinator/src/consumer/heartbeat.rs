@@ -7,18 +7,19 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use protocol::client::consumer_group_heartbeat::{
     Assignment, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, TopicPartitions,
 };
 use protocol::{ErrorCode, Uuid};
 
+use super::deferred::Waiting;
 use super::expression::Expression;
 use super::group::{Due, Group};
 use super::member::{self, AWAY, About, Assigned, Current, State};
 use super::{Refusal, membership, migration};
 use crate::ask::{Asker, Client, Output, Response};
+use crate::events::{self, Cause, MemberFields};
 use crate::groups::{self, Groups, World};
 use crate::settings::Settings;
 use crate::work::Work;
@@ -30,18 +31,6 @@ type Answer = ConsumerGroupHeartbeatResponse<'static>;
 const JOIN: i32 = 0;
 /// The epoch of a request that leaves for good; [`AWAY`] is that of a static member that will come back.
 const LEAVE: i32 = -1;
-
-/// A member that waits for its target, and what is to be known to answer it.
-#[derive(Clone, PartialEq, Debug)]
-pub struct Waiting {
-    asker: Asker,
-    id: String,
-    has_new_topics: bool,
-    /// What it said it owns.
-    owned: Option<Vec<TopicPartitions>>,
-    /// Where it stood before this heartbeat; none if it is told what it owns in any case.
-    before: Option<Arc<Current>>,
-}
 
 /// See the module's comment. The request has passed [`refusal`].
 pub fn heartbeat(
@@ -56,9 +45,26 @@ pub fn heartbeat(
         LEAVE | AWAY => leave(groups, world, &request, out).map(Some),
         _ => stay(groups, world, asker, client, &request, out),
     };
+    if let Err(Refusal {
+        error: ErrorCode::FencedMemberEpoch | ErrorCode::FencedInstanceId,
+        message: Some(reason),
+    }) = &answer
+    {
+        let member = sender(client, &request, &request.member_id);
+        groups.log(events::member_fenced(&request.group_id, &member, reason));
+    }
     groups.write(Vec::new(), out);
     if let Some(answer) = answer.unwrap_or_else(|refusal| Some(refused(refusal))) {
         out.push(Output::Answer(asker, Response::ConsumerHeartbeat(answer)));
+    }
+}
+
+fn sender(client: &Client, request: &Request, id: &str) -> MemberFields {
+    MemberFields {
+        id: id.to_owned(),
+        instance_id: request.instance_id.as_deref().map(str::to_owned),
+        client_id: client.id.clone(),
+        client_host: client.host.clone(),
     }
 }
 
@@ -71,14 +77,24 @@ fn refused(refusal: Refusal) -> Answer {
 }
 
 /// Answers a member whose target was computed beside the core, or could not be.
-pub fn proceed(groups: &mut Groups, world: &World<'_>, name: &str, waiting: Waiting, out: &mut Vec<Output>) {
-    let is_member =
-        membership::maybe_group(groups, name).is_some_and(|group| group.member(&waiting.id).is_some());
-    let asker = waiting.asker;
-    let answer = if is_member {
-        conclude(groups, world, name, waiting)
-    } else {
-        refused(Refusal::unknown_member(name, &waiting.id))
+pub(super) fn proceed(
+    groups: &mut Groups,
+    world: &World<'_>,
+    name: &str,
+    waiting: Waiting,
+    out: &mut Vec<Output>,
+) {
+    let (asker, id) = (waiting.asker, &waiting.member_id);
+    let group = membership::maybe_group(groups, name)
+        .filter(|group| group.member(id).is_some_and(|about| about.classic_member_metadata.is_none()));
+    let answer = match group.map(|group| group.current(id)) {
+        None => refused(Refusal::unknown_member(name, id)),
+        Some(current) if current.epoch == AWAY => refused(Refusal::new(
+            ErrorCode::FencedMemberEpoch,
+            format!("Member {id} has left group {name} since it sent this heartbeat."),
+        )),
+        Some(current) if waiting.is_superseded => response(world, name, waiting.member_id, current, true),
+        Some(_) => conclude(groups, world, name, waiting),
     };
     groups.write(Vec::new(), out);
     out.push(Output::Answer(asker, Response::ConsumerHeartbeat(answer)));
@@ -148,7 +164,11 @@ fn leave(
     } else if group.member(id).is_none() {
         return Err(Refusal::unknown_member(name, id));
     }
-    if request.member_epoch == AWAY {
+    let is_away = request.member_epoch == AWAY;
+    let reason = if is_away { "static member left and keeps its assignment" } else { events::LEFT };
+    let cause = Cause::by(reason, group.member_fields(id));
+    let event = events::member_left(name, &cause);
+    if is_away {
         let mut current = Current { epoch: AWAY, revoking: Assigned::new(), ..group.current(id).clone() };
         // So that what it commits in its next life is not taken for something old.
         current
@@ -157,9 +177,12 @@ fn leave(
             .flat_map(|partitions| partitions.values_mut())
             .for_each(|epoch| *epoch = 0);
         groups.put(member::current_record(name, id, Some(&current)));
+        groups.log(event);
     } else {
-        super::fence(groups, world, name, &BTreeSet::from([id.to_owned()]), out);
+        groups.log(event);
+        super::fence(groups, world, name, &BTreeSet::from([id.to_owned()]), &cause, out);
     }
+    groups.deferred.supersede(name, id);
     Ok(Answer {
         member_id: Some(Cow::Owned(id.to_owned())),
         member_epoch: request.member_epoch,
@@ -207,7 +230,10 @@ fn stay(
         }
         _ => return Err(not_found(groups, name)),
     };
+    groups.deferred.supersede(name, &id);
     if let Some(old) = replaced {
+        let cause = Cause::by("static member rejoined", sender(client, request, &id));
+        groups.log(events::member_replaced(name, &old, &cause));
         membership::replace(groups, name, &old, &id);
     }
     let before = membership::maybe_group(groups, name);
@@ -224,7 +250,15 @@ fn stay(
     // Who takes the place of a static member may want nothing new, but others still wait for what the classic group was about to assign.
     let is_wanted =
         change.names || change.expression && change.is_resolved || has_new_assignor || was_rebalancing;
-    membership::maybe_bump(groups, world, name, is_wanted);
+    let reason = if is_joining {
+        events::JOINED
+    } else if change.names || change.expression {
+        events::SUBSCRIPTION_CHANGED
+    } else {
+        "member changed the group's assignor"
+    };
+    let cause = is_wanted.then(|| Cause::by(reason, membership::group(groups, name).member_fields(&id)));
+    membership::maybe_bump(groups, world, name, cause);
 
     let session_timeout_ms = i64::from((world.group_settings)(name).session_timeout_ms);
     let session_end = world.now.mono.after_ms(session_timeout_ms);
@@ -235,13 +269,16 @@ fn stay(
     let is_full = request.rebalance_timeout_ms != -1 && has_topics && request.topic_partitions.is_some();
     let waiting = Waiting {
         asker,
-        id,
+        member_id: id,
         has_new_topics: change.names || change.expression,
         owned: request.topic_partitions.clone(),
         before: (!is_joining && !is_full).then_some(current),
+        depends_on: groups.newest_write(),
+        is_superseded: false,
     };
     if let Some(task) = membership::maybe_assign(groups, world, name) {
-        out.push(Output::Compute(Box::new(Work { group: name.to_owned(), task, waiting: Some(waiting) })));
+        groups.deferred.insert(name, waiting);
+        out.push(Output::Compute(Box::new(Work { group: name.to_owned(), task, waiting: Some(asker) })));
         return Ok(None);
     }
     Ok(Some(conclude(groups, world, name, waiting)))
@@ -249,14 +286,19 @@ fn stay(
 
 /// Takes the member's next step, and tells it where it stands then.
 fn conclude(groups: &mut Groups, world: &World<'_>, name: &str, waiting: Waiting) -> Answer {
-    let Waiting { id, has_new_topics, owned, before, .. } = waiting;
+    let Waiting { member_id: id, has_new_topics, owned, before, .. } = waiting;
     let current = membership::reconcile(groups, world, name, &id, has_new_topics, owned.as_deref());
     let is_told = before.is_none_or(|before| before.assigned != current.assigned);
+    response(world, name, id, &current, is_told)
+}
+
+fn response(world: &World<'_>, name: &str, id: String, current: &Current, has_assignment: bool) -> Answer {
     Answer {
         member_id: Some(Cow::Owned(id)),
         member_epoch: current.epoch,
         heartbeat_interval_ms: (world.group_settings)(name).heartbeat_interval_ms,
-        assignment: is_told.then(|| Assignment { topic_partitions: member::as_owned(&current.assigned) }),
+        assignment: has_assignment
+            .then(|| Assignment { topic_partitions: member::as_owned(&current.assigned) }),
         ..Answer::default()
     }
 }
@@ -291,11 +333,9 @@ fn is_known(group: &Group, request: &Request) -> bool {
 }
 
 /// The KIP-848 group of that name.
-pub fn existing<'a>(groups: &'a Groups, name: &str) -> Result<&'a Group, Refusal> {
-    membership::maybe_group(groups, name).ok_or_else(|| {
-        let why = if groups.held.contains_key(name) { "is not a consumer group" } else { "not found" };
-        Refusal::new(ErrorCode::GroupIdNotFound, format!("Group {name} {why}."))
-    })
+fn existing<'a>(groups: &'a Groups, name: &str) -> Result<&'a Group, Refusal> {
+    membership::maybe_group(groups, name)
+        .ok_or_else(|| Refusal::no_consumer_group(name, groups.held.contains_key(name)))
 }
 
 /// Why a member cannot go on in a group that is none of KIP-848.

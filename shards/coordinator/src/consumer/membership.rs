@@ -10,11 +10,12 @@ use protocol::Map;
 use protocol::client::consumer_group_heartbeat::TopicPartitions;
 
 use super::assignor::{Assignor, Partitions, Spec, Subscriber};
-use super::group::{Due, Group};
+use super::group::{Assigning, Due, Group};
 use super::member::{self, About, Current, State};
 use super::reconcile::Aim;
 use super::subscription;
 use crate::ask::Output;
+use crate::events::{self, CONSUMER, Cause};
 use crate::groups::{self, Groups, World};
 use crate::work::{Matched, Task, Work};
 
@@ -94,19 +95,20 @@ fn metadata_hash(groups: &mut Groups, world: &World<'_>, name: &str) -> i64 {
     hash
 }
 
-/// Begins the group's next epoch if that is wanted, or if its topics are not what they were.
-pub fn maybe_bump(groups: &mut Groups, world: &World<'_>, name: &str, is_wanted: bool) {
+/// Begins the group's next epoch if there is a cause, or if its topics are not what they were.
+pub fn maybe_bump(groups: &mut Groups, world: &World<'_>, name: &str, cause: Option<Cause>) {
     let version = world.topics.version();
     let group = group(groups, name);
-    if !is_wanted && group.seen_topics == Some(version) {
+    if cause.is_none() && group.seen_topics == Some(version) {
         return;
     }
     let epoch = group.epoch();
     let has_partition_metadata = group.has_partition_metadata();
     let hash_before = group.metadata_hash();
     let hash = metadata_hash(groups, world, name);
-    if is_wanted || hash != hash_before {
-        groups.put(member::epoch_record(name, Some((epoch + 1, hash))));
+    if cause.is_some() || hash != hash_before {
+        let cause = cause.unwrap_or(Cause::new("subscribed topics or their partitions changed"));
+        bump(groups, world, name, (epoch + 1, hash), &cause);
     }
     if has_partition_metadata {
         groups.put(member::partition_metadata_tombstone(name));
@@ -114,8 +116,22 @@ pub fn maybe_bump(groups: &mut Groups, world: &World<'_>, name: &str, is_wanted:
     group_mut(groups, name).seen_topics = Some(version);
 }
 
-/// How many partitions, members and wishes of theirs a target may be made of while others wait: some tenths of a millisecond.
-const ASSIGN_INLINE_MAX: usize = 2_000;
+fn bump(groups: &mut Groups, world: &World<'_>, name: &str, (epoch, hash): (i32, i64), cause: &Cause) {
+    groups.put(member::epoch_record(name, Some((epoch, hash))));
+    groups.log(events::rebalance_started(name, CONSUMER, epoch, cause));
+    group_mut(groups, name).rebalance_began.get_or_insert(world.now.mono);
+}
+
+/// Logs the end of a rebalance, once every member has reached its target.
+fn maybe_complete(groups: &mut Groups, world: &World<'_>, name: &str) {
+    let group = group_mut(groups, name);
+    let Some(began) = group.rebalance_began.filter(|_| !group.is_rebalancing()) else { return };
+    group.rebalance_began = None;
+    let time = (began, world.now.mono);
+    let event = events::rebalance_completed(name, CONSUMER, group.epoch(), group.members().len(), time);
+    let assignor = (!group.is_empty()).then(|| group.assignor(&world.settings.consumer_assignors));
+    groups.log(event.maybe_with("assignor", assignor));
+}
 
 /// Makes a new target if the group's epoch has none yet, but not more often than `consumer.assignment.interval.ms`. Gives back what is to be
 /// computed beside the core, if that is much; [`assigned`] takes what comes of it.
@@ -130,9 +146,10 @@ pub fn maybe_assign(groups: &mut Groups, world: &World<'_>, name: &str) -> Optio
     let assignor = Assignor::named(group.assignor(&world.settings.consumer_assignors)).unwrap_or_default();
     let partitions_count: i32 = spec.topics.values().sum();
     let wishes_count: usize = spec.members.iter().map(|member| 1 + member.topics.len()).sum();
-    if wishes_count + partitions_count as usize > ASSIGN_INLINE_MAX {
-        group.assigning = Some(epoch);
-        return Some(Task::Assign { assignor, spec, epoch });
+    if wishes_count + partitions_count as usize > world.settings.slices.assignment_size_max {
+        let (job, depends_on) = (groups.deferred.next_job(), Some(groups.newest_write()));
+        group_mut(groups, name).assigning = Some(Assigning { job, depends_on });
+        return Some(Task::Assign { assignor, spec, epoch, job });
     }
     let targets = assignor.assign(&spec);
     let targets = spec.members.into_iter().zip(targets).map(|(member, target)| (member.id, target));
@@ -145,12 +162,14 @@ pub fn assigned(
     groups: &mut Groups,
     world: &World<'_>,
     name: &str,
-    epoch: i32,
+    (job, epoch): (u64, i32),
     targets: Vec<(Subscriber, Arc<Partitions>)>,
 ) {
     let Some(groups::Group::Consumer(group)) = groups.group_mut(name) else { return };
-    // The group of then may have gone, or its epoch may have been taken back.
-    if group.assigning.take() != Some(epoch) || group.epoch() < epoch {
+    // The job may be of an earlier group of this name.
+    let Some(assigning) = group.assigning.take_if(|assigning| assigning.job == job) else { return };
+    // Its epoch may have been rolled back. A group that became empty meanwhile has a newer target.
+    if assigning.depends_on.is_none() || group.assignment_epoch() >= epoch {
         return;
     }
     let find = |(member, target): (Subscriber, _)| {
@@ -158,12 +177,7 @@ pub fn assigned(
         let id = if group.member(&member.id).is_some() { Some(member.id.clone()) } else { successor() };
         Some((id?, target))
     };
-    let count = targets.len();
     let targets: Vec<_> = targets.into_iter().filter_map(find).collect();
-    if targets.len() < count && group.epoch() == epoch {
-        // Whoever leaves begins an epoch: so that was another group of this name, and this one is still to be looked at.
-        return;
-    }
     aim(groups, world, name, epoch, targets);
 }
 
@@ -264,11 +278,13 @@ pub fn reconcile(
     } else if !is_classic {
         timers.cancel(&Due::Revocation(id.to_owned()));
     }
-    group.shared_current(id)
+    let current = group.shared_current(id);
+    maybe_complete(groups, world, name);
+    current
 }
 
 /// Members are gone: the others share what they had.
-pub fn remove(groups: &mut Groups, world: &World<'_>, name: &str, ids: &BTreeSet<String>) {
+pub fn remove(groups: &mut Groups, world: &World<'_>, name: &str, ids: &BTreeSet<String>, cause: &Cause) {
     let mut expressions = BTreeSet::new();
     for id in ids {
         let about = group(groups, name).member(id).cloned();
@@ -290,10 +306,11 @@ pub fn remove(groups: &mut Groups, world: &World<'_>, name: &str, ids: &BTreeSet
     let epoch = group.epoch() + 1;
     let is_empty = group.is_empty();
     let hash = metadata_hash(groups, world, name);
-    groups.put(member::epoch_record(name, Some((epoch, hash))));
+    bump(groups, world, name, (epoch, hash), cause);
     if is_empty {
         // Whoever comes next has a target at once.
         groups.put(member::assignment_record(name, Some((epoch, 0))));
+        maybe_complete(groups, world, name);
     }
 }
 
@@ -363,10 +380,24 @@ pub fn matched(groups: &mut Groups, world: &World<'_>, name: &str, found: Vec<(S
         let group = self::group(groups, name);
         // Its last subscriber may have gone meanwhile.
         if group.subscribers(&expression) > 0 {
-            let before = group.resolved().get(&expression).map_or(&[][..], |value| &value.topics);
-            has_changed |= *before != *value.topics;
+            has_changed |= match group.resolved().get(&expression) {
+                Some(before) => before.topics != value.topics,
+                None => !value.topics.is_empty() || has_unwanted_target(group, world, &expression),
+            };
             groups.put(member::expression_record(name, &expression, Some(value)));
         }
     }
-    maybe_bump(groups, world, name, has_changed);
+    let cause = has_changed.then(|| Cause::new("the topics that match a subscribed pattern changed"));
+    maybe_bump(groups, world, name, cause);
+}
+
+/// Whether a subscriber of an expression that matches nothing still has the target of its earlier subscription. No other member would
+/// get those partitions.
+fn has_unwanted_target(group: &Group, world: &World<'_>, expression: &str) -> bool {
+    let mut subscribers =
+        group.members().iter().filter(|(_, about)| member::expression(about) == Some(expression));
+    subscribers.any(|(id, about)| {
+        let wanted = subscription::wanted(group, about, |name| Some(world.topics.named(name)?.id));
+        group.target(id).is_some_and(|target| target.keys().any(|topic| !wanted.contains(topic)))
+    })
 }

@@ -19,6 +19,7 @@ use super::subscription::Hashes;
 use super::{Refusal, embedded, heartbeat, membership};
 use crate::ask::Output;
 use crate::classic;
+use crate::events::{self, CLASSIC, CONSUMER, Cause};
 use crate::groups::{self, Groups, World};
 use crate::record::Record;
 use crate::settings::{Migration, Settings};
@@ -144,6 +145,9 @@ impl Upgrade {
         if let Some(groups::Group::Classic(group)) = groups.group_mut(name) {
             group.refuse_waiting(ErrorCode::RebalanceInProgress, out);
         }
+        if !self.members.is_empty() {
+            groups.log(events::group_converted(name, CLASSIC, CONSUMER));
+        }
         for record in self.records {
             groups.put(record);
         }
@@ -230,24 +234,25 @@ pub fn may_downgrade(
         && matches!(settings.consumer_migration, Migration::Downgrade | Migration::Both)
 }
 
-/// Makes it a classic group of those who stay, in that generation. Its members join again if `rebalances`.
+/// Makes it a classic group of those who stay, in that generation. Its members join again if there is a cause for a rebalance.
 pub fn downgrade(
     groups: &mut Groups,
     world: &World<'_>,
     name: &str,
     gone: &BTreeSet<String>,
     generation: i32,
-    rebalances: bool,
+    rebalance: Option<&Cause>,
     out: &mut Vec<Output>,
 ) {
     let group = membership::group(groups, name);
     let mut records = group.tombstones(name);
-    records.push(classic_record(group, world, name, gone, generation, rebalances));
+    records.push(classic_record(group, world, name, gone, generation, rebalance.is_some()));
     for record in records {
         groups.put(record);
     }
+    groups.log(events::group_converted(name, CONSUMER, CLASSIC));
     groups.write(Vec::new(), out);
-    classic::loaded(groups, world, name, out);
+    classic::loaded(groups, world, name, rebalance, out);
 }
 
 fn classic_record(

@@ -6,6 +6,7 @@
 //! | File | What it decides |
 //! |---|---|
 //! | `heartbeat` `classic_members` | a request of a member, in either protocol |
+//! | `deferred` | heartbeats that wait for the assignor |
 //! | `membership` | the steps both are made of |
 //! | `reconcile` | how a member gets to its target |
 //! | `assignor/` | what the targets are |
@@ -15,6 +16,7 @@
 
 pub mod assignor;
 pub mod classic_members;
+mod deferred;
 mod embedded;
 pub mod expression;
 mod group;
@@ -31,16 +33,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use protocol::client::consumer_group_describe::{Assignment, DescribedGroup, Member, TopicPartitions};
 use protocol::{ErrorCode, Uuid};
 
+pub(crate) use deferred::Deferred;
 use group::Due;
 pub use group::Group;
 pub use heartbeat::heartbeat;
 use member::{About, State};
 pub use subscription::Hashes;
 
-use crate::ask::{Asker, Output, Response};
+use crate::ask::{Asker, Output, Response, WriteId};
+use crate::events::{self, Cause};
 use crate::groups::{self, Groups, World};
 use crate::order::sort_as_table;
 use crate::record::Record;
+use crate::uncommitted::Committed;
 use crate::work::{Computed, Outcome};
 
 /// Why a request is refused, in Kafka's words where it has some.
@@ -53,6 +58,11 @@ pub struct Refusal {
 impl Refusal {
     fn new(error: ErrorCode, message: String) -> Self {
         Self { error, message: Some(message) }
+    }
+
+    fn no_consumer_group(name: &str, is_of_other_type: bool) -> Self {
+        let why = if is_of_other_type { "is not a consumer group" } else { "not found" };
+        Self::new(ErrorCode::GroupIdNotFound, format!("Group {name} {why}."))
     }
 
     fn unknown_member(group: &str, member: &str) -> Self {
@@ -80,16 +90,7 @@ pub fn apply(held: &mut Option<groups::Group>, record: Record) -> Record {
 }
 
 /// The log is read: members have their session timeout from now on.
-pub fn loaded(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
-    taken_back(groups, world, name, out);
-    if let Some(groups::Group::Consumer(group)) = groups.group_mut(name) {
-        group.taken_back_at = None;
-    }
-}
-
-/// Records of the group were taken back. What depends on them and is in no record is mended here.
-pub fn taken_back(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
-    let _ = out;
+pub fn loaded(groups: &mut Groups, world: &World<'_>, name: &str) {
     let group = membership::group_mut(groups, name);
     if group.is_gone() {
         groups.end(name);
@@ -108,17 +109,32 @@ pub fn taken_back(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut 
             }
         }
     }
+    group.rebalance_began = group.is_rebalancing().then(|| group.rebalance_began.unwrap_or(world.now.mono));
+}
+
+/// Records of the group were taken back, from that write on. What depends on them and is in no record is mended here.
+pub fn taken_back(groups: &mut Groups, world: &World<'_>, name: &str, from: WriteId) {
+    loaded(groups, world, name);
+    let Some(groups::Group::Consumer(group)) = groups.group_mut(name) else { return };
     group.taken_back_at = Some(world.now.wall.0);
     // The epoch that was to follow from newer topics may be gone.
     group.seen_topics = None;
     // The next epoch may have the number of the one that a target is being computed for, and other members.
-    group.assigning = group.assigning.map(|_| 0);
+    if let Some(assigning) = &mut group.assigning {
+        assigning.depends_on.take_if(|write| *write >= from);
+    }
 }
 
 /// Something is due.
 pub fn tick(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
     while let Some(groups::Group::Consumer(group)) = groups.group_mut(name) {
         let Some(due) = group.timers.pop(world.now.mono) else { return };
+        let reason = match due {
+            Due::Session(_) => events::SESSION_TIMEOUT,
+            Due::Join(_) => events::JOIN_TIMEOUT,
+            Due::Sync(_) => events::SYNC_TIMEOUT,
+            Due::Revocation(_) => "partitions not revoked within the rebalance timeout",
+        };
         let (id, is_over) = match due {
             Due::Session(id) => (id, true),
             Due::Join(id) | Due::Sync(id) => {
@@ -134,23 +150,29 @@ pub fn tick(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Ou
             }
         };
         if is_over && group.knows(&id) {
-            fence(groups, world, name, &BTreeSet::from([id]), out);
+            let cause = Cause::by(reason, group.member_fields(&id));
+            groups.log(events::member_expired(name, &cause));
+            fence(groups, world, name, &BTreeSet::from([id]), &cause, out);
             groups.write(Vec::new(), out);
         }
     }
 }
 
 /// Ends the membership of some. What it writes is left to be written with the rest.
-fn fence(groups: &mut Groups, world: &World<'_>, name: &str, ids: &BTreeSet<String>, out: &mut Vec<Output>) {
-    if ids.is_empty() {
-        return;
-    }
+fn fence(
+    groups: &mut Groups,
+    world: &World<'_>,
+    name: &str,
+    ids: &BTreeSet<String>,
+    cause: &Cause,
+    out: &mut Vec<Output>,
+) {
     let group = membership::group(groups, name);
     if migration::may_downgrade(group, ids, 0, world.settings) {
         let generation = group.epoch();
-        migration::downgrade(groups, world, name, ids, generation, true, out);
+        migration::downgrade(groups, world, name, ids, generation, Some(cause), out);
     } else {
-        membership::remove(groups, world, name, ids);
+        membership::remove(groups, world, name, ids, cause);
     }
 }
 
@@ -159,22 +181,27 @@ pub fn computed(groups: &mut Groups, world: &World<'_>, computed: Computed, out:
     let name = &computed.group;
     match computed.outcome {
         Outcome::Match(found) => membership::matched(groups, world, name, found),
-        Outcome::Assign { epoch, targets } => membership::assigned(groups, world, name, epoch, targets),
+        Outcome::Assign { epoch, job, targets } => {
+            membership::assigned(groups, world, name, (job, epoch), targets)
+        }
     }
     groups.write(Vec::new(), out);
-    if let Some(waiting) = computed.waiting {
+    if let Some(waiting) = computed.waiting.and_then(|asker| groups.deferred.remove(name, asker)) {
         heartbeat::proceed(groups, world, name, waiting, out);
     }
 }
 
-/// ConsumerGroupDescribe, of one group.
+/// ConsumerGroupDescribe of one group, as of the high watermark.
 pub fn describe(groups: &Groups, world: &World<'_>, asker: Asker, name: &str, out: &mut Vec<Output>) {
     let found = if !world.settings.is_consumer_protocol_on {
         Err(Refusal { error: ErrorCode::UnsupportedVersion, message: None })
     } else if name.is_empty() {
         Err(Refusal { error: ErrorCode::InvalidGroupId, message: None })
     } else {
-        heartbeat::existing(groups, name)
+        match groups.committed_group(name) {
+            Some(Committed::Consumer(group)) => Ok(group),
+            other => Err(Refusal::no_consumer_group(name, other.is_some())),
+        }
     };
     let described = match found {
         Ok(group) => DescribedGroup {
@@ -183,7 +210,7 @@ pub fn describe(groups: &Groups, world: &World<'_>, asker: Asker, name: &str, ou
             group_epoch: group.epoch(),
             assignment_epoch: group.assignment_epoch(),
             assignor_name: Cow::Owned(group.assignor(&world.settings.consumer_assignors).to_owned()),
-            members: describe_members(group, world),
+            members: describe_members(&group, world),
             ..DescribedGroup::default()
         },
         Err(refusal) => DescribedGroup {

@@ -3,6 +3,7 @@
 mod classic;
 mod clients;
 mod consumer;
+mod log;
 mod mixed;
 mod offsets;
 mod owners;
@@ -14,3 +15,4 @@ mod short;
 mod static_members;
 mod taken_back;
 mod transactional;
+mod waiting;

@@ -1,7 +1,7 @@
 //! A host of one coordinator, driven by a script of one command a line; what comes out stands below each command.
 //!
 //! `NAME VERB GROUP key=value ...`: a client of that name asks. It remembers the member id and the generation that it was last told, as clients do;
-//! `id=`, `gen=` say otherwise, `v=` is the version, `as=` an instance id.
+//! `id=`, `gen=` say otherwise, `v=` is the version, `as=` an instance id, `reason=` that of KIP-800.
 //! - `join`: `speaks=range+sticky`, `type=`, `topics=a+b` with `owns=t:0+1`, or `says=text`, `session=`, `rebalance=` in milliseconds
 //! - `sync`: `NAME=assignment ...`, where `t:0+1` is one of consumers
 //! - `heartbeat`, `leave` (`NAME ...` for others too)
@@ -17,11 +17,12 @@ use std::collections::BTreeMap;
 
 use coordinator::ask::{Kind, Marker, Output, Request, Response, Write};
 use coordinator::groups::World;
-use coordinator::settings::{GroupSettings, Migration, Settings};
+use coordinator::settings::{GroupSettings, Migration, Settings, Slices};
 use coordinator::topics::{Names, Topic, Topics};
 use coordinator::work::Work;
 use coordinator::{GroupFilter, Groups, Record, ask};
 use expect_test::Expect;
+use protocol::client::consumer_group_heartbeat::ConsumerGroupHeartbeatResponse;
 use protocol::client::consumer_protocol_assignment::{self, ConsumerProtocolAssignment};
 use protocol::client::consumer_protocol_subscription::{ConsumerProtocolSubscription, TopicPartition};
 use protocol::client::heartbeat::HeartbeatRequest;
@@ -38,7 +39,7 @@ use protocol::client::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment}
 use protocol::client::txn_offset_commit::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
-use protocol::{Mono, Now, ProducerEpoch, ProducerId, Rng, Timestamp, Uuid};
+use protocol::{ErrorCode, Mono, Now, ProducerEpoch, ProducerId, Rng, Timestamp, Uuid};
 
 use crate::short::short;
 
@@ -117,6 +118,8 @@ pub struct Host {
     /// What clients remember of their groups.
     members: BTreeMap<(String, String), (String, i32)>,
     text: String,
+    /// The log messages, with their fields.
+    pub logged: Vec<String>,
 }
 
 /// Topics with ids that follow from their names. Those that no script has made exist too, with four partitions.
@@ -174,6 +177,7 @@ impl Host {
             consumer_assignors: vec!["uniform".to_owned(), "range".to_owned()],
             consumer_migration: Migration::Both,
             consumer_regex_refresh_interval_ms: 600_000,
+            slices: Slices::DEFAULT,
         };
         let mut host = Self {
             groups: Groups::new(Rng::new(seed)),
@@ -188,6 +192,7 @@ impl Host {
             answered: Vec::new(),
             members: BTreeMap::new(),
             text: String::new(),
+            logged: Vec::new(),
         };
         host.act(|groups, world, out| groups.loaded(world, out));
         host
@@ -195,7 +200,18 @@ impl Host {
 
     /// All that has come out, with random parts of member ids by number.
     pub fn shown(&self) -> String {
-        let mut text = self.text.clone();
+        Self::numbered(self.text.clone())
+    }
+
+    /// Runs commands, one a line. Returns what they bring out.
+    pub fn run_all(&mut self, script: &str) -> String {
+        let from = self.text.len();
+        script.lines().for_each(|line| self.run(line.trim()));
+        Self::numbered(self.text[from..].to_owned())
+    }
+
+    /// Replaces the random parts of member ids by numbers.
+    pub fn numbered(mut text: String) -> String {
         let is_uuid = |part: &str| {
             part.len() == 36
                 && part.char_indices().all(|(at, c)| match at {
@@ -260,7 +276,7 @@ impl Host {
                 }
                 Output::Answer(asker, response) => self.answered(asker.0, &response),
                 Output::Compute(work) => works.push(*work),
-                Output::Log(_) => {}
+                Output::Log(event) => self.logged.push(event.to_string()),
                 Output::Mark(_) => unreachable!("groups owe no markers"),
             }
         }
@@ -334,7 +350,13 @@ impl Host {
                 self.is_held = false;
                 if let Some(first) = self.uncommitted.first().map(|write| write.id) {
                     self.uncommitted.clear();
-                    self.act(|groups, world, out| groups.taken_back(world, first, out));
+                    let mut rejected = Vec::new();
+                    self.act(|groups, world, out| rejected = groups.taken_back(world, first, out));
+                    for asker in rejected {
+                        let error_code = ErrorCode::NotCoordinator.code();
+                        let response = ConsumerGroupHeartbeatResponse { error_code, ..Default::default() };
+                        self.answered(asker.0, &Response::ConsumerHeartbeat(response));
+                    }
                 }
             }
             ["slow"] => self.slow = Some(Vec::new()),
@@ -394,9 +416,11 @@ impl Host {
         let member_id = get("id").map_or(member_id, str::to_owned);
         let generation = number("gen", generation);
         let instance_id = get("as").map(|id| id.to_owned().into());
+        let reason: Option<std::borrow::Cow<'static, str>> = get("reason").map(|text| text.to_owned().into());
         let group_id = group.to_owned().into();
         let version = |newest: i32| i16::try_from(number("v", newest)).expect("a version");
-        const KEYS: [&str; 12] = [
+        const KEYS: [&str; 13] = [
+            "reason=",
             "producer=",
             "stable=",
             "id=",
@@ -456,7 +480,7 @@ impl Host {
                             metadata: said.clone().into(),
                         })
                         .collect(),
-                    reason: None,
+                    reason: reason.clone(),
                 };
                 self.ask(name, version(9), Request::Join(request));
             }
@@ -500,7 +524,7 @@ impl Host {
                 let identity = |member_id: String, group_instance_id| MemberIdentity {
                     member_id: member_id.into(),
                     group_instance_id,
-                    reason: None,
+                    reason: reason.clone(),
                 };
                 let mut members = vec![identity(member_id.clone(), instance_id)];
                 members.extend(others.map(|of| identity(self.member(of, group).0, None)));

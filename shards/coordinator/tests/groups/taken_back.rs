@@ -124,7 +124,7 @@ fn a_deleted_group_is_back_if_that_is_not_written() {
               write GroupMetadata (group=g) None
               a: Delete (group_id=g)
             a list all
-              a: List ()
+              a: List (groups=[(group_id=g protocol_type=consumer group_state=Empty group_type=classic)])
             fail
             a list all
               a: List (groups=[(group_id=g protocol_type=consumer group_state=Empty group_type=classic)])
@@ -239,42 +239,83 @@ fn an_expression_whose_record_is_refused_is_not_tried_with_every_heartbeat() {
 /// Both groups are in the same epoch when the first one's target comes.
 #[test]
 fn a_target_of_an_earlier_group_of_that_name_is_not_taken() {
-    check(
-        "topic big 3000
-         slow
-         a beat g topics=big
-         a beat g epoch=-1 id=a
-         a delete g
-         b beat g topics=big
-         compute
-         b show g",
-        &expect![[r#"
-            topic big 3000
-            slow
-            a beat g topics=big
-              write ConsumerGroupMemberMetadata (group_id=g member_id=a) (client_id=a client_host=/a subscribed_topic_names=[big] rebalance_timeout_ms=30000)
-              write ConsumerGroupMetadata (group_id=g) (epoch=2 metadata_hash=-8865224953906937512)
-            a beat g epoch=-1 id=a
-              write ConsumerGroupCurrentMemberAssignment (group_id=g member_id=a) None
-              write ConsumerGroupTargetAssignmentMember (group_id=g member_id=a) None
-              write ConsumerGroupMemberMetadata (group_id=g member_id=a) None
-              write ConsumerGroupMetadata (group_id=g) (epoch=3)
-              write ConsumerGroupTargetAssignmentMetadata (group_id=g) (assignment_epoch=3)
-              a: ConsumerHeartbeat (member_id=a member_epoch=-1)
-            a delete g
-              write ConsumerGroupTargetAssignmentMetadata (group_id=g) None
-              write ConsumerGroupPartitionMetadata (group_id=g) None
-              write ConsumerGroupMetadata (group_id=g) None
-              a: Delete (group_id=g)
-            b beat g topics=big
-              write ConsumerGroupMemberMetadata (group_id=g member_id=b) (client_id=b client_host=/b subscribed_topic_names=[big] rebalance_timeout_ms=30000)
-              write ConsumerGroupMetadata (group_id=g) (epoch=2 metadata_hash=-8865224953906937512)
-            compute
-              a: ConsumerHeartbeat (error_code=UNKNOWN_MEMBER_ID error_message=Member a is not a member of group g.)
-              write ConsumerGroupCurrentMemberAssignment (group_id=g member_id=b) (member_epoch=1)
-              b: ConsumerHeartbeat (member_id=b member_epoch=1 heartbeat_interval_ms=5000 assignment=())
-            b show g
-              b: ConsumerDescribe (group_id=g group_state=Assigning group_epoch=2 assignment_epoch=1 assignor_name=uniform members=[(member_id=b member_epoch=1 client_id=b client_host=/b subscribed_topic_names=[big] assignment=() target_assignment=() member_type=1)])
-        "#]],
-    );
+    for (member, topic) in [("b", "t"), ("a", "u")] {
+        let mut host = Host::new(1);
+        host.settings.slices.assignment_size_max = 0;
+        host.run_all("slow\n a beat g topics=t\n a beat g epoch=-1 id=a\n a delete g");
+        let shown = host.run_all(&format!("{member} beat g topics={topic}\n compute"));
+        let targets = Vec::from_iter(shown.lines().filter(|line| line.contains("TargetAssignmentMember")));
+        assert!(matches!(targets[..], [one] if one.contains(&format!("member_id={member}"))), "{shown}");
+        assert_eq!(
+            shown.contains("a: ConsumerHeartbeat (error_code=UNKNOWN_MEMBER_ID"),
+            member != "a",
+            "{shown}"
+        );
+        let shown = host.run_all("c show g");
+        let assigned = format!("topic_name={topic} partitions=[0, 1, 2, 3]");
+        assert!(shown.contains("group_state=Stable") && shown.matches(&assigned).count() == 2, "{shown}");
+    }
+}
+
+const STABLE_PAIR: &str = "a join g as=i topics=t speaks=range+sticky
+    b join g as=j topics=t speaks=range+sticky
+    wait 6000
+    a sync g as=i a=t:0+1 b=t:2+3
+    b sync g as=j";
+
+#[test]
+fn a_rejected_write_of_one_member_does_not_rebalance_a_stable_classic_group() {
+    let upgrade = "c beat g";
+    let replacement = "c join g as=j topics=t+u speaks=range session=7000";
+    let both = format!("{replacement}\n d join g as=j topics=t\n e beat g as=i");
+    for rejected in [upgrade, replacement, &both] {
+        let mut host = Host::new(1);
+        host.run_all(STABLE_PAIR);
+        let before = host.run_all("a describe g");
+        host.run_all(&format!("hold\n {rejected}\n wait 1000\n fail\n wait 8000"));
+        assert_eq!(host.run_all("a describe g"), before, "{rejected}");
+        let shown = host.run_all("a heartbeat g as=i\n b heartbeat g as=j\n f join g v=3 speaks=sticky");
+        assert!(!shown.contains("error_code"), "{rejected}: {shown}");
+    }
+}
+
+#[test]
+fn a_join_is_answered_when_the_deletion_of_its_groups_predecessor_is_rolled_back() {
+    for first in ["a beat g\n a beat g epoch=-1", "a join g v=3\n wait 3000\n a leave g"] {
+        let mut host = Host::new(1);
+        host.run_all(&format!("{first}\n hold\n a delete g\n b commit g t:0=1\n b join g v=3\n fail"));
+        assert!(host.answered.iter().all(|is_answered| *is_answered), "{}", host.shown());
+    }
+}
+
+#[test]
+fn reads_show_groups_and_offsets_as_of_the_high_watermark() {
+    let mut host = Host::new(1);
+    host.run_all(STABLE_PAIR);
+    host.run_all("k beat new\n k commit new t:0=1\n s commit simple t:0=1 u:1=2\n e beat empty\n e beat empty epoch=-1");
+    let reads = ["g", "new", "simple", "empty", "later", "txn"]
+        .map(|group| {
+            format!("x describe {group}\n x show {group}\n x fetch {group}\n x fetch {group} t:0 t:1")
+        })
+        .join("\n")
+        + "\n x list all";
+    let before = host.run_all(&reads);
+    host.run("hold");
+    for write in [
+        "c beat g",
+        "l beat new topics=u",
+        "k commit new t:0=2 t:1=3",
+        "k beat new epoch=-1",
+        "s delete simple",
+        "s beat simple",
+        "f join empty",
+        "s commit later t:0=1",
+        "p send txn t:0=1",
+        "end 7 commit",
+    ] {
+        assert!(host.run_all(write).contains("  write "), "{write}");
+        assert_eq!(host.run_all(&reads), before, "{write}");
+    }
+    host.run("commit");
+    assert!(host.run_all("x fetch new t:0").contains("committed_offset=2"));
 }

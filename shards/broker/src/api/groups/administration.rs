@@ -7,114 +7,143 @@
 //! GROUP_ID_NOT_FOUND (KIP-1043). ConsumerGroupDescribe (0 and 1, KIP-848): 1 types of members (KIP-1099).
 //! ListGroups (0 to 5): 3 flexible; 4 states (KIP-518); 5 types (KIP-848). DeleteGroups (0 to 3): 2 flexible; 3 messages.
 
+use std::borrow::Cow;
+
 use bytes::BytesMut;
 use coordinator::{GroupFilter, Request, Response};
 use protocol::client::consumer_group_describe::{
     self as consumer, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse,
 };
 use protocol::client::delete_groups::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse};
-use protocol::client::describe_groups::{DescribeGroupsRequest, DescribeGroupsResponse};
+use protocol::client::describe_groups::{DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup};
 use protocol::client::list_groups::{ListGroupsRequest, ListGroupsResponse};
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 use protocol::{ErrorCode, Set};
 
-use super::{Part, REPEATS_COUNT_MAX, allows, ask_all, ask_all_led, repeats_count};
+use super::sliced::{self, Collector, Decode};
+use super::{Part, REPEATS_COUNT_MAX, allows, ask_all_led, repeats_count};
 use crate::api::gather::Gather;
 use crate::api::{Cx, Outcome};
 use crate::coordinators::{self, has_consumer_protocol, refusal};
-
-/// Those parts that the client may not have answered, then the others.
-fn refused_first(
-    cx: &Cx<'_>,
-    names: impl Iterator<Item = String>,
-    request: fn(String) -> Request,
-) -> Vec<Part> {
-    let (allowed, denied): (Vec<_>, Vec<_>) =
-        names.partition(|group| allows(cx, AclOperation::Describe, group));
-    let refuse = |group| {
-        let code = ErrorCode::GroupAuthorizationFailed;
-        Part::Told(refusal::to_request(&request(group), cx.head.version, code))
-    };
-    let denied = denied.into_iter().map(refuse);
-    denied.chain(allowed.into_iter().map(|group| Part::Ask(request(group)))).collect()
-}
+use crate::messages::coordinator::DecodedGroups;
 
 /// Starts a DescribeGroups.
 pub fn describe(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let Ok(request) = DescribeGroupsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+    let decode: Decode = |body, version| {
+        let request = DescribeGroupsRequest::decode(&mut Reader::new(body), version).ok()?;
+        describe_each(request.groups, Request::Describe, request.include_authorized_operations)
     };
-    if repeats_count(request.groups.iter()) > REPEATS_COUNT_MAX {
-        return Outcome::Close;
-    }
-    let names = request.groups.into_iter().map(|group| group.into_owned());
-    let parts = refused_first(cx, names, Request::Describe);
-    let finish = if request.include_authorized_operations { described::<true> } else { described::<false> };
-    ask_all(cx, parts, finish)
-}
-
-fn described<const OPERATIONS: bool>(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let groups = gather.take_responses().into_iter().filter_map(|response| {
-        let Response::Describe(mut group) = response else { return None };
-        if OPERATIONS && group.error_code == ErrorCode::None.code() {
-            group.authorized_operations = cx.client.operations(cx.node, ResourceType::Group, &group.group_id);
-        }
-        Some(group)
-    });
-    let groups = groups.collect();
-    cx.answer(DescribeGroupsResponse { groups, ..Default::default() })
+    sliced::start(cx, body, decode, Box::<Describe>::default())
 }
 
 /// Starts a ConsumerGroupDescribe.
 pub fn describe_consumers(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let Ok(request) = ConsumerGroupDescribeRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+    let decode: Decode = |body, version| {
+        let request = ConsumerGroupDescribeRequest::decode(&mut Reader::new(body), version).ok()?;
+        describe_each(request.group_ids, Request::ConsumerDescribe, request.include_authorized_operations)
     };
-    if repeats_count(request.group_ids.iter()) > REPEATS_COUNT_MAX {
-        return Outcome::Close;
-    }
-    let names = request.group_ids.into_iter().map(|group| group.into_owned());
-    let parts = if has_consumer_protocol(cx.node) {
-        refused_first(cx, names, Request::ConsumerDescribe)
-    } else {
-        let code = ErrorCode::UnsupportedVersion;
-        let refuse = |group| refusal::to_request(&Request::ConsumerDescribe(group), cx.head.version, code);
-        names.map(|group| Part::Told(refuse(group))).collect()
-    };
-    let finish = match request.include_authorized_operations {
-        true => consumers_described::<true>,
-        false => consumers_described::<false>,
-    };
-    ask_all(cx, parts, finish)
+    sliced::start(cx, body, decode, Box::<ConsumerDescribe>::default())
 }
 
-fn consumers_described<const OPERATIONS: bool>(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let (client, node) = (&*cx.client, &*cx.node);
-    let shows = |topic: &str| client.allows(node, AclOperation::Describe, ResourceType::Topic, topic);
-    let groups = gather.take_responses().into_iter().filter_map(|response| {
-        let Response::ConsumerDescribe(mut group) = response else { return None };
-        if group.error_code != ErrorCode::None.code() {
-            return Some(group);
+fn describe_each(
+    names: Vec<Cow<'_, str>>,
+    request: fn(String) -> Request,
+    includes_operations: bool,
+) -> Option<DecodedGroups> {
+    if repeats_count(names.iter()) > REPEATS_COUNT_MAX {
+        return None;
+    }
+    let requests = names.into_iter().map(|name| request(name.into_owned())).collect();
+    Some(DecodedGroups { requests, includes_operations })
+}
+
+/// The response for a group on which the client is not authorized for that operation.
+fn denial(cx: &Cx<'_>, operation: AclOperation, request: &Request) -> Option<Response> {
+    let is_allowed = allows(cx, operation, request.group()?);
+    (!is_allowed).then(|| refusal::to_request(request, cx.head.version, ErrorCode::GroupAuthorizationFailed))
+}
+
+#[derive(Default)]
+struct Describe {
+    denied: Vec<DescribedGroup<'static>>,
+    groups: Vec<DescribedGroup<'static>>,
+}
+
+impl Collector for Describe {
+    fn check(&mut self, cx: &Cx<'_>, request: Request) -> Option<Part> {
+        let Some(Response::Describe(group)) = denial(cx, AclOperation::Describe, &request) else {
+            return Some(Part::Ask(request));
+        };
+        self.denied.push(group);
+        None
+    }
+
+    fn collect(&mut self, cx: &Cx<'_>, response: Response, includes_operations: bool) {
+        let Response::Describe(mut group) = response else { return };
+        if includes_operations && group.error_code == ErrorCode::None.code() {
+            group.authorized_operations = cx.client.operations(cx.node, ResourceType::Group, &group.group_id);
         }
+        self.groups.push(group);
+    }
+
+    fn finish(self: Box<Self>, cx: &mut Cx<'_>, entries_count: usize) -> Outcome {
+        let Self { denied, mut groups } = *self;
+        let entries_count = entries_count + denied.len();
+        groups.splice(..0, denied);
+        sliced::respond(cx, DescribeGroupsResponse { groups, ..Default::default() }, entries_count)
+    }
+}
+
+#[derive(Default)]
+struct ConsumerDescribe {
+    denied: Vec<consumer::DescribedGroup<'static>>,
+    groups: Vec<consumer::DescribedGroup<'static>>,
+}
+
+impl Collector for ConsumerDescribe {
+    fn check(&mut self, cx: &Cx<'_>, request: Request) -> Option<Part> {
+        if !has_consumer_protocol(cx.node) {
+            return Some(Part::Told(refusal::to_request(
+                &request,
+                cx.head.version,
+                ErrorCode::UnsupportedVersion,
+            )));
+        }
+        let Some(Response::ConsumerDescribe(group)) = denial(cx, AclOperation::Describe, &request) else {
+            return Some(Part::Ask(request));
+        };
+        self.denied.push(group);
+        None
+    }
+
+    fn collect(&mut self, cx: &Cx<'_>, response: Response, includes_operations: bool) {
+        let Response::ConsumerDescribe(mut group) = response else { return };
+        let shows =
+            |topic: &str| cx.client.allows(cx.node, AclOperation::Describe, ResourceType::Topic, topic);
         let shows_all = |assignment: &consumer::Assignment<'_>| {
             assignment.topic_partitions.iter().all(|topic| shows(&topic.topic_name))
         };
         if !group.members.iter().all(|m| shows_all(&m.assignment) && shows_all(&m.target_assignment)) {
-            return Some(consumer::DescribedGroup {
+            group = consumer::DescribedGroup {
                 error_code: ErrorCode::TopicAuthorizationFailed.code(),
                 error_message: Some("The group has topics that the client may not describe.".into()),
                 group_id: group.group_id,
                 ..Default::default()
-            });
+            };
         }
-        if OPERATIONS {
-            group.authorized_operations = client.operations(node, ResourceType::Group, &group.group_id);
+        if includes_operations && group.error_code == ErrorCode::None.code() {
+            group.authorized_operations = cx.client.operations(cx.node, ResourceType::Group, &group.group_id);
         }
-        Some(group)
-    });
-    let groups = groups.collect();
-    cx.answer(ConsumerGroupDescribeResponse { groups, ..Default::default() })
+        self.groups.push(group);
+    }
+
+    fn finish(self: Box<Self>, cx: &mut Cx<'_>, entries_count: usize) -> Outcome {
+        let Self { denied, mut groups } = *self;
+        let entries_count = entries_count + denied.len();
+        groups.splice(..0, denied);
+        sliced::respond(cx, ConsumerGroupDescribeResponse { groups, ..Default::default() }, entries_count)
+    }
 }
 
 /// Starts a ListGroups.
@@ -139,34 +168,47 @@ fn listed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     if !cx.client.allows_cluster(cx.node, AclOperation::Describe) {
         groups.retain(|group| allows(cx, AclOperation::Describe, &group.group_id));
     }
-    cx.answer(ListGroupsResponse { groups, ..Default::default() })
+    let count = groups.len();
+    sliced::respond(cx, ListGroupsResponse { groups, ..Default::default() }, count)
 }
 
 /// Starts a DeleteGroups.
 pub fn delete(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let Ok(request) = DeleteGroupsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
-        return Outcome::Close;
+    let decode: Decode = |body, version| {
+        let request = DeleteGroupsRequest::decode(&mut Reader::new(body), version).ok()?;
+        let mut seen = Set::default();
+        let names = request.groups_names.iter().filter(|name| seen.insert(&***name));
+        let requests = names.map(|name| Request::Delete(name.to_string())).collect();
+        Some(DecodedGroups { requests, includes_operations: false })
     };
-    let mut seen = Set::default();
-    let names = request.groups_names.iter().filter(|name| seen.insert(&***name));
-    let (allowed, denied): (Vec<_>, Vec<_>) = names.partition(|name| allows(cx, AclOperation::Delete, name));
-    let ask = allowed.into_iter().map(|name| Part::Ask(Request::Delete(name.clone().into_owned())));
-    let denied = denied.into_iter().map(|name| {
-        Part::Told(Response::Delete(DeletableGroupResult {
-            group_id: name.clone().into_owned().into(),
-            error_code: ErrorCode::GroupAuthorizationFailed.code(),
-            ..Default::default()
-        }))
-    });
-    let parts = ask.chain(denied).collect();
-    ask_all(cx, parts, deleted)
+    sliced::start(cx, body, decode, Box::<Delete>::default())
 }
 
-fn deleted(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let results = gather.take_responses().into_iter().filter_map(|response| match response {
-        Response::Delete(result) => Some(result),
-        _ => None,
-    });
-    let results = results.collect();
-    cx.answer(DeleteGroupsResponse { results, ..Default::default() })
+#[derive(Default)]
+struct Delete {
+    results: Vec<DeletableGroupResult<'static>>,
+    denied: Vec<DeletableGroupResult<'static>>,
+}
+
+impl Collector for Delete {
+    fn check(&mut self, cx: &Cx<'_>, request: Request) -> Option<Part> {
+        let Some(Response::Delete(result)) = denial(cx, AclOperation::Delete, &request) else {
+            return Some(Part::Ask(request));
+        };
+        self.denied.push(result);
+        None
+    }
+
+    fn collect(&mut self, _: &Cx<'_>, response: Response, _: bool) {
+        if let Response::Delete(result) = response {
+            self.results.push(result);
+        }
+    }
+
+    fn finish(self: Box<Self>, cx: &mut Cx<'_>, _: usize) -> Outcome {
+        let Self { mut results, denied } = *self;
+        results.extend(denied);
+        let count = results.len();
+        sliced::respond(cx, DeleteGroupsResponse { results, ..Default::default() }, count)
+    }
 }

@@ -2,12 +2,14 @@
 //! core that owns its partition; what a client may not do, and topics that are not there, are answered here. The
 //! answer is put together from what comes back, row by row. Questions about transactions go the same way.
 //!
-//! `membership` has who belongs to a group, `offsets` and `offset_fetch` what it has committed, `administration` what tools ask.
+//! `membership` has who belongs to a group, `offsets` and `offset_fetch` what it has committed, `administration` what tools ask;
+//! `sliced` spreads requests that name many groups over turns.
 
 pub mod administration;
 pub mod membership;
 pub mod offset_fetch;
 pub mod offsets;
+pub mod sliced;
 
 use std::hash::Hash;
 use std::net::IpAddr;
@@ -65,24 +67,29 @@ pub fn ask_all(cx: &mut Cx<'_>, parts: Vec<Part>, finish: Finish) -> Outcome {
     let mut gather = begin(cx, finish);
     for part in parts {
         let row = gather.row(0);
-        let told = match part {
-            Part::Told(response) => Some(response),
-            Part::Ask(request) => match coordinators::of_request(cx.node, &request) {
-                Some(key) => {
-                    ask(cx, row, key, request);
-                    None
-                }
-                None => {
-                    let code = ErrorCode::NotCoordinator;
-                    Some(refusal::without_coordinator(cx.node, &request, cx.head.version, code))
-                }
-            },
-        };
-        if let Some(response) = told {
+        if let Some(response) = route(cx, row, part) {
             gather.fill(row, ShardResponse::Coordinator(Box::new(response)));
         }
     }
     cx.wait_for(gather)
+}
+
+/// Sends a part to its coordinator, whose response fills the row; or returns the response at once.
+fn route(cx: &mut Cx<'_>, row: u32, part: Part) -> Option<Response> {
+    let request = match part {
+        Part::Told(response) => return Some(response),
+        Part::Ask(request) => request,
+    };
+    let Some(key) = coordinators::of_request(cx.node, &request) else {
+        return Some(refusal::without_coordinator(
+            cx.node,
+            &request,
+            cx.head.version,
+            ErrorCode::NotCoordinator,
+        ));
+    };
+    ask(cx, row, key, request);
+    None
 }
 
 /// Asks the coordinators of all partitions of a topic that this broker leads.

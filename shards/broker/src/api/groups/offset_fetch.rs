@@ -6,6 +6,8 @@
 //! Versions: 2 all topics, and an error of the group; 5 leader epochs (KIP-320); 6 flexible; 7 stable offsets only (KIP-447);
 //! 8 several groups (KIP-709); 9 members of KIP-848; 10 topics by id (KIP-848).
 
+use std::collections::VecDeque;
+
 use bytes::BytesMut;
 use coordinator::{Request, Response};
 use protocol::client::offset_fetch::{
@@ -17,10 +19,11 @@ use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 use protocol::{ErrorCode, Uuid};
 
-use super::{Part, REPEATS_COUNT_MAX, allows, ask_all, numbering, repeated_partitions_count, repeats_count};
-use crate::api::gather::Gather;
+use super::sliced::{self, Collector};
+use super::{Part, REPEATS_COUNT_MAX, allows, numbering, repeated_partitions_count, repeats_count};
 use crate::api::{Cx, Outcome};
 use crate::coordinators::refusal::{self, unfetched};
+use crate::messages::coordinator::DecodedGroups;
 
 /// How many partitions a request may name again. Each is told with up to `offset.metadata.max.bytes`.
 const PARTITIONS_REPEATED_MAX: usize = 10_000;
@@ -36,21 +39,33 @@ fn repeats_too_much(groups: &[OffsetFetchRequestGroup<'_>]) -> bool {
     repeats_count(whole) > REPEATS_COUNT_MAX || repeated_partitions_count(topics) > PARTITIONS_REPEATED_MAX
 }
 
-/// Starts a request. Each group has two rows: what is refused of it here, and what its coordinator says.
+/// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let version = cx.head.version;
-    let Ok(request) = OffsetFetchRequest::decode(&mut Reader::new(&body), version) else {
-        return Outcome::Close;
-    };
-    let request = request.into_owned();
+    sliced::start(cx, body, decode, Box::<Fetch>::default())
+}
+
+fn decode(body: &[u8], version: i16) -> Option<DecodedGroups> {
+    let request = OffsetFetchRequest::decode(&mut Reader::new(body), version).ok()?.into_owned();
     let require_stable = request.require_stable;
     let groups = if version >= 8 { request.groups } else { vec![of_one(request)] };
     if repeats_too_much(&groups) {
-        return Outcome::Close;
+        return None;
     }
-    let mut parts = Vec::with_capacity(2 * groups.len());
-    for mut group in groups {
-        let mut refused = OffsetFetchResponseGroup { group_id: group.group_id.clone(), ..Default::default() };
+    let requests = groups.into_iter().map(|group| Request::Fetch { group, require_stable }).collect();
+    Some(DecodedGroups { requests, includes_operations: false })
+}
+
+#[derive(Default)]
+struct Fetch {
+    /// For each group in flight, the topics that are rejected without its coordinator.
+    rejected: VecDeque<Vec<OffsetFetchResponseTopics<'static>>>,
+    groups: Vec<OffsetFetchResponseGroup<'static>>,
+}
+
+impl Collector for Fetch {
+    fn check(&mut self, cx: &Cx<'_>, mut request: Request) -> Option<Part> {
+        let Request::Fetch { group, .. } = &mut request else { return None };
+        let (version, mut rejected) = (cx.head.version, Vec::new());
         let is_allowed = allows(cx, AclOperation::Describe, &group.group_id);
         if let Some(topics) = group.topics.as_mut().filter(|_| is_allowed) {
             topics.retain_mut(|topic| {
@@ -68,18 +83,38 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                     topic.topic_id = cx.node.topic_named(&topic.name).map_or(Uuid::ZERO, |known| known.id);
                     return true;
                 };
-                refused.topics.push(unfetched(topic, code));
+                rejected.push(unfetched(topic, code));
                 false
             });
         }
-        parts.push(Part::Told(Response::Fetch(refused)));
-        let request = Request::Fetch { group, require_stable };
-        parts.push(match is_allowed {
+        self.rejected.push_back(rejected);
+        Some(match is_allowed {
             true => Part::Ask(request),
             false => Part::Told(refusal::to_request(&request, version, ErrorCode::GroupAuthorizationFailed)),
-        });
+        })
     }
-    ask_all(cx, parts, finish)
+
+    fn collect(&mut self, cx: &Cx<'_>, response: Response, _: bool) {
+        let (Some(rejected), Response::Fetch(mut group)) = (self.rejected.pop_front(), response) else {
+            return;
+        };
+        if group.error_code == ErrorCode::None.code() {
+            group.topics.retain_mut(|topic| is_shown(cx, topic));
+            group.topics.extend(rejected);
+        }
+        self.groups.push(group);
+    }
+
+    fn finish(self: Box<Self>, cx: &mut Cx<'_>, entries_count: usize) -> Outcome {
+        let mut groups = self.groups;
+        let response = if cx.head.version >= 8 {
+            OffsetFetchResponse { groups, ..Default::default() }
+        } else {
+            let Some(group) = groups.pop() else { return Outcome::Close };
+            response_of_one(group)
+        };
+        sliced::respond(cx, response, entries_count)
+    }
 }
 
 /// The one group of a request up to version 7.
@@ -101,22 +136,8 @@ fn describes(cx: &Cx<'_>, topic: &str) -> bool {
     cx.client.allows(cx.node, AclOperation::Describe, ResourceType::Topic, topic)
 }
 
-fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let mut responses = gather.take_responses().into_iter();
-    let mut groups = Vec::with_capacity(responses.len() / 2);
-    while let (Some(Response::Fetch(refused)), Some(Response::Fetch(mut group))) =
-        (responses.next(), responses.next())
-    {
-        if group.error_code == ErrorCode::None.code() {
-            group.topics.retain_mut(|topic| is_shown(cx, topic));
-            group.topics.extend(refused.topics);
-        }
-        groups.push(group);
-    }
-    if cx.head.version >= 8 {
-        return cx.answer(OffsetFetchResponse { groups, ..Default::default() });
-    }
-    let Some(group) = groups.pop() else { return Outcome::Close };
+/// The response up to version 7.
+fn response_of_one(group: OffsetFetchResponseGroup<'static>) -> OffsetFetchResponse<'static> {
     let topics = group.topics.into_iter().map(|topic| OffsetFetchResponseTopic {
         name: topic.name,
         partitions: topic
@@ -132,7 +153,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
             .collect(),
     });
     let topics = topics.collect();
-    cx.answer(OffsetFetchResponse { topics, error_code: group.error_code, ..Default::default() })
+    OffsetFetchResponse { topics, error_code: group.error_code, ..Default::default() }
 }
 
 /// Whether the client may see a topic, which gets its id where the version names topics so.

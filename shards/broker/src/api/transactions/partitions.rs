@@ -127,7 +127,7 @@ pub fn add_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     }
     // The first group may still have to make the topic.
     let count = match cx.node.topic_named(coordinators::TOPIC) {
-        Some(topic) => topic.partitions,
+        Some(topic) => topic.initial_partitions,
         None => cx.node.identity.config.fixed.offsets_topic_num_partitions,
     };
     let partition = coordinators::partition_of(&request.group_id, count);

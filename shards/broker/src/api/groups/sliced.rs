@@ -1,0 +1,151 @@
+//! Requests that name any number of groups: DescribeGroups, ConsumerGroupDescribe, DeleteGroups and OffsetFetch.
+//!
+//! The groups go to their coordinators one slice at a time, a millisecond apart, so that other clients of the shards are served in between.
+//! A slice shrinks when its responses are large. A large request is decoded in a job, and a large response is encoded in one. An ordinary
+//! request is one slice and needs neither a job nor a timer.
+//!
+//! Invariant: responses are collected in the order of the request.
+
+use bytes::BytesMut;
+use coordinator::{Request, Response};
+use protocol::{Message, Mono};
+
+use super::{Part, route};
+use crate::api::waiting::Wait;
+use crate::api::{Cx, Outcome};
+use crate::connections::reply::RequestHead;
+use crate::messages::coordinator::DecodedGroups;
+use crate::messages::job::{JobQueue, JobResult};
+
+/// Before any response shows how large the groups are.
+const FIRST_SLICE_COUNT: usize = 32;
+/// What an entry takes in a request, roughly.
+const ENTRY_SIZE: usize = 8;
+
+/// Decodes a request of that version. None closes the connection.
+pub type Decode = fn(&[u8], i16) -> Option<DecodedGroups>;
+
+/// What is particular to one API.
+pub trait Collector: Send {
+    /// Checks the next group of the request. None if the collector has set its response aside.
+    fn check(&mut self, cx: &Cx<'_>, request: Request) -> Option<Part>;
+    /// Takes the response for the next group that `check` has returned a part for.
+    fn collect(&mut self, cx: &Cx<'_>, response: Response, includes_operations: bool);
+    /// `entries_count` is for [`respond`].
+    fn finish(self: Box<Self>, cx: &mut Cx<'_>, entries_count: usize) -> Outcome;
+}
+
+/// A request in progress.
+pub struct Sliced {
+    pub head: RequestHead,
+    pub since: Mono,
+    /// When the next slice starts, while none is in flight.
+    pub resume_at: Option<Mono>,
+    collector: Box<dyn Collector>,
+    remaining: std::vec::IntoIter<Request>,
+    includes_operations: bool,
+    /// The responses of the slice in flight.
+    slice: Vec<Option<Response>>,
+    missing_count: usize,
+    next_slice_count: usize,
+    /// Groups, members and partitions in the responses so far.
+    entries_count: usize,
+}
+
+impl Sliced {
+    /// Takes a coordinator's response. Returns whether the slice is complete.
+    pub fn fill(&mut self, row: u32, response: Response) -> bool {
+        let Some(slot @ None) = self.slice.get_mut(row as usize) else { return false };
+        *slot = Some(response);
+        self.missing_count -= 1;
+        self.missing_count == 0
+    }
+}
+
+pub fn start(cx: &mut Cx<'_>, body: BytesMut, decode: Decode, collector: Box<dyn Collector>) -> Outcome {
+    let slices = cx.node.identity.slices;
+    let sliced = Box::new(Sliced {
+        head: cx.head,
+        since: cx.now.mono,
+        resume_at: None,
+        collector,
+        remaining: Vec::new().into_iter(),
+        includes_operations: false,
+        slice: Vec::new(),
+        missing_count: 0,
+        next_slice_count: slices.request_groups_count.min(FIRST_SLICE_COUNT),
+        entries_count: 0,
+    });
+    let (request, version) = (cx.request, cx.head.version);
+    if body.len() <= slices.response_entries_count * ENTRY_SIZE {
+        return on_decoded(cx, sliced, decode(&body, version));
+    }
+    cx.effects.job(JobQueue::Compute, move |_| {
+        JobResult::GroupsDecoded(request, decode(&body, version).map(Box::new))
+    });
+    cx.wait(Wait::Groups(sliced))
+}
+
+pub fn on_decoded(cx: &mut Cx<'_>, mut sliced: Box<Sliced>, decoded: Option<DecodedGroups>) -> Outcome {
+    let Some(DecodedGroups { requests, includes_operations }) = decoded else { return Outcome::Close };
+    (sliced.remaining, sliced.includes_operations) = (requests.into_iter(), includes_operations);
+    send_slice(cx, sliced)
+}
+
+/// Sends the next groups to their coordinators.
+pub fn send_slice(cx: &mut Cx<'_>, mut sliced: Box<Sliced>) -> Outcome {
+    sliced.resume_at = None;
+    for request in sliced.remaining.by_ref().take(sliced.next_slice_count) {
+        let Some(part) = sliced.collector.check(cx, request) else { continue };
+        let response = route(cx, sliced.slice.len() as u32, part);
+        sliced.missing_count += usize::from(response.is_none());
+        sliced.slice.push(response);
+    }
+    if sliced.missing_count > 0 { cx.wait(Wait::Groups(sliced)) } else { on_slice_complete(cx, sliced) }
+}
+
+pub fn on_slice_complete(cx: &mut Cx<'_>, mut sliced: Box<Sliced>) -> Outcome {
+    let mut count = 0;
+    for response in sliced.slice.drain(..).flatten() {
+        count += entries_count(&response);
+        sliced.collector.collect(cx, response, sliced.includes_operations);
+    }
+    sliced.entries_count += count;
+    if sliced.remaining.len() == 0 {
+        return sliced.collector.finish(cx, sliced.entries_count);
+    }
+    let (slices, last) = (cx.node.identity.slices, sliced.next_slice_count);
+    let fitting = last * slices.response_entries_count / count.max(1);
+    sliced.next_slice_count = fitting.min(2 * last).clamp(1, slices.request_groups_count);
+    sliced.resume_at = Some(cx.now.mono.after_ms(1));
+    cx.node.metrics.deferred.request_slices += 1;
+    cx.wait(Wait::Groups(sliced))
+}
+
+/// Responds with a message of so many groups, members and partitions.
+pub fn respond<M: Message<'static> + Send + 'static>(
+    cx: &mut Cx<'_>,
+    mut message: M,
+    entries_count: usize,
+) -> Outcome {
+    if entries_count <= cx.node.identity.slices.response_entries_count {
+        return cx.answer(message);
+    }
+    cx.node.metrics.deferred.responses += 1;
+    message.set_throttle_time_ms(cx.client.throttle_ms());
+    let api = cx.node.metrics.api(cx.head.key);
+    message.each_error_code(&mut |code| api.said_code(code));
+    cx.answer_by_job(JobQueue::Compute, move |_, out, version| message.encode(out, version))
+}
+
+fn entries_count(response: &Response) -> usize {
+    1 + match response {
+        Response::Describe(group) => group.members.len(),
+        Response::ConsumerDescribe(group) => {
+            let topics = group.members.iter().flat_map(|member| &member.assignment.topic_partitions);
+            group.members.len() + topics.map(|topic| topic.partitions.len()).sum::<usize>()
+        }
+        Response::Fetch(group) => group.topics.iter().map(|topic| topic.partitions.len()).sum(),
+        _ => 0,
+    }
+}

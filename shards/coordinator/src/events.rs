@@ -1,0 +1,146 @@
+//! The log messages of classic groups and of KIP-848 groups, so that both kinds use the same words and fields.
+//!
+//! Heartbeats and offset commits that change no membership log nothing.
+
+use std::collections::BTreeSet;
+
+use protocol::Mono;
+
+use crate::log::LogEvent;
+use crate::record::Record;
+
+/// The group types, as ListGroups names them.
+pub const CLASSIC: &str = "classic";
+pub const CONSUMER: &str = "consumer";
+
+/// The member that an event is about.
+#[derive(Clone, Default, Debug)]
+pub struct MemberFields {
+    pub id: String,
+    pub instance_id: Option<String>,
+    pub client_id: String,
+    pub client_host: String,
+}
+
+/// Why a rebalance starts or a member is removed.
+#[derive(Clone, Debug)]
+pub struct Cause {
+    reason: &'static str,
+    member: Option<MemberFields>,
+    /// The reason that the client gave in its JoinGroup or LeaveGroup (KIP-800).
+    client_reason: Option<String>,
+}
+
+pub const JOINED: &str = "member joined";
+pub const LEFT: &str = "member left";
+pub const REMOVED: &str = "member removed by an administrator";
+pub const SUBSCRIPTION_CHANGED: &str = "member changed its subscription";
+pub const SESSION_TIMEOUT: &str = "no heartbeat within the session timeout";
+pub const JOIN_TIMEOUT: &str = "no JoinGroup within the rebalance timeout";
+pub const SYNC_TIMEOUT: &str = "no SyncGroup within the rebalance timeout";
+
+impl Cause {
+    pub fn new(reason: &'static str) -> Self {
+        Self { reason, member: None, client_reason: None }
+    }
+
+    pub fn by(reason: &'static str, member: MemberFields) -> Self {
+        Self { reason, member: Some(member), client_reason: None }
+    }
+
+    pub fn with_client_reason(mut self, reason: Option<&str>) -> Self {
+        self.client_reason = reason.filter(|reason| !reason.is_empty()).map(str::to_owned);
+        self
+    }
+
+    fn add_to(&self, event: LogEvent) -> LogEvent {
+        let event = event.with("reason", self.reason);
+        let event = match &self.member {
+            Some(member) => member.add_to(event),
+            None => event,
+        };
+        event.maybe_with("client.reason", self.client_reason.as_ref())
+    }
+}
+
+impl MemberFields {
+    fn add_to(&self, event: LogEvent) -> LogEvent {
+        event
+            .with("member", &self.id)
+            .maybe_with("instance.id", self.instance_id.as_ref())
+            .with("client.id", &self.client_id)
+            .with("client.host", &self.client_host)
+    }
+}
+
+fn event(message: &'static str, group: &str) -> LogEvent {
+    LogEvent::info(message).with("group", group)
+}
+
+/// `epoch` is the generation or the group epoch that the rebalance leads to.
+pub fn rebalance_started(group: &str, kind: &'static str, epoch: i32, cause: &Cause) -> LogEvent {
+    cause.add_to(event("group rebalance started", group).with("type", kind).with("epoch", epoch))
+}
+
+pub fn rebalance_completed(
+    group: &str,
+    kind: &'static str,
+    epoch: i32,
+    members_count: usize,
+    (began, now): (Mono, Mono),
+) -> LogEvent {
+    event("group rebalance completed", group)
+        .with("type", kind)
+        .with("epoch", epoch)
+        .with("members", members_count)
+        .with("ms", now.since(began).as_millis())
+}
+
+pub fn member_left(group: &str, cause: &Cause) -> LogEvent {
+    cause.add_to(event("member left the group", group))
+}
+
+pub fn member_expired(group: &str, cause: &Cause) -> LogEvent {
+    cause.add_to(event("group member expired; removing it", group))
+}
+
+pub fn member_replaced(group: &str, old_id: &str, cause: &Cause) -> LogEvent {
+    cause.add_to(event("static member replaced; fencing its old member id", group).with("old.member", old_id))
+}
+
+pub fn member_fenced(group: &str, member: &MemberFields, reason: &str) -> LogEvent {
+    member.add_to(event("group member fenced; rejecting its heartbeat", group).with("reason", reason))
+}
+
+pub fn group_converted(group: &str, from: &'static str, to: &'static str) -> LogEvent {
+    event("group converted to another protocol", group).with("from", from).with("to", to)
+}
+
+pub fn group_deleted(group: &str, offsets_count: usize) -> LogEvent {
+    event("group deleted", group).with("offsets", offsets_count)
+}
+
+pub fn group_expired(group: &str) -> LogEvent {
+    event("empty group expired; deleting it", group)
+}
+
+/// None if there is no tombstone of an offset.
+pub fn offsets_expired(group: &str, tombstones: &[Record]) -> Option<LogEvent> {
+    with_offsets(event("committed offsets expired; deleting them", group), tombstones)
+}
+
+/// None if there is no tombstone of an offset.
+pub fn offsets_deleted(group: &str, reason: &'static str, tombstones: &[Record]) -> Option<LogEvent> {
+    with_offsets(event("committed offsets deleted", group).with("reason", reason), tombstones)
+}
+
+fn with_offsets(event: LogEvent, tombstones: &[Record]) -> Option<LogEvent> {
+    let (mut topics, mut count) = (BTreeSet::new(), 0);
+    for record in tombstones {
+        if let Record::OffsetCommit(key, _) = record {
+            topics.insert(&*key.topic);
+            count += 1;
+        }
+    }
+    (count > 0).then(|| event.with("offsets", count).with("topics", Vec::from_iter(topics).join(",")))
+}
