@@ -53,6 +53,8 @@ pub struct Shape {
     pub metadata_segment_bytes: Option<u32>,
     /// Who may do what, where that is not everybody everything.
     pub authorizer: Option<Authorizer>,
+    /// Coordinators leave nearly all work to a later turn or to a job.
+    pub has_small_slices: bool,
 }
 
 impl Default for Shape {
@@ -68,6 +70,7 @@ impl Default for Shape {
             memory_bytes: 64 << 20,
             metadata_segment_bytes: None,
             authorizer: None,
+            has_small_slices: false,
         }
     }
 }
@@ -242,6 +245,9 @@ impl Shape {
         let mut identity = identity::read(origin, disk, &mut |_| {})?;
         if let Some(bytes) = self.metadata_segment_bytes {
             identity.metadata_log.segment_bytes = bytes;
+        }
+        if self.has_small_slices {
+            identity.slices = broker::node::Slices::SMALL;
         }
         identity.authorizer = self.authorizer.unwrap_or(identity.authorizer);
         let clean = identity.dirs.iter().all(|dir| dir.clean);

@@ -4,6 +4,7 @@
 
 use std::path::PathBuf;
 
+use broker::metrics::DeferredCounts;
 use protocol::client::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, CreateTopicsResponse,
 };
@@ -50,6 +51,8 @@ pub struct Operator {
     pub crash_at: Crash,
     /// How often a log was compacted.
     pub compactions: u64,
+    /// Of the runs that are over.
+    pub deferred: DeferredCounts,
     link: Link<()>,
     /// Nobody looks at it: it is of the clients of `world`.
     model: Model,
@@ -60,7 +63,9 @@ pub struct Operator {
 impl Operator {
     /// Has a disk, and starts the node on it as soon as time passes.
     #[must_use]
-    pub fn new(mut rng: Rng, shape: Shape) -> Self {
+    pub fn new(mut rng: Rng, mut shape: Shape) -> Self {
+        // Drawn from a copy, so that a seed has the same faults either way.
+        shape.has_small_slices = rng.clone().one_in(2);
         let disk = SimDisk::new(rng.next_u64());
         let net = Net::new(Dice::new(Rng::new(rng.next_u64())));
         let mut stage = Stage::new(disk, net);
@@ -71,6 +76,7 @@ impl Operator {
             stage,
             crash_at: Crash::Process,
             compactions: 0,
+            deferred: DeferredCounts::default(),
             link: Link::default(),
             model: Model::default(),
             is_stopping: false,
@@ -169,6 +175,11 @@ impl Operator {
         self.say(format_args!("run {} is over: {crash:?}", self.stage.run));
         self.is_stopping = false;
         self.compactions += self.stage.node.as_ref().map_or(0, |node| node.compactions);
+        if let Some(node) = &self.stage.node {
+            for shard in (0..node.shards()).filter_map(|core| node.shard(core)) {
+                self.deferred += shard.deferred_counts();
+            }
+        }
         self.stage.end(crash);
         let at = self.stage.queue.now() + (10 + self.rng.below(300)) * MS;
         self.stage.queue.push(at, Thing::Boot);

@@ -22,4 +22,13 @@ fn groups_come_to_rest_and_keep_what_is_committed() {
     let count = reports.len() as u64;
     let gets_somewhere = assignments > count * 5 && commits > count * 20 && compactions > count;
     assert!(count < 100 || gets_somewhere, "too little happens in them");
+    let deferred = [
+        sum(|report| report.deferred.assignments),
+        sum(|report| report.deferred.load_slices),
+        sum(|report| report.deferred.maintenance_slices),
+        sum(|report| report.deferred.list_slices),
+        sum(|report| report.deferred.request_slices),
+        sum(|report| report.deferred.responses),
+    ];
+    assert!(count < 10 || !deferred.contains(&0), "a sliced or deferred path is not reached: {deferred:?}");
 }

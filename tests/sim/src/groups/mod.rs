@@ -12,7 +12,10 @@ pub mod book;
 mod leader;
 pub mod member;
 
+use broker::metrics::DeferredCounts;
+use protocol::client::describe_groups::DescribeGroupsRequest;
 use protocol::client::find_coordinator::FindCoordinatorRequest;
+use protocol::client::list_groups::ListGroupsRequest;
 use protocol::{ErrorCode, Rng, Uuid};
 
 use crate::assemble::Shape;
@@ -47,6 +50,7 @@ pub struct Report {
     pub rests: u32,
     /// How often a log was compacted.
     pub compactions: u64,
+    pub deferred: DeferredCounts,
 }
 
 struct Life {
@@ -76,8 +80,15 @@ pub fn run(seed: u64) -> Report {
     life.rest();
     life.operator.kill(Crash::Process);
     let Life { operator, book, rests, .. } = life;
-    let Operator { stage, compactions, .. } = operator;
-    Report { starts: stage.run, assignments: book.assignments, commits: book.commits, rests, compactions }
+    let Operator { stage, compactions, deferred, .. } = operator;
+    Report {
+        starts: stage.run,
+        assignments: book.assignments,
+        commits: book.commits,
+        rests,
+        compactions,
+        deferred,
+    }
 }
 
 /// Whoever is in the group knows what is his, and together they have all that any of them wants, once.
@@ -119,6 +130,7 @@ impl Life {
             // A killed broker's session is over soon.
             ("broker.session.timeout.ms", "1500".to_owned()),
             ("broker.heartbeat.interval.ms", "500".to_owned()),
+            ("offsets.retention.check.interval.ms", "3000".to_owned()),
             ("log.cleaner.backoff.ms", "1000".to_owned()),
             ("log.segment.delete.delay.ms", "100".to_owned()),
         ];
@@ -212,6 +224,23 @@ impl Life {
         }
         self.rests += 1;
         self.check_commits();
+        self.check_overview();
+    }
+
+    /// ListGroups shows the group once while it has members, and DescribeGroups keeps the order of its request.
+    fn check_overview(&mut self) {
+        let listed = self.ask(Door::Broker, 5, &ListGroupsRequest::default(), |answer| {
+            assert_eq!(answer.error_code, 0, "groups are listed");
+            Vec::from_iter(answer.groups.iter().map(|group| group.group_id.to_string()))
+        });
+        let has_members = self.members.iter().any(Member::is_wanted);
+        assert!(listed == [GROUP] || listed.is_empty() && !has_members, "listed: {listed:?}");
+        let names = ["no-such-group", GROUP, "neither"];
+        let request = DescribeGroupsRequest { groups: names.map(Into::into).into(), ..Default::default() };
+        self.ask(Door::Broker, 5, &request, |answer| {
+            let described = answer.groups.iter().map(|group| (&*group.group_id, group.error_code));
+            assert_eq!(Vec::from_iter(described), names.map(|name| (name, 0)));
+        });
     }
 
     /// Somebody who is no member looks what is committed.
