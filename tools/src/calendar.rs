@@ -1,6 +1,8 @@
 //! Dates as Kafka's scripts write and read them. All times are UTC.
 
 use crate::failure::Exception;
+use crate::warning::warn;
+use regex::Regex;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 const DAY_MS: i64 = 86_400_000;
@@ -60,37 +62,45 @@ pub fn log_time(ms: i64) -> String {
     format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02},{millisecond:03}")
 }
 
-/// `2026-01-31T23:59:59.123`, with `Z`, `+02`, `+0200` or `+02:00` behind it or nothing, which is UTC.
+/// The timestamp so many milliseconds before now. It is not negative, since ListOffsets gives those other meanings.
+#[must_use]
+pub fn ago(ms: i64) -> i64 {
+    now().saturating_sub(ms).max(0)
+}
+
+/// `2026-01-31T23:59:59.123`, with `Z`, `+02`, `+0200` or `+02:00` behind it or nothing, which is UTC. Not negative.
+///
+/// As in Kafka the digits after the dot count milliseconds, so `.5` is 5 ms, and a zone name after the offset is skipped.
 pub fn date_time(text: &str) -> Result<i64, Exception> {
-    let wrong = || Exception::new("java.text.ParseException", format!("Unparseable date: \"{text}\""));
-    let (date, time) = text.split_once('T').ok_or_else(wrong)?;
-    let (time, offset) = match time.find(['Z', '+', '-']) {
-        Some(at) => time.split_at(at),
-        None => (time, "Z"),
+    const FORM: &str = "expected YYYY-MM-DDThh:mm:ss.sss, optionally with Z or an offset such as +02:00";
+    let wrong = |why: &str| {
+        Exception::new("java.text.ParseException", format!("Unparseable date: \"{text}\": {why}"))
     };
-    let mut date = date.splitn(3, '-').map(str::parse::<i64>);
-    let mut next = || date.next().and_then(Result::ok).ok_or_else(wrong);
-    let (year, month, of_month) = (next()?, next()?, next()?);
-    let day = days(year, month, of_month);
-    let found = parts(day * DAY_MS);
-    if (found.year, found.month, found.day) != (year, month, of_month) {
-        return Err(wrong());
+    let form = Regex::new(
+        r"(?-u)^(\d{1,4})-(\d\d?)-(\d\d?)T(\d\d?):(\d\d?):(\d\d?)(?:\.(\d{1,12}))?(?:(?:Z|([+-])(\d\d)(?::?(\d\d))?)(?:\[[ -~]*\])?)?$",
+    );
+    let found = form.expect("the expression is valid").captures(text.trim()).ok_or_else(|| wrong(FORM))?;
+    let part = |index: usize| found.get(index).map_or("", |part| part.as_str());
+    let [year, month, day, hour, minute, second, millisecond, hours_ahead, minutes_ahead] =
+        [1, 2, 3, 4, 5, 6, 7, 9, 10].map(|index| part(index).parse::<i64>().unwrap_or(0));
+    if millisecond > 999 {
+        return Err(wrong("give three digits after the dot, for milliseconds"));
     }
-    let (clock, fraction) = time.split_once('.').unwrap_or((time, "0"));
-    let mut clock = clock.splitn(3, ':').map(str::parse::<i64>);
-    let mut next = || clock.next().and_then(Result::ok).ok_or_else(wrong);
-    let (hour, minute, second) = (next()?, next()?, next()?);
-    if !(0..24).contains(&hour) || !(0..60).contains(&minute) || !(0..60).contains(&second) {
-        return Err(wrong());
+    let local = days(year, month, day) * DAY_MS + (hour * 3600 + minute * 60 + second) * 1000 + millisecond;
+    if parts(local) != (Parts { year, month, day, hour, minute, second, millisecond })
+        || hours_ahead > 23
+        || minutes_ahead > 59
+    {
+        return Err(wrong("no such date, time or offset"));
     }
-    let seconds = hour * 3600 + minute * 60 + second;
-    let fraction: i64 = fraction.parse().map_err(|_| wrong())?;
-    let digits: String = offset.chars().filter(char::is_ascii_digit).collect();
-    let (hours, minutes) = digits.split_at(digits.len().min(2));
-    let number = |digits: &str| if digits.is_empty() { Ok(0) } else { digits.parse::<i64>() };
-    let ahead = number(hours).map_err(|_| wrong())? * 60 + number(minutes).map_err(|_| wrong())?;
-    let ahead = if offset.starts_with('-') { -ahead } else { ahead };
-    Ok(day * DAY_MS + seconds * 1000 + fraction - ahead * 60_000)
+    if millisecond != 0 && part(7).len() != 3 {
+        warn(&format!("the .{} of {text} is read as {millisecond} ms. Give three digits.", part(7)));
+    }
+    if year < 1970 {
+        warn(&format!("{text} is in the year {year}, so it selects the earliest record."));
+    }
+    let ahead = (hours_ahead * 60 + minutes_ahead) * if part(8) == "-" { -60_000 } else { 60_000 };
+    Ok((local - ahead).max(0))
 }
 
 /// `P1DT2H3M4.5S` in milliseconds.
@@ -115,15 +125,19 @@ pub fn duration(text: &str) -> Result<i64, Exception> {
             ('H', true) => 3_600_000.0,
             ('M', true) => 60_000.0,
             ('S', true) => 1000.0,
-            ('0'..='9' | '.' | '-' | '+', _) => {
-                number.push(letter);
+            ('0'..='9' | '.' | ',' | '-' | '+', _) => {
+                number.push(if letter == ',' { '.' } else { letter });
                 continue;
             }
             _ => return Err(wrong()),
         };
         ms += std::mem::take(&mut number).parse::<f64>().map_err(|_| wrong())? * unit;
     }
-    if number.is_empty() && !body.ends_with(['T', 't']) { Ok(sign * ms as i64) } else { Err(wrong()) }
+    if number.is_empty() && !body.ends_with(['T', 't']) {
+        Ok((ms as i64).saturating_mul(sign))
+    } else {
+        Err(wrong())
+    }
 }
 
 #[cfg(test)]
@@ -147,5 +161,28 @@ mod tests {
         for wrong in ["P", "PT", "1D", "P1H", "PT1X", "P1"] {
             assert!(duration(wrong).is_err(), "{wrong}");
         }
+    }
+
+    #[test]
+    fn a_datetime_is_never_misread() {
+        let ms = 1_700_000_000_000;
+        for (text, expected) in [
+            ("2023-11-14T22:13:20", ms),
+            (" 2023-11-14T22:13:20.000000Z ", ms),
+            ("2023-11-14T22:13:20.5", ms + 5),
+            ("2023-11-15T00:13:20.500+02[Etc/GMT-2]", ms + 500),
+            ("1969-12-31T23:59:59.999", 0),
+        ] {
+            assert_eq!(date_time(text), Ok(expected), "{text}");
+        }
+        for time in
+            ["22:13:20.500000Z", "22:13:20.500+2", "22:13:20.500+25:00", "24:00:00", "22:13:20.500 CET"]
+        {
+            assert!(date_time(&format!("2023-11-14T{time}")).is_err(), "{time}");
+        }
+        assert!(
+            date_time("2023-02-30T00:00:00").is_err() && date_time("99999999999999999-1-1T0:0:0").is_err()
+        );
+        assert_eq!(ago(duration("P99999999999999D").unwrap()), 0);
     }
 }

@@ -8,12 +8,14 @@
 //! - one connection to each broker at most, made when it is needed;
 //! - nothing that was learnt of the cluster outlives an answer that contradicts it.
 
-use crate::calendar;
+use crate::address::{self, Address};
+use crate::client_config::{self, Client};
 use crate::failure::{Exception, Refusal};
 use crate::options::Options;
 use crate::signals;
+use crate::{calendar, dial};
 use client::{Connection, Error};
-use metadata::config::{Props, properties};
+use metadata::config::Props;
 use protocol::client::describe_cluster::DescribeClusterRequest;
 use protocol::client::find_coordinator::FindCoordinatorRequest;
 use protocol::client::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
@@ -32,6 +34,8 @@ pub enum At<'a> {
     Told,
     Controller,
     Broker(i32),
+    /// This broker, unless it is fenced: then the request fails at once with `BrokerNotAvailableException`.
+    Live(i32),
     /// The coordinator of this group.
     Group(&'a str),
     /// The coordinator of this transactional id.
@@ -96,15 +100,16 @@ const BOOTSTRAP: i32 = -1;
 impl Cluster {
     /// The one that `--bootstrap-server` names, with the settings of `--command-config`.
     pub fn of(options: &Options) -> Result<Self, Refusal> {
-        let config = options.value("command-config").map_or(Ok(Props::new()), load)?;
+        let config = load(options.value("command-config"))?;
         Ok(Self::new(options.value("bootstrap-server").unwrap_or_default(), false, config)?)
     }
 
     /// `servers` is a list of `host:port`; of controllers where `is_of_controllers`.
-    pub fn new(servers: &str, is_of_controllers: bool, config: Props) -> Result<Self, Exception> {
+    pub fn new(servers: &str, is_of_controllers: bool, mut config: Props) -> Result<Self, Exception> {
+        client_config::resolve(&mut config)?;
         let ms = |key: &str, default: u64| match config.get(key) {
             None => Ok(Duration::from_millis(default)),
-            Some(text) => text.trim().parse().map(Duration::from_millis).map_err(|_| {
+            Some(text) => text.trim().parse().map(timeout).map_err(|_| {
                 let why = format!("Invalid value {text} for configuration {key}: Not a number of type INT");
                 Exception::new("org.apache.kafka.common.config.ConfigException", why)
             }),
@@ -114,9 +119,8 @@ impl Cluster {
             let why = format!("security.protocol={protocol} is not supported: only PLAINTEXT is");
             return Err(Exception::new("org.apache.kafka.common.config.ConfigException", why));
         }
-        let bootstrap: Vec<String> =
-            servers.split(',').map(|server| server.trim().to_owned()).filter(|s| !s.is_empty()).collect();
-        check(&bootstrap, if is_of_controllers { "bootstrap.controllers" } else { "bootstrap.servers" })?;
+        let key = if is_of_controllers { "bootstrap.controllers" } else { "bootstrap.servers" };
+        let bootstrap = resolvable(servers, key)?;
         Ok(Self {
             bootstrap,
             is_of_controllers,
@@ -167,6 +171,12 @@ impl Cluster {
     /// How long a question may take with all its tries.
     pub fn set_timeout(&mut self, timeout: Duration) {
         self.api_timeout = timeout;
+    }
+
+    /// How long a request may take with all its retries.
+    #[must_use]
+    pub fn timeout(&self) -> Duration {
+        self.api_timeout
     }
 
     /// Asks until there is an answer, or an error that stays. `name` is what Kafka's client calls the question. What `ask` gives as
@@ -352,6 +362,17 @@ impl Cluster {
                 }
                 At::Any | At::Told => BOOTSTRAP,
                 At::Broker(id) => id,
+                At::Live(id) => {
+                    self.learn(name)?;
+                    if !self.nodes.contains_key(&id) {
+                        self.nodes.clear();
+                        return Err(Exception::kafka(
+                            "BrokerNotAvailable",
+                            format!("Broker {id} is not running."),
+                        ));
+                    }
+                    id
+                }
                 At::Controller => {
                     self.learn(name)?;
                     self.controller
@@ -384,25 +405,21 @@ impl Cluster {
             self.learn(name)?;
             self.nodes.get(&node).map(|node| format!("{}:{}", node.host, node.port)).into_iter().collect()
         };
-        for server in servers {
-            match Connection::connect(server.as_str(), &self.client_id, timeout) {
-                Ok(connection) => {
-                    self.connections.insert(node, connection);
-                    return Ok(true);
-                }
-                Err(_) if self.unreachable.contains(&server) => {}
-                Err(_) => {
-                    let id = &self.client_id;
-                    let text = format!(
-                        "[AdminClient clientId={id}] Connection to node {node} ({server}) could not be established. Node may not \
-                         be available."
-                    );
-                    warn(&text, "NetworkClient");
-                    self.unreachable.push(server);
-                }
+        let (connection, failed) = dial::first(&servers, &self.client_id, timeout);
+        for server in failed {
+            if !self.unreachable.contains(&server) {
+                let id = &self.client_id;
+                let text = format!(
+                    "[AdminClient clientId={id}] Connection to node {node} ({server}) could not be established. Node may not \
+                     be available."
+                );
+                warn(&text, "NetworkClient");
+                self.unreachable.push(server);
             }
         }
-        Ok(false)
+        let Some(connection) = connection else { return Ok(false) };
+        self.connections.insert(node, connection);
+        Ok(true)
     }
 
     /// What the error says to be untrue.
@@ -424,20 +441,25 @@ impl Cluster {
     }
 }
 
-/// That all have a host and a port, and one of them at least an address.
-fn check(servers: &[String], key: &str) -> Result<(), Exception> {
+/// A timeout that no deadline overflows with.
+fn timeout(ms: u64) -> Duration {
+    Duration::from_millis(ms.min(u32::MAX.into()))
+}
+
+/// The addresses of a bootstrap list. All must be well-formed, and at least one must resolve.
+fn resolvable(servers: &str, key: &str) -> Result<Vec<String>, Exception> {
     let failed = |why: String| {
         let cause = Exception::new("org.apache.kafka.common.config.ConfigException", why);
         let text = "Failed to create new KafkaAdminClient";
         Exception::new("org.apache.kafka.common.KafkaException", text).because(cause)
     };
-    let mut is_any_found = false;
-    for server in servers {
-        let parts = server.rsplit_once(':').filter(|(host, _)| !host.is_empty());
-        let Some((host, _)) = parts.filter(|(_, port)| port.parse::<u16>().is_ok()) else {
-            return Err(failed(format!("Invalid url in {key}: {server}")));
-        };
-        if server.to_socket_addrs().is_ok_and(|mut found| found.next().is_some()) {
+    let (mut addresses, mut is_any_found) = (Vec::new(), false);
+    for server in address::list(servers) {
+        let address =
+            Address::parse(server).ok_or_else(|| failed(format!("Invalid url in {key}: {server}")))?;
+        let host = address.host;
+        addresses.push(address.to_string());
+        if address.to_string().to_socket_addrs().is_ok_and(|mut found| found.next().is_some()) {
             is_any_found = true;
         } else {
             warn(
@@ -446,7 +468,11 @@ fn check(servers: &[String], key: &str) -> Result<(), Exception> {
             );
         }
     }
-    if is_any_found { Ok(()) } else { Err(failed(format!("No resolvable bootstrap urls given in {key}"))) }
+    if is_any_found {
+        Ok(addresses)
+    } else {
+        Err(failed(format!("No resolvable bootstrap urls given in {key}")))
+    }
 }
 
 /// A line on standard error, as Kafka's client logs them. Nothing is lost but a warning where nobody reads it.
@@ -455,15 +481,9 @@ fn warn(text: &str, class: &str) {
     let _ = std::io::stderr().write_all(format!("[{time}] WARN {text} ({class})\n").as_bytes());
 }
 
-/// Reads a properties file.
-pub fn load(path: &str) -> Result<Props, Exception> {
-    let text = std::fs::read(path).map_err(|error| match error.kind() {
-        std::io::ErrorKind::NotFound => Exception::new("java.nio.file.NoSuchFileException", path),
-        _ => Exception::new("java.io.IOException", format!("{path}: {error}")),
-    })?;
-    let entries =
-        properties::parse(&text).map_err(|error| Exception::argument(format!("{path}: {error}")))?;
-    Ok(properties::into_props(entries))
+/// Reads the `--command-config` file of an admin client, if one is given.
+pub fn load(path: Option<&str>) -> Result<Props, Exception> {
+    client_config::load(path, &[Client::Admin])
 }
 
 /// An error of a whole answer, or none.

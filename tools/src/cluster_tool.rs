@@ -6,7 +6,6 @@ use crate::cluster::{At, Cluster, checked, load};
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::options::{Command, Opt, Options};
 use crate::{Grammar, Streams, Tool, Uncaught};
-use metadata::config::Props;
 use protocol::client::describe_cluster::DescribeClusterRequest;
 use protocol::client::unregister_broker::UnregisterBrokerRequest;
 use protocol::client::unregister_controller::UnregisterControllerRequest;
@@ -80,7 +79,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
             "Option --config has been deprecated and will be removed in a future version. Use --command-config instead."
         )?;
     }
-    let config = old.or(new).map_or(Ok(Props::new()), load)?;
+    let config = load(old.or(new))?;
     let of_controllers = options.value("bootstrap-controller");
     let servers = options.value("bootstrap-server").or(of_controllers).unwrap_or_default();
     let mut cluster = Cluster::new(servers, of_controllers.is_some(), config)?;

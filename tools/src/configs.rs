@@ -237,7 +237,7 @@ fn check_names(options: &Options, entities: &Entities<'_>) -> Result<(), Refusal
 }
 
 fn process(options: &Options, entities: &Entities<'_>, streams: &mut Streams<'_>) -> Result<(), Refusal> {
-    let config = options.value("command-config").map_or(Ok(Props::new()), load)?;
+    let config = load(options.value("command-config"))?;
     if options.has("alter") && entities.types.len() != entities.names.len() {
         return Err(Exception::argument("An entity name must be specified for every entity type").into());
     }
@@ -277,7 +277,7 @@ fn process(options: &Options, entities: &Entities<'_>, streams: &mut Streams<'_>
 
 /// What is to be set, of the option and the file.
 fn added(options: &Options) -> Result<BTreeMap<String, String>, Exception> {
-    let mut out = options.value("add-config-file").map_or(Ok(Props::new()), load)?;
+    let mut out = options.value("add-config-file").map_or(Ok(Props::new()), crate::files::props)?;
     let mut pairs =
         options.value("add-config").map(|text| split_outside_brackets(text, ',')).unwrap_or_default();
     while pairs.len() > 1 && pairs.last().is_some_and(|pair| pair.is_empty()) {

@@ -3,6 +3,7 @@
 //! `print.rs` has the tables of a description, `reset.rs` where offsets are set to. Most of what fails is said on standard output,
 //! with exit code 0, as there.
 
+pub(crate) mod csv;
 mod print;
 pub mod reset;
 
@@ -233,8 +234,9 @@ fn act(options: &Options, streams: &mut Streams<'_>) -> Result<(), Refusal> {
         return Ok(writeln!(streams.out, "The regular expression `{text}` is {said}")?);
     }
     let mut cluster = Cluster::of(options)?;
-    if let Some(timeout) = options.number("timeout")? {
-        cluster.set_timeout(Duration::from_millis(timeout));
+    let is_configured = cluster.config().contains_key("default.api.timeout.ms") && !options.has("timeout");
+    if let Some(timeout) = options.number::<u64>("timeout")?.filter(|_| !is_configured) {
+        cluster.set_timeout(Duration::from_millis(timeout.min(u32::MAX.into())));
     }
     match () {
         () if options.has("list") => list(options, &mut cluster, streams),
@@ -340,7 +342,7 @@ fn offsets(cluster: &mut Cluster, group: &Described) -> Result<Vec<print::Row>, 
     let orphans: Vec<PartitionName> = committed.keys().filter(|name| !is_owned(name)).cloned().collect();
     owned.push((None, orphans));
     let all = owned.iter().flat_map(|(_, partitions)| partitions.iter().map(|name| (name.clone(), LATEST)));
-    let ends = cluster.offsets(&all.collect::<Vec<_>>()).map_err(Exception::wrapped)?;
+    let ends = cluster.available_offsets(&all.collect::<Vec<_>>()).map_err(Exception::wrapped)?;
     let mut rows = Vec::new();
     for (member, partitions) in owned {
         for name in partitions {
@@ -390,6 +392,7 @@ fn delete_offsets(
     cluster: &mut Cluster,
     streams: &mut Streams<'_>,
 ) -> Result<(), Refusal> {
+    options.warn_of_repeats(&["group"]);
     let group = options.value("group").unwrap_or_default();
     let mut results: BTreeMap<PartitionName, Option<Exception>> = BTreeMap::new();
     let mut partitions = BTreeSet::new();
@@ -458,6 +461,11 @@ fn reset_offsets(options: &Options, cluster: &mut Cluster, streams: &mut Streams
     let mut groups = chosen(options, cluster)?;
     let buckets = hashed::buckets_made_for(groups.len());
     hashed::sort(&mut groups, buckets, |id| hashed::text(id));
+    options.warn_of_repeats(&reset::SCENARIOS);
+    if options.has("all-topics") && options.has("topic") {
+        crate::warning::warn("ignoring --topic: --all-topics resets every topic of the group.");
+    }
+    let from_file = reset::read(options, &groups)?;
     for group in groups {
         let state = match cluster.describe_group(&group) {
             Ok(described) => described.state,
@@ -472,7 +480,7 @@ fn reset_offsets(options: &Options, cluster: &mut Cluster, streams: &mut Streams
             plans.push((group, Vec::new()));
             continue;
         }
-        let plan = reset::plan(options, cluster, &group, streams)?;
+        let plan = reset::plan(options, cluster, &group, from_file.get(&group), streams)?;
         if options.has("execute") {
             cluster.commit(&group, &plan)?;
         }

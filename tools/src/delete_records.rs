@@ -32,8 +32,8 @@ pub static TOOL: Tool = Tool {
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     options.require(&["bootstrap-server", "offset-json-file"])?;
     let mut cluster = Cluster::of(options)?;
-    let text = json::read(options.value("offset-json-file").unwrap_or_default())?;
-    let mut wanted = offsets(&text)?;
+    let path = options.value("offset-json-file").unwrap_or_default();
+    let mut wanted = json::load(path, &["partitions", "topic", "partition", "offset"], offsets)?;
     wanted.sort();
     let twice: Vec<String> =
         wanted.windows(2).filter(|pair| pair[0].0 == pair[1].0).map(|pair| shown(&pair[0].0)).collect();
@@ -55,13 +55,9 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     Ok(0)
 }
 
-fn offsets(text: &str) -> Result<Vec<(PartitionName, i64)>, Exception> {
+fn offsets(file: &serde_json::Value) -> Result<Vec<(PartitionName, i64)>, Exception> {
     let wrong = |why: String| Exception::new(ADMIN_OPERATION, why);
-    let file = json::parse(text).ok_or_else(|| wrong("The input string is not a valid JSON".to_owned()))?;
-    let version = if file.get("version").is_some() { json::int(&file, "version")? } else { 1 };
-    if version != 1 {
-        return Err(wrong(format!("Not supported version field value {version}")));
-    }
+    json::check_version(file)?;
     let partitions = file.get("partitions").ok_or_else(|| wrong("Missing partitions field".to_owned()))?;
     json::elements(partitions)?
         .iter()

@@ -21,8 +21,8 @@ pub enum Refusal {
     Stopped(String),
     /// What the tool's own code does not catch. Printed as `Tool::uncaught` says, exit code 1.
     Thrown(Exception),
-    /// Nobody reads what the tool prints.
-    Closed,
+    /// Standard output cannot be written: its reader is gone, or its device is full.
+    Closed(std::io::Error),
 }
 
 /// What a tool's run comes to: its exit code.
@@ -178,8 +178,8 @@ impl From<Exception> for Refusal {
 
 /// Of writing to standard output alone: other files are reported where they are opened.
 impl From<std::io::Error> for Refusal {
-    fn from(_: std::io::Error) -> Self {
-        Self::Closed
+    fn from(error: std::io::Error) -> Self {
+        Self::Closed(error)
     }
 }
 

@@ -7,7 +7,6 @@ use crate::cluster::{At, Cluster, checked, load};
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::options::{Command, Opt, Options};
 use crate::{Grammar, Streams, Tool, Uncaught};
-use metadata::config::Props;
 use metadata::features::{FEATURES, Feature, KRAFT_VERSION, METADATA_VERSION, MetadataVersion};
 use protocol::client::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use protocol::client::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
@@ -100,7 +99,9 @@ fn feature(name: &str) -> Option<&'static Feature> {
 
 /// A release by name, up to `highest`.
 pub fn parse_release(name: &str, highest: MetadataVersion) -> Result<MetadataVersion, String> {
-    MetadataVersion::parse(name).filter(|version| *version <= highest).ok_or_else(|| {
+    // Kafka skips a patch number, as in 3.9.1.
+    let release = name.match_indices('.').nth(1).map_or(name, |(at, _)| &name[..at]);
+    MetadataVersion::parse(release).filter(|version| *version <= highest).ok_or_else(|| {
         let all: Vec<String> =
             (MetadataVersion::MIN.0..=highest.0).map(|level| MetadataVersion(level).to_string()).collect();
         format!("Unknown metadata.version '{name}'. Supported metadata.version are: {}", all.join(", "))
@@ -162,7 +163,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         write!(streams.out, "{}", said.map_err(Exception::terse)?)?;
         return Ok(0);
     }
-    let config = options.value("command-config").map_or(Ok(Props::new()), load)?;
+    let config = load(options.value("command-config"))?;
     let of_controllers = options.value("bootstrap-controller");
     let Some(servers) = options.value("bootstrap-server").or(of_controllers) else {
         let why = "You must specify either --bootstrap-controller or --bootstrap-server.".to_owned();

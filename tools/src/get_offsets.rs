@@ -69,16 +69,7 @@ impl Rule {
 
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     options.require(&["bootstrap-server"])?;
-    let servers = options.value("bootstrap-server").unwrap_or_default();
-    let has_port = |server: &str| {
-        server.rsplit_once(':').is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok())
-    };
-    if servers.trim().is_empty() {
-        return Err(Refusal::Usage("Error while validating the bootstrap address\n".to_owned()));
-    }
-    if !servers.split(',').all(has_port) {
-        return Err(Refusal::Usage("Please provide valid host:port like host1:9091,host2:9092\n".to_owned()));
-    }
+    crate::given::check_servers(options.value("bootstrap-server").unwrap_or_default())?;
     if options.has("topic-partitions") && (options.has("topic") || options.has("partitions")) {
         return Err(terse("--topic-partitions cannot be used with --topic or --partitions"));
     }

@@ -267,6 +267,7 @@ mod tests {
             ("features", "upgarde", "\tupgrade\n"),
         ] {
             let (code, _, err) = run_line(tool, args);
+            let err = err + &crate::warning::take();
             assert!(code == 1 && err.contains(meant), "{tool} {args}: {err}");
         }
         assert_eq!(nearest("frob", ["from-file", "group", "to"]), None);

@@ -6,7 +6,6 @@ use crate::failure::{Exception, Outcome};
 use crate::json::{self, ADMIN_COMMAND_FAILED, ADMIN_OPERATION};
 use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::{Grammar, Streams, Tool, Uncaught, hashed};
-use metadata::config::Props;
 use protocol::client::elect_leaders::{ElectLeadersRequest, TopicPartitions};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -77,7 +76,10 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
             .because(Exception::new("joptsimple.ValueConversionException", cause))
     })?;
     let partitions = match (options.value("path-to-json-file"), options.value("topic")) {
-        (Some(path), _) => Some(partitions(&json::read(path).map_err(Exception::caused)?)?),
+        (Some(path), _) => {
+            let read = json::load(path, &["partitions", "topic", "partition"], partitions);
+            Some(read.map_err(|error| if error.class == ADMIN_OPERATION { error } else { error.caused() })?)
+        }
         (None, Some(topic)) => {
             let index = options.number("partition")?.unwrap_or(-1);
             Some(vec![(topic.to_owned(), index)])
@@ -91,7 +93,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         )?;
     }
     let file = options.value("admin.config").or(options.value("command-config"));
-    let mut config = file.map_or(Ok(Props::new()), load)?;
+    let mut config = load(file)?;
     config.entry("default.api.timeout.ms".to_owned()).or_insert_with(|| "30000".to_owned());
     config.entry("request.timeout.ms".to_owned()).or_insert_with(|| "15000".to_owned());
     let servers = options.value("bootstrap-server").unwrap_or_default();
@@ -183,16 +185,14 @@ fn report(kind: &str, results: Results, streams: &mut Streams<'_>) -> Outcome {
     Err(Exception { suppressed, ..root }.into())
 }
 
-fn partitions(text: &str) -> Result<Vec<PartitionName>, Exception> {
+fn partitions(file: &serde_json::Value) -> Result<Vec<PartitionName>, Exception> {
     let wrong = |why: String| Exception::new(ADMIN_OPERATION, why);
-    let file = json::parse(text).ok_or_else(|| wrong("Replica election data is empty".to_owned()))?;
     let rows = file.get("partitions");
     let rows =
         rows.ok_or_else(|| wrong("Replica election data is missing \"partitions\" field".to_owned()))?;
     let mut out = Vec::new();
-    for row in json::elements(rows).map_err(Exception::caused)? {
-        let name = |row| Ok((json::text(row, "topic")?, json::int(row, "partition")?));
-        out.push(name(row).map_err(Exception::caused)?);
+    for row in json::elements(rows)? {
+        out.push((json::text(row, "topic")?, json::int(row, "partition")?));
     }
     let mut seen = BTreeSet::new();
     let twice: BTreeSet<String> = out.iter().filter(|name| !seen.insert(*name)).map(shown).collect();

@@ -34,10 +34,14 @@ pub mod topics;
 pub mod transactions;
 mod undelete;
 
+mod address;
+mod client_config;
 mod console_consumer;
 mod console_producer;
 mod consumer;
+mod dial;
 mod dump_log;
+mod files;
 mod given;
 mod leaders;
 mod line;
@@ -54,10 +58,11 @@ mod stub;
 #[cfg(test)]
 mod tests;
 mod verifiable;
+mod warning;
 
 use failure::{Exception, Outcome, Refusal};
 use options::{Command, Opt, Options};
-use std::io::{BufRead, Write};
+use std::io::{self, BufRead, Write};
 
 /// The release whose scripts these are.
 pub const KAFKA_VERSION: &str = "4.4.0";
@@ -186,26 +191,31 @@ pub fn run(tool: &'static Tool, args: &[String], streams: &mut Streams<'_>) -> u
         _ => (tool, args),
     };
     let done = Options::parse(tool, args).and_then(|options| {
-        options.warn_of_stray_words(streams);
+        options.warn_of_ignored_words();
         (tool.run)(&options, streams)
     });
     let flushed = streams.out.flush();
-    let code = match done {
-        Ok(code) => code,
+    let (code, written) = match done {
+        Ok(code) => (code, Ok(())),
         Err(refusal) => conclude(tool, refusal, streams),
     };
-    if flushed.and_then(|()| streams.out.flush()).is_err() { 1 } else { code }
+    match written.and(flushed).and_then(|()| streams.out.flush()) {
+        Ok(()) => code,
+        // As under `| head`: the reader has what it wanted.
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => 1,
+        Err(error) => {
+            let _ = writeln!(streams.err, "corelog {}: cannot write to standard output: {error}", tool.name);
+            1
+        }
+    }
 }
 
-fn conclude(tool: &'static Tool, refusal: Refusal, streams: &mut Streams<'_>) -> u8 {
+/// Prints why the tool ended. Returns the exit code, and whether standard output could be written.
+fn conclude(tool: &'static Tool, refusal: Refusal, streams: &mut Streams<'_>) -> (u8, io::Result<()>) {
     let text = match refusal {
-        Refusal::Shown(text) => return u8::from(streams.out.write_all(text.as_bytes()).is_err()),
-        Refusal::Helped(text) => {
-            let _ = streams.out.write_all(text.as_bytes());
-            return 1;
-        }
-        // As under `| head`: the reader has what it wanted.
-        Refusal::Closed => return 1,
+        Refusal::Shown(text) => return (0, streams.out.write_all(text.as_bytes())),
+        Refusal::Helped(text) => return (1, streams.out.write_all(text.as_bytes())),
+        Refusal::Closed(error) => return (1, Err(error)),
         Refusal::Usage(message) => format!("{message}\n{}", options::usage(tool)),
         Refusal::Misused { why, text } if tool.uncaught == Uncaught::Plain => {
             let suggestion = text.find("\nDid you mean").map_or("", |at| &text[at..]);
@@ -221,7 +231,7 @@ fn conclude(tool: &'static Tool, refusal: Refusal, streams: &mut Streams<'_>) ->
     };
     // What cannot be said on standard error can be said nowhere.
     let _ = streams.err.write_all(text.as_bytes());
-    1
+    (1, Ok(()))
 }
 
 fn uncaught(how: Uncaught, exception: &Exception) -> String {

@@ -34,7 +34,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let mut cluster = Cluster::of(options)?;
     let listed = |name: &str| -> Vec<String> {
         let text = options.value(name).unwrap_or_default();
-        text.split(',').filter(|part| !part.is_empty()).map(str::to_owned).collect()
+        text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(str::to_owned).collect()
     };
     let topics = listed("topic-list");
     let known: BTreeSet<i32> =

@@ -1,6 +1,7 @@
 //! `kafka-metadata-quorum.sh`: who votes on the metadata log, how far they are, and who is to join or leave.
 
 use crate::admin::row;
+use crate::client_config::{self, Client};
 use crate::cluster::{At, Cluster, checked, load};
 use crate::cluster_tool::unregister;
 use crate::failure::{Exception, Outcome, Refusal};
@@ -79,7 +80,9 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     if let Some(file) = file.filter(|file| !std::path::Path::new(file).exists()) {
         return Err(terse(format!("Properties file {file} does not exist.")));
     }
-    let config = file.map_or(Ok(Props::new()), load)?;
+    let is_adding = options.command() == "add-controller";
+    let config =
+        if is_adding { client_config::load(file, &[Client::Admin, Client::Controller]) } else { load(file) }?;
     let of_controllers = options.value("bootstrap-controller");
     let servers = options.value("bootstrap-server").or(of_controllers).unwrap_or_default();
     let mut cluster = Cluster::new(servers, of_controllers.is_some(), config.clone())?;
@@ -271,7 +274,7 @@ fn add(
         .map(String::as_str)
         .or(first)
         .ok_or_else(|| terse(format!("Neither metadata.log.dir nor log.dirs were found. {HINT}")))?;
-    let meta = load(&format!("{dir}/meta.properties"))
+    let meta = crate::files::props(&format!("{dir}/meta.properties"))
         .map_err(|_| terse(format!("Unable to read meta.properties from {dir}")))?;
     let directory = meta.get("directory.id").and_then(|text| Uuid::parse(text));
     let directory = directory.ok_or_else(|| terse(format!("No directory id found in {dir}")))?;

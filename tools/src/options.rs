@@ -12,7 +12,8 @@ mod flat;
 mod nested;
 
 use crate::failure::{Exception, Refusal};
-use crate::{Grammar, Streams, Tool, help};
+use crate::warning::{did_you_mean, warn};
+use crate::{Grammar, Tool, help};
 use std::str::FromStr;
 
 /// As most flat tools have it.
@@ -222,10 +223,11 @@ impl Options {
         self.row(name).is_some()
     }
 
-    /// Its value, or its default.
+    /// Its value, or its default. Of several, Kafka's flat tools use the first and its nested tools the last.
     #[must_use]
     pub fn value(&self, name: &str) -> Option<&str> {
-        match self.row(name).and_then(<[String]>::last) {
+        let is_flat = matches!(self.tool.grammar, Grammar::Flat);
+        match self.row(name).and_then(|values| if is_flat { values.first() } else { values.last() }) {
             Some(value) => Some(value),
             None => self.opt(name).default,
         }
@@ -235,6 +237,13 @@ impl Options {
     #[must_use]
     pub fn values(&self, name: &str) -> &[String] {
         self.row(name).unwrap_or_default()
+    }
+
+    /// Warns if one of these options was repeated, where only `value` is used.
+    pub(crate) fn warn_of_repeats(&self, names: &[&str]) {
+        for name in names.iter().filter(|name| self.values(name).len() > 1) {
+            warn(&format!("--{name} is given more than once; only the first is used."));
+        }
     }
 
     /// The values of several options in the order in which they were given, empty for those without one.
@@ -269,19 +278,24 @@ impl Options {
         &self.others
     }
 
-    /// Kafka's flat tools silently skip a word that belongs to no option, such as the second of `--topic a b`.
-    pub(crate) fn warn_of_stray_words(&self, streams: &mut Streams<'_>) {
+    /// Kafka's flat tools silently skip a word that belongs to no option, such as the second of `--topic a b`, and the
+    /// value of a flag, such as that of `--execute=false`.
+    pub(crate) fn warn_of_ignored_words(&self) {
+        for (opt, _) in self.given.iter().filter(|(opt, _)| opt.argument == Argument::None) {
+            let flag = dashed(opt.names[0]);
+            if self.args.iter().any(|arg| arg.starts_with(&format!("{flag}="))) {
+                warn(&format!("ignoring the value of {flag}, which takes none; the option is in effect."));
+            }
+        }
         // This tool also has a positional form.
-        if self.tool.name == "e2e-latency" && self.given.is_empty() {
+        if self.tool.name == "e2e-latency" {
             return;
         }
         for word in self.others.iter().filter(|word| !word.trim().is_empty()) {
             let mut known: Vec<String> = self.tool.options.iter().flat_map(Opt::flags).collect();
             known.extend((self.tool.name == "topics").then(|| "undelete".to_owned()));
-            let hint = suggestion(word, &known);
-            streams.note(&format!(
-                "Warning: ignoring the argument {word:?}, which belongs to no option.{hint}\n"
-            ));
+            let hint = did_you_mean(word, known.iter().map(String::as_str));
+            warn(&format!("ignoring the argument {word:?}, which belongs to no option.{hint}"));
         }
     }
 
@@ -335,12 +349,6 @@ impl Options {
     pub fn shown(&self, name: &str) -> String {
         format!("[{}]", self.opt(name).names.join(", "))
     }
-}
-
-/// A line that names the closest of `known`, with the line break before it, or nothing.
-pub(crate) fn suggestion(word: &str, known: &[impl AsRef<str>]) -> String {
-    let meant = help::nearest(word, known.iter().map(AsRef::as_ref));
-    meant.map(|name| format!("\nDid you mean {name}?")).unwrap_or_default()
 }
 
 /// The usage of a tool, as its parser prints it.

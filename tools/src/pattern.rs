@@ -30,7 +30,7 @@ pub struct Whole(Regex);
 impl Whole {
     pub fn new(text: &str) -> Result<Self, Exception> {
         // By itself first: its parentheses are not to close those that are put around it.
-        let text = &without_quotes(text);
+        let text = &translate(text);
         let regex = Regex::new(text).and_then(|_| Regex::new(&format!("^(?:{text})$")));
         let wrong = |why: fancy_regex::Error| {
             Exception::new("java.util.regex.PatternSyntaxException", why.to_string())
@@ -45,23 +45,45 @@ impl Whole {
     }
 }
 
-/// Between `\Q` and `\E` Java takes everything as it stands, which others write with a `\` before each sign.
-fn without_quotes(text: &str) -> String {
+/// Rewrites the parts of Java's syntax that our library reads differently:
+/// - between `\Q` and `\E` everything is literal;
+/// - in a character class, `-` after a predefined class such as `\w` is literal, and so are `--` and `~~`;
+/// - POSIX classes are written `\p{Alnum}`.
+fn translate(text: &str) -> String {
+    const POSIX: [&str; 13] = [
+        "Lower", "Upper", "ASCII", "Alpha", "Digit", "Alnum", "Punct", "Graph", "Print", "Blank", "Cntrl",
+        "XDigit", "Space",
+    ];
     let (mut out, mut rest) = (String::new(), text);
-    while let Some(at) = rest.find('\\') {
-        let (before, escaped) = rest.split_at(at);
-        out += before;
-        if let Some(quoted) = escaped.strip_prefix("\\Q") {
-            let (quoted, behind) = quoted.split_once("\\E").unwrap_or((quoted, ""));
-            out += &fancy_regex::escape(quoted);
-            rest = behind;
-        } else {
-            let len = escaped.chars().take(2).map(char::len_utf8).sum();
-            out += &escaped[..len];
-            rest = &escaped[len..];
+    let (mut depth, mut is_dash_literal) = (0usize, false);
+    while let Some(first) = rest.chars().next() {
+        if let Some(quoted) = rest.strip_prefix("\\Q") {
+            let (quoted, after) = quoted.split_once("\\E").unwrap_or((quoted, ""));
+            (rest, is_dash_literal) = (after, false);
+            out += &regex::escape(quoted);
+            continue;
         }
+        let is_property = rest.starts_with("\\p{") || rest.starts_with("\\P{");
+        let length = match rest.find('}').filter(|_| is_property) {
+            Some(end) => end + 1,
+            None => rest.chars().take(if first == '\\' { 2 } else { 1 }).map(char::len_utf8).sum(),
+        };
+        let (token, after) = rest.split_at(length);
+        let posix = POSIX.iter().find(|name| is_property && token.get(3..length - 1) == Some(name));
+        match (token, posix) {
+            (_, Some(name)) => {
+                let negation = if token.starts_with("\\P") { "^" } else { "" };
+                out += &format!("[[:{negation}{}:]]", name.to_lowercase());
+            }
+            ("-", _) if depth > 0 && is_dash_literal => out += "\\-",
+            ("~", _) => out += "\\x7E",
+            _ => out += token,
+        }
+        depth = (depth + usize::from(token == "[")).saturating_sub(usize::from(token == "]"));
+        is_dash_literal = is_property || matches!(token, "\\w" | "\\W" | "\\d" | "\\D" | "\\s" | "\\S" | "-");
+        rest = after;
     }
-    out + rest
+    out
 }
 
 /// Whether Kafka keeps this topic for itself.
@@ -89,5 +111,14 @@ mod tests {
         assert!(TopicPattern::new("foo)|(bar").is_err());
         let pattern = TopicPattern::new("(?!__).*").unwrap();
         assert!(pattern.matches("one") && !pattern.matches("__consumer_offsets"));
+    }
+
+    #[test]
+    fn character_classes_are_read_as_in_java() {
+        for class in [r"[\w-.]+", r"[\p{Alnum}-_.]+", r"[a-z\d-_.]+", r"[\w.-]+", r"\p{Lower}+-\P{Digit}.\d"]
+        {
+            let pattern = Whole::new(class).unwrap();
+            assert!(pattern.matches("my-t.1") && !pattern.matches("my t.1"), "{class}");
+        }
     }
 }

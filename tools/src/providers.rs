@@ -4,12 +4,11 @@
 //! Kafka's three providers are known by their class names; another class is refused, since there is no JVM. What a provider does not
 //! have stays as it is written, and so does text whose provider is not named.
 
+use crate::files;
 use metadata::config::Props;
 use metadata::config::error::ConfigError;
-use metadata::config::properties;
 use regex::Regex;
 use std::collections::HashMap;
-use std::fmt::Write as _;
 use std::path::{Component, Path, PathBuf};
 
 const PROVIDERS: &str = "config.providers";
@@ -119,13 +118,10 @@ impl Provider {
                     return Ok(None);
                 }
                 if !read.contains_key(path) {
-                    let text = std::fs::read_to_string(path).map_err(|error| {
+                    let props = files::unicode_props(&path.to_string_lossy()).map_err(|error| {
                         format!("Could not read properties from file {}: {error}", path.display())
                     })?;
-                    let entries = properties::parse(latin(&text).as_bytes()).map_err(|error| {
-                        format!("Could not read properties from file {}: {error}", path.display())
-                    })?;
-                    read.insert(path.to_owned(), properties::into_props(entries));
+                    read.insert(path.to_owned(), props);
                 }
                 Ok(read.get(path).and_then(|props| props.get(key)).cloned())
             }
@@ -165,22 +161,6 @@ impl AllowedPaths {
         let real = path.ancestors().find_map(|path| path.canonicalize().ok());
         real.is_some_and(|real| allowed.iter().any(|allowed| real.starts_with(allowed)))
     }
-}
-
-/// The text as a file of Java's that holds Latin-1: these files are UTF-8.
-fn latin(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    let mut units = [0; 2];
-    for c in text.chars() {
-        if c.is_ascii() {
-            out.push(c);
-        } else {
-            for unit in c.encode_utf16(&mut units) {
-                let _ = write!(out, "\\u{unit:04X}");
-            }
-        }
-    }
-    out
 }
 
 #[cfg(test)]

@@ -12,10 +12,9 @@ use crate::admin::row;
 use crate::admin::topics::Reassignment;
 use crate::cluster::{At, Cluster, checked, load};
 use crate::failure::{Exception, Outcome, Refusal};
-use crate::json::{self, ADMIN_COMMAND_FAILED};
+use crate::json::ADMIN_COMMAND_FAILED;
 use crate::options::{COMMAND_CONFIG, Opt, Options};
 use crate::{Grammar, Streams, Tool, Uncaught};
-use metadata::config::Props;
 use plan::{Assignment, Dirs, Replica};
 use protocol::ApiKey;
 use protocol::client::alter_partition_reassignments::{
@@ -174,25 +173,25 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 }
 
 fn act(action: &str, options: &Options, streams: &mut Streams<'_>) -> Result<(), Refusal> {
-    let config = options.value("command-config").map_or(Ok(Props::new()), load)?;
+    let config = load(options.value("command-config"))?;
     let of_controllers = options.value("bootstrap-controller");
     let servers = of_controllers.or(options.value("bootstrap-server")).unwrap_or_default();
     let mut cluster = Cluster::new(servers, of_controllers.is_some(), config)?;
-    let file = |name: &str| json::read(options.value(name).unwrap_or_default());
+    let file = |name: &str| options.value(name).unwrap_or_default();
     match action {
         "verify" => verify::run(
             &mut cluster,
-            &plan::read(&file("reassignment-json-file")?)?,
+            &plan::read(file("reassignment-json-file"))?,
             options.has("preserve-throttles"),
             streams,
         ),
         "generate" => {
             let brokers = options.value("broker-list").unwrap_or_default();
             let is_by_rack = !options.has("disable-rack-aware");
-            plan::generate(&mut cluster, &file("topics-to-move-json-file")?, brokers, is_by_rack, streams)
+            plan::generate(&mut cluster, file("topics-to-move-json-file"), brokers, is_by_rack, streams)
         }
-        "execute" => execute(options, &mut cluster, &file("reassignment-json-file")?, streams),
-        "cancel" => cancel(options, &mut cluster, &file("reassignment-json-file")?, streams),
+        "execute" => execute(options, &mut cluster, file("reassignment-json-file"), streams),
+        "cancel" => cancel(options, &mut cluster, file("reassignment-json-file"), streams),
         _ => list(&mut cluster, streams),
     }
 }
@@ -220,14 +219,14 @@ fn list(cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal>
 fn execute(
     options: &Options,
     cluster: &mut Cluster,
-    text: &str,
+    path: &str,
     streams: &mut Streams<'_>,
 ) -> Result<(), Refusal> {
     // Before anything is begun.
     let between_brokers: i64 = options.number("throttle")?.unwrap_or(-1);
     let between_dirs: i64 = options.number("replica-alter-log-dirs-throttle")?.unwrap_or(-1);
     let timeout = timeout(options)?;
-    let (proposed, dirs) = plan::checked(plan::read(text)?)?;
+    let (proposed, dirs) = plan::checked(plan::read(path)?)?;
     let under_way = cluster.reassignments(None).map_err(Exception::executed)?;
     if !options.has("additional") && !under_way.is_empty() {
         return Err(Exception::terse(
@@ -324,11 +323,11 @@ pub(crate) fn reassign(
 fn cancel(
     options: &Options,
     cluster: &mut Cluster,
-    text: &str,
+    path: &str,
     streams: &mut Streams<'_>,
 ) -> Result<(), Refusal> {
     let timeout = timeout(options)?;
-    let targets = plan::read(text)?;
+    let targets = plan::read(path)?;
     let names: Vec<PartitionName> = targets.0.iter().map(|(name, _)| name.clone()).collect();
     let under_way = cluster.reassignments(Some(&names)).map_err(Exception::executed)?;
     let active: BTreeMap<PartitionName, Option<Vec<i32>>> = under_way

@@ -89,6 +89,13 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let mut partitions = BTreeMap::new();
     for topic in cluster.topics(None)?.into_iter().filter(|topic| wanted.matches(&topic.name)) {
         for partition in topic.partitions {
+            if partition.leader < 0 {
+                crate::warning::warn(&format!(
+                    "skipping {}-{}, which has no leader.",
+                    topic.name, partition.index
+                ));
+                continue;
+            }
             let offset = cluster.ask("listOffsets", At::Broker(partition.leader), |connection| {
                 connection.list_offset(&topic.name, partition.index, Timestamp(time))
             })?;

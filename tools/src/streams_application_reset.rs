@@ -4,11 +4,12 @@
 use crate::admin::groups::Member;
 use crate::admin::offsets::{self, EARLIEST, LATEST, PartitionName};
 use crate::cluster::{Cluster, load};
+use crate::consumer_groups::csv;
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::options::{COMMAND_CONFIG, Opt, Options};
 use crate::pattern::Whole;
-use crate::{Grammar, Streams, Tool, Uncaught, calendar, hashed, json};
-use metadata::config::{Props, java};
+use crate::{Grammar, Streams, Tool, Uncaught, calendar, hashed};
+use metadata::config::java;
 use std::collections::BTreeMap;
 
 pub static TOOL: Tool = Tool {
@@ -112,8 +113,9 @@ fn reset(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         )?;
     }
     let file = options.value("config-file").or(options.value("command-config"));
-    let config = file.map_or(Ok(Props::new()), load)?;
+    let mut config = load(file)?;
     let servers = options.value("bootstrap-server").unwrap_or("localhost:9092");
+    crate::given::impose(&mut config, "bootstrap.servers", servers, options, "bootstrap-server");
     let mut cluster = Cluster::new(servers, false, config)?;
     let group = options.value("application-id").unwrap_or_default();
     empty(&mut cluster, group, options.has("force"), RETRIES_COUNT, streams)?;
@@ -287,7 +289,7 @@ fn wanted(
 ) -> Result<Plan, Refusal> {
     let time = match (options.value("to-datetime"), options.value("by-duration")) {
         (Some(text), _) => Some(calendar::date_time(text)?),
-        (_, Some(text)) => Some(calendar::now() - calendar::duration(text)?),
+        (_, Some(text)) => Some(calendar::ago(calendar::duration(text)?)),
         _ => None,
     };
     if let Some(time) = time {
@@ -317,14 +319,14 @@ fn wanted(
         };
         ends.into_iter().map(at).collect()
     } else if let Some(path) = options.value("from-file") {
-        plan_of(&json::read(path)?)?
+        plan_of(path, partitions)?
     } else {
         return Ok(found(cluster, partitions, EARLIEST)?);
     };
     let (starts, ends) = (found(cluster, partitions, EARLIEST)?, found(cluster, partitions, LATEST)?);
     let mut plan = Plan::new();
     for ((name, start), (_, end)) in starts.into_iter().zip(ends) {
-        let absent = || Exception::new("java.lang.NullPointerException", "no offset in the reset plan");
+        let absent = || Exception::argument(format!("The reset plan has no row for {}-{}", name.0, name.1));
         let offset = *wanted.get(&name).ok_or_else(absent)?;
         let (kept, what) = match offset {
             _ if offset >= end => (end, "higher than latest"),
@@ -339,18 +341,20 @@ fn wanted(
     Ok(plan)
 }
 
-fn plan_of(text: &str) -> Result<BTreeMap<PartitionName, i64>, Exception> {
-    let wrong = |why: &str| Exception::new("java.text.ParseException", why);
-    if text.is_empty() {
-        return Err(wrong("Error parsing reset plan CSV file. It is empty,"));
+fn plan_of(path: &str, inputs: &[PartitionName]) -> Result<BTreeMap<PartitionName, i64>, Exception> {
+    let mut plan = BTreeMap::new();
+    for csv::Row { line, group, partition, offset } in csv::read(path)? {
+        if group.is_some() {
+            return Err(csv::invalid(path, line, "expected topic,partition,offset without a group"));
+        }
+        if !inputs.contains(&partition) {
+            crate::warning::warn(&format!(
+                "{path}, line {line}: ignoring a partition that is not in --input-topics."
+            ));
+        }
+        plan.insert(partition, offset);
     }
-    let row = |line: &str| {
-        let parts: Vec<&str> = line.trim_end_matches('\r').split(',').collect();
-        let [topic, index, offset] = parts[..] else { return None };
-        Some(((topic.to_owned(), index.parse().ok()?), offset.parse().ok()?))
-    };
-    let format = "Reset plan CSV file is not following the format `TOPIC,PARTITION,OFFSET`.";
-    text.lines().map(|line| row(line).ok_or_else(|| wrong(format))).collect()
+    Ok(plan)
 }
 
 fn delete_topics(

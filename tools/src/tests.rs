@@ -1,11 +1,36 @@
 //! Whole tools against brokers of a few lines, in moments that a real one cannot be held in.
 
+use crate::cluster::Cluster;
 use crate::stub::{self, Asked, Reply};
-use crate::{Streams, find, run};
+use crate::{Streams, find, run, warning};
 use protocol::client::describe_groups::{DescribeGroupsResponse, DescribedGroup, DescribedGroupMember};
 use protocol::client::leave_group::{LeaveGroupResponse, MemberResponse};
+use protocol::client::metadata::{MetadataResponse, MetadataResponseTopic};
 use protocol::{ApiKey, ErrorCode};
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+/// A temporary file, removed with this value.
+pub struct Saved {
+    pub path: String,
+}
+
+impl Saved {
+    pub fn new(bytes: impl AsRef<[u8]>) -> Self {
+        static COUNT: AtomicUsize = AtomicUsize::new(0);
+        let name = format!("corelog-tools-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
+        let path = std::env::temp_dir().join(name).display().to_string();
+        std::fs::write(&path, bytes).unwrap();
+        Self { path }
+    }
+}
+
+impl Drop for Saved {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_file(&self.path);
+    }
+}
 
 /// The exit code, standard output and standard error.
 pub fn run_line(name: &str, args: &str) -> (u8, String, String) {
@@ -48,4 +73,136 @@ fn a_forced_reset_tries_again_when_a_member_has_just_left() {
             });
         assert_eq!((code, out.matches("Force deleting").count()), expected, "{out}");
     }
+}
+
+#[test]
+fn every_tool_takes_a_listener_name_and_an_empty_host() {
+    let server = &stub::brokers(1, &[0], |_| Reply::Usual)[0];
+    let servers = format!("--bootstrap-server PLAINTEXT://{},", server.trim_start_matches("127.0.0.1"));
+    assert_eq!(run_line("topics", &format!("{servers} --list")).1, "t\n");
+    assert_eq!(run_line("get-offsets", &servers).1, "t:0:0\n");
+    assert_eq!(run_line("console-producer", &format!("{servers} --topic t")).0, 0);
+}
+
+#[test]
+fn a_frozen_bootstrap_server_is_not_waited_for() {
+    let servers = stub::brokers(2, &[1], |asked| if asked.node == 0 { Reply::Silence } else { Reply::Usual });
+    let mut cluster = Cluster::new(&servers.join(","), false, Default::default()).unwrap();
+    // Less than request.timeout.ms, so waiting for the first server would use it up.
+    cluster.set_timeout(Duration::from_secs(20));
+    assert_eq!(cluster.topics(None).unwrap().len(), 1);
+}
+
+#[test]
+fn offsets_that_cannot_be_had_are_not_retried() {
+    let lookups = Arc::new(AtomicUsize::new(0));
+    let counted = lookups.clone();
+    let servers = stub::brokers(1, &[0, -1], move |asked| {
+        counted.fetch_add(usize::from(asked.key == ApiKey::Metadata), Ordering::Relaxed);
+        Reply::Usual
+    });
+    let mut cluster = Cluster::new(&servers[0], false, Default::default()).unwrap();
+    let offsets = cluster.available_offsets(&[0, 1].map(|index| (("t".to_owned(), index), -1))).unwrap();
+    assert_eq!(offsets.into_values().map(Result::ok).collect::<Vec<_>>(), [Some(0), None]);
+    assert_eq!(lookups.load(Ordering::Relaxed), 2, "one for the topic and one for the brokers");
+
+    let file = Saved::new(r#"{"partitions":[{"topic":"t ","partition":0,"offset":1}]}}"#);
+    let lookups = AtomicUsize::new(0);
+    let (_, out) = tool(&format!("delete-records --offset-json-file {}", file.path), move |asked| {
+        if asked.key != ApiKey::Metadata || lookups.fetch_add(1, Ordering::Relaxed) > 0 {
+            return Reply::Usual;
+        }
+        let error_code = ErrorCode::InvalidTopicException.code();
+        let topic = MetadataResponseTopic { name: Some("t ".into()), error_code, ..Default::default() };
+        asked.reply(&MetadataResponse { topics: vec![topic], ..Default::default() })
+    });
+    assert!(out.contains("InvalidTopicException"), "{out}");
+}
+
+/// Runs the console producer on a topic of three partitions. Returns the exit code and the partition of each batch.
+fn produce(options: &str, mut input: &[u8]) -> (u8, Vec<i32>) {
+    let partitions = Arc::new(Mutex::new(Vec::new()));
+    let seen = partitions.clone();
+    let servers = stub::brokers(1, &[0, 0, 0], move |asked| match asked.key {
+        ApiKey::Produce => asked.judge(|index, _| {
+            seen.lock().unwrap().push(index);
+            0
+        }),
+        _ => Reply::Usual,
+    });
+    let line = format!("--bootstrap-server {} --topic t --sync {options}", servers[0]);
+    let args: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
+    let mut streams = Streams { input: &mut input, out: &mut std::io::sink(), err: &mut std::io::sink() };
+    let code = run(find("console-producer").unwrap(), &args, &mut streams);
+    (code, partitions.lock().unwrap().clone())
+}
+
+#[test]
+fn partitioner_class_is_honoured_or_rejected() {
+    let with = |class: &str| {
+        let options =
+            format!("--reader-property parse.key=true --command-property partitioner.class={class}");
+        produce(&options, b"k\t1\nk\t2\nk\t3\nk\t4\n")
+    };
+    assert_eq!(with("org.apache.kafka.clients.producer.RoundRobinPartitioner"), (0, vec![0, 1, 2, 0]));
+    assert_eq!(with("org.example.ByRegion"), (1, vec![]));
+}
+
+#[test]
+fn the_console_producer_warns_of_what_it_does_not_use_as_given() {
+    for (options, input, expected) in [
+        ("", &b"M\xfcller\nM\xfcller\n"[..], "line 1: the input is not UTF-8"),
+        ("", b"\xef\xbb\xbfa\n", "byte order mark"),
+        ("--reader-property parse.keys=true", b"", "Did you mean parse.key?"),
+        ("--reader-property parse.key=yes", b"", "neither true nor false"),
+        ("--command-property compression.type=lz4", b"", "--compression-codec"),
+        ("--sync=false", b"", "ignoring the value of --sync"),
+    ] {
+        assert_eq!(produce(options, input).0, 0);
+        let warnings = warning::take();
+        assert!(warnings.contains(expected) && warnings.lines().count() == 1, "{options}: {warnings}");
+    }
+}
+
+#[test]
+fn command_config_resolves_providers_and_never_drops_its_first_line() {
+    let values = Saved::new("\u{feff}protocol=PLAINTEXT\n");
+    let list = |config: &str| {
+        let file = Saved::new(config);
+        tool(&format!("topics --list --command-config {}", file.path), |_| Reply::Usual)
+    };
+    let provided = format!(
+        "config.providers=f\nconfig.providers.f.class=org.apache.kafka.common.config.provider.FileConfigProvider\n\
+         security.protocol=${{f:{}:protocol}}\n",
+        values.path
+    );
+    assert_eq!(list(&provided), (0, "t\n".to_owned()));
+    assert_eq!(list("\u{feff}security.protocol=SSL\n"), (1, String::new()));
+}
+
+#[test]
+fn a_full_output_device_is_reported() {
+    let args =
+        ["--list", "--bootstrap-server", &stub::brokers(1, &[0], |_| Reply::Usual)[0]].map(str::to_owned);
+    let mut full = std::fs::File::options().write(true).open("/dev/full").unwrap();
+    let mut err = Vec::new();
+    let mut streams = Streams { input: &mut &[][..], out: &mut full, err: &mut err };
+    assert_eq!(run(find("topics").unwrap(), &args, &mut streams), 1);
+    assert!(String::from_utf8(err).unwrap().contains("cannot write to standard output: No space left"));
+}
+
+#[test]
+fn restore_rejects_a_broker_that_its_file_does_not_name() {
+    let file = Saved::new(r#"{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1]}]}"#);
+    let server = &stub::brokers(1, &[0], |_| Reply::Usual)[0];
+    let (code, _, err) =
+        run_line("cluster restore", &format!("--bootstrap-server {server} --broker 11 --file {}", file.path));
+    assert!(code == 1 && err.contains("names no replica on broker 11"), "{err}");
+    assert!(std::path::Path::new(&file.path).exists());
+}
+
+#[test]
+fn a_release_may_have_a_patch_number() {
+    let (code, out, _) = run_line("features", "version-mapping --release-version 3.9.1");
+    assert!(code == 0 && out.starts_with("metadata.version=21 "), "{out}");
 }

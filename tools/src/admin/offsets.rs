@@ -11,6 +11,9 @@ use std::time::{Duration, Instant};
 /// A partition by topic and index.
 pub type PartitionName = (String, i32);
 
+/// An offset or an error for each partition.
+pub type Offsets = BTreeMap<PartitionName, Result<i64, Exception>>;
+
 /// As Kafka writes one: `orders-3`.
 #[must_use]
 pub fn shown((topic, index): &PartitionName) -> String {
@@ -22,16 +25,33 @@ pub const LATEST: i64 = -1;
 pub const EARLIEST: i64 = -2;
 pub const MAX_TIMESTAMP: i64 = -3;
 
-/// How long leaders are looked for anew.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// How long a partition may be missing from the metadata of a broker that lags behind the controller.
+const PROPAGATION: Duration = Duration::from_secs(3);
+
+/// How long to retry a partition that cannot be served.
+#[derive(Clone, Copy)]
+struct Retry {
+    unknown: Duration,
+    leaderless: Duration,
+}
 
 impl Cluster {
     /// The first offset at or behind a time, or one of the constants above, in each partition; -1 where there is none.
-    pub fn offsets(
+    pub fn offsets(&mut self, partitions: &[(PartitionName, i64)]) -> Result<Offsets, Exception> {
+        self.list_offsets(partitions, Retry { unknown: self.timeout(), leaderless: self.timeout() })
+    }
+
+    /// The same, but a partition that does not exist or has no leader fails at once.
+    pub fn available_offsets(&mut self, partitions: &[(PartitionName, i64)]) -> Result<Offsets, Exception> {
+        self.list_offsets(partitions, Retry { unknown: Duration::ZERO, leaderless: Duration::ZERO })
+    }
+
+    fn list_offsets(
         &mut self,
         partitions: &[(PartitionName, i64)],
-    ) -> Result<BTreeMap<PartitionName, Result<i64, Exception>>, Exception> {
-        self.of_leaders(partitions, |cluster, leader, part| {
+        retry: Retry,
+    ) -> Result<Offsets, Exception> {
+        self.of_leaders(partitions, retry, |cluster, leader, part| {
             let topics = by_topic(part).into_iter().map(|(name, rows)| ListOffsetsTopic {
                 name: name.into(),
                 partitions: rows
@@ -48,7 +68,7 @@ impl Cluster {
                 topics: topics.collect(),
                 ..ListOffsetsRequest::default()
             };
-            cluster.ask("listOffsets", At::Broker(leader), |connection| {
+            cluster.ask("listOffsets", At::Live(leader), |connection| {
                 let answer = connection.call_highest(&request)?;
                 let rows = answer.topics.iter().flat_map(|topic| {
                     topic.partitions.iter().map(|row| {
@@ -61,11 +81,9 @@ impl Cluster {
     }
 
     /// Deletes records below an offset in each partition, -1 for all. Gives the log start offsets.
-    pub fn delete_records(
-        &mut self,
-        partitions: &[(PartitionName, i64)],
-    ) -> Result<BTreeMap<PartitionName, Result<i64, Exception>>, Exception> {
-        self.of_leaders(partitions, |cluster, leader, part| {
+    pub fn delete_records(&mut self, partitions: &[(PartitionName, i64)]) -> Result<Offsets, Exception> {
+        let retry = Retry { unknown: PROPAGATION, leaderless: self.timeout() };
+        self.of_leaders(partitions, retry, |cluster, leader, part| {
             let topics = by_topic(part).into_iter().map(|(name, rows)| DeleteRecordsTopic {
                 name: name.into(),
                 partitions: rows
@@ -74,7 +92,7 @@ impl Cluster {
                     .collect(),
             });
             let request = DeleteRecordsRequest { topics: topics.collect(), timeout_ms: 30_000 };
-            cluster.ask("deleteRecords", At::Broker(leader), |connection| {
+            cluster.ask("deleteRecords", At::Live(leader), |connection| {
                 let answer = connection.call_highest(&request)?;
                 let rows = answer.topics.iter().flat_map(|topic| {
                     topic.partitions.iter().map(|row| {
@@ -90,13 +108,14 @@ impl Cluster {
     fn of_leaders(
         &mut self,
         partitions: &[(PartitionName, i64)],
+        retry: Retry,
         mut ask: impl FnMut(
             &mut Self,
             i32,
             &[(PartitionName, i64)],
         ) -> Result<Vec<(PartitionName, i16, i64)>, Exception>,
-    ) -> Result<BTreeMap<PartitionName, Result<i64, Exception>>, Exception> {
-        let deadline = Instant::now() + PATIENCE;
+    ) -> Result<Offsets, Exception> {
+        let started = Instant::now();
         let mut out = BTreeMap::new();
         let mut open = partitions.to_vec();
         loop {
@@ -122,7 +141,14 @@ impl Cluster {
                 }
             }
             for (leader, part) in by_leader {
-                for (name, code, found) in ask(self, leader, &part)? {
+                let rows = match ask(self, leader, &part) {
+                    // The leader was fenced meanwhile, so another may have been elected.
+                    Err(exception) if exception.is("BrokerNotAvailable") => {
+                        part.iter().map(|(name, _)| (name.clone(), NOT_LEADER, -1)).collect()
+                    }
+                    rows => rows?,
+                };
+                for (name, code, found) in rows {
                     let Some((_, value)) = part.iter().find(|(known, _)| *known == name) else { continue };
                     match ErrorCode::try_from(code) {
                         Ok(ErrorCode::None) => drop(out.insert(name, Ok(found))),
@@ -131,20 +157,30 @@ impl Cluster {
                     }
                 }
             }
-            if !later.is_empty() && Instant::now() > deadline {
-                let failed =
-                    later.drain(..).map(|(name, _, code)| (name, Err(Exception::of_code(code, None))));
-                out.extend(failed);
-            } else if !later.is_empty() {
+            open = Vec::new();
+            for (name, value, code) in later {
+                let limit = match code {
+                    UNKNOWN => retry.unknown,
+                    LEADERLESS => retry.leaderless,
+                    _ if ErrorCode::try_from(code).is_ok_and(ErrorCode::retriable) => self.timeout(),
+                    _ => Duration::ZERO,
+                };
+                if started.elapsed() < limit {
+                    open.push((name, value));
+                } else {
+                    out.insert(name, Err(Exception::of_code(code, None)));
+                }
+            }
+            if !open.is_empty() {
                 std::thread::sleep(Duration::from_millis(100));
             }
-            open = later.into_iter().map(|(name, value, _)| (name, value)).collect();
         }
     }
 }
 
 const UNKNOWN: i16 = 3;
 const LEADERLESS: i16 = 5;
+const NOT_LEADER: i16 = 6;
 
 fn by_topic(partitions: &[(PartitionName, i64)]) -> BTreeMap<&str, Vec<(i32, i64)>> {
     let mut out: BTreeMap<&str, Vec<(i32, i64)>> = BTreeMap::new();

@@ -125,6 +125,26 @@ fn time_name(kind: TimestampType) -> &'static str {
 
 impl Columns {
     fn new(properties: &BTreeMap<String, String>, unknown: &mut dyn FnMut(&str)) -> Self {
+        let flags = [
+            "print.timestamp",
+            "print.partition",
+            "print.offset",
+            "print.epoch",
+            "print.delivery",
+            "print.headers",
+            "print.key",
+            "print.value",
+        ];
+        let texts = [
+            "key.separator",
+            "line.separator",
+            "headers.separator",
+            "null.literal",
+            "key.deserializer",
+            "value.deserializer",
+            "headers.deserializer",
+        ];
+        crate::given::warn_of_unused(properties, "formatter", &flags, &texts);
         let flag = |name: &str, default: bool| {
             properties.get(name).map_or(default, |value| value.trim().eq_ignore_ascii_case("true"))
         };

@@ -2,6 +2,7 @@
 
 mod formatter;
 
+use crate::client_config::Client;
 use crate::consumer::{CLOSE_TIMEOUT, Consumer, Fetched, Wanted};
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
@@ -134,7 +135,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         read(&mut consumer, &formatter, &mut seen, options.has("skip-message-on-error"), streams)
     });
     consumer.close(CLOSE_TIMEOUT);
-    let is_closed = matches!(done, Err(Refusal::Closed));
+    let is_closed = matches!(done, Err(Refusal::Closed(_)));
     // Who reads no more does not want to hear of it either.
     if !is_closed {
         streams.out.flush()?;
@@ -170,8 +171,9 @@ fn warn_of(options: &Options, old: &str, new: &str, streams: &mut Streams<'_>) -
 
 fn consumer_props(options: &Options) -> Result<Props, Refusal> {
     const GROUP: &str = "group.id";
-    let file = given::file(options, ["command-config", "consumer.config"])?;
-    let extra = given::pairs(given::values(options, ["command-property", "consumer-property"]));
+    let file = given::file(options, ["command-config", "consumer.config"], Client::Consumer)?;
+    let extra =
+        given::configs(given::values(options, ["command-property", "consumer-property"]), Client::Consumer)?;
     let mut groups: Vec<&str> = options.values("group").iter().map(String::as_str).collect();
     groups.extend([&file, &extra].into_iter().filter_map(|props| props.get(GROUP)).map(String::as_str));
     groups.sort_unstable();
@@ -240,7 +242,7 @@ fn offset(options: &Options) -> Result<i64, Refusal> {
 fn formatter(options: &Options, streams: &mut Streams<'_>) -> Result<Formatter, Refusal> {
     given::exclusive(options, "property", "formatter-property")?;
     warn_of(options, "property", "formatter-property", streams)?;
-    let mut properties = given::file(options, ["formatter-config", "formatter-config"])?;
+    let mut properties = given::settings(options, "formatter-config")?;
     for (option, key) in
         [("key-deserializer", "key.deserializer"), ("value-deserializer", "value.deserializer")]
     {
@@ -254,6 +256,9 @@ fn formatter(options: &Options, streams: &mut Streams<'_>) -> Result<Formatter, 
         let text = format!("Unable to instantiate a deserializer from {deserializer}");
         streams.log("ERROR", "DefaultMessageFormatter", &text);
     });
+    if found.as_ref().is_some_and(|found| !matches!(found, Formatter::Default(_))) {
+        given::warn_of_unused(&properties, "formatter", &[], &[]);
+    }
     // What Java says of a class that it cannot load is its name.
     found.ok_or_else(|| Refusal::Usage(class.to_owned()))
 }
@@ -318,7 +323,7 @@ fn read(
             silent_since = Instant::now();
         }
         // What nobody was there to read is not taken for read. What cannot be shown is: it is not shown the next time either.
-        if !matches!(shown, Err(Refusal::Closed)) {
+        if !matches!(shown, Err(Refusal::Closed(_))) {
             streams.out.flush()?;
             consumer.consumed(&fetched.topic, fetched.partition, fetched.position());
         }

@@ -33,8 +33,21 @@ fn failure(text: impl Into<String>) -> Exception {
 }
 
 impl LineFormat {
-    /// From the properties of the reader; those that it does not know are for others.
+    /// From the properties of the reader.
     pub fn new(properties: &BTreeMap<String, String>) -> Result<Self, Exception> {
+        let texts = [
+            "key.separator",
+            "headers.delimiter",
+            "headers.separator",
+            "headers.key.separator",
+            "null.marker",
+        ];
+        crate::given::warn_of_unused(
+            properties,
+            "line reader",
+            &["parse.key", "parse.headers", "ignore.error"],
+            &texts,
+        );
         let text =
             |name: &str, default: &str| properties.get(name).map_or(default, String::as_str).to_owned();
         let flag = |name: &str| properties.get(name).is_some_and(|v| v.trim().eq_ignore_ascii_case("true"));

@@ -2,9 +2,12 @@
 
 mod lines;
 
+use crate::client_config::Client;
 use crate::failure::{Exception, Outcome, Refusal};
+use crate::files::Encoding;
 use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::producer::{Delivered, Outgoing, Producer};
+use crate::warning::warn;
 use crate::{Grammar, Streams, Tool, Uncaught, given, signals, sockets};
 use lines::{LineFormat, LineRecord};
 use metadata::config::Props;
@@ -159,7 +162,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     if class != LINE_READER {
         return Err(Exception::new("java.lang.ClassNotFoundException", class).into());
     }
-    let mut reader = given::file(options, ["reader-config", "reader-config"])?;
+    let mut reader = given::settings(options, "reader-config")?;
     reader.extend(given::pairs(given::values(options, ["reader-property", "property"])));
     let format = LineFormat::new(&reader)?;
     let producer = Producer::new(producer_props(options)?)?;
@@ -172,6 +175,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         is_sync: options.has("sync"),
         has_prompt: io::stdin().is_terminal() && io::stdout().is_terminal(),
         line_number: 0,
+        has_warned_of_encoding: false,
     };
     let done = session.read(streams);
     // What was typed before somebody stopped it, or before a wrong line, is sent.
@@ -182,18 +186,19 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 }
 
 fn producer_props(options: &Options) -> Result<Props, Refusal> {
-    let mut props = given::file(options, ["command-config", "producer.config"])?;
-    props.extend(given::pairs(given::values(options, ["command-property", "producer-property"])));
+    let mut props = given::file(options, ["command-config", "producer.config"], Client::Producer)?;
+    props.extend(given::configs(
+        given::values(options, ["command-property", "producer-property"]),
+        Client::Producer,
+    )?);
     let codec = match options.value("compression-codec") {
         None if !options.has("compression-codec") => "none",
         None | Some("") => "gzip",
         Some(codec) => codec,
     };
     let servers = options.value("bootstrap-server").unwrap_or_default();
-    props.extend(
-        [("bootstrap.servers", servers), ("compression.type", codec)]
-            .map(|(k, v)| (k.to_owned(), v.to_owned())),
-    );
+    props.insert("bootstrap.servers".to_owned(), servers.to_owned());
+    given::impose(&mut props, "compression.type", codec, options, "compression-codec");
     props.entry("client.id".to_owned()).or_insert_with(|| "console-producer".to_owned());
     for (key, name) in [
         ("linger.ms", "timeout"),
@@ -223,6 +228,7 @@ struct Session {
     is_sync: bool,
     has_prompt: bool,
     line_number: u64,
+    has_warned_of_encoding: bool,
 }
 
 impl Session {
@@ -295,6 +301,7 @@ impl Session {
 
     fn take(&mut self, line: &[u8], streams: &mut Streams<'_>) -> Result<(), Refusal> {
         self.line_number += 1;
+        self.check_encoding(line);
         let LineRecord { key, value, headers } =
             self.format.parse(&String::from_utf8_lossy(line), self.line_number)?;
         let headers: Vec<Header<'_>> = headers
@@ -325,6 +332,23 @@ impl Session {
         }
         self.report(streams);
         Ok(())
+    }
+
+    /// Input is read as UTF-8, as in Kafka. The first line that is sent otherwise than it was meant gets a warning.
+    fn check_encoding(&mut self, line: &[u8]) {
+        let why = match (self.line_number, Encoding::of(line)) {
+            _ if self.has_warned_of_encoding => return,
+            (1, Encoding::MarkedUtf8) => "the byte order mark is sent as part of the first record".to_owned(),
+            (1, Encoding::Wide { unit_bytes, .. }) => {
+                format!("the input looks like UTF-{}, but is read as UTF-8", 8 * unit_bytes)
+            }
+            _ if str::from_utf8(line).is_err() => {
+                "the input is not UTF-8; invalid bytes are sent as U+FFFD".to_owned()
+            }
+            _ => return,
+        };
+        self.has_warned_of_encoding = true;
+        warn(&format!("standard input, line {}: {why}.", self.line_number));
     }
 
     /// Tells of records that could not be sent.

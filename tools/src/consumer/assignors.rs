@@ -14,6 +14,8 @@ pub type TopicPartition = (String, i32);
 pub enum Assignor {
     Range,
     RoundRobin,
+    Sticky,
+    CooperativeSticky,
 }
 
 /// A member as the leader sees it.
@@ -22,6 +24,9 @@ pub struct Member {
     pub id: String,
     pub instance_id: Option<String>,
     pub topics: Vec<String>,
+    /// The partitions it had in `generation`.
+    pub owned: Vec<TopicPartition>,
+    pub generation: i32,
 }
 
 impl Assignor {
@@ -31,6 +36,8 @@ impl Assignor {
         match class.trim().strip_prefix("org.apache.kafka.clients.consumer.")? {
             "RangeAssignor" => Some(Self::Range),
             "RoundRobinAssignor" => Some(Self::RoundRobin),
+            "StickyAssignor" => Some(Self::Sticky),
+            "CooperativeStickyAssignor" => Some(Self::CooperativeSticky),
             _ => None,
         }
     }
@@ -41,6 +48,8 @@ impl Assignor {
         match self {
             Self::Range => "range",
             Self::RoundRobin => "roundrobin",
+            Self::Sticky => "sticky",
+            Self::CooperativeSticky => "cooperative-sticky",
         }
     }
 
@@ -58,6 +67,9 @@ impl Assignor {
             (None, Some(_)) => std::cmp::Ordering::Greater,
             (None, None) => a.id.cmp(&b.id),
         });
+        if matches!(self, Self::Sticky | Self::CooperativeSticky) {
+            return super::sticky::assign(&members, counts, self == Self::CooperativeSticky);
+        }
         let mut assigned: BTreeMap<String, Vec<TopicPartition>> =
             members.iter().map(|member| (member.id.clone(), Vec::new())).collect();
         let topics: BTreeSet<&String> = members.iter().flat_map(|member| &member.topics).collect();
@@ -78,7 +90,7 @@ impl Assignor {
                             extra + (partition - of_larger) / share
                         } as usize]
                     }
-                    Self::RoundRobin => {
+                    _ => {
                         while !takers.contains(&(turn % members.len())) {
                             turn += 1;
                         }
@@ -108,14 +120,36 @@ pub fn put_subscription(topics: &[String]) -> Vec<u8> {
     bytes
 }
 
-/// The topics that another member has told.
-pub fn read_subscription(bytes: &[u8]) -> Result<Vec<String>, Exception> {
+/// A member with what its subscription says.
+pub fn read_member(
+    id: &str,
+    instance_id: Option<String>,
+    assignor: Assignor,
+    bytes: &[u8],
+) -> Result<Member, Exception> {
     let mut reader = Reader::new(bytes);
     let read = reader.i16().and_then(|version| {
         subscription::ConsumerProtocolSubscription::decode(&mut reader, version.clamp(0, 3))
     });
     let message = read.map_err(|why| unreadable("subscription", &why.to_string()))?;
-    Ok(message.topics.iter().map(ToString::to_string).collect())
+    let topics = message.topics.iter().map(ToString::to_string).collect();
+    let rows = message.owned_partitions.iter();
+    let owned = rows.flat_map(|row| row.partitions.iter().map(|&index| (row.topic.to_string(), index)));
+    let (owned, generation) = match (assignor, &message.user_data) {
+        (Assignor::Sticky, Some(data)) => read_sticky_data(data).unwrap_or_default(),
+        _ => (owned.collect(), message.generation_id),
+    };
+    Ok(Member { id: id.to_owned(), instance_id, topics, owned, generation })
+}
+
+/// The user data of the eager sticky assignor: the previous assignment and, from its version 1, the generation.
+fn read_sticky_data(bytes: &[u8]) -> Option<(Vec<TopicPartition>, i32)> {
+    // The list has the layout of an assignment, whose null user data takes the place of the generation.
+    let padded = [bytes, &[0xff; 4]].concat();
+    [(bytes.len().checked_sub(4)?), bytes.len()].into_iter().find_map(|end| {
+        let owned = read_assignment(&[&[0, 0], &bytes[..end], &[0xff; 4]].concat()).ok()?;
+        Some((owned, Reader::new(&padded[end..]).i32().ok()?))
+    })
 }
 
 /// A member's partitions as the leader sends them.
@@ -163,6 +197,8 @@ mod tests {
             id: (*id).to_owned(),
             instance_id: None,
             topics: topics.iter().map(|&topic| topic.to_owned()).collect(),
+            owned: Vec::new(),
+            generation: -1,
         });
         let counts = counts.iter().map(|&(topic, count)| (topic.to_owned(), count)).collect();
         let shown = |rows: &[TopicPartition]| {
@@ -193,7 +229,11 @@ mod tests {
         assert_eq!(read_assignment(&put_assignment(&rows)).unwrap(), rows);
         assert_eq!(read_assignment(&[]).unwrap(), []);
         let topics = vec!["a".to_owned(), "b".to_owned()];
-        assert_eq!(read_subscription(&put_subscription(&topics)).unwrap(), topics);
-        assert!(read_subscription(&[0]).is_err());
+        let read = |bytes: &[u8]| read_member("m", None, Assignor::Range, bytes);
+        assert_eq!(read(&put_subscription(&topics)).unwrap().topics, topics);
+        assert!(read(&[0]).is_err());
+        let previous = b"\0\0\0\x01\0\x01a\0\0\0\x01\0\0\0\x02\0\0\0\x07";
+        assert_eq!(read_sticky_data(previous), Some((vec![("a".to_owned(), 2)], 7)));
+        assert_eq!(read_sticky_data(&previous[..15]), Some((vec![("a".to_owned(), 2)], -1)));
     }
 }

@@ -6,7 +6,7 @@
 //!  +--------------------+----------------------+---------+  the group rebalances, or does not know the member
 //! ```
 
-use super::assignors::{self, Assignor, Member, TopicPartition};
+use super::assignors::{self, Assignor, TopicPartition};
 use super::group::{Change, Seat, Signature};
 use crate::cluster::Cluster;
 use crate::failure::Exception;
@@ -205,8 +205,7 @@ impl Classic {
         })?;
         let mut members = Vec::new();
         for (id, instance_id, metadata) in &joined.members {
-            let topics = assignors::read_subscription(metadata)?;
-            members.push(Member { id: id.clone(), instance_id: instance_id.clone(), topics });
+            members.push(assignors::read_member(id, instance_id.clone(), *chosen, metadata)?);
         }
         let mut names: Vec<&str> =
             members.iter().flat_map(|member| &member.topics).map(String::as_str).collect();

@@ -95,12 +95,12 @@ impl ConsumerConfig {
                 continue;
             }
             assignors.push(Assignor::of_class(class).ok_or_else(|| {
-                let why = "only RangeAssignor and RoundRobinAssignor are built in";
+                let why = "only the four assignors of org.apache.kafka.clients.consumer are built in";
                 invalid("partition.assignment.strategy", class, why)
             })?);
         }
         if assignors.is_empty() {
-            assignors.push(Assignor::Range);
+            assignors = vec![Assignor::Range, Assignor::CooperativeSticky];
         }
         Ok(Self {
             client_id: text("client.id").unwrap_or("consumer-1").to_owned(),

@@ -18,6 +18,7 @@ mod group;
 mod modern;
 mod offsets;
 mod records;
+mod sticky;
 #[cfg(test)]
 mod tests;
 
@@ -109,6 +110,7 @@ pub enum Event {
 impl Consumer {
     /// `props` are Kafka's settings of a consumer; `bootstrap.servers` among them.
     pub fn new(mut props: Props, wanted: Wanted) -> Result<Self, Exception> {
+        crate::client_config::resolve(&mut props)?;
         let config = ConsumerConfig::new(&props)?;
         props.insert("client.id".to_owned(), config.client_id.clone());
         let servers = props.get("bootstrap.servers").cloned().unwrap_or_default();

@@ -1,9 +1,11 @@
 //! Where the offsets of a group are set to: what an option says of each partition, kept within what the log has.
 
+use super::csv::{Row, invalid};
 use crate::admin::offsets::{EARLIEST, LATEST, PartitionName, shown};
 use crate::cluster::Cluster;
 use crate::failure::{Exception, Refusal};
 use crate::options::Options;
+use crate::warning::warn;
 use crate::{Streams, calendar, hashed};
 use std::collections::BTreeMap;
 
@@ -57,6 +59,7 @@ pub(super) fn plan(
     options: &Options,
     cluster: &mut Cluster,
     group: &str,
+    from_file: Option<&Plan>,
     streams: &mut Streams<'_>,
 ) -> Result<Plan, Refusal> {
     let partitions = match () {
@@ -102,18 +105,19 @@ pub(super) fn plan(
         }
         () if options.has("by-duration") => {
             let duration = calendar::duration(options.value("by-duration").unwrap_or_default())?;
-            from_time(cluster, all(calendar::now() - duration), streams)?
+            from_time(cluster, all(calendar::ago(duration)), streams)?
         }
-        () if options.has("from-file") => {
-            let file = options.value("from-file").unwrap_or_default();
-            match read(file, options.values("group"))?.remove(group) {
-                Some(wanted) => within(cluster, wanted, streams)?,
-                None => {
-                    writeln!(streams.out, "\nError: No reset plan for group {group} found")?;
-                    Plan::new()
-                }
+        () if options.has("from-file") => match from_file {
+            Some(wanted) => {
+                let names: Vec<PartitionName> = wanted.iter().map(|(name, _)| name.clone()).collect();
+                check(cluster, &names)?;
+                within(cluster, wanted.clone(), streams)?
             }
-        }
+            None => {
+                writeln!(streams.out, "\nError: No reset plan for group {group} found")?;
+                Plan::new()
+            }
+        },
         () if options.has("to-current") => {
             let committed = cluster.committed(group).map_err(Exception::wrapped)?;
             let (known, new): (Vec<PartitionName>, Vec<PartitionName>) =
@@ -258,65 +262,51 @@ fn quoted(text: &str) -> String {
     }
 }
 
-/// What `--export` has written: plans by group.
-fn read(path: &str, groups: &[String]) -> Result<BTreeMap<String, Plan>, Exception> {
-    let text = std::fs::read_to_string(path).map_err(|error| {
-        let class = match error.kind() {
-            std::io::ErrorKind::NotFound => "java.nio.file.NoSuchFileException",
-            _ => "java.io.IOException",
-        };
-        Exception::new(class, path).caused()
-    })?;
-    let mut out: BTreeMap<String, Plan> = BTreeMap::new();
-    for line in text.lines().filter(|line| !line.is_empty()) {
-        let cells = cells(line);
-        let (group, rest) = match (&cells[..], groups) {
-            ([_, _, _], [group]) => (group.clone(), &cells[..]),
-            ([group, _, _, _], _) => (group.clone(), &cells[1..]),
-            _ => (String::new(), &[][..]),
-        };
-        let row = match rest {
-            [topic, index, offset] => {
-                index.parse().ok().zip(offset.parse().ok()).map(|(i, offset)| ((topic.clone(), i), offset))
-            }
-            _ => None,
-        };
-        let wrong =
-            || Exception::new("java.lang.RuntimeException", format!("{path}: not a reset plan: {line}"));
-        out.entry(group).or_default().push(row.ok_or_else(wrong)?);
+/// The plans of `--from-file` by group, checked before any group is reset. Of two rows for a partition the later holds.
+pub(super) fn read(options: &Options, groups: &[String]) -> Result<BTreeMap<String, Plan>, Exception> {
+    let Some(path) = options.value("from-file") else { return Ok(BTreeMap::new()) };
+    if options.has("topic") {
+        warn(&format!("--topic does not limit --from-file: every partition in {path} is reset."));
     }
-    Ok(out)
-}
-
-fn cells(line: &str) -> Vec<String> {
-    let (mut out, mut is_quoted) = (vec![String::new()], false);
-    let mut letters = line.trim_end_matches('\r').chars().peekable();
-    while let Some(letter) = letters.next() {
-        let cell = out.last_mut().expect("there is one from the start");
-        match letter {
-            '"' if is_quoted && letters.peek() == Some(&'"') => {
-                letters.next();
-                cell.push('"');
-            }
-            '"' => is_quoted = !is_quoted,
-            ',' if !is_quoted => out.push(String::new()),
-            letter => cell.push(letter),
+    let mut plans: BTreeMap<String, BTreeMap<PartitionName, i64>> = BTreeMap::new();
+    for Row { line, group, partition, offset } in super::csv::read(path)? {
+        let group = match (group, options.values("group")) {
+            (Some(group), _) => group,
+            (None, [group]) => group.clone(),
+            _ => return Err(invalid(path, line, "a row without a group needs exactly one --group")),
+        };
+        if offset < 0 {
+            return Err(Exception::argument(format!("Invalid negative offset: {path}, line {line}")));
+        }
+        if !groups.contains(&group) && !plans.contains_key(&group) {
+            warn(&format!(
+                "{path}, line {line}: ignoring the rows of group {group:?}, which is not selected."
+            ));
+        }
+        let name = shown(&partition);
+        if plans.entry(group).or_default().insert(partition, offset).is_some_and(|old| old != offset) {
+            warn(&format!("{path}, line {line}: overrides an earlier row for {}.", name.escape_debug()));
         }
     }
-    out
+    Ok(plans.into_iter().map(|(group, plan)| (group, plan.into_iter().collect())).collect())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn plan_of(text: &str) -> Result<Vec<i64>, Exception> {
+        let file = crate::tests::Saved::new(text);
+        let args = ["--group", "g", "--from-file", &file.path].map(str::to_owned);
+        let plans = read(&Options::parse(&super::super::TOOL, &args).unwrap(), &["g".to_owned()])?;
+        Ok(plans["g"].iter().map(|(_, offset)| *offset).collect())
+    }
+
     #[test]
-    fn a_plan_is_read_as_it_was_written() {
-        let long = "a topic, with a name of thirty \"letters\"".to_owned();
-        let plan = vec![((long.clone(), 1), 5), (("short".to_owned(), 0), 7)];
-        let text = csv(&[("g".to_owned(), plan)], false);
-        let rows: Vec<Vec<String>> = text.lines().map(cells).collect();
-        assert_eq!(rows, [["g", &long, "1", "5"], ["g", "short", "0", "7"]]);
+    fn a_reset_file_means_what_it_means_to_kafka() {
+        assert_eq!(plan_of("\u{feff}g,t,0,5\r\ng,t,1,7\r\nother,t,0,1\r\n"), Ok(vec![5, 7]));
+        assert_eq!(plan_of("t,0,5\nt,0,9\n"), Ok(vec![9]));
+        assert!(plan_of("t,0,-1\n").unwrap_err().message().starts_with("Invalid negative offset"));
     }
 
     #[test]

@@ -15,7 +15,7 @@ use crate::leader_election::elect;
 use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::reassign_partitions::plan::{self, Assignment, Dirs};
 use crate::reassign_partitions::reassign;
-use crate::{Streams, Tool, json};
+use crate::{Streams, Tool};
 use std::path::Path;
 use std::time::{Duration, Instant};
 use storage::Disk;
@@ -105,6 +105,11 @@ fn restore(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let (mut cluster, broker) = (Cluster::of(options)?, options.number("broker")?.unwrap_or(-1));
     let (file, end) = (file(options, broker), deadline(options)?);
     let before = read(&file)?;
+    if !before.is_empty() && !before.values().any(|replicas| replicas.contains(&broker)) {
+        return Err(
+            Exception::terse(format!("{file} names no replica on broker {broker}. Check --broker.")).into()
+        );
+    }
     loop {
         let (moving, now) = (cluster.reassignments(None)?, partitions(&mut cluster)?);
         let mut wanted = before.clone();
@@ -167,7 +172,7 @@ fn file(options: &Options, broker: i32) -> String {
 }
 
 fn read(file: &str) -> Result<Assignment, Exception> {
-    Ok(plan::read(&json::read(file)?)?.0.into_iter().collect())
+    Ok(plan::read(file)?.0.into_iter().collect())
 }
 
 fn deadline(options: &Options) -> Result<Instant, Refusal> {

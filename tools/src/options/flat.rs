@@ -3,7 +3,7 @@
 //! An option that is not known, one without its value and a value that is no number are exceptions there, which every tool prints
 //! in its own way; help and version end the tool at once.
 
-use super::{Argument, COMMON, Opt, Options, dashed, pieces, suggestion};
+use super::{Argument, COMMON, Opt, Options, dashed, pieces};
 use crate::failure::{Exception, Refusal};
 use crate::{KAFKA_VERSION, Tool, help};
 
@@ -27,7 +27,8 @@ pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, Ref
         };
         let Some(opt) = find(tool, name) else {
             let known: Vec<String> = tool.options.iter().chain(&COMMON).flat_map(Opt::flags).collect();
-            let hint = suggestion(name, &known);
+            let meant = help::nearest(name, known.iter().map(String::as_str));
+            let hint = meant.map(|name| format!("\nDid you mean {name}?")).unwrap_or_default();
             // One dash is a row of short options there, and the first of them is what it complains about.
             let is_row = !arg.starts_with("--");
             let name = if is_row { &body[..body.chars().next().map_or(0, char::len_utf8)] } else { name };

@@ -201,13 +201,13 @@ impl Parser {
             [command] => Ok(command),
             [] => {
                 let all = names(&commands.iter().collect::<Vec<_>>());
-                let mut known: Vec<String> = all.iter().map(ToString::to_string).collect();
-                // The binary has more commands under this name than Kafka's script.
-                if self.tool.name == "cluster" {
-                    let own = help::all().filter_map(|tool| tool.name.strip_prefix("cluster "));
-                    known.extend(own.chain(["start", "recover"]).map(str::to_owned));
-                }
-                let near = nearest(word, known);
+                // The binary has more commands under `cluster` than Kafka's script.
+                let own = help::all().filter_map(|tool| tool.name.strip_prefix("cluster "));
+                let own = own.chain(["start", "recover"]).filter(|_| self.tool.name == "cluster");
+                let near = match help::nearest(word, own.chain(all.iter().copied())) {
+                    Some(name) if !all.contains(&name) => Some(format!("\nDid you mean:\n\t{name}\n")),
+                    _ => nearest(word, all.iter().map(ToString::to_string).collect()),
+                };
                 let why = format!("invalid choice: '{word}' (choose from '{}')", all.join("', '"));
                 Err(self.wrong(&why, near))
             }

@@ -1,6 +1,7 @@
 //! `kafka-consumer-perf-test.sh`: reads as many records as asked for, and says how long it took.
 
 use super::dates::DateFormat;
+use crate::client_config::Client;
 use crate::consumer::{CLOSE_TIMEOUT, Consumer, Event, Wanted};
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::numbers::fixed;
@@ -148,8 +149,8 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 }
 
 fn consumer_props(options: &Options) -> Result<Props, Refusal> {
-    let mut props = given::file(options, ["command-config", "consumer.config"])?;
-    props.extend(given::pairs(options.values("command-property")));
+    let mut props = given::file(options, ["command-config", "consumer.config"], Client::Consumer)?;
+    props.extend(given::configs(options.values("command-property"), Client::Consumer)?);
     let group = options.value("group").map_or_else(
         || {
             let seed = calendar::now() as u64 ^ u64::from(std::process::id()) << 40;
@@ -158,14 +159,14 @@ fn consumer_props(options: &Options) -> Result<Props, Refusal> {
         str::to_owned,
     );
     let reset = if options.has("from-latest") { "latest" } else { "earliest" };
-    for (key, value) in [
-        ("bootstrap.servers", options.value("bootstrap-server")),
-        ("group.id", Some(group.as_str())),
-        ("receive.buffer.bytes", options.value("socket-buffer-size")),
-        ("max.partition.fetch.bytes", options.value("fetch-size")),
-        ("auto.offset.reset", Some(reset)),
+    for (key, name, value) in [
+        ("bootstrap.servers", "bootstrap-server", None),
+        ("group.id", "group", Some(group.as_str())),
+        ("receive.buffer.bytes", "socket-buffer-size", None),
+        ("max.partition.fetch.bytes", "fetch-size", None),
+        ("auto.offset.reset", "from-latest", Some(reset)),
     ] {
-        props.insert(key.to_owned(), value.unwrap_or_default().to_owned());
+        given::impose(&mut props, key, value.or(options.value(name)).unwrap_or_default(), options, name);
     }
     props.entry("client.id".to_owned()).or_insert_with(|| "perf-consumer-client".to_owned());
     Ok(props)

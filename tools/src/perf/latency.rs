@@ -1,12 +1,12 @@
 //! `kafka-e2e-latency.sh`: sends one record at a time, and waits each time until it comes back.
 
-use crate::cluster::Cluster;
+use crate::cluster::{At, Cluster};
 use crate::consumer::{CLOSE_TIMEOUT, Consumer, Incoming, Wanted};
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::numbers::{double, fixed};
 use crate::options::{BOOTSTRAP_SERVER, Opt, Options};
 use crate::producer::{Outgoing, Producer};
-use crate::{Grammar, Streams, Tool, Uncaught, cluster, signals};
+use crate::{Grammar, Streams, Tool, Uncaught, client_config, signals};
 use metadata::config::Props;
 use protocol::Rng;
 use protocol::records::Header;
@@ -79,7 +79,11 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let with = |settings: &[(&str, &str)]| {
         let mut props = plan.props.clone();
         props.insert("bootstrap.servers".to_owned(), plan.servers.clone());
-        props.extend(settings.iter().map(|&(key, value)| (key.to_owned(), value.to_owned())));
+        for &(key, value) in settings {
+            if props.insert(key.to_owned(), value.to_owned()).is_some_and(|old| old.trim() != value) {
+                crate::warning::warn(&format!("ignoring {key:?}: this tool sets it to {value}."));
+            }
+        }
         props
     };
     let mut cluster = Cluster::new(&plan.servers, false, plan.props.clone())?;
@@ -150,7 +154,7 @@ fn plan(options: &Options, streams: &mut Streams<'_>) -> Result<Plan, Refusal> {
         return Err(Refusal::Usage((*why).to_owned()));
     }
     let file = if is_positional { given.get(5).map(String::as_str) } else { options.value("command-config") };
-    let props = file.filter(|file| !file.trim().is_empty()).map_or(Ok(Props::new()), cluster::load)?;
+    let props = client_config::load(file.filter(|file| !file.trim().is_empty()), client_config::ALL)?;
     let mut given = given.into_iter();
     let mut next = || given.next().unwrap_or_default();
     let (servers, topic, _, acks) = (next(), next(), next(), next());
@@ -179,7 +183,7 @@ fn make_topic(plan: &Plan, streams: &mut Streams<'_>) -> Result<(), Refusal> {
         "Topic \"{}\" does not exist. Will create topic with 1 partition(s) and replication factor = 1",
         plan.topic
     )?;
-    cluster.ask("createTopics", cluster::At::Controller, |connection| {
+    cluster.ask("createTopics", At::Controller, |connection| {
         connection.create_topic(&plan.topic, 1, 1, &[]).map(|_| ())
     })?;
     Ok(())

@@ -1,13 +1,14 @@
 //! `kafka-producer-perf-test.sh`: sends records as fast as they go, or as fast as asked for, and says how it went.
 
 use super::stats::Stats;
+use crate::client_config::Client;
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::options::{Opt, Options};
 use crate::producer::{Outgoing, Producer};
 use crate::{Grammar, Streams, Tool, Uncaught, calendar, signals};
 use metadata::config::Props;
 use protocol::{Rng, Uuid};
-use std::io::{BufRead, BufReader};
+use regex::Regex;
 use std::time::{Duration, Instant};
 
 pub static TOOL: Tool = Tool {
@@ -255,12 +256,15 @@ fn plan(options: &Options, streams: &mut Streams<'_>) -> Result<Plan, Refusal> {
 fn producer_props(options: &Options, transaction_ms: Option<i64>) -> Result<(Props, Option<i64>), Refusal> {
     const DURATION_MS: i64 = 3000;
     const TRANSACTIONAL_ID: &str = "transactional.id";
-    let file = crate::given::file(options, ["command-config", "producer.config"])?;
+    let file = crate::given::file(options, ["command-config", "producer.config"], Client::Producer)?;
     let mut props = file;
     for text in crate::given::values(options, ["command-property", "producer-props"]) {
         let pair = text.split_once('=').filter(|(_, value)| !value.is_empty() && !value.contains('='));
         let (key, value) = pair.ok_or_else(|| Exception::argument(format!("Invalid property: {text}")))?;
-        props.insert(key.to_owned(), value.to_owned());
+        props.extend(crate::client_config::checked(
+            [(key.to_owned(), value.to_owned())].into(),
+            &[Client::Producer],
+        )?);
     }
     if let Some(servers) = options.value("bootstrap-server") {
         props.insert("bootstrap.servers".to_owned(), servers.to_owned());
@@ -281,37 +285,24 @@ fn producer_props(options: &Options, transaction_ms: Option<i64>) -> Result<(Pro
 
 /// The payloads of a file.
 fn lines(name: &str, options: &Options, streams: &mut Streams<'_>) -> Result<Vec<Vec<u8>>, Refusal> {
-    /// More than this is not held.
-    const SIZE_MAX: usize = 1 << 30;
     let path = std::path::absolute(name).unwrap_or_else(|_| name.into());
     writeln!(streams.out, "Reading payloads from: {}", path.display())?;
-    let file =
-        std::fs::File::open(name).ok().filter(|file| file.metadata().is_ok_and(|about| about.len() > 0));
-    let absent = || Exception::argument("File does not exist or empty file provided.");
-    let mut reader = BufReader::new(file.ok_or_else(absent)?);
-    let delimiter = match options.value("payload-delimiter").unwrap_or("\\n") {
-        "\\n" => "\n",
-        other => other,
+    if !std::fs::metadata(name).is_ok_and(|about| about.len() > 0) {
+        return Err(Exception::argument("File does not exist or empty file provided.").into());
+    }
+    let text = crate::files::text(name)?;
+    // Kafka takes the delimiter as a regular expression.
+    let delimiter = options.value("payload-delimiter").unwrap_or_default();
+    let expression = Regex::new(delimiter).ok().filter(|expression| !expression.is_match(""));
+    let pieces: Vec<&str> = match (delimiter, expression) {
+        ("\\n" | "", _) => text.split('\n').collect(),
+        (_, Some(expression)) => expression.split(&text).collect(),
+        (_, None) => text.split(delimiter).collect(),
     };
-    let last = *delimiter.as_bytes().last().unwrap_or(&b'\n');
-    let (mut found, mut piece, mut size) = (Vec::new(), Vec::new(), 0);
-    loop {
-        let read = reader
-            .read_until(last, &mut piece)
-            .map_err(|why| Exception::new("java.io.IOException", format!("{name}: {why}")))?;
-        let is_whole = piece.ends_with(delimiter.as_bytes());
-        if read > 0 && !is_whole && piece.ends_with(&[last]) {
-            continue;
-        }
-        if piece.is_empty() {
-            break;
-        }
-        piece.truncate(piece.len() - if is_whole { delimiter.len() } else { 0 });
-        size += piece.len();
-        if size > SIZE_MAX {
-            return Err(Exception::argument(format!("{name} has more than {SIZE_MAX} bytes")).into());
-        }
-        found.push(std::mem::take(&mut piece));
+    let mut found: Vec<Vec<u8>> = pieces.into_iter().map(|piece| piece.as_bytes().to_vec()).collect();
+    found.pop_if(|last| last.is_empty());
+    if found.is_empty() {
+        return Err(Exception::argument(format!("{name} has no payloads")).into());
     }
     writeln!(streams.out, "Number of records read: {}", found.len())?;
     Ok(found)

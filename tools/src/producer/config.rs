@@ -1,7 +1,6 @@
 //! The settings of a producer, by the names and with the defaults of Kafka's own.
 //!
-//! A setting that has no meaning here (serializers, interceptors, metrics reporters) is let pass; one that would change what is
-//! sent, or how, is honoured.
+//! `client_config.rs` lists the keys that are read here, and deals with all others.
 
 use crate::failure::Exception;
 use metadata::config::Props;
@@ -33,6 +32,17 @@ pub struct ProducerConfig {
     pub transaction_timeout: Duration,
     pub metadata_age_max: Duration,
     pub send_buffer_size: i32,
+    pub partitioner: Partitioner,
+}
+
+/// How a record's partition is chosen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Partitioner {
+    /// By the hash of the key. Records without one are placed as by `Sticky`.
+    Keyed,
+    /// One partition for a batch's worth of records, then another (`partitioner.ignore.keys`).
+    Sticky,
+    RoundRobin,
 }
 
 impl ProducerConfig {
@@ -103,6 +113,7 @@ impl ProducerConfig {
             transaction_timeout: ms(props, "transaction.timeout.ms", 60_000)?,
             metadata_age_max: ms(props, "metadata.max.age.ms", 300_000)?,
             send_buffer_size: number(props, "send.buffer.bytes", 131_072, -1..=i32::MAX)?,
+            partitioner: partitioner(props)?,
         })
     }
 }
@@ -153,6 +164,21 @@ pub fn ms(props: &Props, key: &str, default: i64) -> Result<Duration, Exception>
     const LONGEST_MS: i64 = 365 * 86_400_000;
     let ms = number(props, key, default, 0..=i64::MAX)?;
     Ok(Duration::from_millis(ms.min(LONGEST_MS) as u64))
+}
+
+fn partitioner(props: &Props) -> Result<Partitioner, Exception> {
+    const IGNORE_KEYS: &str = "partitioner.ignore.keys";
+    let ignores_keys = text(props, IGNORE_KEYS).map_or(Ok(false), |value| flag(IGNORE_KEYS, value))?;
+    match text(props, "partitioner.class") {
+        None | Some("") if ignores_keys => Ok(Partitioner::Sticky),
+        None | Some("") => Ok(Partitioner::Keyed),
+        Some("org.apache.kafka.clients.producer.RoundRobinPartitioner") => Ok(Partitioner::RoundRobin),
+        Some(class) => {
+            let why =
+                format!("Class {class} could not be found. Only Kafka's RoundRobinPartitioner is built in.");
+            Err(invalid("partitioner.class", class, &why))
+        }
+    }
 }
 
 fn compression(props: &Props) -> Result<Compression, Exception> {

@@ -17,6 +17,8 @@ pub struct Topic<M> {
     /// Where records without a key go until a batch's worth of them has gone there.
     pub sticky: usize,
     pub sticky_size: usize,
+    /// Records placed by the round-robin partitioner.
+    pub placed_count: usize,
 }
 
 /// What a producer knows of the cluster, and whether somebody is asking for more.
@@ -59,7 +61,13 @@ impl<M> Producer<M> {
                         .map(|(index, &leader)| Partition::new(index as i32, leader, self.identity))
                         .collect();
                     let sticky = place::of_choice(&partitions, &mut self.rng);
-                    self.topics.push(Topic { name: name.to_owned(), partitions, sticky, sticky_size: 0 });
+                    self.topics.push(Topic {
+                        name: name.to_owned(),
+                        partitions,
+                        sticky,
+                        sticky_size: 0,
+                        placed_count: 0,
+                    });
                     return Ok(self.topics.len() - 1);
                 }
                 Err(code) => code,

@@ -24,6 +24,7 @@ use crate::calendar;
 use crate::cluster::Cluster;
 use crate::failure::Exception;
 use ::metadata::config::Props;
+use config::Partitioner;
 use identity::Transaction;
 use links::Link;
 use metadata::{Metadata, Topic};
@@ -93,6 +94,7 @@ pub struct Counts {
 impl<M> Producer<M> {
     /// `props` are Kafka's settings of a producer; `bootstrap.servers` among them.
     pub fn new(mut props: Props) -> Result<Self, Exception> {
+        crate::client_config::resolve(&mut props)?;
         let config = ProducerConfig::new(&props)?;
         props.insert("client.id".to_owned(), config.client_id.clone());
         let servers = props.get("bootstrap.servers").cloned().unwrap_or_default();
@@ -313,8 +315,13 @@ impl<M> Producer<M> {
                 Exception::kafka("Timeout", why)
             });
         }
-        if let Some(key) = record.key {
-            return Ok(place::of_key(key, count));
+        match (self.config.partitioner, record.key) {
+            (Partitioner::Keyed, Some(key)) => return Ok(place::of_key(key, count)),
+            (Partitioner::RoundRobin, _) => {
+                topic.placed_count += 1;
+                return Ok(place::in_turn(&topic.partitions, topic.placed_count - 1));
+            }
+            _ => {}
         }
         if topic.sticky_size >= self.config.batch_size.max(1) {
             topic.sticky = place::of_choice(&topic.partitions, &mut self.rng);

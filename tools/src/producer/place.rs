@@ -28,6 +28,12 @@ pub fn of_choice<M>(partitions: &[Partition<M>], rng: &mut Rng) -> usize {
     chosen.unwrap_or_default()
 }
 
+/// The round-robin partition of the record with this number: among those with a leader, or among all if none has one.
+pub fn in_turn<M>(partitions: &[Partition<M>], number: usize) -> usize {
+    let led = || (0..partitions.len()).filter(|index| partitions[*index].leader >= 0);
+    led().nth(number % led().count().max(1)).unwrap_or(number % partitions.len())
+}
+
 /// The hash by which a key chooses its partition.
 fn murmur2(bytes: &[u8]) -> u32 {
     const M: u32 = 0x5bd1_e995;

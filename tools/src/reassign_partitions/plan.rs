@@ -31,33 +31,20 @@ fn failed(why: String) -> Exception {
     Exception::new(ADMIN_COMMAND_FAILED, why)
 }
 
-fn parse(text: &str) -> Result<Value, Exception> {
-    let why = "The input string is not a valid JSON";
-    let file = json::parse(text).ok_or_else(|| Exception::new(ADMIN_OPERATION, why))?;
-    let version = if file.get("version").is_some() { json::int(&file, "version")? } else { 1 };
-    if version != 1 {
-        return Err(Exception::new(ADMIN_OPERATION, format!("Not supported version field value {version}")));
-    }
-    Ok(file)
+pub(crate) fn read(path: &str) -> Result<Raw, Exception> {
+    json::load(path, &["partitions", "topic", "partition", "replicas", "log_dirs"], decode)
 }
 
-pub(crate) fn read(text: &str) -> Result<Raw, Exception> {
-    let file = parse(text)?;
+fn decode(file: &Value) -> Result<Raw, Exception> {
+    json::check_version(file)?;
     let (mut partitions, mut dirs) = (Vec::new(), Dirs::new());
     let none = Value::Array(Vec::new());
     for row in json::elements(file.get("partitions").unwrap_or(&none))? {
         let name = (json::text(row, "topic")?, json::int(row, "partition")?);
-        let ids = json::elements(json::field(row, "replicas")?)?;
-        let replicas: Vec<i32> = ids
-            .iter()
-            .map(|id| json::int(&serde_json::json!({ "id": id }), "id"))
-            .collect::<Result<_, _>>()?;
-        let paths: Vec<String> = match row.get("log_dirs") {
+        let replicas = json::ints(row, "replicas")?;
+        let paths = match row.get("log_dirs") {
             None => vec![ANY.to_owned(); replicas.len()],
-            Some(paths) => json::elements(paths)?
-                .iter()
-                .map(|path| json::text(&serde_json::json!({ "path": path }), "path"))
-                .collect::<Result<_, _>>()?,
+            Some(_) => json::texts(row, "log_dirs")?,
         };
         if replicas.len() != paths.len() {
             return Err(failed(format!(
@@ -156,7 +143,7 @@ pub(super) fn current(cluster: &mut Cluster, proposed: &Assignment) -> Result<As
 /// Prints where topics lie, and where they could lie on these brokers.
 pub(super) fn generate(
     cluster: &mut Cluster,
-    text: &str,
+    path: &str,
     brokers: &str,
     is_by_rack: bool,
     streams: &mut Streams<'_>,
@@ -168,10 +155,11 @@ pub(super) fn generate(
     if !again.is_empty() {
         return Err(failed(format!("Broker list contains duplicate entries: {again:?}")).into());
     }
-    let file = parse(text)?;
-    let none = Value::Array(Vec::new());
-    let rows = json::elements(file.get("topics").unwrap_or(&none))?;
-    let topics: Vec<String> = rows.iter().map(|row| json::text(row, "topic")).collect::<Result<_, _>>()?;
+    let topics: Vec<String> = json::load(path, &["topics", "topic"], |file| {
+        json::check_version(file)?;
+        let rows = file.get("topics").map_or(Ok(&[][..]), json::elements)?;
+        rows.iter().map(|row| json::text(row, "topic")).collect()
+    })?;
     let again = twice(&topics).join(", ");
     if !again.is_empty() {
         return Err(
@@ -181,6 +169,9 @@ pub(super) fn generate(
     let current = assignments(cluster, topics.iter().collect())?;
     let dirs = super::dirs_of(cluster, &current)?;
     let nodes = cluster.nodes().map_err(Exception::executed)?;
+    for id in ids.iter().filter(|id| nodes.iter().all(|node| node.id != **id)) {
+        crate::warning::warn(&format!("ignoring broker {id} of --broker-list, which is not running."));
+    }
     let usable: Vec<Usable> = nodes
         .into_iter()
         .filter(|node| ids.contains(&node.id))
@@ -213,6 +204,10 @@ pub(super) fn generate(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn read(text: &str) -> Result<Raw, Exception> {
+        super::read(&crate::tests::Saved::new(text).path)
+    }
 
     #[test]
     fn a_plan_is_read_as_it_was_written() {

@@ -50,6 +50,13 @@ fn alter(
     name: &str,
     changes: &[(String, Op, Option<String>)],
 ) -> Result<(), Exception> {
+    if matches!(resource, Resource::Broker)
+        && !cluster.nodes()?.iter().any(|node| node.id.to_string() == name)
+    {
+        // Only the broker itself accepts changes to its configs.
+        crate::warning::warn(&format!("broker {name} is not running, so its throttle is left as it is."));
+        return Ok(());
+    }
     cluster.alter_configs(resource, name, changes).map_err(Exception::executed)
 }
 

@@ -107,7 +107,7 @@ pub(super) fn dir_states(
 /// The directory that a replica is in, and the one that it is being moved to.
 type Places = (Option<String>, Option<String>);
 
-/// Where replicas lie.
+/// The log directories of replicas. Those on a broker that is down are left out.
 pub(super) fn replica_dirs(
     cluster: &mut Cluster,
     replicas: &[Replica],
@@ -122,12 +122,14 @@ pub(super) fn replica_dirs(
             .into_iter()
             .map(|(topic, partitions)| DescribableLogDirTopic { topic: topic.into(), partitions });
         let request = DescribeLogDirsRequest { topics: Some(topics.collect()) };
-        let answer = cluster
-            .ask("describeReplicaLogDirs", At::Broker(id), |connection| {
-                let answer = connection.call_highest(&request)?;
-                checked(answer.error_code, None).map(|()| answer.into_owned())
-            })
-            .map_err(Exception::executed)?;
+        let answer = cluster.ask("describeReplicaLogDirs", At::Live(id), |connection| {
+            let answer = connection.call_highest(&request)?;
+            checked(answer.error_code, None).map(|()| answer.into_owned())
+        });
+        let answer = match answer {
+            Err(exception) if exception.is("BrokerNotAvailable") => continue,
+            answer => answer.map_err(Exception::executed)?,
+        };
         for dir in answer.results.iter().filter(|dir| dir.error_code == 0) {
             for topic in &dir.topics {
                 for row in &topic.partitions {
@@ -139,4 +141,18 @@ pub(super) fn replica_dirs(
         }
     }
     Ok(out)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::stub::{Reply, brokers};
+
+    #[test]
+    fn a_broker_that_is_down_is_not_waited_for() {
+        let mut cluster =
+            Cluster::new(&brokers(1, &[0], |_| Reply::Usual)[0], false, Default::default()).unwrap();
+        cluster.set_timeout(std::time::Duration::from_secs(5));
+        assert_eq!(replica_dirs(&mut cluster, &[(3, "t".to_owned(), 0)]), Ok(BTreeMap::new()));
+    }
 }

@@ -1,6 +1,7 @@
 //! `kafka-verifiable-consumer.sh`: says what it was given to read, what it has read and what it has committed.
 
 use super::{event, text};
+use crate::client_config::Client;
 use crate::consumer::{Consumer, Event, Fetched, TopicPartition, Wanted};
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::options::{Opt, Options};
@@ -118,27 +119,27 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 }
 
 fn consumer_props(options: &Options) -> Result<Props, Refusal> {
-    let file = given::file(options, ["command-config", "consumer.config"]);
+    let file = given::file(options, ["command-config", "consumer.config"], Client::Consumer);
     let mut props = file.map_err(|why| options.wrong(why.message()))?;
     let is_modern = options.value("group-protocol").is_some_and(|name| name.eq_ignore_ascii_case("consumer"));
     let is_committing = options.has("enable-autocommit").to_string();
-    let mut set = |key: &str, value: Option<&str>| {
-        if let Some(value) = value {
-            props.insert(key.to_owned(), value.to_owned());
+    given::impose(&mut props, "enable.auto.commit", &is_committing, options, "enable-autocommit");
+    let mut set = |key: &str, name: &str| {
+        if let Some(value) = options.value(name) {
+            given::impose(&mut props, key, value, options, name);
         }
     };
-    set("group.protocol", options.value("group-protocol"));
+    set("group.protocol", "group-protocol");
     if is_modern {
-        set("group.remote.assignor", options.value("group-remote-assignor"));
+        set("group.remote.assignor", "group-remote-assignor");
     } else {
-        set("partition.assignment.strategy", options.value("assignment-strategy"));
-        set("session.timeout.ms", options.value("session-timeout"));
+        set("partition.assignment.strategy", "assignment-strategy");
+        set("session.timeout.ms", "session-timeout");
     }
-    set("group.id", options.value("group-id"));
-    set("group.instance.id", options.value("group-instance-id"));
-    set("bootstrap.servers", options.value("bootstrap-server"));
-    set("enable.auto.commit", Some(&is_committing));
-    set("auto.offset.reset", options.value("reset-policy"));
+    set("group.id", "group-id");
+    set("group.instance.id", "group-instance-id");
+    set("bootstrap.servers", "bootstrap-server");
+    set("auto.offset.reset", "reset-policy");
     Ok(props)
 }
 

@@ -1,6 +1,7 @@
 //! `kafka-verifiable-producer.sh`: sends rising numbers, and says of each whether it was stored.
 
 use super::{event, text};
+use crate::client_config::Client;
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::numbers::double;
 use crate::options::{Opt, Options};
@@ -138,7 +139,7 @@ fn producer_props(options: &Options) -> Result<Props, Refusal> {
     ] {
         props.insert(key.to_owned(), value.unwrap_or_default().to_owned());
     }
-    let file = given::file(options, ["command-config", "producer.config"]);
+    let file = given::file(options, ["command-config", "producer.config"], Client::Producer);
     props.extend(file.map_err(|why| options.wrong(why.message()))?);
     Ok(props)
 }

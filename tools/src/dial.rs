@@ -1,0 +1,47 @@
+//! Connects to the first of several bootstrap servers that responds.
+//!
+//! A host that is powered off, or a broker that is frozen, lets a connection attempt run into its timeout. So the next server
+//! is tried after a short delay, while the earlier attempts continue.
+
+use client::{Connection, Error};
+use protocol::ApiKey;
+use std::sync::mpsc;
+use std::time::Duration;
+
+/// How long one server has before the next is tried as well.
+const STAGGER: Duration = Duration::from_millis(250);
+
+/// The connection, and the servers that had failed by then.
+pub fn first(servers: &[String], client_id: &str, timeout: Duration) -> (Option<Connection>, Vec<String>) {
+    if let [server] = servers {
+        let connection = Connection::connect(server.as_str(), client_id, timeout).ok();
+        let failed = if connection.is_none() { servers.to_vec() } else { Vec::new() };
+        return (connection, failed);
+    }
+    let (sender, results) = mpsc::channel();
+    let mut failed = Vec::new();
+    for server in servers {
+        let (sender, server, client_id) = (sender.clone(), server.clone(), client_id.to_owned());
+        // A connection that comes too late is closed with the channel.
+        std::thread::spawn(move || {
+            drop(sender.send(greet(&server, &client_id, timeout).map_err(|_| server)))
+        });
+        match results.recv_timeout(STAGGER) {
+            Ok(Ok(connection)) => return (Some(connection), failed),
+            Ok(Err(server)) => failed.push(server),
+            Err(_) => {}
+        }
+    }
+    drop(sender);
+    let connection = results.iter().find_map(|result| result.map_err(|server| failed.push(server)).ok());
+    (connection, failed)
+}
+
+/// Connects and waits for the ApiVersions response, since the kernel accepts connections for a frozen process too.
+fn greet(server: &str, client_id: &str, timeout: Duration) -> Result<Connection, Error> {
+    let mut connection = Connection::connect(server, client_id, timeout)?;
+    match connection.version(ApiKey::ApiVersions, i16::MAX) {
+        Ok(_) | Err(Error::NoVersion(_)) => Ok(connection),
+        Err(error) => Err(error),
+    }
+}
