@@ -110,17 +110,10 @@ pub fn init(level: Option<Level>, format: Option<Format>) -> Result<(), String> 
     let fallback = if std::io::stderr().is_terminal() { Format::Human } else { Format::Logfmt };
     let level = level.or(env_level).unwrap_or(Level::Info);
     let format = format.or(env_format).unwrap_or(fallback);
-    let missing = move |count: u64| {
-        line(
-            format,
-            now_ms(),
-            Level::Warn,
-            "lines are missing here, the log was not read",
-            &[("count", &count)],
-        )
-    };
+    let missing =
+        move |count: u64| line(format, now_ms(), Level::Warn, "dropped log messages", &[("count", &count)]);
     let writer = Writer::start(std::io::stderr(), missing)
-        .map_err(|e| format!("corelog: no thread that writes the log: {e}"))?;
+        .map_err(|e| format!("corelog: failed to start the log writer thread: {e}"))?;
     let _ = LOG.set(Log { level, format, writer });
     std::panic::set_hook(Box::new(|panic| {
         let at = panic.location().map(ToString::to_string).unwrap_or_default();
@@ -132,7 +125,7 @@ pub fn init(level: Option<Level>, format: Option<Format>) -> Result<(), String> 
         if trace.status() == BacktraceStatus::Captured {
             fields.push(("trace", &trace));
         }
-        error("panicked: this is a fault of corelog", &fields);
+        error("panicked: this is a bug in corelog", &fields);
         flush();
     }));
     Ok(())

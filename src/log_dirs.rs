@@ -44,7 +44,7 @@ impl LogDirs {
             let is_lost = is_spare && dir::is_failure(error);
             if is_lost {
                 log::error(
-                    "the log dir failed; out of service until restart",
+                    "log dir failed; it is offline until restart",
                     &[("dir", &path.display()), ("error", error)],
                 );
                 lost_count += 1;
@@ -94,7 +94,7 @@ impl LogDirs {
             notes.push(note.clone());
             if note.has_failed_sync(&StdDisk).unwrap_or(false) {
                 log::warn(
-                    "a sync has failed here; what lies above the recovery points is written again",
+                    "an fsync failed in the previous run; rewriting the data after the recovery points",
                     &[("dir", &path.display())],
                 );
             }

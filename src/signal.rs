@@ -23,19 +23,16 @@ pub fn listen() -> std::io::Result<Receiver<i32>> {
     let (first, asked) = channel();
     std::thread::Builder::new().name("signals".into()).spawn(move || {
         let signal = os::wait_for_end_signal();
-        log::info(
-            "stopping; another signal, a second from now or later, forces the end",
-            &[("signal", &name(signal))],
-        );
+        log::info("stopping; another signal after one second forces an exit", &[("signal", &name(signal))]);
         // Nobody listens when the node is already ending by itself.
         let _ = first.send(signal);
         let since = Instant::now();
         let mut signal = os::wait_for_end_signal();
         while since.elapsed() < TOGETHER {
-            log::debug("one signal with the first", &[("signal", &name(signal))]);
+            log::debug("ignoring a signal within one second of the first", &[("signal", &name(signal))]);
             signal = os::wait_for_end_signal();
         }
-        log::warn("forced to end; the log directories are not marked clean", &[("signal", &name(signal))]);
+        log::warn("forced exit; the log dirs are not marked clean", &[("signal", &name(signal))]);
         log::flush();
         std::process::exit(128 + signal);
     })?;

@@ -25,13 +25,13 @@ pub fn ready(pulse: Pulse) {
             if pulse.beats(interval) {
                 tell("WATCHDOG=1");
             } else {
-                log::warn("a core does not answer", &[]);
+                log::warn("a core is unresponsive; withholding the systemd watchdog ping", &[]);
             }
             std::thread::sleep(interval);
         }
     };
     if let Err(error) = std::thread::Builder::new().name("watchdog".into()).spawn(watch) {
-        log::warn("no thread for systemd's watchdog", &[("error", &error)]);
+        log::warn("failed to start the systemd watchdog thread", &[("error", &error)]);
     }
 }
 
@@ -50,5 +50,5 @@ fn tell(state: &str) -> bool {
         };
         UnixDatagram::unbound()?.send_to_addr(state.as_bytes(), &address).map(drop)
     };
-    send().inspect_err(|error| log::warn("systemd cannot be told", &[("error", error)])).is_ok()
+    send().inspect_err(|error| log::warn("failed to notify systemd", &[("error", error)])).is_ok()
 }

@@ -326,7 +326,7 @@ impl Acceptor {
         for listener in self.listeners.close_others(wanted) {
             self.hosts().for_each(|host| host.inbox.put(Command::Leave { listener }));
             let name = self.listeners.get(listener).name.clone();
-            self.say(Level::Info, "a listener is closed", vec![("listener", name)]);
+            self.say(Level::Info, "closed listener", vec![("listener", name)]);
         }
         for setup in wanted {
             if self.listeners.has(&setup.name) {
@@ -341,11 +341,11 @@ impl Acceptor {
                         let listens = || Command::Listens { listener, name: setup.name.clone() };
                         self.hosts().for_each(|host| host.inbox.put(listens()));
                     }
-                    self.say(Level::Info, "a listener is opened", vec![("listener", setup.name.clone())]);
+                    self.say(Level::Info, "opened listener", vec![("listener", setup.name.clone())]);
                 }
                 Err(error) => {
                     let why = vec![("error", error.to_string())];
-                    self.say(Level::Error, "a listener cannot be opened", why);
+                    self.say(Level::Error, "failed to open listener", why);
                 }
             }
             if self.listeners.len() > known {

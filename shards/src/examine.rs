@@ -78,10 +78,7 @@ pub fn salvage(disk: &dyn Disk, log_dir: &Path) -> Result<(Image, Option<String>
     let found = offline::Found::read(disk, &path).map_err(|error| format!("{}: {error}", path.display()))?;
     let (image, unread) = found.image();
     if found.lacks_beginning() || image == Image::empty() {
-        return Err(format!(
-            "{} has neither a sound snapshot nor the log from its beginning",
-            path.display()
-        ));
+        return Err(format!("{} has neither a valid snapshot nor the log from offset 0", path.display()));
     }
     Ok((image, unread))
 }

@@ -391,7 +391,7 @@ impl<M: Machine, F: Fn(Seat) -> M> Shared<F> {
             spin,
         });
         if let Err(error) = run(&mut running) {
-            let text = format!("the kernel's interface failed on core {}: {error}", core.0);
+            let text = format!("the event loop failed on core {}: {error}", core.0);
             (setup.notify)(core, Notice::Fatal(text.into()));
         }
         self.ended.end(core);

@@ -91,7 +91,7 @@ fn serve(plane: Plane, address: &str) -> std::io::Result<()> {
     // A name may have addresses of both kinds; where one is taken, the other would be a surprise.
     let first = address.to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6).ok_or(ErrorKind::NotFound)?;
     let listener = TcpListener::from(shards::listen(first, BACKLOG, None)?);
-    log::info("metrics and health are served", &[("at", &listener.local_addr()?)]);
+    log::info("serving metrics and health checks", &[("at", &listener.local_addr()?)]);
     shards::run_in_background();
     plane.run(listener)
 }

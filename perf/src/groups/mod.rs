@@ -140,7 +140,7 @@ fn rebalances(
 fn load_said(running: &Running) -> io::Result<f64> {
     let (line, before) = match running.server() {
         Server::Kafka => ("Finished loading of metadata from __consumer_offsets-0 ", " in "),
-        Server::Bare | Server::Corelog => ("a coordinator is loaded\" of=groups", " ms="),
+        Server::Bare | Server::Corelog => ("loaded coordinator\" of=groups", " ms="),
     };
     running.number_logged(line, before)
 }

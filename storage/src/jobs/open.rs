@@ -89,34 +89,34 @@ impl fmt::Display for OpenReport {
         let list =
             |bases: &[Offset]| bases.iter().map(|base| base.0.to_string()).collect::<Vec<_>>().join(" ");
         if !self.recovered.is_empty() {
-            said.push(format!("segments read again: {}", list(&self.recovered)));
+            said.push(format!("recovered segments: {}", list(&self.recovered)));
         }
         if !self.distrusted.is_empty() {
-            said.push(format!("damaged index files made anew, of segments: {}", list(&self.distrusted)));
+            said.push(format!("rebuilt corrupt indexes of segments: {}", list(&self.distrusted)));
         }
         if let Some((from, bytes)) = self.cut {
-            said.push(format!("{bytes} bytes of an unfinished or damaged end cut off at offset {}", from.0));
+            said.push(format!("{bytes} bytes of a torn or corrupt tail truncated at offset {}", from.0));
         }
         if !self.dropped.is_empty() {
-            said.push(format!("segments behind a damaged one given up: {}", list(&self.dropped)));
+            said.push(format!("deleted segments after a corrupt one: {}", list(&self.dropped)));
         }
         if self.lost_below_recovery_point {
-            said.push("RECORDS THAT WERE ON DISK ARE GONE".to_owned());
+            said.push("RECORDS BELOW THE RECOVERY POINT WERE LOST".to_owned());
         }
         if self.restarted {
-            said.push("begun anew at the log start, which lay above the end".to_owned());
+            said.push("restarted at the log start offset, which was beyond the log end".to_owned());
         }
         if let Some((from, end)) = self.unconfirmed_start {
             said.push(format!("log start raised from {} to {} by its checkpoint alone", from.0, end.0));
         }
         if let Some(start) = self.ignored_start {
-            said.push(format!("damaged log start {} replaced by that of the leader epochs", start.0));
+            said.push(format!("corrupt log start offset {} replaced by that of the leader epochs", start.0));
         }
         if self.epochs_rebuilt {
-            said.push("leader epochs made from the batches".to_owned());
+            said.push("rebuilt leader epochs from the batches".to_owned());
         }
         if let Some(from) = self.producers_from {
-            said.push(format!("producers read from offset {} on", from.0));
+            said.push(format!("rebuilt producer state from offset {}", from.0));
         }
         f.write_str(&said.join("; "))
     }

@@ -61,7 +61,7 @@ pub fn run() -> u32 {
         if is_clean {
             let log = node.log();
             report.check("nothing had to be repaired", || {
-                let texts = ["the log was repaired", "the log was recovered"];
+                let texts = ["repaired log", "recovered log"];
                 match texts.into_iter().find(|text| !lacks(&log, text)) {
                     None => Ok(String::new()),
                     Some(text) => Err(text.to_owned()),

@@ -84,7 +84,7 @@ fn crash_again_and_again(runtime: &str, shards: &str) {
     let mut before = leader_epochs(&node);
     assert!(node.stop().success());
     let log = node.log();
-    assert!(log.contains("the log was recovered") && lacks(&log, "the log was repaired"), "{log}");
+    assert!(log.contains("recovered log") && lacks(&log, "repaired log"), "{log}");
     let crashed = log.len();
     for _ in 0..3 {
         node.start();
@@ -101,7 +101,7 @@ fn crash_again_and_again(runtime: &str, shards: &str) {
         assert!(node.stop().success());
     }
     let log = &node.log()[crashed..];
-    assert!(lacks(log, "the log was repaired") && lacks(log, "the log was recovered"), "{log}");
+    assert!(lacks(log, "repaired log") && lacks(log, "recovered log"), "{log}");
 }
 
 #[test]

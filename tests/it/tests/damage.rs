@@ -85,7 +85,7 @@ fn damage_is_measured_and_the_rest_served(runtime: &str) {
         assert_eq!(produce(&mut connections[0], partition).expect("produce goes on"), BATCHES);
     }
     node.wait_until("each hole is told of once", |node| {
-        node.times_logged("records are damaged and cannot be read") == PARTITIONS as usize
+        node.times_logged("found corrupt batches; fetches of these offsets fail") == PARTITIONS as usize
     });
     // No checkpoint speaks of the holes yet, and they are no torn tails all the same.
     node.kill();
@@ -128,7 +128,7 @@ fn a_hole_and_a_torn_tail_are_told_by_log_and_metrics() {
     node.start();
     wait_for_leaders(&mut node);
     assert_eq!(counts(), [1.0; 3]);
-    for words in ["records are damaged and cannot be read", "end cut off at offset 39"] {
+    for words in ["found corrupt batches; fetches of these offsets fail", "end cut off at offset 39"] {
         node.wait_until(words, |node| node.times_logged(words) == 1);
     }
     assert_eq!(node.times_logged("partition=t-0 epoch=-1"), 0);
@@ -166,7 +166,7 @@ fn a_failed_dir_takes_its_own_partitions_with_it_and_the_last_one_the_node() {
             Err(error) => assert!(of_two.contains(&partition), "{partition} {error}"),
         }
     }
-    node.wait_until("the dir has failed", |node| node.times_logged("out of service until restart") > 0);
+    node.wait_until("the dir has failed", |node| node.times_logged("is offline until restart") > 0);
     for partition in 0..PARTITIONS {
         match produce(&mut connection, partition) {
             Ok(offset) => {
@@ -194,7 +194,7 @@ fn a_failed_dir_takes_its_own_partitions_with_it_and_the_last_one_the_node() {
         }
     }
     assert_eq!(node.wait().code(), Some(1));
-    assert!(node.log().contains("every log dir has failed"), "{}", node.log());
+    assert!(node.log().contains("all log dirs have failed"), "{}", node.log());
     assert!(dirs.iter().all(|dir| !dir.join(".kafka_cleanshutdown").exists()));
     for dir in &dirs {
         std::fs::remove_dir(dir.join("recovery-point-offset-checkpoint.tmp")).expect("it was made");
@@ -242,8 +242,8 @@ fn a_directory_whose_topic_cannot_be_read_is_served_and_one_of_another_topic_is_
     let set_aside = set_aside.filter(|entry| entry.file_name().to_string_lossy().ends_with("-stray"));
     assert_eq!(set_aside.count(), 1);
     assert!(node.stop().success());
-    assert_eq!(node.log().matches("partition.metadata could not be read").count(), 3);
-    assert_eq!(node.log().matches("the directory is of another topic of this name").count(), 1);
+    assert_eq!(node.log().matches("partition.metadata is missing or corrupt").count(), 3);
+    assert_eq!(node.log().matches("partition directory has another topic id").count(), 1);
 }
 
 #[test]
@@ -257,7 +257,7 @@ fn a_dir_that_was_taken_away_fails_and_does_not_come_back_empty() {
     std::fs::remove_dir_all(&dirs[1]).expect("it can be removed");
     let mut connection = connect(&node);
     connection.create_topic("u", 8, 1, &[]).expect("the metadata has room");
-    node.wait_until("the dir has failed", |node| node.times_logged("out of service until restart") > 0);
+    node.wait_until("the dir has failed", |node| node.times_logged("is offline until restart") > 0);
     assert!(!dirs[1].exists());
     for partition in of_two {
         refused(produce(&mut connection, partition));

@@ -163,7 +163,7 @@ fn full_and_back(runtime: &str) {
     drop(connection);
     assert!(node.stop().success());
     let log = node.log();
-    assert!((1..10).contains(&log.matches("the log dir is full").count()), "{log}");
+    assert!((1..10).contains(&log.matches("log dir is full").count()), "{log}");
     node.start();
     node.wait_until_it_serves();
     let mut connection = connect(&node);
@@ -173,7 +173,7 @@ fn full_and_back(runtime: &str) {
     drop(connection);
     assert!(node.stop().success());
     let log = &node.log()[log.len()..];
-    assert!(lacks(log, "the log was repaired") && lacks(log, "the log was recovered"), "{log}");
+    assert!(lacks(log, "repaired log") && lacks(log, "recovered log"), "{log}");
 }
 
 #[test]
@@ -324,9 +324,9 @@ fn a_disk_that_fails_leaves_the_other_serving_over_a_restart_too_and_nothing_is_
             }
             assert!(disks.node.stop().success());
             let log = disks.node.log();
-            assert!(log.matches("out of service until restart").count() >= 2, "{failing:?}: {log}");
+            assert!(log.matches("is offline until restart").count() >= 2, "{failing:?}: {log}");
             // The first of the two starts cannot do it either, and leaves it to the second.
-            let tries = log.matches("above the recovery points is written again").count();
+            let tries = log.matches("rewriting the data after the recovery points").count();
             assert_eq!(tries, if failing == Failing::Syncs { 2 } else { 0 }, "{failing:?}: {log}");
         }
     }

@@ -50,7 +50,7 @@ fn listeners_come_and_go_without_a_restart_and_are_there_after_one() {
     let stranger = TcpListener::bind(taken).expect("the port is free");
     assert_eq!(listen(&node, "", &[("TAKEN", taken), ("NEW", new)]), 0);
     node.wait_until("the new one serves", |_| listens(new) && probe::answers(new));
-    node.wait_until("the other is missed", |node| node.times_logged("a listener cannot be opened") > 0);
+    node.wait_until("the other is missed", |node| node.times_logged("failed to open listener") > 0);
     drop(stranger);
     // Clients are told of what the file advertises, and nothing else.
     let brokers = connect(node.address()).metadata(Some(&[])).expect("it answers").brokers.len();

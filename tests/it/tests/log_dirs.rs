@@ -212,7 +212,7 @@ fn a_log_dir_may_be_added_left_out_or_lie_elsewhere() {
         (0..PARTITIONS).map(|partition| i64::from(dirs.lies_in("a", partition))).collect();
     assert!(expected.contains(&0) && expected.contains(&1), "{expected:?}");
     assert_eq!(dirs.ends(), expected);
-    let said = dirs.node.log().matches("the log dir that holds the partition is not among log.dirs").count();
+    let said = dirs.node.log().matches("assigned log dir is not in log.dirs").count();
     assert_eq!(said, expected.iter().filter(|end| **end == 0).count());
     dirs.set(&["a", "b", "c"], None);
     dirs.refuses("Duplicate log directories for t-");
@@ -237,7 +237,7 @@ fn partitions_that_were_set_aside_under_other_metadata_are_taken_back() {
         }
     }
     assert_eq!(dirs.ends(), WHOLE);
-    assert_eq!(dirs.node.log().matches("had been set aside, and the metadata places it here").count(), 6);
+    assert_eq!(dirs.node.log().matches("restored a stray partition directory").count(), 6);
     assert_eq!(dirs.ends(), WHOLE);
 }
 
@@ -276,7 +276,7 @@ fn damage_in_a_metadata_log_outside_of_the_log_dirs_refuses_the_start_too() {
     std::fs::write(&log, &bytes).expect("it can be written");
     node.start();
     assert_eq!(node.wait().code(), Some(1));
-    assert!(node.log().contains("the metadata log is damaged: offsets "), "{}", node.log());
+    assert!(node.log().contains("the metadata log is corrupt: offsets "), "{}", node.log());
     assert_eq!(std::fs::read(&log).expect("it is there"), bytes);
 }
 

@@ -186,7 +186,7 @@ fn a_signal_after_a_second_forces_the_end_of_a_stop() {
         std::thread::sleep(Duration::from_millis(300));
         let pid = node.pid().expect("it was started").to_string();
         let _ = std::process::Command::new("kill").args(["-s", "INT", &pid]).output();
-        node.times_logged("forced to end") > 0
+        node.times_logged("forced exit") > 0
     });
     assert_eq!(node.wait().code(), Some(130), "{}", node.log());
     assert_eq!(std::fs::read(&marker).expect("there"), b"", "it is not marked clean");

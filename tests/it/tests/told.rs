@@ -53,7 +53,7 @@ fn what_is_not_built_is_told_once() {
     }
     assert!(node.stop().success());
     let log = node.log();
-    assert_eq!(log.matches("a client asks for a coordinator").count(), 1, "{log}");
+    assert_eq!(log.matches("FindCoordinator for an unsupported coordinator type").count(), 1, "{log}");
 }
 
 #[test]

@@ -201,7 +201,7 @@ impl World {
         }
         for (topic, id, part) in parts {
             let numbers = |world: &Self| world.stage.node.as_ref()?.guests().numbers(id, part).cloned();
-            self.until("a coordinator is loaded", |world| numbers(world).is_some());
+            self.until("loaded coordinator", |world| numbers(world).is_some());
             let numbers = numbers(self).expect("it is loaded");
             assert_eq!(self.model.coordinates(topic, part, &numbers), numbers.len(), "nothing is left out");
         }

@@ -92,7 +92,7 @@ fn tell(cx: &mut Cx<'_>, kind: i8) {
         fields.extend(cx.client.fields());
         cx.effects.log(
             Level::Warn,
-            "a client asks for a coordinator; there are none of its kind yet, it will wait",
+            "FindCoordinator for an unsupported coordinator type; the client will keep retrying",
             fields,
         );
     }

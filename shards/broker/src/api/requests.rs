@@ -355,7 +355,7 @@ impl Requests {
                 if self.connections.is_owed(request)
                     && let Some(client) = self.connections.client(request.conn)
                 {
-                    let why = "closing a connection: a request that has no answer";
+                    let why = "closing a connection after a request that cannot get a response";
                     effects.log(Level::Debug, why, client.fields());
                 }
                 self.connections.answer(request, Reply::Close, effects.bytes.len(), effects)

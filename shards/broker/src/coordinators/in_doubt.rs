@@ -206,7 +206,7 @@ impl Coordinators {
             ("producer.id", doubt.open.producer_id.0.to_string()),
             ("as", if doubt.marker.is_committed { "committed" } else { "aborted" }.to_owned()),
         ];
-        turn.effects.log(Level::Warn, "a transaction was open that no coordinator would have ended", fields);
+        turn.effects.log(Level::Warn, "wrote a marker for a hanging transaction", fields);
         self.in_doubt.ending.remove(&token);
         true
     }

@@ -544,7 +544,7 @@ impl Coordinators {
         let State::Loading(load) = std::mem::replace(&mut host.state, State::Away) else { return };
         if load.unread > 0 {
             let fields = vec![("partition", key.partition.0.to_string()), ("count", load.unread.to_string())];
-            turn.effects.log(Level::Error, "some of what groups have committed cannot be read", fields);
+            turn.effects.log(Level::Error, "skipped unreadable records while loading a coordinator", fields);
         }
         let ms = turn.now.mono.since(load.begun).as_millis() as u64;
         turn.node.metrics.loads[usize::from(host.is_of_groups)].record(ms);
@@ -554,7 +554,7 @@ impl Coordinators {
             ("records", load.taken_in.to_string()),
             ("ms", ms.to_string()),
         ];
-        turn.effects.log(Level::Debug, "a coordinator is loaded", fields);
+        turn.effects.log(Level::Debug, "loaded coordinator", fields);
         let Load { epoch, coordinator, deleted, .. } = *load;
         let fixed = &turn.node.identity.config.fixed;
         let (compression, timeout_ms) = match coordinator {

@@ -102,7 +102,7 @@ impl Assignments {
         match peers::ask(node, Issuer::Assignments, Peer::Controller, &request, None, effects) {
             Ok(token) => self.asked = Some(token),
             Err(error) => {
-                let why = format!("AssignReplicasToDirs cannot be written: {error}");
+                let why = format!("failed to encode AssignReplicasToDirs: {error}");
                 effects.push(Effect::Fatal(why.into()));
             }
         }
@@ -129,7 +129,7 @@ impl Assignments {
             let code = ErrorCode::try_from(response.error_code).unwrap_or(ErrorCode::UnknownServerError);
             if self.refused.replace(code.name()) != Some(code.name()) {
                 let what = vec![("error", code.name().to_owned())];
-                effects.log(Level::Warn, "the controller does not take log dirs of replicas", what);
+                effects.log(Level::Warn, "controller rejected AssignReplicasToDirs; retrying", what);
             }
             return true;
         }

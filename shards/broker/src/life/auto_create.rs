@@ -60,7 +60,11 @@ impl AutoCreate {
             _ => "default.replication.factor",
         };
         let fields = vec![("topic", topic.name.to_string()), ("setting", key.to_owned())];
-        effects.log(Level::Warn, "clients wait for a topic that needs more brokers than there are", fields);
+        effects.log(
+            Level::Warn,
+            "cannot auto-create topic: its replication factor exceeds the number of brokers",
+            fields,
+        );
     }
 
     /// Asks for those topics that can be made and were not asked for yet; they come last in `missing` from then on. Without a

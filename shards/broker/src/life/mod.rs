@@ -137,18 +137,15 @@ impl Lifecycle {
     /// Sends what is due.
     pub fn tick(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         if self.state == State::Leaving && now.mono >= self.leave_by.min(self.session_end) {
-            effects.log(
-                Level::Warn,
-                "the controller did not let go in time; stopping all the same",
-                Vec::new(),
-            );
+            effects.log(Level::Warn, "controlled shutdown timed out; shutting down anyway", Vec::new());
             self.close(node);
             return;
         }
         if matches!(self.state, State::Fenced | State::Running) {
             if now.mono >= self.report_by {
                 self.report_by = Mono::NEVER;
-                let why = "no controller has heard of the failed log dir within log.dir.failure.timeout.ms";
+                let why =
+                    "could not report the failed log dir to the controller within log.dir.failure.timeout.ms";
                 return effects.push(Effect::Fatal(why.into()));
             }
             self.assignments.tick(now, node, effects);
@@ -270,7 +267,7 @@ impl Lifecycle {
             self.silent_from = now.mono.after_ms(SILENCE_MS);
         } else if now.mono >= self.silent_from {
             self.silent_from = now.mono.after_ms(12 * SILENCE_MS);
-            effects.log(Level::Warn, "no controller answers; the broker goes on asking", Vec::new());
+            effects.log(Level::Warn, "no response from the controller; retrying", Vec::new());
         }
     }
 
@@ -310,13 +307,18 @@ impl Lifecycle {
                 // After a kill the session of the run before must end first, which takes seconds.
                 self.next = now.mono.after_ms(SESSION_RETRY_MS);
                 let message =
-                    "waiting for the session of the run before to end, which takes broker.session.timeout.ms";
+                    "waiting up to broker.session.timeout.ms for the previous broker session to expire";
                 self.refused(Level::Info, message, code.name(), effects);
                 true
             }
             _ => {
                 self.next = now.mono.after_ms(REFUSED_RETRY_MS);
-                self.refused(Level::Warn, "the controller refuses the registration", code.name(), effects);
+                self.refused(
+                    Level::Warn,
+                    "controller rejected the broker registration; retrying",
+                    code.name(),
+                    effects,
+                );
                 true
             }
         }
@@ -336,7 +338,7 @@ impl Lifecycle {
                 return false;
             }
             self.next = now.mono.after_ms(REFUSED_RETRY_MS);
-            self.refused(Level::Warn, "the controller refuses the heartbeat", code.name(), effects);
+            self.refused(Level::Warn, "controller rejected the broker heartbeat", code.name(), effects);
             match (code, self.state) {
                 (ErrorCode::StaleBrokerEpoch, State::Fenced | State::Running) => {
                     (self.state, self.report_by) = (State::Registering, Mono::NEVER);
@@ -417,7 +419,7 @@ impl Lifecycle {
         self.open_cores += 1;
         self.open_partitions += count;
         if self.open_cores == self.identity.shards {
-            effects.log(Level::Info, "logs are open", vec![("partitions", self.open_partitions.to_string())]);
+            effects.log(Level::Info, "loaded logs", vec![("partitions", self.open_partitions.to_string())]);
             if self.state == State::Fenced {
                 self.next = now.mono;
             }
@@ -434,7 +436,7 @@ impl Lifecycle {
             self.await_report(now);
         }
         if self.failed_dirs.len() == self.identity.dirs.iter().filter(|dir| !dir.is_lost()).count() {
-            return effects.push(Effect::Fatal("every log dir has failed".into()));
+            return effects.push(Effect::Fatal("all log dirs have failed".into()));
         }
         // It has registered below `metadata.version` 3.7-IV2. Others take over all of its partitions, or none.
         // While it is fenced it leads nothing, and would only fail again at the next start.
@@ -442,7 +444,9 @@ impl Lifecycle {
         if own.is_some_and(|own| !own.fenced && own.log_dirs.is_empty())
             && node.image.alive_brokers().count() > 1
         {
-            effects.push(Effect::Fatal("a log dir has failed, and the controller knows of none".into()));
+            effects.push(Effect::Fatal(
+                "a log dir has failed, and this metadata.version cannot report it to the controller".into(),
+            ));
         }
     }
 

@@ -33,10 +33,10 @@ pub fn configure_edge(before: &Arc<Layers>, node: &Node, delta: &Delta, effects:
 fn tell_ignored(layers: &Arc<Layers>, effects: &mut Effects) {
     if let Some(error) = &layers.ignored {
         let why = vec![("error", error.message.clone())];
-        effects.log(Level::Warn, "settings made at run time do not go together; they have no effect", why);
+        effects.log(Level::Warn, "dynamic configs are inconsistent; ignoring them", why);
     }
     for refused in layers.refused() {
         let why = vec![("key", refused.key), ("why", refused.why.to_owned())];
-        effects.log(Level::Warn, "a setting made at run time has no effect here", why);
+        effects.log(Level::Warn, "dynamic config is not supported; ignoring it", why);
     }
 }

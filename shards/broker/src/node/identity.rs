@@ -222,7 +222,7 @@ fn lose<'a>(
         return Err(Refusal::Unreadable(path.clone(), error));
     }
     let fields = vec![("dir", path.display().to_string()), ("error", error.to_string())];
-    say(LogLine::new(Level::Error, "the log dir failed; out of service until restart", fields));
+    say(LogLine::new(Level::Error, "log dir failed; it is offline until restart", fields));
     lost.push(path);
     Ok(())
 }
@@ -340,12 +340,12 @@ fn mend(
         say(LogLine::new(Level::Warn, message, fields));
     };
     for name in &found.odd {
-        warn("a directory that is no partition's is left alone", name);
+        warn("ignoring a directory that is not a partition", name);
     }
     let unreadable: Vec<_> = found.unreadable().collect();
     log_start::recover(disk, path, found)?;
     for file in unreadable {
-        warn("a checkpoint file cannot be read and is begun anew", file.file_name());
+        warn("checkpoint file is corrupt; rebuilding it", file.file_name());
         let rows = found.log_starts.as_deref().filter(|_| file == dir::Checkpoint::LogStart);
         let rows = rows.unwrap_or_default();
         dir::write_checkpoint(

@@ -281,13 +281,13 @@ impl Dirs {
                 };
                 if let Some(errno) = errno {
                     let fields = vec![path, ("errno", errno.to_string()), ("file", "checkpoints".to_owned())];
-                    effects.log(Level::Error, "the log dir failed; out of service until restart", fields);
+                    effects.log(Level::Error, "log dir failed; it is offline until restart", fields);
                     for core in 0..self.identity.shards {
                         node.send(CoreId(core), Mesh::DirFailed(dir));
                     }
                 } else if is_new {
                     let fields = vec![path, ("error", format!("{failure:?}"))];
-                    effects.log(Level::Warn, "the checkpoint files cannot be written", fields);
+                    effects.log(Level::Warn, "failed to write checkpoint files; retrying", fields);
                 }
                 // Written with the next entries that come; without its marker the dir is recovered at the next start.
                 files.dirty = true;

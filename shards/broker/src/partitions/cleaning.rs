@@ -240,7 +240,7 @@ impl Partitions {
                     ("before", totals.before.to_string()),
                     ("after", totals.after.to_string()),
                 ];
-                effects.log(Level::Debug, "a log is compacted", fields);
+                effects.log(Level::Debug, "compacted log", fields);
                 self.note_changed(key);
                 self.end_clean_turn(node);
                 self.retain(now, node, key, effects);
@@ -266,7 +266,7 @@ impl Partitions {
                         ("segment", file.base.0.to_string()),
                         ("position", position.to_string()),
                     ];
-                    let what = "records cannot be read; the log is not compacted until the next start";
+                    let what = "log cleaner found a corrupt batch; partition is uncleanable until restart";
                     effects.log(Level::Error, what, fields);
                 }
                 self.drop_cleaning(node, key, cleaning, effects);

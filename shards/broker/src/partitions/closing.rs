@@ -126,7 +126,7 @@ impl Partitions {
                 entries.closed(&partition);
             } else {
                 let name = DirName::current(&partition.topic, key.partition);
-                let what = "the log cannot be closed; it is recovered at the next start";
+                let what = "failed to close log; it will be recovered at the next start";
                 let fields = vec![("partition", name), ("error", format!("{result:?}"))];
                 effects.log(Level::Warn, what, fields);
                 entries.unclean(&partition);

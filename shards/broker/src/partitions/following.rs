@@ -193,7 +193,7 @@ impl Partitions {
                 ("from", asked.offset.0.to_string()),
                 ("end", first.base.0.to_string()),
             ];
-            effects.log(Level::Warn, "the leader lacks records of a topic that is not compacted", fields);
+            effects.log(Level::Warn, "leader has an offset gap in a topic that is not compacted", fields);
         }
         self.append_replicated(now, node, key, records, effects)
     }

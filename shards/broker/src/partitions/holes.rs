@@ -63,7 +63,11 @@ impl Partitions {
                     (hole.end.max(offset), None);
                 let mut fields = damaged(partition, &hole);
                 fields.push(("leader_lacks", offset.0.to_string()));
-                effects.log(Level::Error, "damage is not repaired: the leader's log is damaged too", fields);
+                effects.log(
+                    Level::Error,
+                    "cannot repair corrupt batches: the leader's log is corrupt too",
+                    fields,
+                );
             }
             _ if partition.following.spare_from != Some(hole.from) => {}
             // The leader is throttled.

@@ -263,9 +263,9 @@ impl Partition {
         let is_proposed = |id: &BrokerId| proposal.members.iter().any(|(other, _)| other == id);
         let counts = &mut node.metrics.replication;
         let (count, what) = if members.iter().any(|id| is_proposed(id) && !self.isr.members.contains(id)) {
-            (&mut counts.isr_expands, "a follower is in sync")
+            (&mut counts.isr_expands, "expanded ISR")
         } else if self.isr.members.iter().any(|id| !is_proposed(id) && !members.contains(id)) {
-            (&mut counts.isr_shrinks, "a follower has fallen out of sync")
+            (&mut counts.isr_shrinks, "shrank ISR")
         } else {
             return;
         };

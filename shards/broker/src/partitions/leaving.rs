@@ -68,7 +68,7 @@ impl Partitions {
                     now,
                     node,
                     key,
-                    "the checkpoints of a truncated log cannot be written; tried again",
+                    "failed to write checkpoints before truncation; retrying",
                     effects,
                 );
             }
@@ -135,7 +135,7 @@ impl Partitions {
             let Some((key, Operation::Rename(to))) = self.end(token) else { continue };
             match result {
                 Err(IoFailure::Full(_)) if self.queue.stage < Stage::Closing => {
-                    let what = "the directory of a deleted partition cannot be renamed; tried again";
+                    let what = "failed to rename the directory of a deleted partition; retrying";
                     self.try_later(now, node, key, what, effects);
                     continue;
                 }

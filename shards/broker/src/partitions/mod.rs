@@ -420,7 +420,7 @@ impl Partitions {
             Ok(hole) => {
                 if let Some(hole) = hole.filter(|_| partition.log.has_file(file)) {
                     if hole.end > partition.log.log_start() {
-                        let what = "records are damaged and cannot be read";
+                        let what = "found corrupt batches; fetches of these offsets fail";
                         effects.log(Level::Error, what, damaged(partition, &hole));
                     }
                     partition.log.mark_hole(hole);
@@ -551,16 +551,16 @@ impl Partitions {
         match failure {
             IoFailure::Full(lack) if node.dirs.note_room(dir, false) => {
                 let what = match lack {
-                    Shortage::Space => "the log dir is full; produce is refused until there is room",
-                    Shortage::Descriptors => "no file descriptor is left; what needs one is refused",
-                    Shortage::Memory => "the kernel has no memory left; what needs some is refused",
+                    Shortage::Space => "log dir is full; rejecting produce requests until space is free",
+                    Shortage::Descriptors => "out of file descriptors; rejecting requests that need one",
+                    Shortage::Memory => "out of kernel memory; rejecting requests that need it",
                 };
                 effects.log(Level::Warn, what, vec![self.dir_field(dir)]);
             }
             IoFailure::Full(_) | IoFailure::NotFound | IoFailure::Short => {}
             IoFailure::Broken(errno) if !node.dirs.is_failed(dir) => {
                 let fields = vec![self.dir_field(dir), ("errno", errno.to_string())];
-                effects.log(Level::Error, "the log dir failed; out of service until restart", fields);
+                effects.log(Level::Error, "log dir failed; it is offline until restart", fields);
                 self.fail_dir(node, dir);
             }
             IoFailure::Broken(_) => {}
@@ -570,7 +570,7 @@ impl Partitions {
     /// A write to a log dir succeeded.
     fn note_room(&self, node: &mut Node, dir: u16, effects: &mut Effects) {
         if node.dirs.note_room(dir, true) {
-            effects.log(Level::Info, "the log dir has room again", vec![self.dir_field(dir)]);
+            effects.log(Level::Info, "log dir is writable again", vec![self.dir_field(dir)]);
         }
     }
 

@@ -160,7 +160,7 @@ impl Partitions {
         }
         let topic = Arc::clone(&partition.topic);
         let fields = vec![("partition", DirName::current(&topic, key.partition)), self.dir_field(to)];
-        effects.log(Level::Info, "a move to another log dir goes on", fields);
+        effects.log(Level::Info, "resuming replica move to another log dir", fields);
         let removed = DirName::marked(&topic, key.partition, self.random(), DirKind::Delete);
         self.moves.under_way.insert(key, Move { stage: Stage::Working, ..Move::new(to) });
         let path = self.identity.dirs[usize::from(to)].path.join(name);
@@ -246,8 +246,7 @@ impl Partitions {
             if is_unheard && !is_stopping && std::mem::replace(&mut one.rest_ms, rest_ms) == 0 {
                 let topic = self.entries.get(&key).map_or("", |entry| &entry.topic);
                 let fields = vec![("partition", DirName::current(topic, key.partition)), self.dir_field(dir)];
-                let what =
-                    "the controller takes too long to note another log dir; copied anew, less and less often";
+                let what = "AssignReplicasToDirs timed out; restarting the replica move with backoff";
                 effects.log(Level::Warn, what, fields);
             }
             self.take_back_note(node, key);
@@ -660,7 +659,7 @@ impl Partitions {
             partition.epoch_field(),
             self.dir_field(to),
         ];
-        effects.log(Level::Info, "a partition lies in another log dir", fields);
+        effects.log(Level::Info, "moved replica to another log dir", fields);
         node.send(self.identity.dir_owner(from), Mesh::CheckpointRequest(Box::new(entries)));
         if let Some(one) = self.moves.under_way.get_mut(&key) {
             (one.replica, one.size_bytes, one.end, one.told, one.rest_ms) = (None, 0, None, None, 0);
@@ -703,7 +702,7 @@ impl Partitions {
             let topic = self.entries.get(&key).map_or("", |entry| &entry.topic);
             let name = ("partition", DirName::current(topic, key.partition));
             let fields = vec![name, self.dir_field(at), ("error", format!("{failure:?}"))];
-            effects.log(Level::Warn, "a partition cannot be moved to another log dir; tried again", fields);
+            effects.log(Level::Warn, "failed to move replica to another log dir; retrying", fields);
         }
         self.next_move(now, node, key);
     }

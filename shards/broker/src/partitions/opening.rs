@@ -242,7 +242,7 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         if let Some(named) = self.absent_dir(node, key) {
-            let what = "the log dir that holds the partition is not among log.dirs; the log begins anew";
+            let what = "assigned log dir is not in log.dirs; created an empty log";
             effects.log(Level::Warn, what, vec![field, ("directory.id", named.to_string())]);
         }
     }
@@ -288,7 +288,7 @@ impl Partitions {
         let field = ("partition", name.clone());
         if matches!(opened, Ok(OpenedLog::Busy)) {
             entry.life = Life::Waiting;
-            let what = "another topic's directory is in the way of a new partition; tried again";
+            let what = "partition directory still belongs to a deleted topic; retrying";
             return self.try_later(now, node, key, what, effects);
         }
         let topic = node.topic(key.topic).filter(|_| is_wanted(node, key)).map(Arc::clone);
@@ -344,7 +344,7 @@ impl Partitions {
                     self.entries.get(&key).map(|entry| &entry.life)
                 {
                     for hole in partition.log.holes() {
-                        let what = "records are damaged and cannot be read";
+                        let what = "found corrupt batches; fetches of these offsets fail";
                         effects.log(Level::Error, what, damaged(partition, hole));
                     }
                 }
@@ -362,7 +362,7 @@ impl Partitions {
                 if node.dirs.note_room(place, false) {
                     effects.log(
                         Level::Warn,
-                        "no room to open logs; tried again",
+                        "failed to open log for lack of a resource; retrying",
                         vec![field, ("lack", format!("{lack:?}"))],
                     );
                 }
@@ -375,7 +375,7 @@ impl Partitions {
             Err(failure) => {
                 entry.life = Life::Offline;
                 let what = ("error", format!("{failure:?}"));
-                let message = "the log cannot be opened; its log dir is out of service until restart";
+                let message = "failed to open log; its log dir is offline until restart";
                 effects.log(Level::Error, message, vec![field, what]);
                 self.refuse_early(key, ErrorCode::KafkaStorageError);
                 self.fail_dir(node, place);
@@ -495,27 +495,29 @@ fn tell(
     let epoch = || ("epoch", epoch.to_string());
     match resolved {
         Some(DirResolution::Adopted) => {
-            let what = "partition.metadata could not be read and is written anew";
+            let what = "partition.metadata is missing or corrupt; rewrote it";
             effects.log(Level::Warn, what, vec![field.clone(), epoch()]);
         }
         Some(DirResolution::SetAside(name)) => {
-            let what = "the directory is of another topic of this name; set aside, and the log begins anew";
+            let what =
+                "partition directory has another topic id; renamed it as stray and created an empty log";
             effects.log(Level::Warn, what, vec![field.clone(), epoch(), ("directory", name)]);
         }
         Some(DirResolution::Restored(name)) => {
             let what = match DirName::parse(&name).map(|name| name.kind) {
-                Some(DirKind::Future) => "a move to another log dir had not ended; the copy is the log now",
+                Some(DirKind::Future) => "replica move was interrupted; promoted the future replica",
                 Some(DirKind::Delete) => {
-                    "the directory was to be removed, and the metadata places it here; taken back"
+                    "restored a deleted partition directory that the metadata assigns to this broker"
                 }
-                _ => "the directory had been set aside, and the metadata places it here; taken back",
+                _ => "restored a stray partition directory that the metadata assigns to this broker",
             };
             effects.log(Level::Warn, what, vec![field.clone(), epoch(), ("directory", name)]);
         }
         None => {}
     }
     if let Some((from, end)) = report.as_mut().and_then(|report| report.unconfirmed_start.take()) {
-        let what = "the log start is raised by its checkpoint alone: a deletion was interrupted, or a file is damaged";
+        let what =
+            "raised log start offset to its checkpoint: a deletion was interrupted, or a file is corrupt";
         effects.log(
             Level::Warn,
             what,
@@ -524,8 +526,8 @@ fn tell(
     }
     if let Some(report) = report.filter(|report| *report != OpenReport::default()) {
         let (level, message) = match report.is_harmless() {
-            true => (Level::Info, "the log was recovered"),
-            false => (Level::Warn, "the log was repaired"),
+            true => (Level::Info, "recovered log"),
+            false => (Level::Warn, "repaired log"),
         };
         effects.log(level, message, vec![field.clone(), epoch(), ("what", report.to_string())]);
     }

@@ -55,12 +55,12 @@ impl Partitions {
     pub(super) fn cut(&mut self, node: &mut Node, key: PartitionKey, cut: Cut, effects: &mut Effects) {
         let Some(partition) = self.get(key) else { return };
         let (level, what) = match cut.anew {
-            Some(_) => (Level::Info, "the log begins anew where the leader's does"),
+            Some(_) => (Level::Info, "truncated log fully; restarting at the leader's log start offset"),
             None if partition.log.holes().iter().any(|hole| (hole.from..hole.end).contains(&cut.to)) => {
-                (Level::Warn, "the log is fetched again from where it is damaged")
+                (Level::Warn, "truncating log at a corrupt batch; fetching it again from the leader")
             }
-            None if cut.to < partition.hw() => (Level::Warn, "the log is truncated below its high watermark"),
-            None => (Level::Info, "the log is truncated to agree with the leader's"),
+            None if cut.to < partition.hw() => (Level::Warn, "truncating log below its high watermark"),
+            None => (Level::Info, "truncating log to where it diverges from the leader"),
         };
         let fields = vec![
             ("partition", DirName::current(&partition.topic, key.partition)),
@@ -158,14 +158,20 @@ impl Partitions {
             Err(_) if !is_wanted(node, key) => entry.life = Life::Leaving(partition.log.dir().to_owned()),
             Err(failure @ IoFailure::Full(_)) if !is_closing => {
                 self.on_unwritable(now, node, key, 0, failure, effects);
-                return self.try_later(now, node, key, "no room to truncate a log; tried again", effects);
+                return self.try_later(
+                    now,
+                    node,
+                    key,
+                    "failed to truncate log for lack of a resource; retrying",
+                    effects,
+                );
             }
             Err(failure) => {
                 let name = DirName::current(&entry.topic, key.partition);
                 let fields = vec![("partition", name), ("error", format!("{failure:?}"))];
                 effects.log(
                     Level::Error,
-                    "the log cannot be truncated; its log dir is out of service until restart",
+                    "failed to truncate log; its log dir is offline until restart",
                     fields,
                 );
                 entry.life = Life::Offline;

@@ -324,7 +324,7 @@ impl Partitions {
         self.idle.closed.extend(partition.log.close_files(false));
         let ahead = partition.log.dated_ahead(now);
         if ahead.is_some() && partition.dated_ahead != ahead {
-            let what = "a record dated in the future holds up rolling and retention by time";
+            let what = "a record timestamp in the future delays segment rolling and time-based retention";
             let fields = vec![
                 ("partition", DirName::current(&partition.topic, key.partition)),
                 partition.epoch_field(),
@@ -442,7 +442,7 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         let name = DirName::current(topic, index);
-        let what = "no metadata for this directory; set aside";
+        let what = "partition is not assigned to this broker; renaming its directory as stray";
         effects.log(Level::Warn, what, vec![("partition", name.clone())]);
         let path = self.identity.dirs[usize::from(copy.dir)].path.join(name);
         let stray = DirName::marked(topic, index, self.random(), DirKind::Stray);

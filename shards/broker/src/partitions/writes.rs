@@ -83,8 +83,7 @@ impl Partitions {
         if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) {
             let dropped = partition.log.producers().dropped_count();
             if dropped != std::mem::replace(&mut partition.producers_dropped, dropped) {
-                let what =
-                    "more producers than corelog.producers.max: those silent the longest are forgotten";
+                let what = "corelog.producers.max exceeded; evicted the producers that were idle longest";
                 let name = DirName::current(&partition.topic, key.partition);
                 let fields =
                     vec![("partition", name), partition.epoch_field(), ("forgotten", dropped.to_string())];

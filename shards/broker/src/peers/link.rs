@@ -153,7 +153,7 @@ impl Link {
                     if now < deadline {
                         break deadline;
                     }
-                    self.fail(now, "no answer in time", effects);
+                    self.fail(now, "request timed out", effects);
                 }
             }
         };
@@ -169,7 +169,7 @@ impl Link {
                 effects.send_since(conn, from);
                 self.state = State::Greeting { conn, sent, deadline };
             }
-            Err(DialError::Refused) => self.fail(now, "the connection is refused", effects),
+            Err(DialError::Refused) => self.fail(now, "connection refused", effects),
             Err(DialError::Unreachable) => self.fail(now, "no connection", effects),
         }
     }
@@ -189,7 +189,7 @@ impl Link {
                 }
                 self.failures_count = 0;
             }
-            _ => self.fail(now, "its answer cannot be read", effects),
+            _ => self.fail(now, "malformed response", effects),
         }
     }
 
@@ -241,7 +241,7 @@ impl Link {
                 ("for", self.api.name().to_owned()),
                 ("why", why.to_owned()),
             ];
-            effects.log(Level::Warn, "another node is not reached", fields);
+            effects.log(Level::Warn, "connection to node failed", fields);
         }
         self.failures_count = self.failures_count.saturating_add(1);
         self.disconnect(now.after_ms(RECONNECT_BACKOFF_MS), effects);

@@ -73,7 +73,7 @@ impl Quorum {
                     return effects.push(Effect::Fatal(why.into()));
                 }
                 let what = vec![("from", running.log.end().to_string()), ("to", end.to_string())];
-                effects.log(Level::Info, "cut the metadata log back to agree with the leader", what);
+                effects.log(Level::Info, "truncated metadata log to where it diverges from the leader", what);
                 running.unapplied.retain(|batch| batch.end <= end);
                 running.log.reload(*loaded, now);
             }
@@ -149,7 +149,7 @@ fn perform(
         RaftEffect::SnapshotFinish { id } => {
             let bytes = disk.read_all(&part(id), store::FILE_BYTES_MAX)?;
             if !snapshot::read(&bytes).is_ok_and(|contents| contents.is_complete) {
-                let why = format!("the leader's metadata snapshot {} is damaged", snapshot::file_name(*id));
+                let why = format!("the leader's metadata snapshot {} is corrupt", snapshot::file_name(*id));
                 return Ok(RaftWorkResult::BadSnapshot(why));
             }
             // A sync that has failed is never tried again, whatever the reason was.

@@ -88,7 +88,7 @@ impl Quorum {
             let placed =
                 running.log.plan_append_as_follower(now, batch.leader_epoch(), base, bytes.len(), &info);
             let Ok(placement) = placed else {
-                effects.push(Effect::Fatal("a batch does not fit the metadata log".into()));
+                effects.push(Effect::Fatal("a metadata batch does not continue the metadata log".into()));
                 return;
             };
             running.unapplied.push_back(UnappliedBatch { end, bytes: bytes.clone() });
@@ -147,13 +147,13 @@ impl Quorum {
                     running.log.written(last.end);
                 }
                 if writes.waiting.is_empty() && std::mem::take(&mut writes.is_full) {
-                    effects.log(Level::Info, "the metadata log has space again", Vec::new());
+                    effects.log(Level::Info, "metadata log is writable again", Vec::new());
                 }
             }
             Err(IoFailure::Full(lack)) => {
                 writes.retry_at = Some(now.mono.after_ms(RETRY_MS));
                 if !std::mem::replace(&mut writes.is_full, true) {
-                    let what = "the disk of the metadata log is full; changes of the metadata wait for space";
+                    let what = "metadata log dir is full; metadata changes wait until space is free";
                     effects.log(Level::Error, what, vec![("lack", format!("{lack:?}"))]);
                 }
             }

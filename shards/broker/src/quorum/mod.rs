@@ -331,7 +331,11 @@ impl Quorum {
         // A quorum on its way out takes none, nor does a leader that was deposed a moment ago.
         if !self.stopping && running.leads(epoch) {
             let what = vec![("epoch", epoch.to_string()), ("offset", base.to_string())];
-            effects.log(Level::Error, "the quorum did not take the controller's records", what);
+            effects.log(
+                Level::Error,
+                "failed to append controller records to the metadata log; resigning",
+                what,
+            );
         }
         running.raft.handle(now, RaftEvent::Resign { epoch }, &mut self.raft_effects);
     }
@@ -363,11 +367,11 @@ impl Quorum {
                 if fault
                     == (Fault::UnexpectedError { code: protocol::ErrorCode::InconsistentClusterId.code() })
                 {
-                    let what = "a controller answers INCONSISTENT_CLUSTER_ID: it was formatted for another cluster than this node";
+                    let what = "a controller returned INCONSISTENT_CLUSTER_ID: it was formatted with another cluster id than this node";
                     effects.log(level, what, vec![("cluster.id", self.identity.cluster.to_string())]);
                 } else {
                     let what = vec![("fault", format!("{fault:?}"))];
-                    effects.log(level, "the quorum met what cannot be", what);
+                    effects.log(level, "Raft protocol violation", what);
                 }
             }
             RaftEffect::WriteQuorumState { .. }
@@ -386,7 +390,7 @@ impl Quorum {
         if !running.raft.voters().is_only(self.identity.raft.key()) {
             let leader = at.leader.map_or_else(|| "none".to_owned(), |id| id.to_string());
             let what = vec![("leader", leader), ("epoch", at.epoch.to_string())];
-            effects.log(Level::Info, "the quorum's leader has changed", what);
+            effects.log(Level::Info, "quorum leader changed", what);
         }
         let made = &mut self.controller_effects;
         if at.leader == Some(self.identity.id) && running.leads(at.epoch) {
@@ -457,7 +461,7 @@ impl Quorum {
     /// Once, however often it is tried.
     fn log_full(&mut self, effects: &mut Effects) {
         if !std::mem::replace(&mut self.is_full, true) {
-            let what = "the disk of the metadata log is full; the quorum starts when there is space";
+            let what = "metadata log dir is full; the quorum starts when space is free";
             effects.log(Level::Error, what, Vec::new());
         }
     }

@@ -156,7 +156,7 @@ impl Quorum {
             Err(DialError::Refused) if probe.was_reached && running.controller.is_active() => {
                 probe.rest();
                 let what = vec![("broker", id.to_string())];
-                effects.log(Level::Warn, "a broker does not listen any more and is fenced", what);
+                effects.log(Level::Warn, "broker refuses connections; fencing it", what);
                 let event = controller::Event::BrokerGone { id, epoch: probe.epoch };
                 running.control(now, event, &mut self.controller_effects);
                 self.drive(now, effects);

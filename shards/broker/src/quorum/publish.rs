@@ -72,8 +72,7 @@ impl Quorum {
                 is_replaced(identity, change.before.as_deref(), change.after.as_deref())
             })
         {
-            let why =
-                "another broker with this node.id and other log directories has taken the place of this one";
+            let why = "another broker has registered with this node.id and different log dirs";
             return effects.push(Effect::Fatal(why.into()));
         }
         if !running.is_current {

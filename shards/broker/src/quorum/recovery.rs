@@ -95,24 +95,28 @@ impl Quorum {
         let applied = found.newest.as_ref().map_or(Offset::ZERO, |(id, _)| id.end);
         for hole in found.loaded.holes.iter().filter(|hole| hole.end <= applied) {
             let what = vec![("from", hole.from.to_string()), ("to", hole.end.to_string())];
-            effects.log(Level::Error, "the metadata log is damaged where a snapshot has its records", what);
+            effects.log(
+                Level::Error,
+                "metadata log is corrupt in a range that a snapshot covers; using the snapshot",
+                what,
+            );
         }
         if let Some(end) = found.lost_from {
             let what = vec![("end", end.to_string()), ("snapshot", applied.to_string())];
             effects.log(
                 Level::Error,
-                "the metadata log had lost its end; it goes on from its snapshot",
+                "metadata log ends before its newest snapshot; continuing from the snapshot",
                 what,
             );
         }
         if let Some(id) = found.damaged {
             let what = vec![("file", raft::snapshot::file_name(id))];
-            effects.log(Level::Error, "a metadata snapshot is damaged; the log has its records", what);
+            effects.log(Level::Error, "metadata snapshot is corrupt; replaying the log instead", what);
         }
         if let Some(hole) = found.loaded.holes.iter().find(|hole| hole.end > applied) {
             return Err(format!(
-                "the metadata log is damaged: offsets {} to {}, byte {} of {}, cannot be read, and sound batches follow. \
-                 Restore the file, or cut it off there and give up what lies behind",
+                "the metadata log is corrupt: offsets {} to {}, byte {} of {}, cannot be read, and valid batches follow. \
+                 Restore the file, or truncate it there and lose the later records",
                 hole.from.0,
                 hole.end.0 - 1,
                 hole.position,
@@ -121,7 +125,7 @@ impl Quorum {
         }
         if let Some((from, bytes)) = found.report.cut {
             let what = vec![("offset", from.0.to_string()), ("bytes", bytes.to_string())];
-            effects.log(Level::Error, "the end of the metadata log could not be read and was cut off", what);
+            effects.log(Level::Error, "truncated the corrupt tail of the metadata log", what);
         }
         let config = self.identity.raft.clone();
         let batch_bytes = self.identity.metadata_log.clone();
@@ -142,7 +146,7 @@ impl Quorum {
                 .map_err(|error| format!("the newest metadata snapshot cannot be read: {error:?}"))?;
             if !contents.is_complete && *id != SnapshotId::BOOTSTRAP {
                 return Err(format!(
-                    "the newest metadata snapshot, {}, ends in the middle, and the log does not hold what is missing",
+                    "the newest metadata snapshot, {}, is incomplete, and the log does not have the missing records",
                     raft::snapshot::file_name(*id)
                 ));
             }
@@ -158,7 +162,7 @@ impl Quorum {
         }
         recovery
             .log_start(found.log_from)
-            .map_err(|error| format!("the metadata log does not fit its snapshots: {error:?}"))?;
+            .map_err(|error| format!("the metadata log does not match its snapshots: {error:?}"))?;
         recovery
             .batches(&found.log)
             .map_err(|error| format!("the metadata log cannot be read: {error:?}"))?;
@@ -207,7 +211,7 @@ impl Quorum {
             }
             effects.log(
                 Level::Warn,
-                "quorum-state cannot be read; made anew",
+                "quorum-state is corrupt; recreating it",
                 vec![("error", format!("{error:?}"))],
             );
         }
@@ -288,7 +292,7 @@ pub(super) fn image_of(id: SnapshotId, contents: &Contents<'_>) -> Result<Image,
     for record in decode_all(contents.records.iter().copied())? {
         replay
             .apply(&record)
-            .map_err(|error| format!("the newest metadata snapshot does not hold: {error}"))?;
+            .map_err(|error| format!("the newest metadata snapshot is inconsistent: {error}"))?;
     }
     replay.advance(Provenance {
         last: id.end.plus(-1),
@@ -316,7 +320,7 @@ pub(super) fn apply(replay: &mut Replay, bytes: &[u8], last_timestamp: &mut Time
             let record = record.map_err(|error| format!("a metadata batch cannot be read: {error:?}"))?;
             let record = Record::decode(record.value.unwrap_or_default())
                 .map_err(|error| format!("a metadata record cannot be read: {error:?}"))?;
-            replay.apply(&record).map_err(|error| format!("a metadata record does not fit: {error}"))?;
+            replay.apply(&record).map_err(|error| format!("failed to apply a metadata record: {error}"))?;
         }
     }
     *last_timestamp = batch.max_timestamp();

@@ -81,7 +81,7 @@ impl Quorum {
             }
             Err(failure) => {
                 let what = vec![("error", format!("{failure:?}"))];
-                effects.log(Level::Error, "a metadata snapshot cannot be written", what);
+                effects.log(Level::Error, "failed to write metadata snapshot", what);
             }
         }
     }
@@ -120,7 +120,7 @@ impl Quorum {
         self.work(effects);
         effects.log(
             Level::Info,
-            "removed old metadata snapshots and the log before them",
+            "deleted old metadata snapshots and log segments",
             vec![("start", snapshot.end.to_string())],
         );
     }

@@ -101,7 +101,7 @@ impl Alterations {
         } else if self.backoff.fail(turn) {
             let error =
                 response.map_or(ErrorCode::NetworkException, |response| error_of(response.error_code));
-            let what = "the controller takes no changes of in-sync replicas; tried again";
+            let what = "AlterPartition request failed; retrying";
             turn.effects.log(Level::Warn, what, vec![("error", error.name().to_owned())]);
         }
     }

@@ -153,7 +153,7 @@ impl Fetcher {
         self.session.reset();
         if self.backoff.fail(turn) {
             let fields = vec![("leader", self.leader.0.to_string()), ("error", error.name().to_owned())];
-            turn.effects.log(Level::Warn, "a leader cannot be fetched from; tried again", fields);
+            turn.effects.log(Level::Warn, "fetch from leader failed; retrying", fields);
         }
     }
 
@@ -295,7 +295,7 @@ impl Fetcher {
                 ("leader", self.leader.0.to_string()),
                 ("error", error.name().to_owned()),
             ];
-            turn.effects.log(Level::Warn, "a partition cannot be replicated; tried again", fields);
+            turn.effects.log(Level::Warn, "failed to replicate partition; retrying", fields);
         }
     }
 }

@@ -145,7 +145,7 @@ fn a_log_that_cannot_be_read_is_set_aside_and_the_others_go_on() {
     bytes[100] ^= 1;
     rig.write(FIRST, &bytes);
     rig.pass(40_000);
-    assert_eq!(rig.lines("records cannot be read; the log is not compacted"), 1);
+    assert_eq!(rig.lines("log cleaner found a corrupt batch"), 1);
     assert_eq!(cleaned(&rig), "u 0 3");
 }
 
@@ -179,7 +179,7 @@ fn a_copy_that_does_not_get_its_place_gets_it_later() {
     // The copy's files are synced first, and its directory when they have their names.
     rig.disk().fail(Kind::Sync, rig.path("t-0"), 4, Reason::Missing);
     rig.pass(20_000);
-    assert_eq!((rig.disk().faults_met(), rig.lines("the log dir failed")), (1, 0));
+    assert_eq!((rig.disk().faults_met(), rig.lines("log dir failed")), (1, 0));
     assert_eq!(offsets(&mut rig), [2, 3]);
 }
 

@@ -83,7 +83,9 @@ fn damage_that_is_met_too_late_to_be_said_ends_the_connection_and_is_said_from_t
         assert_eq!(records(&mut rig, sent), None);
         assert!(rig.is_closed(sent), "byte {bad}");
         assert_eq!(
-            rig.lines("records are damaged and cannot be read partition=t-0 epoch=5 from=10 end=11"),
+            rig.lines(
+                "found corrupt batches; fetches of these offsets fail partition=t-0 epoch=5 from=10 end=11"
+            ),
             1
         );
         let sent = send(&mut rig);

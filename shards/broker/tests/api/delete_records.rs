@@ -150,8 +150,8 @@ fn a_wrong_digit_in_a_log_start_is_logged_and_does_not_empty_a_log_that_stopped_
         rig.write("log-start-offset-checkpoint", format!("0\n1\nt 0 {written}\n").as_bytes());
         rig.restart();
         assert_eq!(fetched(&mut rig, start), (0, start));
-        assert_eq!(rig.lines("the log start is raised by its checkpoint alone"), raised);
-        assert_eq!(rig.lines("the log was repaired partition=t-0 epoch="), repaired);
+        assert_eq!(rig.lines("raised log start offset to its checkpoint"), raised);
+        assert_eq!(rig.lines("repaired log partition=t-0 epoch="), repaired);
         rig.restart();
         assert_eq!(fetched(&mut rig, start), (0, start), "after a kill too");
     }

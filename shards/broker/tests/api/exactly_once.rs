@@ -418,7 +418,7 @@ fn a_marker_that_was_lost_with_the_power_keeps_nobody_waiting() {
         script.rig.restart();
         script.rig.pass(500);
         assert_eq!(script.seen(), seen, "committed: {is_committed}, forgotten: {is_forgotten}");
-        assert!(script.rig.lines("a transaction was open that no coordinator would have ended") > 0);
+        assert!(script.rig.lines("wrote a marker for a hanging transaction") > 0);
         script.begin().expect("it lives");
         script.write(0, "b").expect("it lives");
         script.end(true).expect("it lives");

@@ -221,7 +221,7 @@ fn a_coordinator_is_read_from_a_log_that_was_compacted() {
         assert_eq!(codes(&mut rig, sent), "0:0");
     }
     rig.pass(30_000);
-    assert_eq!(rig.lines("a log is compacted partition=__consumer_offsets-0"), 1);
+    assert_eq!(rig.lines("compacted log partition=__consumer_offsets-0"), 1);
     lead(&mut rig, 2, 6);
     lead(&mut rig, 1, 7);
     rig.pass(100);
@@ -251,7 +251,7 @@ fn load_with_damage_at(byte: usize) {
     lead(&mut rig, 1, 7);
     rig.pass(500);
     assert_eq!(committed(&mut rig, &groups), "b=1,-1 d=-1,-1 f=1,-1");
-    assert_eq!(rig.lines("some of what groups have committed cannot be read"), 1);
+    assert_eq!(rig.lines("skipped unreadable records while loading a coordinator"), 1);
 }
 
 #[test]

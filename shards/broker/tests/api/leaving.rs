@@ -14,7 +14,7 @@ use storage::meta_properties::MetaProperties;
 use crate::trouble::{fetch_from, with_topic};
 use crate::upkeep::{code, produce};
 
-const IN_THE_WAY: &str = "another topic's directory is in the way";
+const IN_THE_WAY: &str = "partition directory still belongs to a deleted topic";
 
 /// `t` with one partition, which the metadata has in that log dir.
 fn topic_in(id: u8, dir: Uuid) -> [Record; 2] {
@@ -36,7 +36,7 @@ fn nothing_is_begun_in_a_log_dir_that_has_failed() {
     rig.disk().fail(Kind::Write, "/d1/t-0".into(), 1, Reason::Broken);
     let sent = produce(&mut rig, 1, 1_000);
     assert_eq!(code(&mut rig, sent), Some(56));
-    assert_eq!(rig.lines("the log dir failed"), 1);
+    assert_eq!(rig.lines("log dir failed"), 1);
     rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
     rig.apply(&topic_in(2, dir));
     let sent = produce(&mut rig, 1, 1_000);
@@ -50,7 +50,7 @@ fn a_directory_that_cannot_be_renamed_is_tried_again_and_spoken_of_once() {
     rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
     rig.topic("t", 2, 1);
     rig.pass(10_000);
-    let said = ["the directory of a deleted partition cannot be renamed", IN_THE_WAY];
+    let said = ["failed to rename the directory of a deleted partition", IN_THE_WAY];
     assert_eq!(said.map(|line| rig.lines(line)), [1, 1]);
     rig.heal();
     rig.pass(2_000);

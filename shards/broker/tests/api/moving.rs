@@ -159,7 +159,7 @@ fn the_end_of_a_move_does_not_stand_behind_the_beginnings_of_others() {
     rig.hold().jobs = true;
     let _ = rig.send(2, &all_to(there, &[("t", 1), ("u", 40)]));
     let mut jobs_count = 0;
-    while rig.lines("a partition lies in another log dir partition=t-0") == 0 {
+    while rig.lines("moved replica to another log dir partition=t-0") == 0 {
         rig.run_job(0);
         jobs_count += 1;
         assert!(jobs_count < 20, "first come, first served");
@@ -212,9 +212,9 @@ fn a_log_stays_where_it_was_when_the_disk_that_it_moves_to_fails() {
         rig.disk().fail(Kind::Sync, "/d1".into(), syncs_count + 1, Reason::Broken);
         let _ = rig.send(2, &to("/d1", "t"));
         rig.until("it comes to an end", |rig| {
-            rig.lines("a partition lies in another log dir") + rig.lines("the log dir failed") > 0
+            rig.lines("moved replica to another log dir") + rig.lines("log dir failed") > 0
         });
-        if rig.lines("the log dir failed") == 0 {
+        if rig.lines("log dir failed") == 0 {
             break;
         }
         syncs_count += 1;
@@ -239,7 +239,7 @@ fn records_that_are_deleted_while_their_log_moves_do_not_come_back() {
         begin_to_move(&mut rig, there, steps);
         let sent = rig.send(2, &delete_records::request("t", &[(0, 2)]));
         rig.run_jobs();
-        rig.until("it has moved", |rig| rig.lines("a partition lies in another log dir") == 1);
+        rig.until("it has moved", |rig| rig.lines("moved replica to another log dir") == 1);
         rig.pass(100);
         let answer = rig.answer(sent).expect("the log is held for a moment only");
         assert_eq!(answer.topics[0].partitions[0].error_code, 0);
@@ -281,7 +281,7 @@ fn a_copy_that_the_controller_takes_no_note_of_is_made_less_and_less_often() {
     let copies = rig.disk().list(there.as_ref()).expect("it is there");
     let copies_count = copies.iter().filter(|entry| entry.name.starts_with("t-0.")).count();
     assert!((4..8).contains(&copies_count), "{copies:?}");
-    assert_eq!(rig.lines("the controller takes too long"), 1);
+    assert_eq!(rig.lines("AssignReplicasToDirs timed out"), 1);
     rig.until("the checkpoints there say nothing of it", |rig| {
         !checkpoint(rig, there, "replication-offset-checkpoint").contains("t 0 ")
     });
@@ -475,7 +475,7 @@ fn a_log_that_arrives_in_a_log_dir_that_has_just_failed_is_offline() {
         alter(&mut rig, "/d0", "t");
         create(&mut rig, "t");
         begin_to_move(&mut rig, "/d1", jobs_count);
-        let has_moved = |rig: &Rig| rig.lines("a partition lies in another log dir") > 0;
+        let has_moved = |rig: &Rig| rig.lines("moved replica to another log dir") > 0;
         if has_moved(&rig) {
             break;
         }
@@ -503,7 +503,7 @@ fn a_partition_whose_log_dir_fails_as_it_is_made_is_not_led_from_there() {
     rig.disk().fail(Kind::NewDir, "/d1".into(), 1, Reason::Broken);
     create(&mut rig, "t");
     rig.pass(60_000);
-    assert_eq!((rig.lines("the log cannot be opened"), leader(&mut rig)), (1, -1));
+    assert_eq!((rig.lines("failed to open log;"), leader(&mut rig)), (1, -1));
     rig.restart();
     rig.pass(1_000);
     assert_eq!(leader(&mut rig), 1);

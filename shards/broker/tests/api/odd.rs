@@ -43,7 +43,7 @@ fn whoever_sends_half_a_request_is_named_in_the_log_as_it_has_named_itself() {
     rig.send_over(conn, 3, &request);
     let half = rig.send_body(conn, ApiKey::Metadata, 12, &[9]);
     assert!(rig.is_closed(half));
-    let line = "closing a connection: a request that has no answer \
+    let line = "closing a connection after a request that cannot get a response \
                 client=127.0.0.9:1024 id=rig software=rig-client 1.2";
     assert_eq!(rig.lines(line), 1);
 }

@@ -61,7 +61,7 @@ fn a_topic_that_is_deleted_before_its_logs_are_opened_leaves_its_name_free() {
     rig.restart();
     rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
     rig.run_jobs();
-    assert!(rig.lines("no metadata for this directory") > 1);
+    assert!(rig.lines("partition is not assigned to this broker") > 1);
     rig.topic("t", 2, 40);
     (0..40).for_each(|partition| rig.produce("t", partition, 1_700_000_000_000));
 }
@@ -75,9 +75,9 @@ fn a_damaged_log_holds_up_no_other() {
     rig.run_job(1);
     rig.produce("t", 0, 1_700_000_000_000);
     rig.produce("t", 2, 1_700_000_000_000);
-    assert_eq!(rig.lines("the log was repaired partition=t-1"), 0);
+    assert_eq!(rig.lines("repaired log partition=t-1"), 0);
     rig.run_jobs();
-    assert_eq!(rig.lines("the log was repaired partition=t-1"), 1);
+    assert_eq!(rig.lines("repaired log partition=t-1"), 1);
     rig.produce("t", 1, 1_700_000_000_000);
 }
 

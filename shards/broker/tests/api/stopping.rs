@@ -63,7 +63,7 @@ fn a_stop_calls_no_dir_clean_in_which_a_log_was_never_recovered() {
     rig.restart();
     rig.refuse(Kind::Change, "t-0");
     rig.run_jobs();
-    assert_eq!(rig.lines("no room to open logs"), 1);
+    assert_eq!(rig.lines("failed to open log for lack of a resource"), 1);
     rig.close();
     rig.heal();
     assert_eq!(rig.read(MARKER), None);

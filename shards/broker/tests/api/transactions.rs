@@ -265,7 +265,7 @@ fn more_producers_than_may_be_remembered_push_out_those_without_a_transaction() 
         assert_eq!(end(&mut rig, (id, 0), true), 0);
         rig.pass(1);
     }
-    assert!(rig.lines("more producers than corelog.producers.max") > 0);
+    assert!(rig.lines("corelog.producers.max exceeded") > 0);
     let topics = vec![TopicRequest { name: "t".into(), partition_indexes: vec![0] }];
     let answer = rig.ask(0, &DescribeProducersRequest { topics });
     let known: Vec<i64> =

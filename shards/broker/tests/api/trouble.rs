@@ -154,7 +154,7 @@ fn a_sync_that_finds_no_descriptor_comes_later_and_is_no_fault_of_the_disk() {
         rig.pass(1_000);
         assert_eq!(answer(&mut rig, sent), format!("0@{sequence}"));
     }
-    assert_eq!(rig.lines("the log dir failed"), 0);
+    assert_eq!(rig.lines("log dir failed"), 0);
 }
 
 /// Four batches of two records; the second one is broken. Returns where it begins.
@@ -207,7 +207,7 @@ fn a_sync_of_a_recovery_that_finds_no_room_is_not_tried_again() {
     rig.restart();
     rig.fail_next(Kind::Sync, LOG, Reason::NoRoom);
     rig.run_jobs();
-    assert!(rig.seen().errors.iter().any(|line| line.ends_with("out of service until restart")));
+    assert!(rig.seen().errors.iter().any(|line| line.ends_with("is offline until restart")));
 }
 
 /// Each of the syncs there fails in its turn. A second try would succeed without the records.
@@ -257,8 +257,7 @@ fn what_lies_behind_damage_is_kept_whether_the_system_was_restarted_or_not() {
         let mut rig = damaged();
         rig.is_rebooted = is_rebooted;
         rig.restart();
-        let said =
-            "records are damaged and cannot be read partition=t-0 epoch=5 from=2 end=4 segment=0 position=";
+        let said = "found corrupt batches; fetches of these offsets fail partition=t-0 epoch=5 from=2 end=4 segment=0 position=";
         assert_eq!(rig.lines(said), 1, "{:?}", rig.seen().lines);
         let sent = produce(&mut rig, 1, 8);
         assert_eq!(answer(&mut rig, sent), "0@8");
@@ -276,7 +275,7 @@ fn where_every_write_is_synced_a_loss_of_power_leaves_no_hole_above_the_high_wat
         rig.write("replication-offset-checkpoint", format!("0\n1\nt 0 {hw}\n").as_bytes());
         rig.is_rebooted = is_rebooted;
         rig.restart();
-        assert_eq!(rig.lines("records are damaged"), usize::from(end == 8), "{:?}", rig.seen().lines);
+        assert_eq!(rig.lines("found corrupt batches"), usize::from(end == 8), "{:?}", rig.seen().lines);
         let sent = produce(&mut rig, 1, end);
         assert_eq!(answer(&mut rig, sent), format!("0@{end}"));
         assert_eq!(fetch(&mut rig, end.into(), 1 << 20), format!("0: {end}"));
@@ -289,7 +288,7 @@ fn damage_with_nothing_behind_it_is_a_torn_tail() {
     change_log(&rig, |bytes, size| bytes[size..].fill(0));
     rig.restart();
     let lines = &rig.seen().lines;
-    assert!(lines.iter().any(|line| line.contains("end cut off at offset 2")), "{lines:?}");
+    assert!(lines.iter().any(|line| line.contains("tail truncated at offset 2")), "{lines:?}");
     let sent = produce(&mut rig, 1, 2);
     assert_eq!(answer(&mut rig, sent), "0@2");
 }
@@ -407,7 +406,7 @@ fn offset_of(rig: &mut Rig, timestamp: i64) -> String {
 }
 
 fn damage_lines(rig: &Rig) -> usize {
-    rig.lines("records are damaged and cannot be read partition=t-0")
+    rig.lines("found corrupt batches; fetches of these offsets fail partition=t-0")
 }
 
 /// Four sound batches, none of them known to memory.
@@ -531,7 +530,7 @@ fn a_full_disk_refuses_produce_serves_fetch_and_ends_by_itself() {
     let sent = produce(&mut rig, -1, 2);
     assert_eq!(answer(&mut rig, sent), "0@2");
     assert_eq!(fetch(&mut rig, 0, 1 << 20), "0: 0 2");
-    assert_eq!((rig.lines("the log dir is full"), rig.lines("the log dir has room again")), (1, 1));
+    assert_eq!((rig.lines("log dir is full"), rig.lines("log dir is writable again")), (1, 1));
     assert_eq!(rig.running().fatal, None);
 }
 
@@ -546,7 +545,7 @@ fn a_topic_made_on_a_full_disk_begins_once_there_is_room() {
     rig.refuse(Kind::NewFile, "");
     rig.pass(5_000);
     rig.pass(5_000);
-    assert_eq!(rig.lines("no room to open logs"), 1);
+    assert_eq!(rig.lines("failed to open log for lack of a resource"), 1);
     assert_eq!(rig.running().fatal, None);
     rig.heal();
     rig.pass(2_000);
@@ -588,7 +587,7 @@ fn a_stop_on_a_full_disk_does_not_call_itself_clean() {
     rig.refuse(Kind::NewFile, "");
     rig.close();
     rig.heal();
-    assert_eq!(rig.lines("the log cannot be closed"), 1);
+    assert_eq!(rig.lines("failed to close log"), 1);
     assert_eq!(rig.read(".kafka_cleanshutdown"), None);
     rig.restart();
     assert_eq!(fetch(&mut rig, 0, 1 << 20), "0: 0");
@@ -605,7 +604,7 @@ fn a_topic_that_goes_while_its_logs_wait_to_be_opened_leaves_nothing() {
     rig.restart();
     rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
     rig.run_jobs();
-    assert_eq!(rig.lines("logs are open"), 1);
+    assert_eq!(rig.lines("loaded logs"), 1);
     let left = |rig: &Rig| rig.names("").iter().filter(|name| name.starts_with("t-")).count();
     assert_eq!(left(&rig), 10, "on their way to deletion");
     rig.pass(61_000);
@@ -620,8 +619,8 @@ fn a_broken_disk_takes_its_partitions_out_of_service_for_good() {
     rig.fail_next(Kind::Write, LOG, Reason::Broken);
     rig.release();
     assert_eq!(answers(&mut rig, &all), "56@-1 56@-1");
-    assert_eq!(rig.lines("the log dir failed"), 1);
-    assert_eq!(rig.running().fatal.as_deref(), Some("every log dir has failed"));
+    assert_eq!(rig.lines("log dir failed"), 1);
+    assert_eq!(rig.running().fatal.as_deref(), Some("all log dirs have failed"));
     // Newer metadata does not bring it back.
     rig.apply(&[partition(1, 0, &[1], &[1], 1)]);
     let sent = produce(&mut rig, 1, 0);
@@ -639,7 +638,7 @@ fn a_failed_sync_fails_the_dir_even_for_want_of_room() {
     rig.refuse(Kind::Sync, LOG);
     rig.release();
     assert_eq!(answer(&mut rig, sent), "56@-1");
-    assert_eq!(rig.running().fatal.as_deref(), Some("every log dir has failed"));
+    assert_eq!(rig.running().fatal.as_deref(), Some("all log dirs have failed"));
 }
 
 #[test]
@@ -724,5 +723,5 @@ fn descriptors_that_are_used_up_are_not_called_a_full_log_dir() {
     let mut rig = with_topic(&[]);
     rig.fail_next(Kind::Write, "t-0", Reason::NoDescriptor);
     let _ = produce(&mut rig, 1, 0);
-    assert_eq!(["no file descriptor is left", "the log dir is full"].map(|line| rig.lines(line)), [1, 0]);
+    assert_eq!(["out of file descriptors", "log dir is full"].map(|line| rig.lines(line)), [1, 0]);
 }

@@ -76,7 +76,7 @@ fn what_a_log_holds_is_durable_before_its_file_is_closed() {
         }
         rig.pass(80_000);
         assert_eq!(is_lost(&rig), fails);
-        assert_eq!(rig.lines("the log dir failed"), usize::from(fails));
+        assert_eq!(rig.lines("log dir failed"), usize::from(fails));
     }
 }
 

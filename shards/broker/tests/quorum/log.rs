@@ -98,7 +98,7 @@ fn a_start_on_a_full_disk_waits_for_space_to_vote() {
     rig.restart();
     rig.pass(2_000);
     assert!(rig.published().is_none());
-    assert_eq!(rig.lines("the disk of the metadata log is full"), 1);
+    assert_eq!(rig.lines("metadata log dir is full"), 1);
     rig.heal();
     rig.pass(2_000);
     assert!(rig.published().is_some());
@@ -255,12 +255,12 @@ fn damage_with_sound_batches_behind_it_refuses_the_start_and_a_torn_end_is_cut_w
     rig.write(LOG, &flipped(b"t2"));
     rig.restart();
     let why = rig.running().fatal.clone().expect("it does not start");
-    assert!(why.contains("the metadata log is damaged: offsets"), "{why}");
+    assert!(why.contains("the metadata log is corrupt: offsets"), "{why}");
     assert_eq!(rig.read(LOG).map(|bytes| bytes.len()), Some(sound.len()));
     rig.write(LOG, &sound[..sound.len() - 1]);
     rig.restart();
     let lines = &rig.seen().lines;
-    assert!(lines.iter().any(|line| line.contains("was cut off")), "{lines:?}");
+    assert!(lines.iter().any(|line| line.contains("truncated the corrupt tail")), "{lines:?}");
 }
 
 /// Thirty topics, and a snapshot that has most of them.
@@ -281,7 +281,10 @@ fn damage_that_a_snapshot_covers_takes_nothing_with_it() {
         rig.write(LOG, &bytes);
         rig.is_rebooted = is_rebooted;
         rig.restart();
-        assert_eq!(rig.lines("the metadata log is damaged where a snapshot has its records"), 1);
+        assert_eq!(
+            rig.lines("metadata log is corrupt in a range that a snapshot covers; using the snapshot"),
+            1
+        );
         assert!((0..30).all(|n| has_topic(&rig, &format!("t{n}"))), "rebooted: {is_rebooted}");
         register(&mut rig);
         assert!(created(&mut rig, "after"));
@@ -296,7 +299,7 @@ fn a_log_that_lost_its_end_goes_on_from_its_snapshot() {
     let bytes = rig.read(LOG).expect("it is there");
     rig.write(LOG, &bytes[..bytes.len() / 4]);
     rig.restart();
-    assert_eq!(rig.lines("the metadata log had lost its end"), 1);
+    assert_eq!(rig.lines("metadata log ends before its newest snapshot"), 1);
     assert_eq!(rig.running().fatal, None);
     assert!(has_topic(&rig, "t0") && has_topic(&rig, "t9"));
     register(&mut rig);
@@ -323,7 +326,7 @@ fn a_damaged_snapshot_is_passed_over_while_the_log_has_its_records() {
         }
         rig.write(&path, &bytes);
         rig.restart();
-        assert_eq!(rig.lines("a metadata snapshot is damaged"), 1, "cut: {is_cut}");
+        assert_eq!(rig.lines("metadata snapshot is corrupt"), 1, "cut: {is_cut}");
         assert!((0..30).all(|n| has_topic(&rig, &format!("t{n}"))));
     }
 }

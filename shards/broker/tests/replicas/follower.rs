@@ -157,7 +157,7 @@ fn a_follower_that_comes_to_lead_knows_producers_and_aborted_transactions() {
     pair.agree_on("0@5 1@5 2@5 3@6");
     let aborted = row(&mut pair.two, &FetchRequest { isolation_level: 1, ..fetch(0) }).aborted_transactions;
     assert_eq!(aborted.expect("a list")[0].producer_id, 7);
-    assert_eq!(pair.one.lines("the log is truncated"), 0);
+    assert_eq!(pair.one.lines("truncating log"), 0);
 }
 
 #[test]

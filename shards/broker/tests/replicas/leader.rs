@@ -118,7 +118,7 @@ fn a_follower_that_lags_is_waited_for_until_the_controller_has_taken_it_out() {
     let question = proposes(&mut rig, "1@1 2@2");
     assert_eq!(code(&mut rig, sent), None);
     answer(&mut rig, question, ErrorCode::None, &[1, 2], 6);
-    assert_eq!((code(&mut rig, sent), rig.lines("a follower has fallen out of sync")), (Some(0), 1));
+    assert_eq!((code(&mut rig, sent), rig.lines("shrank ISR")), (Some(0), 1));
 }
 
 #[test]

@@ -225,7 +225,7 @@ fn a_hole_is_fetched_again_only_if_the_leader_has_all_behind_it() {
         pair.restart_two(Crash::Process);
         pair.pass(3_000);
         assert!(log(&pair.two) == expected, "{}", batches(&log(&pair.two)));
-        assert_eq!(pair.two.lines("damage is not repaired"), usize::from(is_leader_damaged));
+        assert_eq!(pair.two.lines("cannot repair corrupt batches"), usize::from(is_leader_damaged));
         assert!(proposed(&mut pair.one).is_some(), "it is in sync again");
     }
 }
@@ -271,7 +271,7 @@ fn a_follower_is_led_past_a_hole_only_where_nobody_in_sync_has_the_records() {
     assert_eq!(batches(&log(&pair.one)), "0@5", "broker 3 may have it");
     pair.apply(&[isr(&[2])]);
     pair.pass(2_000);
-    assert_eq!(pair.one.lines("the leader lacks records"), 1);
+    assert_eq!(pair.one.lines("leader has an offset gap"), 1);
     assert_eq!(batches(&log(&pair.one)), "0@5 2@5");
 }
 
@@ -379,7 +379,7 @@ fn what_was_given_up_and_is_still_in_its_file_goes_at_the_next_start() {
         pair.two.write("recovery-point-offset-checkpoint", b"0\n1\nt 0 0\n");
         pair.restart_two(Crash::Process);
         pair.agree_on("0@5 1@7");
-        assert_eq!(pair.two.lines("records are damaged"), 0);
+        assert_eq!(pair.two.lines("found corrupt batches"), 0);
     }
 }
 

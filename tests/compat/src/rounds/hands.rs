@@ -134,7 +134,7 @@ impl Hand {
                 ]
             }
             Side::Corelog => {
-                let words = ["the log was repaired", "the log was recovered"];
+                let words = ["repaired log", "recovered log"];
                 words.into_iter().filter(|words| !lacks(&log, words)).collect()
             }
         };

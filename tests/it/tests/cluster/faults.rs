@@ -85,7 +85,7 @@ fn a_roll_hands_everything_over_and_waits_for_no_session() {
     for id in cluster.ids() {
         assert!(cluster[id].stop().success());
         let log = cluster[id].log();
-        assert!(lacks(&log, "did not let go in time") && !log.contains("level=error"));
+        assert!(lacks(&log, "controlled shutdown timed out") && !log.contains("level=error"));
         load.wait_for_progress();
         cluster.start([id]);
         wait_until_in_sync(&cluster);

@@ -42,7 +42,7 @@ fn brokers_follow_separate_controllers_through_a_roll_and_stop_when_all_are_gone
         assert_eq!(cluster[id].data().join(".kafka_cleanshutdown").exists(), id > 3);
         assert_eq!(cluster[id].data().join("a-0").exists(), id > 3);
     }
-    assert!(!lacks(&cluster[4].log(), "the controller did not let go in time"));
+    assert!(!lacks(&cluster[4].log(), "controlled shutdown timed out"));
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn what_a_leader_has_written_without_a_majority_is_cut_off_and_never_seen() {
     cluster.start(others);
     cluster.create("committed", 1, 2);
     cluster.start([leader]);
-    assert!(cluster[leader].times_logged("cut the metadata log back") > 0);
+    assert!(cluster[leader].times_logged("truncated metadata log") > 0);
     cluster.wait_for("committed", "all know it", |_| true);
     assert_eq!(partitions(cluster[leader].address(), "uncommitted"), None);
 }
@@ -181,7 +181,7 @@ fn a_broker_that_was_replaced_while_it_was_frozen_ends() {
     cluster.start([3]);
     cluster[2].signal("CONT");
     assert_eq!(cluster[2].wait().code(), Some(1));
-    assert!(cluster[2].log().contains("has taken the place of this one"));
+    assert!(cluster[2].log().contains("has registered with this node.id"));
 }
 
 fn replace_in_meta(cluster: &Cluster, id: i32, old: &str, new: &str) {

@@ -519,9 +519,9 @@ impl RunningNode {
             eprintln!("{at:.3} node {id} core {core} {:?} {} {:?}", line.level, line.message, line.fields);
         }
         self.seen.errors.extend((line.level == Level::Error).then_some(line.message));
-        self.logs_open |= line.message == "logs are open";
-        self.compactions += u64::from(line.message == "a log is compacted");
-        if matches!(line.message, "the log was repaired" | "the log was recovered") {
+        self.logs_open |= line.message == "loaded logs";
+        self.compactions += u64::from(line.message == "compacted log");
+        if matches!(line.message, "repaired log" | "recovered log") {
             self.repaired.push(format!("{:?}", line.fields));
         }
         if self.dice.is_script() {

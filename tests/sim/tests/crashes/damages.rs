@@ -160,7 +160,8 @@ fn damage(life: &Life, moment: &Moment, is_aimed: bool, rng: &mut Rng) -> &'stat
     }
     for topic in life.topics.iter().filter(|topic| topic.name != BRIEF) {
         if !reader::is_there(&mut rig, topic.name) {
-            let is_told = rig.lines("no metadata for this directory; set aside") > 0;
+            let is_told =
+                rig.lines("partition is not assigned to this broker; renaming its directory as stray") > 0;
             assert!(
                 is_told && path.to_string_lossy().contains(names::METADATA_TOPIC),
                 "{shown}: {}",
@@ -192,7 +193,7 @@ fn check(topic: &Topic, moment: &Moment, touched: &BTreeSet<i64>, rig: &mut Rig,
     }
     if path.ends_with(Checkpoint::LogStart.file_name()) && topic.goes == Goes::Deleted {
         // The file has no checksum. A lower start loses nothing, and a higher one must not be silent.
-        let is_logged = rig.lines("the log start is raised by its checkpoint alone") > 0;
+        let is_logged = rig.lines("raised log start offset to its checkpoint") > 0;
         let highest = topic.starts_at(moment).pop_last();
         assert!(Some(seen.start) <= highest || is_logged, "{shown}: {name} starts at {}", seen.start);
     } else {

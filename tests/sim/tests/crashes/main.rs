@@ -93,7 +93,7 @@ fn crash(life: &Life, moment: &Moment, rng: &mut Rng) {
     rig.stop();
     sidecars::check(rig.disk());
     rig.restart();
-    rig.until("logs are open", |rig| rig.running().logs_open);
+    rig.until("loaded logs", |rig| rig.running().logs_open);
     let is_whole = all.values().all(|seen| seen.refused.is_empty());
     let repaired = &rig.running().repaired;
     assert!(repaired.is_empty() || !is_whole, "after a clean stop: {repaired:?}");
