@@ -206,7 +206,7 @@ fn line(format: Format, ms: i64, level: Level, message: &str, fields: &[Field]) 
     let mut out = String::with_capacity(128);
     match format {
         Format::Human => {
-            let _ = write!(out, "{} {:5} {message}", &time[11..23], level.name());
+            let _ = write!(out, "{} {:5} {}", &time[11..23], level.name(), one_line(message));
             for (name, value) in fields {
                 let _ = write!(out, "  {name}={}", quoted(&value.to_string()));
             }
@@ -234,7 +234,7 @@ fn line(format: Format, ms: i64, level: Level, message: &str, fields: &[Field]) 
             // Java's clock of a log is that of the machine's place.
             let time = utc(ms + 1000 * os::seconds_east(ms.div_euclid(1000)));
             let (date, clock) = (&time[..10], time[11..23].replace('.', ","));
-            let _ = write!(out, "[{date} {clock}] {} {message}", level.name());
+            let _ = write!(out, "[{date} {clock}] {} {}", level.name(), one_line(message));
             for (name, value) in fields {
                 let _ = write!(out, " {name}={}", quoted(&value.to_string()));
             }
@@ -259,15 +259,29 @@ fn json(text: &str) -> String {
         match c {
             '"' => out.push_str("\\\""),
             '\\' => out.push_str("\\\\"),
-            '\n' => out.push_str("\\n"),
-            c if c.is_control() => {
-                let _ = write!(out, "\\u{:04x}", c as u32);
-            }
-            c => out.push(c),
+            c => push_printable(&mut out, c),
         }
     }
     out.push('"');
     out
+}
+
+/// For the formats that do not quote the message. A fatal message can contain a user's text.
+fn one_line(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    text.chars().for_each(|c| push_printable(&mut out, c));
+    out
+}
+
+/// Escapes characters that end a line, control a terminal or reorder the text around them.
+fn push_printable(out: &mut String, c: char) {
+    if c == '\n' {
+        out.push_str("\\n");
+    } else if c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}') {
+        let _ = write!(out, "\\u{:04x}", c as u32);
+    } else {
+        out.push(c);
+    }
 }
 
 /// Milliseconds since 1970 as `2026-01-31T23:59:59.123Z`.
@@ -307,6 +321,17 @@ mod tests {
             assert_eq!(civil(day), date);
         }
         assert_eq!(utc(1_795_976_634_243), "2026-11-29T18:23:54.243Z");
+    }
+
+    #[test]
+    fn an_event_is_one_line_without_control_characters_in_every_format() {
+        let text = "1\nINFO forged\r\u{1b}[2J\u{85}\u{2028}\u{202e}\0";
+        for format in [Format::Human, Format::Logfmt, Format::Json, Format::Kafka] {
+            let line = line(format, 0, Level::Error, text, &[("value", &text)]);
+            let body = line.strip_suffix('\n').expect("it ends the line");
+            assert!(body.chars().all(|c| c.is_ascii_graphic() || c == ' '), "{line:?}");
+            assert_eq!(body.matches(r"1\nINFO forged\u000d\u001b[2J").count(), 2, "{line:?}");
+        }
     }
 
     #[test]
