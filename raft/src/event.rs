@@ -123,6 +123,30 @@ pub enum Fault {
     LastEpoch,
 }
 
+impl std::fmt::Display for Fault {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::InconsistentLeader { epoch, known, named } => {
+                write!(f, "a peer named leader {named} for epoch {epoch}, whose leader is {known}")
+            }
+            Self::TruncationBelowHighWatermark { end, high_watermark } => write!(
+                f,
+                "the leader requested truncation to {end}, below the high watermark {high_watermark}"
+            ),
+            Self::BadRecords { end } => {
+                write!(f, "the leader sent records that are corrupt or do not continue at offset {end}")
+            }
+            Self::BadSnapshot { id } => {
+                write!(f, "the leader sent an unrequested part of snapshot {}", id.end)
+            }
+            Self::UnexpectedError { code } => write!(f, "a peer returned the unexpected error code {code}"),
+            Self::LastEpoch => {
+                write!(f, "quorum-state has the largest possible epoch; using the epoch of the log")
+            }
+        }
+    }
+}
+
 /// The effects of one turn, in order.
 #[derive(Debug, Default)]
 pub struct RaftEffects {

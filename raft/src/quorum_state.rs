@@ -45,6 +45,17 @@ pub enum QuorumStateError {
     BadField(&'static str),
 }
 
+impl std::fmt::Display for QuorumStateError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::TooLarge => write!(f, "the file is too large"),
+            Self::NotJson => write!(f, "not a JSON object"),
+            Self::UnknownVersion => write!(f, "unknown data_version"),
+            Self::BadField(name) => write!(f, "missing or invalid field {name}"),
+        }
+    }
+}
+
 /// Reads the file's content.
 pub fn read(text: &[u8]) -> Result<Election, QuorumStateError> {
     if text.len() > QUORUM_STATE_BYTES_MAX {

@@ -24,6 +24,21 @@ pub enum RecoveryError {
     Gap { snapshot_end: Offset, log_start: Offset },
 }
 
+impl std::fmt::Display for RecoveryError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::BadSnapshot { id } => {
+                write!(f, "the snapshot that ends at offset {} has no header", id.end)
+            }
+            Self::BadLog { end } => write!(f, "corrupt or out-of-order batch at offset {end}"),
+            Self::Gap { snapshot_end, log_start } => write!(
+                f,
+                "the newest snapshot ends at offset {snapshot_end}, but the log starts at {log_start}"
+            ),
+        }
+    }
+}
+
 /// See the module.
 #[derive(Clone, Debug)]
 pub struct Recovery {

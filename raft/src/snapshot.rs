@@ -173,6 +173,16 @@ pub enum SnapshotError {
     Compressed { position: usize },
 }
 
+impl std::fmt::Display for SnapshotError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::NoHeader => write!(f, "no snapshot header"),
+            Self::BadBatch { position } => write!(f, "corrupt batch at byte {position}"),
+            Self::Compressed { position } => write!(f, "compressed batch at byte {position}"),
+        }
+    }
+}
+
 /// Reads a whole snapshot.
 pub fn read(bytes: &[u8]) -> Result<Contents<'_>, SnapshotError> {
     let mut contents = Contents {

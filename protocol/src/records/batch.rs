@@ -75,6 +75,17 @@ pub enum BatchError {
     },
 }
 
+impl std::fmt::Display for BatchError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Torn { have, need } => write!(f, "incomplete batch: {have} of {need} bytes"),
+            Self::Length(length) => write!(f, "invalid batch length {length}"),
+            Self::Magic(magic) => write!(f, "unsupported magic {magic}"),
+            Self::Crc { stored, computed } => write!(f, "CRC mismatch: stored {stored}, computed {computed}"),
+        }
+    }
+}
+
 /// What stands in front of a batch of any format.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BatchHead {

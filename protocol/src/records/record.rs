@@ -20,6 +20,18 @@ pub enum RecordError {
     Count(i32),
 }
 
+impl std::fmt::Display for RecordError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Truncated => write!(f, "incomplete record"),
+            Self::SizeOverlong => write!(f, "record size is longer than five bytes"),
+            Self::Structure => write!(f, "malformed record"),
+            Self::Surplus => write!(f, "extra bytes after the last record"),
+            Self::Count(count) => write!(f, "invalid record count {count}"),
+        }
+    }
+}
+
 /// One record, borrowed from its batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Record<'a> {

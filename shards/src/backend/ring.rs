@@ -73,7 +73,9 @@ impl std::fmt::Display for RingRefused {
             Self::NoMemory => {
                 write!(f, "the limit of locked memory is too low: raise LimitMEMLOCK (ulimit -l)")
             }
-            Self::Other(errno) => write!(f, "io_uring_setup failed with errno {errno}"),
+            Self::Other(errno) => {
+                write!(f, "io_uring_setup failed: {}", std::io::Error::from_raw_os_error(*errno))
+            }
         }
     }
 }

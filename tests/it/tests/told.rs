@@ -6,6 +6,8 @@ use protocol::client::find_coordinator::FindCoordinatorRequest;
 use protocol::client::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
+use protocol::records::BatchBuilder;
+use protocol::{Offset, Timestamp};
 use std::time::Duration;
 
 const CHECKPOINTS: [&str; 4] = [
@@ -40,6 +42,32 @@ fn checkpoints_that_cannot_be_read_are_begun_anew_and_odd_folders_left_alone() {
     }
     assert!(log[said..].contains("lost+found"), "{}", &log[said..]);
     assert!(node.data().join("lost+found").is_dir());
+}
+
+#[test]
+fn a_steady_produce_and_consume_load_logs_nothing() {
+    // Short intervals, so that the periodic tasks run during the load.
+    let often =
+        [("log.retention.check.interval.ms", "20"), ("replica.high.watermark.checkpoint.interval.ms", "20")];
+    let mut node = Node::up("steady", &often);
+    let mut connection = connect(&node);
+    connection.create_topic("t", 2, 1, &[]).expect("it is created");
+    node.wait_until("both partitions are led", |node| node.times_logged("became leader") == 2);
+    let before = node.log().len();
+    for offset in 0..500 {
+        for partition in 0..2 {
+            let mut batch = BatchBuilder::new(Offset(0));
+            batch.append(Timestamp::NONE, None, Some(b"value"), []);
+            connection.produce("t", partition, &batch.finish(), &Default::default()).expect("it is appended");
+            let fetched = connection.fetch("t", partition, Offset(offset), &Default::default());
+            assert_eq!(fetched.expect("it is read").next_offset, Offset(offset + 1));
+        }
+    }
+    // The log is written in order, so everything about the load precedes the message about the signal.
+    assert!(node.stop().success());
+    let log = node.log();
+    let first = log[before..].lines().next().unwrap_or_default();
+    assert!(first.contains("stopping; another signal"), "{}", &log[before..]);
 }
 
 #[test]

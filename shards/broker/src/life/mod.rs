@@ -223,7 +223,7 @@ impl Lifecycle {
                 self.next = now.mono.after_ms(i64::from(interval_ms).max(1));
             }
             Err(error) => {
-                effects.push(Effect::Fatal(format!("{} cannot be written: {error}", Q::NAME).into()));
+                effects.push(Effect::Fatal(format!("failed to encode {}: {error}", Q::NAME).into()));
             }
         }
     }

@@ -1,5 +1,7 @@
 //! File errors, reduced to the cases that the broker handles differently.
 
+use std::fmt;
+
 /// Why a file operation failed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum IoFailure {
@@ -22,6 +24,42 @@ pub enum Shortage {
     Descriptors,
     /// ENOMEM.
     Memory,
+}
+
+impl IoFailure {
+    /// The `error` field of a log message.
+    #[must_use]
+    pub fn field(self) -> (&'static str, String) {
+        ("error", self.to_string())
+    }
+}
+
+/// The operating system's own text, where there is one.
+impl fmt::Display for IoFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self::Full(Shortage::Space) => f.write_str("No space left on device, or disk quota exceeded"),
+            Self::Full(Shortage::Descriptors) => f.write_str("Too many open files"),
+            Self::Full(Shortage::Memory) => f.write_str("Cannot allocate memory"),
+            Self::NotFound => f.write_str("No such file or directory"),
+            Self::Short => f.write_str("unexpected end of file"),
+            Self::Broken(0) => f.write_str("invalid file content or incomplete I/O"),
+            Self::Broken(errno) => std::io::Error::from_raw_os_error(errno).fmt(f),
+        }
+    }
+}
+
+impl Shortage {
+    /// The `lack` field of a log message.
+    #[must_use]
+    pub fn field(self) -> (&'static str, String) {
+        let name = match self {
+            Self::Space => "Space",
+            Self::Descriptors => "Descriptors",
+            Self::Memory => "Memory",
+        };
+        ("lack", name.to_owned())
+    }
 }
 
 pub type IoResult<T> = Result<T, IoFailure>;

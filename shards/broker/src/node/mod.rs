@@ -7,6 +7,7 @@ pub mod edge;
 pub mod found;
 pub mod identity;
 pub mod log_dirs;
+pub mod log_limiter;
 mod logger_names;
 pub mod loggers;
 pub mod quotas;
@@ -295,6 +296,7 @@ pub struct Node {
     pub loggers: Loggers,
     /// What was said in the log and is not said again.
     pub said: Said,
+    pub log_limiter: log_limiter::LogLimiter,
     /// By number: those of the file, and what was opened since.
     listeners: Vec<Arc<Listener>>,
     /// What clients may use, and have used.
@@ -343,6 +345,7 @@ impl Node {
             broker_epoch: BrokerEpoch::NONE,
             loggers: Loggers::default(),
             said: Said::default(),
+            log_limiter: log_limiter::LogLimiter::default(),
             outbox: VecDeque::new(),
             by_name: Map::default(),
             by_id: Map::default(),

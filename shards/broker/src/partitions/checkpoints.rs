@@ -280,13 +280,18 @@ impl Dirs {
                     _ => None,
                 };
                 if let Some(errno) = errno {
-                    let fields = vec![path, ("errno", errno.to_string()), ("file", "checkpoints".to_owned())];
+                    let fields = vec![
+                        path,
+                        ("errno", errno.to_string()),
+                        ("file", "checkpoints".to_owned()),
+                        failure.field(),
+                    ];
                     effects.log(Level::Error, "log dir failed; it is offline until restart", fields);
                     for core in 0..self.identity.shards {
                         node.send(CoreId(core), Mesh::DirFailed(dir));
                     }
                 } else if is_new {
-                    let fields = vec![path, ("error", format!("{failure:?}"))];
+                    let fields = vec![path, failure.field()];
                     effects.log(Level::Warn, "failed to write checkpoint files; retrying", fields);
                 }
                 // Written with the next entries that come; without its marker the dir is recovered at the next start.

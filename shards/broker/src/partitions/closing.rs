@@ -127,7 +127,10 @@ impl Partitions {
             } else {
                 let name = DirName::current(&partition.topic, key.partition);
                 let what = "failed to close log; it will be recovered at the next start";
-                let fields = vec![("partition", name), ("error", format!("{result:?}"))];
+                let error = result
+                    .err()
+                    .map_or_else(|| "earlier file work did not complete".to_owned(), |it| it.to_string());
+                let fields = vec![("partition", name), self.dir_field(partition.dir), ("error", error)];
                 effects.log(Level::Warn, what, fields);
                 entries.unclean(&partition);
             }

@@ -9,6 +9,7 @@ use raft::bugs;
 use storage::names::DirName;
 
 use super::Partitions;
+use super::events::broker_list;
 use super::following::BEYOND;
 use super::isr::{Follower, Measure, Proposal};
 use super::life::Entry;
@@ -262,24 +263,35 @@ impl Partition {
         let Some(proposal) = self.isr.pending() else { return };
         let is_proposed = |id: &BrokerId| proposal.members.iter().any(|(other, _)| other == id);
         let counts = &mut node.metrics.replication;
-        let (count, what) = if members.iter().any(|id| is_proposed(id) && !self.isr.members.contains(id)) {
-            (&mut counts.isr_expands, "expanded ISR")
+        let (count, what, reason) = if members
+            .iter()
+            .any(|id| is_proposed(id) && !self.isr.members.contains(id))
+        {
+            (&mut counts.isr_expands, "expanded ISR", "follower caught up")
         } else if self.isr.members.iter().any(|id| !is_proposed(id) && !members.contains(id)) {
-            (&mut counts.isr_shrinks, "shrank ISR")
+            // Only a fetch below the high watermark clears `caught_up_at` of an ISR member.
+            let has_lost = self.isr.followers.iter().any(|it| {
+                self.isr.members.contains(&it.id) && !members.contains(&it.id) && it.caught_up_at.is_none()
+            });
+            let reason = match has_lost {
+                true => "follower lacks committed records",
+                false => "follower not caught up within replica.lag.time.max.ms",
+            };
+            (&mut counts.isr_shrinks, "shrank ISR", reason)
         } else {
             return;
         };
         *count += 1;
-        let list = |ids: &[BrokerId]| ids.iter().map(|id| id.0.to_string()).collect::<Vec<_>>().join(",");
         let name = DirName::current(&self.topic, self.key.partition);
         effects.log(
             Level::Info,
             what,
             vec![
                 ("partition", name),
-                ("was", list(&self.isr.members)),
-                ("isr", list(members)),
+                ("was", broker_list(&self.isr.members)),
+                ("isr", broker_list(members)),
                 self.epoch_field(),
+                ("reason", reason.to_owned()),
             ],
         );
     }

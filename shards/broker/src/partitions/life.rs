@@ -119,7 +119,11 @@ impl Partitions {
     /// Takes newer metadata in.
     pub fn publish(&mut self, now: Now, node: &mut Node, published: &MetadataUpdate, effects: &mut Effects) {
         let layers = Arc::clone(&node.layers);
+        let before = Arc::clone(&node.image);
         let changed = node.publish(published);
+        if self.core == CoreId(0) && self.queue.stage != Stage::Blank {
+            super::events::log_configs(now.mono, node, &before, &published.delta, effects);
+        }
         if !Arc::ptr_eq(&layers, &node.layers) {
             self.throttles.configure(now.mono, node);
         }
@@ -150,7 +154,10 @@ impl Partitions {
                 match (is_wanted, self.entries.contains_key(&key)) {
                     (true, false) => self.enter(key, Arc::clone(&topic.topic.name)),
                     (true, true) => self.lead(now, node, key, effects),
-                    (false, true) => self.leave(node, key, effects),
+                    (false, true) => {
+                        super::events::log_deleted(now.mono, node, &topic.topic.name, key, effects);
+                        self.leave(node, key, effects);
+                    }
                     (false, false) => {}
                 }
                 if needs_election(self.identity.id, change.before.as_deref(), change.after.as_deref()) {
@@ -255,6 +262,9 @@ impl Partitions {
         }
         let has_followed = partition.followed().is_some();
         partition.become_role(role, &mut self.answers, &mut self.fired);
+        if !is_same {
+            partition.log_role(now.mono, node, &image, effects);
+        }
         if has_followed || partition.followed().is_some() {
             self.stirred.push(key);
         }

@@ -18,6 +18,7 @@ mod closing;
 mod deleted;
 mod early;
 mod emptied;
+mod events;
 pub mod following;
 mod holes;
 mod idle;
@@ -278,6 +279,9 @@ impl Partitions {
             PartitionRequest::Produce { records, info, acks, .. } => {
                 self.page_cache.pass(records.len() as u64);
                 let answer = partition.produce(now, records, &info, acks, requester, &mut self.spare);
+                if let Some(ShardResponse::Produce { error: ErrorCode::InvalidProducerEpoch, .. }) = answer {
+                    partition.log_fenced_producer(now.mono, node, &info, effects);
+                }
                 if answer.is_none() && !std::mem::replace(&mut partition.dirty, true) {
                     self.dirty.push(key);
                 }
@@ -555,11 +559,11 @@ impl Partitions {
                     Shortage::Descriptors => "out of file descriptors; rejecting requests that need one",
                     Shortage::Memory => "out of kernel memory; rejecting requests that need it",
                 };
-                effects.log(Level::Warn, what, vec![self.dir_field(dir)]);
+                effects.log(Level::Warn, what, vec![self.dir_field(dir), failure.field()]);
             }
             IoFailure::Full(_) | IoFailure::NotFound | IoFailure::Short => {}
             IoFailure::Broken(errno) if !node.dirs.is_failed(dir) => {
-                let fields = vec![self.dir_field(dir), ("errno", errno.to_string())];
+                let fields = vec![self.dir_field(dir), ("errno", errno.to_string()), failure.field()];
                 effects.log(Level::Error, "log dir failed; it is offline until restart", fields);
                 self.fail_dir(node, dir);
             }

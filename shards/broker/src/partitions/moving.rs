@@ -701,7 +701,7 @@ impl Partitions {
         if !std::mem::replace(&mut one.has_warned, true) {
             let topic = self.entries.get(&key).map_or("", |entry| &entry.topic);
             let name = ("partition", DirName::current(topic, key.partition));
-            let fields = vec![name, self.dir_field(at), ("error", format!("{failure:?}"))];
+            let fields = vec![name, self.dir_field(at), failure.field()];
             effects.log(Level::Warn, "failed to move replica to another log dir; retrying", fields);
         }
         self.next_move(now, node, key);

@@ -335,6 +335,9 @@ impl Partitions {
                     entries.open(&partition);
                     node.send(self.identity.dir_owner(place), Mesh::CheckpointRequest(Box::new(entries)));
                 }
+                if is_new {
+                    partition.log_created(now.mono, node, effects);
+                }
                 entry.life = Life::Open(partition);
                 (entry.found, entry.tries_count) = (None, 0);
                 self.note_changed(key);
@@ -363,7 +366,12 @@ impl Partitions {
                     effects.log(
                         Level::Warn,
                         "failed to open log for lack of a resource; retrying",
-                        vec![field, ("lack", format!("{lack:?}"))],
+                        vec![
+                            field,
+                            lack.field(),
+                            ("dir", self.identity.dirs[usize::from(place)].path.display().to_string()),
+                            IoFailure::Full(lack).field(),
+                        ],
                     );
                 }
                 entry.life = Life::Waiting;
@@ -374,9 +382,8 @@ impl Partitions {
             }
             Err(failure) => {
                 entry.life = Life::Offline;
-                let what = ("error", format!("{failure:?}"));
                 let message = "failed to open log; its log dir is offline until restart";
-                effects.log(Level::Error, message, vec![field, what]);
+                effects.log(Level::Error, message, vec![field, self.dir_field(place), failure.field()]);
                 self.refuse_early(key, ErrorCode::KafkaStorageError);
                 self.fail_dir(node, place);
                 // The controller takes only those replicas out of service that it knows to lie there.

@@ -168,7 +168,8 @@ impl Partitions {
             }
             Err(failure) => {
                 let name = DirName::current(&entry.topic, key.partition);
-                let fields = vec![("partition", name), ("error", format!("{failure:?}"))];
+                let path = self.identity.dirs[usize::from(dir)].path.display().to_string();
+                let fields = vec![("partition", name), ("dir", path), failure.field()];
                 effects.log(
                     Level::Error,
                     "failed to truncate log; its log dir is offline until restart",

@@ -191,6 +191,7 @@ impl Partitions {
             MaintenanceTask::Checkpoint => {
                 self.measure_room(node, effects);
                 self.touch_checkpoints(node);
+                node.log_limiter.maybe_end_window(now.mono, effects);
                 std::mem::take(&mut self.changed)
             }
             MaintenanceTask::Sync => std::mem::take(&mut self.upkeep.unsynced),
@@ -317,7 +318,8 @@ impl Partitions {
         let is_cleaned = self.cleaner.at == Some(key);
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         if !is_cleaned {
-            partition.log.delete_old_segments(now);
+            let deleted = partition.log.delete_old_segments(now);
+            partition.log_deleted_segments(now.mono, node, deleted, effects);
             // The last stable offset is never before the log start.
             partition.fire(&mut self.fired);
         }

@@ -69,7 +69,10 @@ impl Quorum {
             Ok(RaftWorkResult::Truncated(loaded)) => {
                 let end = loaded.end;
                 if effect != (RaftEffect::Truncate { end }) {
-                    let why = format!("the metadata log ends at {end} after {effect:?}");
+                    let why = format!(
+                        "the metadata log in {} ends at the unexpected offset {end} after truncation",
+                        self.path.display()
+                    );
                     return effects.push(Effect::Fatal(why.into()));
                 }
                 let what = vec![("from", running.log.end().to_string()), ("to", end.to_string())];
@@ -110,7 +113,9 @@ impl Quorum {
             }
             Err(failure) => {
                 let what = if is_vote { store::QUORUM_STATE } else { "the metadata log" };
-                return effects.push(Effect::Fatal(format!("{what} cannot be written: {failure:?}").into()));
+                return effects.push(Effect::Fatal(
+                    format!("failed to write {what} in {}: {failure}", self.path.display()).into(),
+                ));
             }
         }
         if std::mem::take(&mut running.is_rewriting) {

@@ -154,12 +154,21 @@ impl Quorum {
                 writes.retry_at = Some(now.mono.after_ms(RETRY_MS));
                 if !std::mem::replace(&mut writes.is_full, true) {
                     let what = "metadata log dir is full; metadata changes wait until space is free";
-                    effects.log(Level::Error, what, vec![("lack", format!("{lack:?}"))]);
+                    effects.log(
+                        Level::Error,
+                        what,
+                        vec![
+                            lack.field(),
+                            ("dir", self.path.display().to_string()),
+                            IoFailure::Full(lack).field(),
+                        ],
+                    );
                 }
             }
             Err(failure) => {
-                effects
-                    .push(Effect::Fatal(format!("the metadata log cannot be written: {failure:?}").into()));
+                effects.push(Effect::Fatal(
+                    format!("failed to write the metadata log in {}: {failure}", self.path.display()).into(),
+                ));
                 return;
             }
         }
@@ -219,7 +228,7 @@ impl Quorum {
                 return;
             }
             (Err(failure), _) => {
-                let why = format!("the metadata log cannot be synced: {failure:?}");
+                let why = format!("failed to sync the metadata log in {}: {failure}", self.path.display());
                 effects.push(Effect::Fatal(why.into()));
                 return;
             }

@@ -370,7 +370,7 @@ impl Quorum {
                     let what = "a controller returned INCONSISTENT_CLUSTER_ID: it was formatted with another cluster id than this node";
                     effects.log(level, what, vec![("cluster.id", self.identity.cluster.to_string())]);
                 } else {
-                    let what = vec![("fault", format!("{fault:?}"))];
+                    let what = vec![("fault", fault.to_string())];
                     effects.log(level, "Raft protocol violation", what);
                 }
             }
@@ -462,7 +462,7 @@ impl Quorum {
     fn log_full(&mut self, effects: &mut Effects) {
         if !std::mem::replace(&mut self.is_full, true) {
             let what = "metadata log dir is full; the quorum starts when space is free";
-            effects.log(Level::Error, what, Vec::new());
+            effects.log(Level::Error, what, vec![("dir", self.path.display().to_string())]);
         }
     }
 
@@ -476,7 +476,7 @@ impl Quorum {
                 self.log_full(effects);
             }
             QuorumJobResult::Loaded(Err(failure)) => {
-                let why = format!("the metadata log cannot be opened: {failure:?}");
+                let why = format!("failed to open the metadata log in {}: {failure}", self.path.display());
                 effects.push(Effect::Fatal(why.into()));
             }
             QuorumJobResult::Performed(effect, result) => self.performed(now, effect, result, effects),

@@ -78,14 +78,14 @@ impl Found {
     fn replay(&self, replay: &mut Replay) -> Result<(), String> {
         let mut last_timestamp = Timestamp::NONE;
         if let Some((id, bytes)) = &self.snapshot {
-            let contents = snapshot::read(bytes).map_err(|error| format!("{error:?}"))?;
+            let contents = snapshot::read(bytes).map_err(|error| error.to_string())?;
             replay.load(image_of(*id, &contents)?);
         }
         for segment in &self.segments {
             let mut at = 0;
             for batch in Batches::new(segment) {
                 let batch = batch.and_then(|batch| batch.check_crc().map(|()| batch));
-                let batch = batch.map_err(|error| format!("{error:?}"))?;
+                let batch = batch.map_err(|error| error.to_string())?;
                 let bytes = &segment[at..at + batch.total_len()];
                 at += bytes.len();
                 if self.snapshot.as_ref().is_none_or(|(id, _)| batch.next_offset() > id.end) {

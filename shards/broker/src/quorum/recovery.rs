@@ -82,7 +82,10 @@ impl Quorum {
                 self.running = Some(running);
                 self.drive(now, effects);
             }
-            Err(why) => effects.push(Effect::Fatal(why.into())),
+            Err(why) => {
+                let why = format!("failed to load the metadata in {}: {why}", self.path.display());
+                effects.push(Effect::Fatal(why.into()));
+            }
         }
     }
 
@@ -141,9 +144,9 @@ impl Quorum {
         if let Some((id, bytes)) = &found.newest {
             recovery
                 .newest_snapshot(*id, bytes.len() as u64, bytes)
-                .map_err(|error| format!("the newest metadata snapshot cannot be read: {error:?}"))?;
+                .map_err(|error| format!("the newest metadata snapshot cannot be read: {error}"))?;
             let contents = raft::snapshot::read(bytes)
-                .map_err(|error| format!("the newest metadata snapshot cannot be read: {error:?}"))?;
+                .map_err(|error| format!("the newest metadata snapshot cannot be read: {error}"))?;
             if !contents.is_complete && *id != SnapshotId::BOOTSTRAP {
                 return Err(format!(
                     "the newest metadata snapshot, {}, is incomplete, and the log does not have the missing records",
@@ -162,14 +165,12 @@ impl Quorum {
         }
         recovery
             .log_start(found.log_from)
-            .map_err(|error| format!("the metadata log does not match its snapshots: {error:?}"))?;
-        recovery
-            .batches(&found.log)
-            .map_err(|error| format!("the metadata log cannot be read: {error:?}"))?;
+            .map_err(|error| format!("the metadata log does not match its snapshots: {error}"))?;
+        recovery.batches(&found.log).map_err(|error| format!("the metadata log cannot be read: {error}"))?;
         let mut unapplied = VecDeque::new();
         let mut at = 0;
         for batch in Batches::new(&found.log) {
-            let batch = batch.map_err(|error| format!("the metadata log cannot be read: {error:?}"))?;
+            let batch = batch.map_err(|error| format!("the metadata log cannot be read: {error}"))?;
             let bytes = found.log.slice(at..at + batch.total_len());
             at += batch.total_len();
             if batch.next_offset() > applied {
@@ -204,7 +205,7 @@ impl Quorum {
             // The only voter may go on without its vote, since nobody else has one; and a broker has none.
             if self.identity.raft.controller && !raft.voters().is_only(me) {
                 return Err(format!(
-                    "{} cannot be read ({error:?}), and without it this controller could vote twice in one election. Remove \
+                    "{} cannot be read ({error}), and without it this controller could vote twice in one election. Remove \
                      the file while the other controllers have a leader, and start again",
                     self.path.join(store::QUORUM_STATE).display()
                 ));
@@ -212,7 +213,7 @@ impl Quorum {
             effects.log(
                 Level::Warn,
                 "quorum-state is corrupt; recreating it",
-                vec![("error", format!("{error:?}"))],
+                vec![("dir", self.path.display().to_string()), ("error", error.to_string())],
             );
         }
         let controller_rng = Rng::new(self.rng.next_u64());
@@ -305,7 +306,7 @@ pub(super) fn image_of(id: SnapshotId, contents: &Contents<'_>) -> Result<Image,
 pub(super) fn decode_all<'a>(values: impl Iterator<Item = &'a [u8]>) -> Result<Vec<Record>, String> {
     values
         .map(|value| {
-            Record::decode(value).map_err(|error| format!("a metadata record cannot be read: {error:?}"))
+            Record::decode(value).map_err(|error| format!("a metadata record cannot be read: {error}"))
         })
         .collect()
 }
@@ -313,13 +314,13 @@ pub(super) fn decode_all<'a>(values: impl Iterator<Item = &'a [u8]>) -> Result<V
 /// Applies one batch of the log.
 pub(super) fn apply(replay: &mut Replay, bytes: &[u8], last_timestamp: &mut Timestamp) -> Result<(), String> {
     let batch =
-        BatchView::parse(bytes).map_err(|error| format!("a metadata batch cannot be read: {error:?}"))?;
+        BatchView::parse(bytes).map_err(|error| format!("a metadata batch cannot be read: {error}"))?;
     if !batch.is_control() {
         let records = batch.records().ok_or("a metadata batch is compressed")?;
         for record in records {
-            let record = record.map_err(|error| format!("a metadata batch cannot be read: {error:?}"))?;
+            let record = record.map_err(|error| format!("a metadata batch cannot be read: {error}"))?;
             let record = Record::decode(record.value.unwrap_or_default())
-                .map_err(|error| format!("a metadata record cannot be read: {error:?}"))?;
+                .map_err(|error| format!("a metadata record cannot be read: {error}"))?;
             replay.apply(&record).map_err(|error| format!("failed to apply a metadata record: {error}"))?;
         }
     }

@@ -80,7 +80,7 @@ impl Quorum {
                 self.retain(now, effects);
             }
             Err(failure) => {
-                let what = vec![("error", format!("{failure:?}"))];
+                let what = vec![("dir", self.path.display().to_string()), failure.field()];
                 effects.log(Level::Error, "failed to write metadata snapshot", what);
             }
         }

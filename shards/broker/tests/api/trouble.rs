@@ -620,6 +620,14 @@ fn a_broken_disk_takes_its_partitions_out_of_service_for_good() {
     rig.release();
     assert_eq!(answers(&mut rig, &all), "56@-1 56@-1");
     assert_eq!(rig.lines("log dir failed"), 1);
+    let line = rig
+        .seen()
+        .lines
+        .iter()
+        .find(|line| line.starts_with("log dir failed"))
+        .cloned()
+        .expect("it is logged");
+    assert!(line.contains(" dir=/") && line.ends_with("error=Input/output error (os error 5)"), "{line}");
     assert_eq!(rig.running().fatal.as_deref(), Some("all log dirs have failed"));
     // Newer metadata does not bring it back.
     rig.apply(&[partition(1, 0, &[1], &[1], 1)]);

@@ -294,6 +294,17 @@ fn damage_that_a_snapshot_covers_takes_nothing_with_it() {
 }
 
 #[test]
+fn a_fatal_io_error_names_the_directory_and_the_os_error() {
+    let mut rig = thirty_topics();
+    rig.fail_next(Kind::Write, LOG, Reason::Broken);
+    rig.pass(2_000);
+    let dir = rig.path("__cluster_metadata-0");
+    let expected =
+        format!("failed to write the metadata log in {}: Input/output error (os error 5)", dir.display());
+    assert_eq!(rig.running().fatal, Some(expected));
+}
+
+#[test]
 fn a_log_that_lost_its_end_goes_on_from_its_snapshot() {
     let mut rig = thirty_topics();
     let bytes = rig.read(LOG).expect("it is there");

@@ -119,6 +119,28 @@ fn a_follower_that_lags_is_waited_for_until_the_controller_has_taken_it_out() {
     assert_eq!(code(&mut rig, sent), None);
     answer(&mut rig, question, ErrorCode::None, &[1, 2], 6);
     assert_eq!((code(&mut rig, sent), rig.lines("shrank ISR")), (Some(0), 1));
+    let line = "shrank ISR partition=t-0 was=1,2,3 isr=1,2 epoch=5 reason=follower not caught up within replica.lag.time.max.ms";
+    assert_eq!(rig.lines(line), 1);
+}
+
+#[test]
+fn isr_changes_are_logged_with_their_reason() {
+    let mut rig = leader();
+    write(&mut rig, "a");
+    reach(&mut rig, 2, 1);
+    reach(&mut rig, 3, 1);
+    reach(&mut rig, 3, 0);
+    let question = proposes(&mut rig, "1@1 2@2");
+    answer(&mut rig, question, ErrorCode::None, &[1, 2], 6);
+    reach(&mut rig, 3, 1);
+    let question = proposes(&mut rig, "1@1 2@2 3@3");
+    answer(&mut rig, question, ErrorCode::None, &[1, 2, 3], 7);
+    for line in [
+        "shrank ISR partition=t-0 was=1,2,3 isr=1,2 epoch=5 reason=follower lacks committed records",
+        "expanded ISR partition=t-0 was=1,2 isr=1,2,3 epoch=5 reason=follower caught up",
+    ] {
+        assert_eq!(rig.lines(line), 1, "{:?}", rig.seen().lines);
+    }
 }
 
 #[test]
