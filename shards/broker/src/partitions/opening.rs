@@ -92,7 +92,9 @@ impl Partitions {
             let deleted = self.deleted_dir(node, key).filter(|_| own.is_none());
             // What was found at the start is out of date where the log has been open since.
             let future = future.filter(|_| known.is_none());
-            let was_emptied = is_awaited && own.is_none() && self.was_emptied(node, key, &topic.name);
+            let was_emptied = is_awaited
+                && own.is_none_or(|copy| copy.is_blank)
+                && self.was_emptied(node, key, &topic.name);
             // A stray may lack deletions that the leader has long compacted away. It is used only if the metadata counts on its records.
             let stray = self.identity.found.stray_of(&topic.name, key.partition, key.topic);
             let is_replaced = self.entries[&key].is_emptied || (was_emptied && found.is_none());

@@ -238,6 +238,15 @@ fn an_emptied_last_leader_is_offline_until_another_replica_leads() {
 }
 
 #[test]
+fn a_last_leader_whose_directory_is_empty_counts_as_emptied() {
+    let mut rig = emptied(false, |it| it.last_known_elr = ids(&[1]));
+    rig.disk().create_dir(&rig.path("t-0")).expect("it is not there");
+    rig.restart();
+    rig.register();
+    assert_eq!((reported(&mut rig, 100), rig.running().logs_open), (Some(directory::LOST), false));
+}
+
+#[test]
 fn an_emptied_replica_leads_where_every_replica_was_emptied() {
     let mut rig = emptied(true, |it| (it.directories, it.elr) = (vec![directory::LOST; 2], ids(&[1, 2])));
     assert_eq!(reported(&mut rig, 100), Some(own_dir(&rig)));

@@ -31,9 +31,13 @@ fn partition(s: &Script) -> &Partition {
 
 /// A broker says in which log dir it has the first partition of a topic.
 fn place(s: &mut Script, topic: &str, broker_id: i32, dir: u8) {
+    assign(s, topic, broker_id, Uuid([dir; 16]));
+}
+
+fn assign(s: &mut Script, topic: &str, broker_id: i32, id: Uuid) {
     let topic_id = s.controller.state().unwrap().topic_named(topic).unwrap().id;
     let topics = vec![RequestTopicData { topic_id, partitions: vec![Default::default()] }];
-    let directories = vec![RequestDirectoryData { id: Uuid([dir; 16]), topics }];
+    let directories = vec![RequestDirectoryData { id, topics }];
     let broker_epoch = s.broker(broker_id).epoch.0;
     let request = AssignReplicasToDirsRequest { broker_id, broker_epoch, directories };
     s.request(0, Request::AssignReplicasToDirs(&request));
@@ -104,4 +108,18 @@ fn the_last_leader_is_not_elected_with_an_empty_disk() {
     place(&mut s, "t", 2, 60);
     s.beat(1, |_| {});
     assert_eq!((partition(&s).directories[1], partition(&s).leader), (Uuid([60; 16]), BrokerId::NONE));
+}
+
+/// Both disks fill up at once, and broker 2 is killed before it has taken its report back.
+#[test]
+fn the_last_leader_is_elected_when_it_returns_from_the_lost_directory() {
+    let mut s = pair();
+    assign(&mut s, "t", 1, directory::LOST);
+    assert_eq!((partition(&s).leader, &partition(&s).isr[..]), (BrokerId(2), &[BrokerId(2)][..]));
+    assign(&mut s, "t", 2, directory::LOST);
+    s.committed().wait(10_000).register(1, 10, -1).register_with(2, 11, -1, &[102]).committed();
+    s.beat(2, |_| {});
+    assert_eq!(partition(&s).leader, BrokerId::NONE);
+    place(&mut s, "t", 2, 102);
+    assert_eq!(partition(&s).leader, BrokerId(2));
 }
