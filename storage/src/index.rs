@@ -67,6 +67,27 @@ impl Entry for OffsetEntry {
     }
 }
 
+/// An entry of `.index`, ordered by its position.
+#[derive(Clone, Copy, Debug)]
+pub struct ByPosition(pub OffsetEntry);
+
+impl Entry for ByPosition {
+    const BYTES: usize = OffsetEntry::BYTES;
+    type Key = u32;
+
+    fn key(&self) -> u32 {
+        self.0.position
+    }
+
+    fn decode(bytes: &[u8], base: Offset) -> Self {
+        Self(OffsetEntry::decode(bytes, base))
+    }
+
+    fn encode(&self, base: Offset, to: &mut Vec<u8>) {
+        self.0.encode(base, to);
+    }
+}
+
 impl Entry for TimeEntry {
     const BYTES: usize = 12;
     type Key = Timestamp;
@@ -156,9 +177,15 @@ impl<E: Entry> Index<E> {
     /// Looks `key` up.
     #[must_use]
     pub fn lookup(&self, key: E::Key) -> Found<E> {
-        let below = self.tail.partition_point(|entry| entry.key() <= key);
+        self.lookup_as(key, |entry| entry)
+    }
+
+    /// Looks up another key that rises from entry to entry.
+    #[must_use]
+    pub fn lookup_as<V: Entry>(&self, key: V::Key, view: impl Fn(E) -> V) -> Found<V> {
+        let below = self.tail.partition_point(|entry| view(*entry).key() <= key);
         if below > 0 {
-            Found::Entry(Some(self.tail[below - 1]))
+            Found::Entry(Some(view(self.tail[below - 1])))
         } else if self.persisted == 0 {
             Found::Entry(None)
         } else {

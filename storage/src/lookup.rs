@@ -1,4 +1,4 @@
-//! Finding a batch by offset or by time when memory does not know where it lies: index pages first, then batch headers.
+//! Finding a batch by offset, time or position when memory does not know where it lies: index pages first, then batch headers.
 //!
 //! A [`Lookup`] owns what it needs and performs no I/O: it says which bytes it wants, takes them, and ends in an outcome
 //! that `Log::learn` turns into knowledge; then the question is asked again. Whatever happened to the log meanwhile, the
@@ -13,7 +13,7 @@ use protocol::{Offset, Timestamp};
 
 use crate::batch::{Broken, Header};
 use crate::file::FileRef;
-use crate::index::{Found, Index, OffsetEntry, PageSearch, TimeEntry};
+use crate::index::{ByPosition, Found, Index, OffsetEntry, PageSearch, TimeEntry};
 use crate::segment::SegmentId;
 
 /// Bytes wanted by a look-up, or by whoever reads a [`Spot`].
@@ -74,12 +74,16 @@ enum Target {
     Offset(Offset),
     /// The first batch that ends at or after the offset and has a timestamp not below this one.
     Time(Timestamp, Offset),
+    /// The first batch that ends after this position, and not below the offset of the index entry for it: no checksum covers a batch's
+    /// offsets.
+    Position(u32, Offset),
 }
 
 #[derive(Clone, Debug)]
 enum Stage {
     Time(PageSearch<TimeEntry>),
     Index(PageSearch<OffsetEntry>),
+    Position(PageSearch<ByPosition>),
     Scan,
 }
 
@@ -142,6 +146,21 @@ impl Lookup {
         lookup
     }
 
+    /// Finds the batch that holds the byte at `position`.
+    pub(crate) fn by_position(ground: Ground, index: &Index<OffsetEntry>, position: u32) -> Self {
+        let mut lookup = Self::new(ground, Target::Position(position, Offset::ZERO));
+        match index.lookup_as(position, ByPosition) {
+            Found::Entry(entry) => lookup.on_index_entry(entry.map(|entry| entry.0)),
+            Found::Search(search) => lookup.stage = Stage::Position(search),
+        }
+        lookup
+    }
+
+    /// The same by a walk from `start`, where a batch is known to begin.
+    pub(crate) fn up_to_position(ground: Ground, start: u32, position: u32) -> Self {
+        Self { position: start, trusted: true, ..Self::new(ground, Target::Position(position, Offset::ZERO)) }
+    }
+
     /// Walks from a position where a batch is known to begin.
     pub(crate) fn from_position(ground: Ground, target: Offset, position: u32) -> Self {
         let mut lookup = Self::new(ground, Target::Offset(target));
@@ -170,6 +189,12 @@ impl Lookup {
         }
     }
 
+    /// Whether it finds the end of a range (`Log::look_up_end`).
+    #[must_use]
+    pub fn is_by_position(&self) -> bool {
+        matches!(self.target, Target::Position(..))
+    }
+
     /// The bytes wanted next.
     #[must_use]
     pub fn wanted(&self) -> ReadWanted {
@@ -179,6 +204,10 @@ impl Lookup {
                 ReadWanted { file: self.timeindex_file.clone(), position, len }
             }
             Stage::Index(search) => {
+                let (position, len) = search.wanted();
+                ReadWanted { file: self.index_file.clone(), position, len }
+            }
+            Stage::Position(search) => {
                 let (position, len) = search.wanted();
                 ReadWanted { file: self.index_file.clone(), position, len }
             }
@@ -201,6 +230,12 @@ impl Lookup {
             Stage::Index(search) => {
                 if let Some(entry) = search.step(bytes, self.segment.base) {
                     self.on_index_entry(entry);
+                }
+                None
+            }
+            Stage::Position(search) => {
+                if let Some(entry) = search.step(bytes, self.segment.base) {
+                    self.on_index_entry(entry.map(|entry| entry.0));
                 }
                 None
             }
@@ -234,6 +269,9 @@ impl Lookup {
     }
 
     fn on_index_entry(&mut self, entry: Option<OffsetEntry>) {
+        if let (Target::Position(_, from), Some(entry)) = (&mut self.target, entry) {
+            *from = entry.offset;
+        }
         self.stage = Stage::Scan;
         self.position = entry.map_or(0, |entry| entry.position).max(self.floor);
         if self.position >= self.upto {
@@ -272,7 +310,7 @@ impl Lookup {
                         }
                         let from = match self.target {
                             Target::Offset(target) => target.min(header.base),
-                            Target::Time(..) => header.base,
+                            Target::Time(..) | Target::Position(..) => header.base,
                         };
                         return Some(Outcome::Found(Spot {
                             segment: self.segment,
@@ -327,7 +365,7 @@ impl Lookup {
     fn jumped_over(&self, header: &Header) -> bool {
         match self.target {
             Target::Offset(target) => !self.trusted && header.base > target,
-            Target::Time(..) => false,
+            Target::Time(..) | Target::Position(..) => false,
         }
     }
 
@@ -335,12 +373,14 @@ impl Lookup {
         match self.target {
             Target::Offset(target) => header.last >= target,
             Target::Time(time, from) => header.max_timestamp >= time && header.last >= from,
+            Target::Position(position, from) => self.position + header.size > position && header.last >= from,
         }
     }
 
     fn target_offset(&self) -> Offset {
         match self.target {
             Target::Offset(offset) | Target::Time(_, offset) => offset,
+            Target::Position(..) => self.next,
         }
     }
 }

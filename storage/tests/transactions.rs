@@ -5,14 +5,15 @@ mod support;
 
 use std::path::Path;
 
-use protocol::records::{BatchBuilder, EndTxnMarker};
+use protocol::records::{BatchBuilder, EndTxnMarker, MixedBatches};
 use protocol::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 use storage::batch::BatchInfo;
 use storage::jobs::dir::{self, create_partition};
 use storage::jobs::open::open_log;
+use storage::log::UpperBound;
 use storage::names::{DirKind, DirName};
 use storage::producers::Origin;
-use storage::{AppendError, Disk, Log, LogConfig};
+use storage::{AppendError, Disk, Located, Log, LogConfig};
 use support::mem::MemDisk;
 use support::{close, log_of, now, options, perform, read};
 
@@ -269,5 +270,46 @@ fn a_segment_whose_abort_marker_ends_nothing_lacks_no_index() {
         assert_eq!(report.distrusted, distrusted);
         assert_eq!(aborted(&log_of(loaded, &config)), [(1, 0, 3)]);
         disk.remove_file(&Path::new(DIR).join("00000000000000000003.txnindex")).unwrap();
+    }
+}
+
+#[test]
+fn upper_bound_of_a_range_is_within_one_batch_after_a_look_up_of_its_end() {
+    for (index_interval_bytes, recent_batches_max, is_reopened) in
+        [(0, 4096, true), (1 << 20, 4096, true), (300, 50, false), (300, 4096, false)]
+    {
+        let disk = MemDisk::default();
+        let config = LogConfig {
+            segment_bytes: 60_000,
+            index_interval_bytes,
+            recent_batches_max,
+            ..LogConfig::default()
+        };
+        let mut log = fresh(&disk, &config);
+        for sequence in 0..600 {
+            append(&mut log, &disk, Origin::Client, data(1, 0, sequence, 1, true)).unwrap();
+            append(&mut log, &disk, Origin::Coordinator, marker(1, 0, false)).unwrap();
+            perform(&mut log, &disk).unwrap();
+        }
+        if is_reopened {
+            close(&mut log, &disk).unwrap();
+            let rules = options(&config, true, log.end());
+            log = log_of(open_log(&disk, Path::new(DIR), &rules).unwrap().0, &config);
+        }
+        for from in (0..1200).step_by(7).map(Offset) {
+            let max_bytes = [1_000, 17_000][from.0 as usize % 2] + from.0 as u32;
+            let (bytes, _) = read(&mut log, &disk, from, max_bytes, true).unwrap();
+            let end = from.plus(MixedBatches::new(&bytes).map_while(Result::ok).count() as i64);
+            let Ok(Located::Range(range)) = log.locate(from, max_bytes, log.end(), true) else {
+                panic!("the read has found it");
+            };
+            if let UpperBound::Loose(bound) = log.upper_bound_of(&range) {
+                assert!(bound >= end);
+                let mut lookup = log.look_up_end(&range).unwrap();
+                log.learn(&storage::jobs::perform::run_lookup(&disk, &mut lookup).unwrap());
+            }
+            let allowed = [end, end.plus(1)].map(UpperBound::Tight);
+            assert!(allowed.contains(&log.upper_bound_of(&range)), "{from:?}, {index_interval_bytes}");
+        }
     }
 }

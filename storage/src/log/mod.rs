@@ -34,7 +34,7 @@ use crate::work::Work;
 
 pub use append::{AppendError, Placement, TakeBack};
 pub use keep::{AboveHighWatermark, Deleted};
-pub use read::{Located, ReadError, ReadRange, TimeAnswer};
+pub use read::{Located, ReadError, ReadRange, TimeAnswer, UpperBound};
 
 /// Part of a log that cannot be read: a gap where acknowledged records were.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -6,7 +6,7 @@
 use protocol::{Offset, Timestamp};
 
 use super::append::segment_origin_end;
-use super::{Hole, Log, Resident};
+use super::{Hole, Log, Recent, Resident};
 use crate::file::FileRef;
 use crate::lookup::{Ground, Lookup, Outcome, Spot};
 use crate::segment::SegmentId;
@@ -15,6 +15,8 @@ use crate::work::Survey;
 
 /// Places remembered from look-ups, per log.
 const SPOTS_MAX: usize = 32;
+/// The end of a range up to this size is found by a walk from its start, in no more reads than an index search takes.
+const WALK_BYTES_MAX: u32 = 16 << 10;
 
 /// Bytes to send. They begin with a whole batch header; the last batch may be cut.
 #[derive(Clone, Debug)]
@@ -46,6 +48,15 @@ pub enum Located {
     Range(ReadRange),
     /// Not known: run this, tell `Log::learn`, and ask again.
     Lookup(Box<Lookup>),
+}
+
+/// An offset that no whole batch of a [`ReadRange`] reaches.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum UpperBound {
+    /// At most one batch too high.
+    Tight(Offset),
+    /// It may be as high as the end of the segment; see [`Log::look_up_end`].
+    Loose(Offset),
 }
 
 /// The answer to a question about time.
@@ -329,16 +340,42 @@ impl Log {
             .filter(move |txn| txn.first < upto && txn.last < self.end)
     }
 
-    /// For [`Log::aborted`]: an offset not below the end of what `range` holds.
+    /// For [`Log::aborted`]: an offset not below the end of the whole batches in `range`.
     #[must_use]
-    pub fn upper_bound_of(&self, range: &ReadRange) -> Offset {
+    pub fn upper_bound_of(&self, range: &ReadRange) -> UpperBound {
         let end = range.position + u64::from(range.len);
-        let next = self.segments.partition_point(|segment| segment.base <= range.segment.base);
-        let bound = self.segments.get(next).map_or(self.end, |segment| segment.base);
-        // Recent batches give the end exactly.
-        let in_segment = self.recent.partition_point(|batch| batch.base < range.segment.base);
-        let behind = self.recent.iter().skip(in_segment).find(|batch| u64::from(batch.position) >= end);
-        behind.map_or(bound, |batch| batch.base.min(bound))
+        let Some(at) = self.index_of(range.segment) else { return UpperBound::Loose(self.end) };
+        let segment_end = self.segments.get(at + 1).map_or(self.end, |segment| segment.base);
+        if end >= u64::from(self.segments[at].written.size) {
+            return UpperBound::Tight(segment_end);
+        }
+        let is_before = |batch: &Recent| {
+            batch.base < range.segment.base || batch.base < segment_end && u64::from(batch.position) < end
+        };
+        let behind = self.recent.partition_point(is_before);
+        let bound = self.recent.get(behind).map_or(segment_end, |batch| batch.base.min(segment_end));
+        if behind > 0 {
+            return UpperBound::Tight(bound);
+        }
+        let spots = self.spots.iter().filter(|spot| spot.segment == range.segment && spot.position < DAMAGED);
+        let later = spots.filter(|spot| u64::from(spot.position) + u64::from(spot.size) > end);
+        match later.min_by_key(|spot| spot.position) {
+            Some(spot) if u64::from(spot.position) <= end => UpperBound::Tight(bound.min(spot.last.plus(1))),
+            Some(spot) => UpperBound::Loose(bound.min(spot.last.plus(1))),
+            None => UpperBound::Loose(bound),
+        }
+    }
+
+    /// Finds the batch in which `range` ends. Once [`Log::learn`] has it, the range's upper bound is tight, and a sequential reader's
+    /// next fetch needs no look-up for its start.
+    pub fn look_up_end(&mut self, range: &ReadRange) -> Option<Box<Lookup>> {
+        let at = self.index_of(range.segment)?;
+        let end = u32::try_from(range.position + u64::from(range.len)).ok()?;
+        let ground = self.ground(at, range.segment.base);
+        Some(Box::new(match range.len <= WALK_BYTES_MAX {
+            true => Lookup::up_to_position(ground, range.position as u32, end),
+            false => Lookup::by_position(ground, &self.segments[at].index, end),
+        }))
     }
 
     /// A read has come from a gap, which compaction has left, to this segment. If that begins with a hole, the gap is part of it from now on:

@@ -326,7 +326,7 @@ impl Partitions {
                     }
                     _ => partition,
                 };
-                match partition.fetch(&ask) {
+                match partition.fetch(&ask, reads::UnknownEnd::LookUp) {
                     FetchStep::Done(mut row) => {
                         if let Some(plan) = row.plan.as_ref().filter(|plan| !plan.resident) {
                             self.page_cache.pass(u64::from(plan.len));

@@ -6,8 +6,9 @@
 use protocol::client::fetch::AbortedTransaction;
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset};
 use raft::bugs;
+use storage::log::UpperBound;
 use storage::lookup::Lookup;
-use storage::{Located, ReadError};
+use storage::{Located, ReadError, ReadRange};
 
 use super::partition::{Partition, no_epoch_end};
 
@@ -35,8 +36,16 @@ pub const WATCH_SIZE: usize = size_of::<Watch>();
 pub enum FetchStep {
     /// The answer.
     Done(FetchResult),
-    /// Where the batch begins must be found by reading the file first.
+    /// Where the first batch begins, or the offset at which the range ends, must be found by reading the file first.
     Lookup(Box<Lookup>),
+}
+
+/// What a read_committed fetch does if memory does not know the offset at which its range ends.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum UnknownEnd {
+    LookUp,
+    /// It has had its look-up. Listing too many aborted transactions is harmless.
+    Overestimate,
 }
 
 impl Partition {
@@ -92,7 +101,7 @@ impl Partition {
     }
 
     /// Finds what a fetch may read.
-    pub fn fetch(&mut self, ask: &FetchParams) -> FetchStep {
+    pub fn fetch(&mut self, ask: &FetchParams, unknown_end: UnknownEnd) -> FetchStep {
         if let Some(row) = self.objection(ask) {
             return FetchStep::Done(row);
         }
@@ -116,16 +125,10 @@ impl Partition {
             Ok(Located::Range(range)) => {
                 let mut row = self.row(false);
                 if ask.committed {
-                    let upto = self.log.upper_bound_of(&range);
-                    let aborted = self.log.aborted(ask.offset, upto);
-                    row.aborted = Some(
-                        aborted
-                            .map(|txn| AbortedTransaction {
-                                producer_id: txn.producer_id.0,
-                                first_offset: txn.first.0,
-                            })
-                            .collect(),
-                    );
+                    match self.aborted_in(&range, ask.offset, limit, unknown_end) {
+                        Ok(aborted) => row.aborted = Some(aborted),
+                        Err(lookup) => return FetchStep::Lookup(lookup),
+                    }
                 }
                 row.plan = Some(range);
                 FetchStep::Done(row)
@@ -133,6 +136,32 @@ impl Partition {
             Err(ReadError::OutOfRange) => FetchStep::Done(FetchResult::error(ErrorCode::OffsetOutOfRange)),
             Err(ReadError::Damaged) => FetchStep::Done(FetchResult::error(ErrorCode::KafkaStorageError)),
         }
+    }
+
+    /// The aborted transactions that reach into `range`, which begins at `from` and lies below `limit`; or the look-up that has to
+    /// come first.
+    #[inline(never)]
+    fn aborted_in(
+        &mut self,
+        range: &ReadRange,
+        from: Offset,
+        limit: Offset,
+        unknown_end: UnknownEnd,
+    ) -> Result<Box<[AbortedTransaction]>, Box<Lookup>> {
+        let bound = self.log.upper_bound_of(range);
+        let (UpperBound::Tight(end) | UpperBound::Loose(end)) = bound;
+        let end = end.min(limit);
+        if matches!(bound, UpperBound::Loose(_))
+            && unknown_end == UnknownEnd::LookUp
+            && self.log.aborted(from, end).any(|txn| txn.first > from)
+            && let Some(lookup) = self.log.look_up_end(range)
+        {
+            return Err(lookup);
+        }
+        let aborted = self.log.aborted(from, end);
+        Ok(aborted
+            .map(|txn| AbortedTransaction { producer_id: txn.producer_id.0, first_offset: txn.first.0 })
+            .collect())
     }
 
     /// A row without records. Whoever reads committed hears of what was aborted, even if that is nothing.

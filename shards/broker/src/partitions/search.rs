@@ -13,7 +13,7 @@ use storage::{ReadRange, SegmentId};
 use crate::messages::job::FoundRecord;
 use crate::messages::partition::{FetchParams, FetchResult, ReadEnd, ShardResponse};
 use crate::partitions::partition::{Partition, Role};
-use crate::partitions::reads::FetchStep;
+use crate::partitions::reads::{FetchStep, UnknownEnd};
 use crate::partitions::records::{Find, Sought};
 
 /// A search under way.
@@ -34,7 +34,7 @@ const SURVEYS_MAX: u8 = 8;
 
 #[derive(Clone, Copy)]
 enum Goal {
-    Fetch(FetchParams),
+    Fetch(FetchParams, UnknownEnd),
     /// The first record at or after the log start that is not older.
     Time(Timestamp, ReadEnd),
     /// The record with this timestamp in a batch that is known to hold it.
@@ -73,7 +73,7 @@ impl Stopped {
     /// A fetch whose bytes were no sound batch where the answer to it said.
     #[must_use]
     pub fn fetch(ask: FetchParams) -> Self {
-        Self { goal: Goal::Fetch(ask), surveys: 1 }
+        Self { goal: Goal::Fetch(ask, UnknownEnd::LookUp), surveys: 1 }
     }
 
     /// Asks again.
@@ -81,7 +81,7 @@ impl Stopped {
     pub fn again(self, partition: &mut Partition) -> Step {
         let Self { goal, surveys } = self;
         match goal {
-            Goal::Fetch(ask) => match partition.fetch(&ask) {
+            Goal::Fetch(ask, unknown_end) => match partition.fetch(&ask, unknown_end) {
                 FetchStep::Done(row) => Step::Done(ShardResponse::Fetch(row)),
                 FetchStep::Lookup(lookup) => Search::read(goal, lookup, surveys),
             },
@@ -111,7 +111,7 @@ impl Stopped {
 impl Goal {
     fn fail(&self, error: ErrorCode) -> ShardResponse {
         match self {
-            Self::Fetch(_) => ShardResponse::Fetch(FetchResult::error(error)),
+            Self::Fetch(..) => ShardResponse::Fetch(FetchResult::error(error)),
             Self::Time(..) | Self::Max(..) => crate::partitions::partition::no_offset(error),
         }
     }
@@ -137,7 +137,7 @@ impl Search {
     /// A fetch that has to find its first batch.
     #[must_use]
     pub fn fetch(ask: FetchParams, lookup: Box<Lookup>) -> Step {
-        Self::read(Goal::Fetch(ask), lookup, 0)
+        Self::read(Goal::Fetch(ask, UnknownEnd::LookUp), lookup, 0)
     }
 
     fn read(goal: Goal, lookup: Box<Lookup>, surveys: u8) -> Step {
@@ -199,14 +199,14 @@ impl Search {
     #[must_use]
     pub fn fetch_ask(&self) -> Option<FetchParams> {
         match self.goal {
-            Goal::Fetch(ask) => Some(ask),
+            Goal::Fetch(ask, _) => Some(ask),
             _ => None,
         }
     }
 
     /// Nobody waits for what it finds any more.
     pub fn leave_no_watch(&mut self) {
-        if let Goal::Fetch(ask) = &mut self.goal {
+        if let Goal::Fetch(ask, _) = &mut self.goal {
             ask.watch_below = 0;
         }
     }
@@ -224,6 +224,11 @@ impl Search {
                 let Some(outcome) = lookup.step(bytes) else {
                     return Self::read(self.goal, lookup, self.surveys);
                 };
+                if let Goal::Fetch(_, unknown_end) = &mut self.goal
+                    && lookup.is_by_position()
+                {
+                    *unknown_end = UnknownEnd::Overestimate;
+                }
                 if let Outcome::Damaged { segment, position, from, .. } = outcome
                     && self.surveys < SURVEYS_MAX
                     && let Some(survey) = partition.log.survey(segment, position, from)
@@ -231,9 +236,11 @@ impl Search {
                     return Step::Survey(Stopped { goal: self.goal, surveys: self.surveys + 1 }, survey);
                 }
                 match (self.goal, outcome) {
-                    (Goal::Fetch(ask), outcome) => {
-                        partition.log.learn(&outcome);
-                        match partition.fetch(&ask) {
+                    (Goal::Fetch(ask, unknown_end), outcome) => {
+                        if !lookup.is_by_position() || matches!(outcome, Outcome::Found(_)) {
+                            partition.log.learn(&outcome);
+                        }
+                        match partition.fetch(&ask, unknown_end) {
                             FetchStep::Done(row) => Step::Done(ShardResponse::Fetch(row)),
                             FetchStep::Lookup(lookup) => Self::read(self.goal, lookup, self.surveys),
                         }
@@ -300,7 +307,7 @@ impl Search {
         let sought = match self.goal {
             Goal::Time(oldest, _) => Sought::From(partition.log.log_start(), oldest),
             Goal::Max(time, _) => Sought::Of(time),
-            Goal::Fetch(_) => return Step::Done(nothing()),
+            Goal::Fetch(..) => return Step::Done(nothing()),
         };
         match &self.step {
             Reading::Batch(_, range) => {

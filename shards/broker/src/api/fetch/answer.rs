@@ -205,7 +205,7 @@ fn put_row(
         high_watermark: answer.hw.0,
         last_stable_offset: answer.lso.0,
         log_start_offset: answer.log_start.0,
-        aborted_transactions: answer.aborted.as_deref(),
+        aborted_transactions: answer.aborted.as_deref().map(|all| if len == 0 { &[] } else { all }),
         current_leader,
         preferred_read_replica: answer.preferred.0,
         ..SaidRow::default()
