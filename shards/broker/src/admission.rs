@@ -125,12 +125,20 @@ impl<T> Admission<T> {
         }
         if epoch != queue.epoch {
             let Queue { question, parts, .. } = std::mem::replace(queue, new());
-            self.questions.retain(|token, _| !question.is(*token));
+            if let Question::UnderWay { token, .. } = question {
+                self.questions.remove(&token);
+            }
             decided.extend(parts.into_iter().map(|(_, part)| (part, ErrorCode::InvalidProducerEpoch)));
         }
         queue.lowest = queue.lowest.min(sequence);
         queue.parts.push_back((sequence, part));
         matches!(queue.question, Question::None)
+    }
+
+    /// The oldest part that waits at a place.
+    #[must_use]
+    pub fn first(&self, place: Place) -> Option<&T> {
+        self.queues.get(&place)?.parts.front().map(|(_, part)| part)
     }
 
     /// A question is put for all that waits at a place. One that adds the partition is put again while the transaction before is being ended.

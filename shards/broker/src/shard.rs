@@ -283,7 +283,8 @@ impl Machine for Shard {
             self.deliver(now, effects);
         }
         // Whoever is refused may ask again at once.
-        while self.coordinators.has_writes() {
+        while self.coordinators.has_writes() || self.partitions.verifications.has_unsent() {
+            self.send_verifications(now, effects);
             let (coordinators, mut turn) = self.coordinators(now, effects);
             coordinators.finish(&mut turn);
             self.deliver(now, effects);

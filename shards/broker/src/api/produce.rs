@@ -31,7 +31,7 @@ use crate::api::gather::{Gather, Row};
 use crate::api::leaders::Leaders;
 use crate::messages::ids::PartitionKey;
 use crate::messages::job::{JobQueue, JobResult, ValidatedBatch};
-use crate::messages::partition::{PartitionRequest, ShardResponse};
+use crate::messages::partition::{PartitionRequest, ShardResponse, Transactional};
 use crate::metrics::TopicPlace;
 use crate::node::{Node, TopicEntry};
 use crate::partitions::partition::refused;
@@ -118,7 +118,7 @@ fn plan(
         }
     }
     if let Some(id) = id {
-        gather.transaction = Some(cx.client.transaction(id, cx.head.version));
+        gather.transaction = Some(with_partitions(cx.client.transaction(id, cx.head.version), body, planned));
         if names_two_producers(body, planned) {
             planned.clear();
             gather.refill(|| refused(ErrorCode::InvalidProducerIdMapping, None));
@@ -131,6 +131,17 @@ fn plan(
     }
     gather.note_repeats(&mut cx.scratch.seen);
     Ok(())
+}
+
+/// Lists the partitions of a request that adds several to its transaction, so that the coordinator adds them with one record.
+#[inline(never)]
+fn with_partitions(transaction: Arc<Transactional>, body: &[u8], planned: &[Planned]) -> Arc<Transactional> {
+    if planned.len() < 2 || !transaction.adds_partitions() {
+        return transaction;
+    }
+    let transactional = planned.iter().filter(|row| is_transactional(&body[row.at..row.at + row.len]));
+    let partitions = transactional.map(|row| row.key).collect();
+    Arc::new(Transactional { id: transaction.id.clone(), version: transaction.version, partitions })
 }
 
 /// Whether the first batch, if it is whole, says that it is part of a transaction.

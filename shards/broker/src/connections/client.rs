@@ -56,8 +56,9 @@ impl Client {
     pub fn transaction(&mut self, id: Str<'_>, version: i16) -> Arc<Transactional> {
         let known = self.transaction.take();
         let known = known.filter(|last| last.id.as_bytes() == id.as_bytes() && last.version == version);
-        let known =
-            known.unwrap_or_else(|| Arc::new(Transactional { id: id.to_lossy().into_owned(), version }));
+        let known = known.unwrap_or_else(|| {
+            Arc::new(Transactional { id: id.to_lossy().into_owned(), version, partitions: Vec::new() })
+        });
         Arc::clone(self.transaction.insert(known))
     }
 

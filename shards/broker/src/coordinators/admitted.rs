@@ -6,6 +6,7 @@
 
 use coordinator::Request;
 use coordinator::ask::Marker;
+use coordinator::log::LogEvent;
 use protocol::client::add_partitions_to_txn::{
     AddPartitionsToTxnResult, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
@@ -48,6 +49,33 @@ impl Coordinators {
             _ => false,
         };
         is_asked_for && (is_ending || !turn.partitions.has_transaction(key, producer, epoch))
+    }
+
+    /// Logs a TxnOffsetCommit that the group's partition rejects for its epoch. The transaction coordinator never sees such a request.
+    pub(super) fn log_if_fenced(
+        &mut self,
+        turn: &mut Turn<'_>,
+        key: PartitionKey,
+        question: &CoordinatorRequest,
+        code: ErrorCode,
+    ) {
+        let (Request::CommitInTransaction(commit), ErrorCode::InvalidProducerEpoch) =
+            (&question.request, code)
+        else {
+            return;
+        };
+        let event = LogEvent::info("rejected a request from a fenced producer")
+            .with("transactional.id", &commit.transactional_id)
+            .with("producer.id", commit.producer_id)
+            .with("producer.epoch", commit.producer_epoch)
+            .with("api", "TxnOffsetCommit")
+            .with("group", &commit.group_id)
+            .with("client.id", &question.client.id)
+            .with("client.host", &question.client.host);
+        if let Some(State::Serving(served)) = self.hosts.get_mut(&key).map(|host| &mut host.state) {
+            served.act(turn, &self.view, |_, _, out| out.push(event.into()));
+            self.settle(turn, key);
+        }
     }
 
     /// A commit comes whose transaction is not open in the group's partition.

@@ -312,6 +312,7 @@ impl Coordinators {
             _ => None,
         };
         if let Some(code) = objection.filter(|_| self.is_serving(key)) {
+            self.log_if_fenced(turn, key, &question, code);
             return Self::refuse(turn, asker, &question, code);
         }
         match &question.request {

@@ -11,16 +11,16 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use coordinator::Request;
+use coordinator::Response;
 use protocol::client::add_partitions_to_txn::{
-    AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
+    AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResult,
+    AddPartitionsToTxnTopic, AddPartitionsToTxnTopicResult, AddPartitionsToTxnTransaction,
 };
 use protocol::client::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
 };
 use protocol::{BrokerId, ErrorCode, Map};
 
-use super::{ADD_PARTITIONS_VERSION, refusal};
 use crate::messages::coordinator::{InterBrokerRequest, MarkerRequest};
 use crate::messages::effect::Effects;
 use crate::messages::ids::{Issuer, PartitionKey, Requester, Token};
@@ -88,18 +88,18 @@ trait Row: Sized {
     type Name: Ord;
 
     fn name(&self) -> Self::Name;
-    fn partition(&self) -> (&str, i32);
+    fn partitions(&self) -> impl Iterator<Item = (&str, i32)>;
     /// Whether two of one name differ in their partitions alone.
     fn is_like(&self, other: &Self) -> bool;
     fn ask(batch: &Batch<Self>, node: &mut Node, peer: Peer, effects: &mut Effects) -> Option<Token>;
     fn read(body: &[u8]) -> Option<Codes<Self::Name>>;
-    /// Without a code where the broker has said none.
-    fn answer(self, code: Option<ErrorCode>) -> ShardResponse;
+    /// `code_of` gives no code for a partition that is missing from the broker's response.
+    fn answer(self, code_of: impl Fn(&str, i32) -> Option<ErrorCode>) -> ShardResponse;
 }
 
 /// The rows of a request; no name is without one.
 type Batch<T> = BTreeMap<<T as Row>::Name, Vec<(Requester, T)>>;
-type Codes<Name> = BTreeMap<(Name, String, i32), i16>;
+type Codes<Name> = BTreeMap<Name, BTreeMap<(String, i32), i16>>;
 
 struct Queues<T: Row> {
     /// A broker that has an entry is ready, or has a request in flight.
@@ -124,7 +124,7 @@ impl<T: Row> Queues<T> {
             queue.push_back((asker, row));
         } else {
             node.metrics.refused.transaction_requests += 1;
-            node.send(asker.core, Mesh::Response { requester: asker, response: row.answer(None) });
+            node.send(asker.core, Mesh::Response { requester: asker, response: row.answer(|_, _| None) });
         }
     }
 
@@ -166,9 +166,10 @@ impl<T: Row> Queues<T> {
             self.ready.push(broker);
         }
         for (asker, row) in rows {
-            let (topic, partition) = row.partition();
-            let code = codes.as_ref().and_then(|codes| codes.get(&(row.name(), topic.to_owned(), partition)));
-            let answer = row.answer(code.and_then(|code| ErrorCode::try_from(*code).ok()));
+            let codes = codes.as_ref().and_then(|codes| codes.get(&row.name()));
+            let answer = row.answer(|topic, partition| {
+                ErrorCode::try_from(*codes?.get(&(topic.to_owned(), partition))?).ok()
+            });
             node.send(asker.core, Mesh::Response { requester: asker, response: answer });
         }
     }
@@ -177,7 +178,7 @@ impl<T: Row> Queues<T> {
 /// Each partition once.
 fn by_topic<T: Row>(rows: &[(Requester, T)]) -> impl Iterator<Item = (&str, Vec<i32>)> {
     let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
-    for (topic, partition) in rows.iter().map(|(_, row)| row.partition()) {
+    for (topic, partition) in rows.iter().flat_map(|(_, row)| row.partitions()) {
         topics.entry(topic).or_default().push(partition);
     }
     for partitions in topics.values_mut() {
@@ -194,8 +195,8 @@ impl Row for MarkerRequest {
         self.marker.producer_id.0
     }
 
-    fn partition(&self) -> (&str, i32) {
-        (&self.topic, self.partition)
+    fn partitions(&self) -> impl Iterator<Item = (&str, i32)> {
+        std::iter::once((&*self.topic, self.partition))
     }
 
     fn is_like(&self, other: &Self) -> bool {
@@ -225,20 +226,20 @@ impl Row for MarkerRequest {
     fn read(body: &[u8]) -> Option<Codes<i64>> {
         let mut codes = Codes::new();
         for marker in peers::read::<WriteTxnMarkersRequest<'_>>(body).ok()?.markers {
+            let codes = codes.entry(marker.producer_id).or_default();
             for topic in &marker.topics {
                 for row in &topic.partitions {
-                    codes.insert(
-                        (marker.producer_id, topic.name.to_string(), row.partition_index),
-                        row.error_code,
-                    );
+                    codes.insert((topic.name.to_string(), row.partition_index), row.error_code);
                 }
             }
         }
         Some(codes)
     }
 
-    fn answer(self, code: Option<ErrorCode>) -> ShardResponse {
-        ShardResponse::WriteMarker(code.unwrap_or(ErrorCode::NetworkException))
+    fn answer(self, code_of: impl Fn(&str, i32) -> Option<ErrorCode>) -> ShardResponse {
+        ShardResponse::WriteMarker(
+            code_of(&self.topic, self.partition).unwrap_or(ErrorCode::NetworkException),
+        )
     }
 }
 
@@ -249,8 +250,8 @@ impl Row for AddPartitionsToTxnTransaction<'static> {
         self.transactional_id.to_string()
     }
 
-    fn partition(&self) -> (&str, i32) {
-        (&self.topics[0].name, self.topics[0].partitions[0])
+    fn partitions(&self) -> impl Iterator<Item = (&str, i32)> {
+        self.topics.iter().flat_map(|topic| topic.partitions.iter().map(|index| (&*topic.name, *index)))
     }
 
     fn is_like(&self, other: &Self) -> bool {
@@ -276,26 +277,34 @@ impl Row for AddPartitionsToTxnTransaction<'static> {
     fn read(body: &[u8]) -> Option<Codes<String>> {
         let mut codes = Codes::new();
         for result in peers::read::<AddPartitionsToTxnRequest<'_>>(body).ok()?.results_by_transaction {
+            let codes = codes.entry(result.transactional_id.to_string()).or_default();
             for topic in &result.topic_results {
                 for row in &topic.results_by_partition {
-                    let key =
-                        (result.transactional_id.to_string(), topic.name.to_string(), row.partition_index);
-                    codes.insert(key, row.partition_error_code);
+                    codes.insert((topic.name.to_string(), row.partition_index), row.partition_error_code);
                 }
             }
         }
         Some(codes)
     }
 
-    fn answer(self, code: Option<ErrorCode>) -> ShardResponse {
-        let code = match code {
+    fn answer(self, code_of: impl Fn(&str, i32) -> Option<ErrorCode>) -> ShardResponse {
+        let code_of = |topic: &str, partition| match code_of(topic, partition) {
             // The coordinator's broker may not have heard of a new topic yet.
             None | Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::OperationNotAttempted) => {
                 ErrorCode::CoordinatorNotAvailable
             }
             Some(code) => code,
         };
-        let request = Request::AddPartitions(self);
-        ShardResponse::Coordinator(Box::new(refusal::to_request(&request, ADD_PARTITIONS_VERSION, code)))
+        let topics = self.topics.iter().map(|topic| {
+            let result = |index: &i32| AddPartitionsToTxnPartitionResult {
+                partition_index: *index,
+                partition_error_code: code_of(&topic.name, *index).code(),
+            };
+            let results_by_partition = topic.partitions.iter().map(result).collect();
+            AddPartitionsToTxnTopicResult { name: topic.name.clone(), results_by_partition }
+        });
+        let topic_results = topics.collect();
+        let result = AddPartitionsToTxnResult { transactional_id: self.transactional_id, topic_results };
+        ShardResponse::Coordinator(Box::new(Response::AddPartitions(result)))
     }
 }

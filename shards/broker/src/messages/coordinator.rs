@@ -16,7 +16,7 @@ pub struct CoordinatorRequest {
     pub request: Request,
 }
 
-/// One partition's part of a WriteTxnMarkers or AddPartitionsToTxn request to another broker.
+/// Part of a request to another broker: one partition of a WriteTxnMarkers, or one transaction of an AddPartitionsToTxn.
 pub enum InterBrokerRequest {
     WriteMarker(MarkerRequest),
     AddPartition(AddPartitionsToTxnTransaction<'static>),

@@ -76,11 +76,15 @@ pub enum PartitionRequest {
     DescribeProducers,
 }
 
+use super::ids::PartitionKey;
+
 /// The transactional id of a Produce request, and the request's version.
 #[derive(PartialEq, Eq, Debug)]
 pub struct Transactional {
     pub id: String,
     pub version: i16,
+    /// The partitions that the request adds to the transaction, if there are several; otherwise empty.
+    pub partitions: Vec<PartitionKey>,
 }
 
 impl Transactional {

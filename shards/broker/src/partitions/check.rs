@@ -11,7 +11,7 @@ impl Partitions {
     /// Panics at the first thing that does not hold.
     pub fn check(&self) {
         assert!(
-            self.answers.is_empty() && self.fired.is_empty() && self.asks.is_empty(),
+            self.answers.is_empty() && self.fired.is_empty() && !self.verifications.has_unsent(),
             "whoever is due an answer has it"
         );
         assert!(self.dirty.is_empty(), "a pass ends with its writes");

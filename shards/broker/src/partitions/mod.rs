@@ -42,6 +42,7 @@ pub mod transactions;
 mod truncation;
 mod unwritable;
 pub mod upkeep;
+mod verifications;
 mod writes;
 
 use std::path::PathBuf;
@@ -49,7 +50,6 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use metadata::config::topic::TopicConfig;
-use protocol::client::add_partitions_to_txn::AddPartitionsToTxnTransaction;
 use protocol::{ErrorCode, Map, Mono, Now, Offset, Rng};
 use storage::jobs::{hole_marks, perform};
 use storage::log::Hole;
@@ -83,8 +83,8 @@ pub struct Partitions {
     pub answers: Answers,
     /// Watches that fired, likewise.
     pub fired: Vec<Requester>,
-    /// What the coordinators of transactions are asked, likewise; [`Partitions::coordinated`] has the answer, under the same token.
-    pub asks: Vec<(Token, AddPartitionsToTxnTransaction<'static>)>,
+    /// Requests to transaction coordinators, sent at the end of the pass. Responses go to [`Partitions::coordinated`].
+    pub verifications: verifications::Verifications,
     /// Partitions that begin to lead with transactions in doubt, likewise.
     pub in_doubt: Vec<PartitionKey>,
     /// Partitions that follow another broker or did, and to which something has happened; taken away at the end of a pass.
@@ -185,7 +185,7 @@ impl Partitions {
         Self {
             answers: Vec::new(),
             fired: Vec::new(),
-            asks: Vec::new(),
+            verifications: verifications::Verifications::default(),
             in_doubt: Vec::new(),
             stirred: Vec::new(),
             proposed: Vec::new(),

@@ -19,7 +19,7 @@ use storage::producers::{Origin, ProducerEntry};
 use super::Partitions;
 use super::life::Entry;
 use super::partition::{Partition, Role, refused};
-use crate::admission::{Decided, Place, verdict};
+use crate::admission::{Decided, Place};
 use crate::error;
 use crate::messages::ids::{Issuer, PartitionKey, Requester, Token};
 use crate::messages::partition::{Acks, ShardResponse, Transactional};
@@ -178,17 +178,17 @@ impl Partitions {
         batch: Batch,
     ) -> Option<ShardResponse> {
         let adds = batch.transaction.adds_partitions();
-        if !adds
-            && (!node.layers.settings.read::<bool>("transaction.partition.verification.enable")
-                || bugs::is_back("KAFKA-14402"))
-        {
-            return self.write_batch(now, key, batch);
-        }
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
             return Some(refused(ErrorCode::NotLeaderOrFollower, None));
         };
         if let Err(code) = partition.check_leader(LeaderEpoch::NONE) {
             return Some(refused(code, None));
+        }
+        if !adds
+            && (!node.layers.settings.read::<bool>("transaction.partition.verification.enable")
+                || bugs::is_back("KAFKA-14402"))
+        {
+            return self.write_batch(now, key, batch);
         }
         if partition.has_fenced(&batch.info) {
             return Some(refused(ErrorCode::InvalidProducerEpoch, None));
@@ -221,22 +221,28 @@ impl Partitions {
         place: Place,
         question: AddPartitionsToTxnTransaction<'static>,
     ) {
-        let token = node.token(Issuer::Partition);
+        let Some(batch) = self.admission.first(place) else { return };
+        let (token, produce) = (node.token(Issuer::Partition), Arc::clone(&batch.transaction));
         self.admission.ask(now.mono, place, token, &question);
-        self.asks.push((token, question));
+        self.verifications.push(token, question, produce);
     }
 
     /// The coordinator of a transaction has answered.
     pub fn coordinated(&mut self, now: Now, node: &mut Node, token: Token, answer: ShardResponse) {
         let ShardResponse::Coordinator(response) = answer else { return };
         let Response::AddPartitions(result) = *response else { return };
-        let mut decided = Vec::new();
-        let answered = self.admission.answered(now.mono, token, verdict(&result), &mut decided);
-        let Some((place, again)) = answered else { return };
-        if let Some(at) = again {
+        let mut retry_at = None;
+        for (token, code) in self.verifications.on_response(token, &result) {
+            let mut decided = Vec::new();
+            let Some((place, again)) = self.admission.answered(now.mono, token, code, &mut decided) else {
+                continue;
+            };
+            retry_at = retry_at.or(again);
+            self.decide(now, place.partition, decided);
+        }
+        if let Some(at) = retry_at {
             node.timers.insert(at, Timer::RetryVerification);
         }
-        self.decide(now, place.partition, decided);
     }
 
     /// Coordinators that were ending the transaction before may be done with it.

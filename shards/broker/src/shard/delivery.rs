@@ -39,7 +39,6 @@ impl Shard {
     pub(super) fn deliver(&mut self, now: Now, effects: &mut Effects) {
         while !self.partitions.answers.is_empty()
             || !self.partitions.fired.is_empty()
-            || !self.partitions.asks.is_empty()
             || !self.partitions.in_doubt.is_empty()
             || !self.node.outbox.is_empty()
         {
@@ -67,17 +66,21 @@ impl Shard {
                 }
             }
             self.fired = fired;
-            for (token, transaction) in std::mem::take(&mut self.partitions.asks) {
-                let requester =
-                    Requester { kind: RequesterKind::Internal(token), row: 0, core: self.node.core };
-                coordinators::ask_transaction(&mut self.node, requester, transaction);
-            }
             let in_doubt = std::mem::take(&mut self.partitions.in_doubt);
             if !in_doubt.is_empty() {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.resolve(&mut turn, in_doubt);
             }
         }
+    }
+
+    /// Sends the AddPartitionsToTxn requests that the partitions have gathered in this pass.
+    pub(super) fn send_verifications(&mut self, now: Now, effects: &mut Effects) {
+        while let Some((token, transaction)) = self.partitions.verifications.next_request(&mut self.node) {
+            let requester = Requester { kind: RequesterKind::Internal(token), row: 0, core: self.node.core };
+            coordinators::ask_transaction(&mut self.node, requester, transaction);
+        }
+        self.deliver(now, effects);
     }
 
     /// An answer about a partition finds whoever asked.

@@ -1,6 +1,8 @@
 //! Whole transactions: a producer, its coordinator, partitions on two cores, and what a group commits along with them.
 
+mod growth;
 mod leaders;
+mod logging;
 
 use metadata::records::{Record, Resource};
 use protocol::client::add_partitions_to_txn::{

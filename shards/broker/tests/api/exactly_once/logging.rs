@@ -1,0 +1,33 @@
+//! What is logged about fenced producers, by partitions and coordinators together.
+
+use super::*;
+
+const REJECTED: &str = "rejected a request from a fenced producer";
+
+#[test]
+fn requests_of_a_fenced_producer_are_logged_and_rate_limited() {
+    let mut script = Script::new();
+    script.begin().expect("it lives");
+    script.write(0, "a").expect("it lives");
+    script.commit(7).expect("it lives");
+    let (produce, offsets, end) = (script.batch(1, "b"), script.offsets(8), script.ending(true));
+    script.begin().expect("it lives");
+    assert_eq!(script.rig.lines("fenced a producer on InitProducerId"), 1);
+    assert_eq!(script.rig.ask(12, &produce).responses[0].partition_responses[0].error_code, 47);
+    assert_eq!(script.rig.ask(5, &offsets).topics[0].partitions[0].error_code, 47);
+    assert_eq!(script.rig.ask(5, &end).error_code, 90);
+    let lines = script.rig.seen().lines.iter().filter(|line| line.starts_with(REJECTED));
+    let lines: Vec<String> = lines.cloned().collect();
+    let expected = [["TxnOffsetCommit", "group"], ["EndTxn", "current.epoch"]];
+    assert_eq!(lines.len(), expected.len(), "{lines:?}");
+    for (line, words) in lines.iter().zip(expected) {
+        let ids = ["transactional.id", "tx", "producer.id", "1000", "producer.epoch"];
+        assert!(words.iter().chain(&ids).all(|word| line.contains(word)), "{line}");
+    }
+    for _ in 0..200 {
+        script.rig.ask(12, &produce);
+        script.rig.ask(5, &offsets);
+        script.rig.ask(5, &end);
+    }
+    assert!(script.rig.lines(REJECTED) <= 150);
+}
