@@ -89,6 +89,7 @@ impl Partition {
         now: Mono,
         node: &mut Node,
         batch: &BatchInfo,
+        transactional_id: Option<&str>,
         effects: &mut Effects,
     ) {
         node.log_limiter.log(now, effects, Level::Info, "rejected a request from a fenced producer", || {
@@ -99,6 +100,8 @@ impl Partition {
             let current = self.log.producers().get(batch.producer_id);
             fields.extend(current.map(|entry| ("current.epoch", entry.epoch.to_string())));
             fields.extend([("api", "Produce".to_owned()), self.name_field()]);
+            // The client chooses the id, which may have 32,767 bytes.
+            fields.extend(transactional_id.map(|id| ("transactional.id", id.chars().take(512).collect())));
             fields
         });
     }

@@ -274,13 +274,13 @@ impl Partitions {
                 if partition.must_be_let_in(&info) =>
             {
                 let batch = transactions::Batch { records, info, acks, requester, transaction };
-                self.let_in(now, node, key, batch)
+                self.let_in(now, node, key, batch, effects)
             }
             PartitionRequest::Produce { records, info, acks, .. } => {
                 self.page_cache.pass(records.len() as u64);
                 let answer = partition.produce(now, records, &info, acks, requester, &mut self.spare);
                 if let Some(ShardResponse::Produce { error: ErrorCode::InvalidProducerEpoch, .. }) = answer {
-                    partition.log_fenced_producer(now.mono, node, &info, effects);
+                    partition.log_fenced_producer(now.mono, node, &info, None, effects);
                 }
                 if answer.is_none() && !std::mem::replace(&mut partition.dirty, true) {
                     self.dirty.push(key);

@@ -21,6 +21,7 @@ use super::life::Entry;
 use super::partition::{Partition, Role, refused};
 use crate::admission::{Decided, Place};
 use crate::error;
+use crate::messages::effect::Effects;
 use crate::messages::ids::{Issuer, PartitionKey, Requester, Token};
 use crate::messages::partition::{Acks, ShardResponse, Transactional};
 use crate::messages::timer::Timer;
@@ -176,6 +177,7 @@ impl Partitions {
         node: &mut Node,
         key: PartitionKey,
         batch: Batch,
+        effects: &mut Effects,
     ) -> Option<ShardResponse> {
         let adds = batch.transaction.adds_partitions();
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
@@ -184,13 +186,17 @@ impl Partitions {
         if let Err(code) = partition.check_leader(LeaderEpoch::NONE) {
             return Some(refused(code, None));
         }
+        let is_fenced = partition.has_fenced(&batch.info);
+        if is_fenced {
+            partition.log_fenced_producer(now.mono, node, &batch.info, Some(&batch.transaction.id), effects);
+        }
         if !adds
             && (!node.layers.settings.read::<bool>("transaction.partition.verification.enable")
                 || bugs::is_back("KAFKA-14402"))
         {
             return self.write_batch(now, key, batch);
         }
-        if partition.has_fenced(&batch.info) {
+        if is_fenced {
             return Some(refused(ErrorCode::InvalidProducerEpoch, None));
         }
         let topic = AddPartitionsToTxnTopic {

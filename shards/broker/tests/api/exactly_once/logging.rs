@@ -18,16 +18,16 @@ fn requests_of_a_fenced_producer_are_logged_and_rate_limited() {
     assert_eq!(script.rig.ask(5, &end).error_code, 90);
     let lines = script.rig.seen().lines.iter().filter(|line| line.starts_with(REJECTED));
     let lines: Vec<String> = lines.cloned().collect();
-    let expected = [["TxnOffsetCommit", "group"], ["EndTxn", "current.epoch"]];
+    let expected = [["Produce", "t-0"], ["TxnOffsetCommit", "group"], ["EndTxn", "current.epoch"]];
     assert_eq!(lines.len(), expected.len(), "{lines:?}");
     for (line, words) in lines.iter().zip(expected) {
         let ids = ["transactional.id", "tx", "producer.id", "1000", "producer.epoch"];
         assert!(words.iter().chain(&ids).all(|word| line.contains(word)), "{line}");
     }
-    for _ in 0..200 {
+    for _ in 0..300 {
         script.rig.ask(12, &produce);
         script.rig.ask(5, &offsets);
         script.rig.ask(5, &end);
     }
-    assert!(script.rig.lines(REJECTED) <= 150);
+    assert!(script.rig.lines(REJECTED) <= 200 + 2 * 50, "the limits of a shard and of two coordinators");
 }
