@@ -103,6 +103,7 @@ impl Request {
     pub fn reads_committed(&self) -> bool {
         match self {
             Self::List(_) | Self::Describe(_) | Self::ConsumerDescribe(_) => true,
+            Self::DescribeTransaction(_) | Self::ListTransactions(_) => true,
             // The epoch of a KIP-848 member is checked against the newest state.
             Self::Fetch { group, require_stable } => {
                 !require_stable && group.member_id.is_none() && group.member_epoch < 0

@@ -2,8 +2,11 @@
 //!
 //! ListTransactions has a filter by duration from version 1 on, and one by a regular expression over transactional ids (RE2's, all of the
 //! id) from version 2 on. States are named as Kafka writes them; names that it does not know come back in the answer.
+//!
+//! Both show the committed state, so they are served while a write waits for a replica.
 
-use std::collections::BTreeSet;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::client::describe_transactions::{TopicData, TransactionState};
 use protocol::client::list_transactions as list;
@@ -30,7 +33,12 @@ impl Transactions {
     pub(super) fn describe(&self, id: String) -> TransactionState<'static> {
         let error =
             if id.is_empty() { ErrorCode::InvalidRequest } else { ErrorCode::TransactionalIdNotFound };
-        let Some(held) = self.held.get(&*id) else {
+        let mut replaced = self.undo.iter().flat_map(|(_, before)| before);
+        let committed = match replaced.find(|(other, _)| **other == *id) {
+            Some((_, before)) => before.as_ref().map(as_shown),
+            None => self.held.get(&*id).map(Cow::Borrowed),
+        };
+        let Some(held) = committed else {
             return TransactionState {
                 error_code: error.code(),
                 transactional_id: id.into(),
@@ -74,7 +82,13 @@ impl Transactions {
                 && (states.is_empty() || states.iter().any(|name| name == held.state.name()))
                 && (request.duration_filter < 0 || age > request.duration_filter)
         };
-        let held = self.held.iter().filter(|(_, held)| is_wanted(held));
+        // The oldest uncommitted write of an id has its committed state, so it is inserted last.
+        let replaced: BTreeMap<_, _> =
+            self.undo.iter().rev().flat_map(|(_, before)| before).map(|(id, before)| (id, before)).collect();
+        let unchanged = self.held.iter().filter(|(id, _)| !replaced.contains_key(id));
+        let changed = replaced.iter().filter_map(|(id, before)| Some((*id, as_shown(before.as_ref()?))));
+        let held = unchanged.map(|(id, held)| (id, Cow::Borrowed(held))).chain(changed);
+        let held = held.filter(|(_, held)| is_wanted(held));
         let transaction_states = held.map(|(id, held)| list::TransactionState {
             transactional_id: id.to_string().into(),
             producer_id: held.producer_id.0,
@@ -85,5 +99,13 @@ impl Transactions {
             transaction_states: transaction_states.collect(),
             ..ListTransactionsResponse::default()
         }
+    }
+}
+
+/// A committed decision whose markers are all written is shown as complete. EndTxn has been answered, and the record follows.
+fn as_shown(committed: &Transaction) -> Cow<'_, Transaction> {
+    match committed.state.is_prepared() && committed.partitions.is_empty() {
+        true => Cow::Owned(committed.completed(committed.updated)),
+        false => Cow::Borrowed(committed),
     }
 }

@@ -124,3 +124,19 @@ fn a_coordinator_below_its_minimum_in_sync_keeps_no_broker_waiting() {
         15
     );
 }
+
+#[test]
+fn transactions_are_described_and_listed_as_committed_while_a_write_waits_for_a_replica() {
+    let mut script = Script::new();
+    script.begin().expect("it lives");
+    script.write(0, "a").expect("it lives");
+    script.rig.apply(&[0, 1].map(|index| partition_in(6, TRANSACTIONS, index, &[1, 2], &[1, 2], 1)));
+    let request = script.ending(true);
+    let end = script.rig.send(5, &request);
+    assert!(script.rig.answer(end).is_none(), "the follower is silent");
+    assert_eq!(script.state(), "Ongoing");
+    let listed = script.rig.ask(0, &ListTransactionsRequest::default()).transaction_states;
+    assert_eq!(Vec::from_iter(listed.iter().map(|row| &*row.transaction_state)), ["Ongoing"]);
+    script.rig.apply(&[0, 1].map(|index| partition_in(7, TRANSACTIONS, index, &[1, 2], &[1], 1)));
+    assert_eq!(script.state(), "CompleteCommit");
+}
