@@ -263,7 +263,7 @@ mod tests {
             ("topics", "undelte --topic t", "Did you mean undelete?"),
             ("consumer-groups", "--gruop g", "Did you mean --group?"),
             ("cluster drain", "--brokr 1", "Did you mean --broker?"),
-            ("cluster", "drian", "\tdrain\n"),
+            ("cluster", "unregsiter", "\tunregister\n"),
             ("features", "upgarde", "\tupgrade\n"),
         ] {
             let (code, _, err) = run_line(tool, args);

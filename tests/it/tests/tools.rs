@@ -11,7 +11,11 @@ fn tools_print_what_kafkas_print() {
     let node = Node::up("tools", &NODE);
     let folder = Folder::new("tools");
     let (words, binary) = (words(&node, &folder), binary().display().to_string());
-    let runner = Runner { program: &["timeout", "60", &binary], folder: &folder, words: &words, plain };
+    // `corelog cluster` has more commands than Kafka's script, and a usage of its own. The link is Kafka's script alone.
+    std::os::unix::fs::symlink(&binary, folder.path().join("kafka-cluster.sh")).expect("the folder is new");
+    let dispatch = r#"[ "$1" = cluster ] && shift && exec ./kafka-cluster.sh "$@"; exec "$0" "$@""#;
+    let program = ["timeout", "60", "sh", "-c", dispatch, &binary];
+    let runner = Runner { program: &program, folder: &folder, words: &words, plain };
     let mut differences = String::new();
     for file in scripts() {
         let name = file.file_stem().and_then(|name| name.to_str()).unwrap_or_default();

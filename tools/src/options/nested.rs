@@ -201,13 +201,7 @@ impl Parser {
             [command] => Ok(command),
             [] => {
                 let all = names(&commands.iter().collect::<Vec<_>>());
-                // The binary has more commands under `cluster` than Kafka's script.
-                let own = help::all().filter_map(|tool| tool.name.strip_prefix("cluster "));
-                let own = own.chain(["start", "recover"]).filter(|_| self.tool.name == "cluster");
-                let near = match help::nearest(word, own.chain(all.iter().copied())) {
-                    Some(name) if !all.contains(&name) => Some(format!("\nDid you mean:\n\t{name}\n")),
-                    _ => nearest(word, all.iter().map(ToString::to_string).collect()),
-                };
+                let near = nearest(word, all.iter().map(ToString::to_string).collect());
                 let why = format!("invalid choice: '{word}' (choose from '{}')", all.join("', '"));
                 Err(self.wrong(&why, near))
             }
