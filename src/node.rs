@@ -59,7 +59,7 @@ fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
     let (mut running, observer) = assemble::start(parts).map_err(|e| e.to_string())?;
     let life = admin::start(settings, &dirs.cluster_id, observer);
     if let Some(why) = running.fallback() {
-        log::warn("io_uring is refused; going on with epoll", &[("why", &why)]);
+        log::warn("io_uring is refused; falling back to epoll", &[("why", &why)]);
     }
     let result = serve(settings, &mut running, &seen, &life, is_script);
     drop(running);
