@@ -34,6 +34,33 @@ fn the_migration_page_takes_over_a_directory_that_kafka_wrote() {
     assert!(output.contains("A node would start") && output.lines().any(|line| line == "t.tx"), "{output}");
 }
 
+#[test]
+fn the_messages_that_the_recovery_page_quotes_are_in_the_binary() {
+    let page = read(&repository().join("docs/recovery.md"));
+    let cells = page.lines().filter_map(|row| row.strip_prefix("| ")?.split(" | ").next());
+    let quoted =
+        cells.flat_map(|cell| cell.split(if cell.starts_with("``") { "``" } else { "`" }).skip(1).step_by(2));
+    let parts: Vec<&str> = quoted.flat_map(|message| message.split(" ... ")).collect();
+    assert!(parts.len() > 20, "{parts:?}");
+    for part in parts {
+        let found = Command::new("grep").args(["-qF", "--", part]).arg(binary()).status();
+        assert!(found.expect("grep is everywhere").success(), "no message has {part:?}");
+    }
+}
+
+#[test]
+fn the_alerts_use_metrics_that_a_node_serves() {
+    let page = read(&repository().join("docs/monitoring.md"));
+    let expressions = page.lines().filter_map(|line| line.trim().strip_prefix("expr: "));
+    let words = expressions.flat_map(|expression| expression.split([' ', '(', '{', '[', ')']));
+    let metrics: Vec<&str> = words.filter(|word| word.contains('_')).collect();
+    let reference = read(&repository().join("docs/reference/metrics.md"));
+    assert!(metrics.len() >= 10, "{metrics:?}");
+    for metric in metrics {
+        assert!(reference.contains(&format!("`{metric}`")), "{metric}");
+    }
+}
+
 /// The first of the ports that `corelog cluster start -n 3` needs.
 fn consecutive_ports() -> u16 {
     std::iter::repeat_with(free_ports::<23>).find(|ports| ports[22] == ports[0] + 22).expect("it is endless")
@@ -202,7 +229,7 @@ fn poll<T>(what: &str, file: &Path, mut result: impl FnMut() -> Option<T>) -> T 
 }
 
 fn read(file: &Path) -> String {
-    std::fs::read_to_string(file).expect("it was created here")
+    std::fs::read_to_string(file).expect("the file exists")
 }
 
 /// Compares a whole line, ignoring the amount of white space.
