@@ -73,8 +73,12 @@ impl Turn<'_> {
         if records.len() > RECORDS_PER_REQUEST_MAX {
             return Err(too_large());
         }
-        let response =
-            AlterPartitionReassignmentsResponse { error_message: None, responses, ..Default::default() };
+        let response = AlterPartitionReassignmentsResponse {
+            allow_replication_factor_change: request.allow_replication_factor_change,
+            error_message: None,
+            responses,
+            ..Default::default()
+        };
         Ok(Outcome { records, response: Response::AlterPartitionReassignments(response) })
     }
 
@@ -93,6 +97,7 @@ impl Turn<'_> {
         match wanted {
             None => self.cancel_reassignment(topic, index, partition, rules),
             Some(wanted) => {
+                self.check_assignment(wanted, None)?;
                 if !may_resize {
                     let keeps = |r: &&BrokerId| !partition.removing.contains(r);
                     let size = partition.replicas.iter().filter(keeps).count();
@@ -102,7 +107,6 @@ impl Turn<'_> {
                         return Err(Refusal::new(ErrorCode::InvalidReplicationFactor, text));
                     }
                 }
-                self.check_assignment(wanted, None)?;
                 let without = |all: &[BrokerId], some: &[BrokerId]| {
                     let mut rest: Vec<BrokerId> = all.iter().copied().filter(|r| !some.contains(r)).collect();
                     rest.sort_unstable();

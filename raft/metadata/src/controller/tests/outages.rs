@@ -123,3 +123,24 @@ fn the_last_leader_is_elected_when_it_returns_from_the_lost_directory() {
     place(&mut s, "t", 2, 102);
     assert_eq!(partition(&s).leader, BrokerId(2));
 }
+
+#[test]
+fn a_reassignment_echoes_its_flag_and_checks_the_replicas_before_their_count() {
+    let mut s = pair();
+    for (replicas, code) in [(vec![1, 2, 7], 39), (vec![], 39), (vec![1], 38), (vec![2, 1], 0)] {
+        let partitions = vec![ReassignablePartition { partition_index: 0, replicas: Some(replicas) }];
+        let request = AlterPartitionReassignmentsRequest {
+            topics: vec![ReassignableTopic { name: "t".into(), partitions }],
+            allow_replication_factor_change: false,
+            ..Default::default()
+        };
+        s.request(1, Request::AlterPartitionReassignments(&request)).committed();
+        let Some(Effect::Answer { response: Response::AlterPartitionReassignments(response), .. }) =
+            s.effects.pop()
+        else {
+            panic!("no response");
+        };
+        assert_eq!(response.responses[0].partitions[0].error_code, code);
+        assert!(!response.allow_replication_factor_change);
+    }
+}
