@@ -46,7 +46,7 @@ pub struct RaftConfig {
     pub endpoints: Endpoints,
     /// `controller.quorum.voters`; empty with a dynamic quorum.
     pub static_voters: VoterSet,
-    /// `controller.quorum.bootstrap.servers`; when it names no other node, the voters serve as such.
+    /// `controller.quorum.bootstrap.servers`; the known voters are tried beside them.
     pub bootstrap_servers: Vec<(String, u16)>,
     /// `controller.quorum.auto.join.enable`.
     pub auto_join: bool,

@@ -201,6 +201,9 @@ impl Raft {
         {
             return Some(self.maybe_transition(now, leader, at.epoch, at.endpoints.clone(), fx));
         }
+        if leader.is_some() && leader == self.election.leader {
+            self.maybe_replace_leader_endpoints(at.endpoints.clone());
+        }
         // After a start the leader may be known, but not where it listens.
         if leader.is_some() && self.leader_endpoints.is_empty() {
             // The answer may be used at once, so that an observer finds the leader and reads from it in one go.
@@ -253,6 +256,9 @@ impl Raft {
         };
         if leader == self.config.node_id {
             return true;
+        }
+        if epoch == self.election.epoch && known == Some(leader) {
+            self.maybe_replace_leader_endpoints(endpoints.clone());
         }
         let endpoints = if endpoints.is_empty() { self.voters().endpoints(leader) } else { endpoints };
         let news = epoch > self.election.epoch

@@ -77,20 +77,13 @@ impl Raft {
         now.mono.after_ms((before + 1) * SUCCESSION_STEP_MS)
     }
 
-    /// Where the leader listens, if one is known.
-    #[must_use]
-    pub fn leader_peer(&self) -> Option<Peer> {
-        let id = self.election.leader?;
-        let endpoint = self.leader_endpoints.get(&self.config.listener)?;
-        Some(Peer { id, host: endpoint.host.clone(), port: endpoint.port })
-    }
-
     /// From the leader; while that one does not answer, from anyone, who may know of another leader.
     fn fetch_from_best(&mut self, now: Now, fx: &mut RaftEffects) -> Mono {
         let Some(leader) = self.leader_peer() else { return self.fetch_from_anyone(now, fx) };
         match self.peers.readiness(now.mono, leader.id) {
             Readiness::TimedOut => {
                 self.peers.reset(leader.id);
+                self.note_leader_address(leader.id, false);
                 self.fetch_from_anyone(now, fx)
             }
             Readiness::BackingOff(until) => self.fetch_from_anyone(now, fx).min(until),
@@ -139,8 +132,11 @@ impl Raft {
         });
         let servers = servers.filter(|peer| mine.is_none_or(|m| m.host != peer.host || m.port != peer.port));
         let mut list: Vec<_> = servers.collect();
-        if list.is_empty() {
-            list.extend(self.other_voters().into_iter().filter_map(|id| self.voter_peer(id)));
+        // The configured servers may all have been replaced since this node started.
+        for voter in self.other_voters().into_iter().filter_map(|id| self.voter_peer(id)) {
+            if !list.iter().any(|server| server.host == voter.host && server.port == voter.port) {
+                list.push(voter);
+            }
         }
         list
     }

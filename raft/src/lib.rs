@@ -20,6 +20,7 @@ mod elect;
 mod event;
 mod follow;
 mod lead;
+mod leader_address;
 mod log;
 pub mod message;
 mod peers;

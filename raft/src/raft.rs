@@ -14,6 +14,7 @@ use protocol::{BrokerId, LeaderEpoch, Mono, Now, Offset, Rng};
 use crate::config::RaftConfig;
 use crate::control::{self, Control};
 use crate::event::{Fault, Peer, RaftEffect, RaftEffects, RaftEvent, RequestToken, SyncToken};
+use crate::leader_address::LeaderAddress;
 use crate::log::LogState;
 use crate::message::{Code, Request, Response, Standing, VoterChange, code};
 use crate::peers::{Peers, Readiness};
@@ -32,6 +33,7 @@ pub struct Raft {
     pub(crate) rng: Rng,
     pub(crate) election: Election,
     pub(crate) leader_endpoints: Endpoints,
+    pub(crate) leader_address: LeaderAddress,
     pub(crate) role: Role,
     pub(crate) log: LogState,
     /// As far as this role knows; a new leader knows none until a record of its epoch is committed.
@@ -113,6 +115,7 @@ impl Raft {
             rng,
             election: stored,
             leader_endpoints: Endpoints::EMPTY,
+            leader_address: LeaderAddress::default(),
             role: Role::Unattached { deadline: Mono::NEVER },
             log,
             high_watermark: None,
@@ -166,7 +169,12 @@ impl Raft {
             RaftEvent::Request { token, request } => self.on_request(now, token, request, fx),
             RaftEvent::Response { call, response } => {
                 if let Some(peer) = self.peers.waiting_for(call) {
+                    let is_fetch = matches!(response, Response::Fetch(_) | Response::Refused(_));
+                    let epoch = self.election.epoch;
                     let good = self.on_response(now, peer, response, fx);
+                    if is_fetch && epoch == self.election.epoch {
+                        self.note_leader_address(peer, good);
+                    }
                     self.peers.answered(now.mono, call, good);
                 }
             }
@@ -174,6 +182,7 @@ impl Raft {
             RaftEvent::Unreachable { call } => {
                 if let Some(peer) = self.peers.waiting_for(call) {
                     self.maybe_give_leader_up(now, peer);
+                    self.note_leader_address(peer, false);
                 }
                 self.peers.answered(now.mono, call, false);
             }

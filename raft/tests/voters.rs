@@ -338,3 +338,66 @@ fn a_leader_that_has_removed_itself_resigns_when_the_last_voter_is_silent() {
         "#]],
     );
 }
+
+#[test]
+fn a_static_quorum_tries_the_configured_address_of_its_leader_before_the_advertised_one() {
+    check(
+        "start me=4 voters=1
+         fetched from=any error=74 leader=1 epoch=1 port=7000
+         unreachable from=1
+         tick 20
+         fetched from=1 epoch=1",
+        &expect![[r#"
+            > start me=4 voters=1
+              write quorum-state: epoch 0 leader none voted none
+              send 1 fetch epoch 0 at 0:0 hw -1
+              leader of epoch 0: none
+            > fetched from=any error=74 leader=1 epoch=1 port=7000
+              write quorum-state: epoch 1 leader 1 voted none
+              send 1 fetch epoch 1 at 0:0 hw -1
+              leader of epoch 1: 1
+            > unreachable from=1
+            > tick 20
+              send 1 at port 7000 fetch epoch 1 at 0:0 hw -1
+            > fetched from=1 epoch=1
+              send 1 at port 7000 fetch epoch 1 at 0:0 hw -1
+        "#]],
+    );
+}
+
+#[test]
+fn a_failing_leader_address_is_replaced_within_the_epoch() {
+    check(
+        "start me=4 voters=1 dynamic leader=1 epoch=1 bootstrap=8000
+         unreachable from=1
+         fetched from=any error=6 leader=1 epoch=1 port=7000
+         tick 20",
+        &expect![[r#"
+            > start me=4 voters=1 dynamic leader=1 epoch=1 bootstrap=8000
+              write quorum-state: epoch 1 leader 1 voted none
+              send 1 fetch epoch 1 at 0:0 hw -1
+              leader of epoch 1: 1
+            > unreachable from=1
+              send -2 at port 8000 fetch epoch 1 at 0:0 hw -1
+            > fetched from=any error=6 leader=1 epoch=1 port=7000
+            > tick 20
+              send 1 at port 7000 fetch epoch 1 at 0:0 hw -1
+        "#]],
+    );
+}
+
+#[test]
+fn known_voters_are_tried_when_the_bootstrap_servers_are_gone() {
+    check(
+        "start me=4 voters=1 dynamic bootstrap=8000
+         unreachable from=any",
+        &expect![[r#"
+            > start me=4 voters=1 dynamic bootstrap=8000
+              write quorum-state: epoch 0 leader none voted none
+              send 1 fetch epoch 0 at 0:0 hw -1
+              leader of epoch 0: none
+            > unreachable from=any
+              send -2 at port 8000 fetch epoch 0 at 0:0 hw -1
+        "#]],
+    );
+}

@@ -196,6 +196,7 @@ fn start(words: &Words<'_>, now: Now, fx: &mut RaftEffects) -> Raft {
     if !words.has("dynamic") {
         config = config.with_static_voters(&voters);
     }
+    config.bootstrap_servers.extend(words.number("bootstrap").map(|port| ("seed".to_owned(), port as u16)));
     let mut found = Recovery::new(&config);
     let election = quorum_state::Election {
         epoch: words.epoch(),
@@ -306,7 +307,9 @@ fn response(command: &str, words: &Words<'_>, peer: BrokerId) -> Response {
         error: words.int("error", 0) as i16,
         leader: BrokerId(words.int("leader", default_leader)),
         epoch: words.epoch(),
-        endpoints: Endpoints::EMPTY,
+        endpoints: words
+            .number("port")
+            .map_or(Endpoints::EMPTY, |port| at(port as u16, words.int("leader", default_leader))),
     };
     match command {
         "voted" => Response::Vote { at: standing, granted: words.has("granted") },
@@ -356,6 +359,9 @@ fn shown(effect: &RaftEffect) -> String {
                 }
             }
             format!("append at {offset}:{what}")
+        }
+        RaftEffect::Send { to, request, .. } if to.port != 9093 => {
+            format!("send {} at port {} {}", to.id, to.port, asked(request))
         }
         RaftEffect::Send { to, request, .. } => format!("send {} {}", to.id, asked(request)),
         RaftEffect::Reply { token, response } => format!("reply {} {}", token.0, answered(response)),
