@@ -46,6 +46,7 @@ impl Controller {
             uncommitted_size: 0,
             buckets: BTreeMap::new(),
             deleted: super::undelete::Deleted::default(),
+            event_log: super::EventLog::default(),
             moved_at: now.mono,
             extended_at: now.mono,
             idle_at: timer((settings.idle_interval_ms > 0).then_some(settings.idle_interval_ms)),
@@ -79,7 +80,7 @@ impl Controller {
                 records.push(Record::EndTransaction);
             }
         }
-        active.propose_own(&self.settings, records, effects);
+        active.propose_own(&self.settings, records, None, effects);
         self.active = Some(active);
     }
 }

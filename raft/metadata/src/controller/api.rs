@@ -72,6 +72,12 @@ macro_rules! apis {
                 }
             }
 
+            pub(super) fn key(&self) -> ApiKey {
+                match self {
+                    $(Self::$name(_) => ApiKey::$name,)*
+                }
+            }
+
             /// What a caller must be allowed to do to the cluster for any answer but CLUSTER_AUTHORIZATION_FAILED.
             fn needs(&self) -> Option<AclOperation> {
                 match self {

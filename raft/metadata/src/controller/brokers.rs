@@ -45,6 +45,10 @@ impl Session {
         self.shutdown_offset.is_some()
     }
 
+    pub(super) fn set_last_contact(&mut self, at: Mono) {
+        self.last_contact = at;
+    }
+
     /// The time from `since` until now does not count as silence.
     pub(super) fn extend(&mut self, since: Mono, now: Mono) {
         self.last_contact = self.last_contact.after(now.since(since)).min(now);

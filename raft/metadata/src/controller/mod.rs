@@ -21,6 +21,7 @@
 //! - `principals`, `security`: producer ids, quotas; access control entries, SCRAM credentials.
 //! - `election`, `placement`: who leads and where replicas go.
 //! - `batches`: records to the batches of the log.
+//! - `event_log`: records to log messages.
 
 mod activation;
 mod api;
@@ -28,6 +29,7 @@ mod batches;
 mod brokers;
 mod configs;
 mod election;
+mod event_log;
 mod features;
 mod mutations;
 mod partitions;
@@ -39,6 +41,7 @@ mod topics;
 pub mod undelete;
 
 pub use api::{Caller, Request, Response, Texts};
+pub use event_log::LogEvent;
 
 use crate::cluster::Broker;
 use crate::config::dynamic::Layers;
@@ -48,6 +51,7 @@ use crate::image::Image;
 use crate::records::Record;
 use brokers::Session;
 use bytes::Bytes;
+use event_log::{Cause, Describer, EventLog};
 use mutations::Buckets;
 use protocol::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Mono, Now, Offset, Rng};
 use std::borrow::Cow;
@@ -212,6 +216,8 @@ pub enum Effect {
         /// With what.
         response: Response,
     },
+    /// Log a change of the metadata.
+    Log(LogEvent),
 }
 
 /// See the module's comment.
@@ -244,6 +250,7 @@ struct Active {
     /// What clients may still change of topics.
     buckets: Buckets,
     deleted: undelete::Deleted,
+    event_log: EventLog,
     /// When something was last committed, or began to wait for that.
     moved_at: Mono,
     /// Up to then, sessions were extended for a log that stood still.
@@ -335,7 +342,12 @@ impl Controller {
     pub fn next_timer(&self) -> Mono {
         let Some(active) = &self.active else { return Mono::NEVER };
         let session = active.next_session_end(self.settings.session_timeout_ms);
-        active.idle_at.min(active.balance_at).min(active.unclean_at).min(session)
+        active
+            .idle_at
+            .min(active.balance_at)
+            .min(active.unclean_at)
+            .min(session)
+            .min(active.event_log.deadline())
     }
 
     /// Takes one event and appends what is to be done about it.
@@ -369,7 +381,8 @@ impl Controller {
                 let mut turn = Turn::new(&self.settings, &mut self.rng, active, now);
                 let outcome = turn.request(&caller, request);
                 let raises_quorum = turn.raises_quorum;
-                let response = match active.propose(&self.settings, outcome.records, effects) {
+                let cause = Some((now.mono, Cause::of_request(request, &caller, &active.state)));
+                let response = match active.propose(&self.settings, outcome.records, cause, effects) {
                     Ok(()) => {
                         if raises_quorum {
                             active.raise_quorum(effects);
@@ -394,6 +407,7 @@ impl Controller {
                     while let Some((_, size)) = active.uncommitted.pop_front_if(|(upto, _)| *upto <= end) {
                         active.uncommitted_size -= size;
                     }
+                    active.event_log.on_committed(end, effects);
                     while active.waiting.front().is_some_and(|(wait, ..)| *wait <= active.committed) {
                         let (_, token, response) =
                             active.waiting.pop_front().expect("the front was just seen");
@@ -405,13 +419,17 @@ impl Controller {
                 if let Some(active) = &mut self.active
                     && active.broker(id).is_some_and(|broker| broker.epoch == epoch)
                 {
-                    Turn::new(&self.settings, &mut self.rng, active, now).end_session(id, effects);
+                    Turn::new(&self.settings, &mut self.rng, active, now).end_session(
+                        id,
+                        "broker process has exited",
+                        effects,
+                    );
                 }
             }
             Event::LastHeard { id, at } => {
                 if let Some(session) = self.active.as_mut().and_then(|active| active.sessions.get_mut(&id)) {
                     let spent_max = Mono(0).after_ms(self.settings.session_timeout_ms / 4 * 3);
-                    *session = Session::at(at.max(Mono(now.mono.0.saturating_sub(spent_max.0))));
+                    session.set_last_contact(at.max(Mono(now.mono.0.saturating_sub(spent_max.0))));
                 }
             }
             Event::Tick => self.tick(now, effects),
@@ -420,6 +438,7 @@ impl Controller {
 
     fn resign(&mut self, effects: &mut Vec<Effect>) {
         let Some(active) = self.active.take() else { return };
+        active.event_log.on_resigned(effects);
         for (_, token, mut response) in active.waiting {
             response.fail(&Refusal::bare(ErrorCode::NotController));
             effects.push(Effect::Answer { token, response });
@@ -430,19 +449,25 @@ impl Controller {
         let Some(active) = &mut self.active else { return };
         let timeout = self.settings.session_timeout_ms;
         active.maybe_extend_sessions(now.mono);
+        active.event_log.tick(now.mono, effects);
         // One at a time, so that each sees what became of the partitions of the one before.
         while let Some(broker) = active.expired_session(now.mono, timeout) {
-            Turn::new(&self.settings, &mut self.rng, active, now).end_session(broker, effects);
+            Turn::new(&self.settings, &mut self.rng, active, now).end_session(
+                broker,
+                "broker session timed out",
+                effects,
+            );
         }
         if active.idle_at <= now.mono {
             active.idle_at = now.mono.after_ms(self.settings.idle_interval_ms);
-            active.propose_own(&self.settings, vec![Record::NoOp], effects);
+            active.propose_own(&self.settings, vec![Record::NoOp], None, effects);
         }
         if active.balance_at <= now.mono {
             let turn = Turn::new(&self.settings, &mut self.rng, active, now);
             let records = turn.elect_preferred();
             let again = records.len() >= ELECTIONS_PER_TIMER_MAX;
-            active.propose_own(&self.settings, records, effects);
+            let cause = Some((now.mono, Cause::new("auto.leader.rebalance.enable")));
+            active.propose_own(&self.settings, records, cause, effects);
             let interval = self.settings.imbalance_check_ms.unwrap_or(i64::MAX);
             active.balance_at = if again { now.mono } else { now.mono.after_ms(interval) };
         }
@@ -450,7 +475,8 @@ impl Controller {
             let turn = Turn::new(&self.settings, &mut self.rng, active, now);
             let records = turn.elect_unclean();
             let again = records.len() >= ELECTIONS_PER_TIMER_MAX;
-            active.propose_own(&self.settings, records, effects);
+            let cause = Some((now.mono, Cause::new("unclean.leader.election.enable")));
+            active.propose_own(&self.settings, records, cause, effects);
             active.unclean_at =
                 if again { now.mono } else { now.mono.after_ms(self.settings.unclean_check_ms) };
         }
@@ -458,11 +484,13 @@ impl Controller {
 }
 
 impl Active {
-    /// Applies records to the state and hands them to the quorum; refuses those that its log cannot hold.
+    /// Applies records to the state and hands them to the quorum; refuses those that its log cannot hold. Records
+    /// without a cause are not logged.
     fn propose(
         &mut self,
         settings: &Settings,
         records: Vec<Record>,
+        cause: Option<(Mono, Cause<'_>)>,
         effects: &mut Vec<Effect>,
     ) -> Result<(), Refusal> {
         if records.is_empty() {
@@ -471,7 +499,14 @@ impl Active {
         // The level before the records; those that raise a level are written in version 0 at every level.
         let batches = batches::encode(&records, self.state.metadata_version())?;
         let mut base = self.next;
-        for record in &records {
+        let mut describer = cause.map(|(now, cause)| {
+            self.event_log.tick(now, effects);
+            Describer { log: &mut self.event_log, now, cause, records: &records, base }
+        });
+        for (at, record) in records.iter().enumerate() {
+            if let Some(describer) = &mut describer {
+                describer.describe(at, &self.state);
+            }
             match record {
                 // The controller's own state never shows less than what it has proposed.
                 Record::BeginTransaction { .. }
@@ -513,8 +548,14 @@ impl Active {
     }
 
     /// The same for what nobody asked for: it changes what is in the log, which holds it anew.
-    fn propose_own(&mut self, settings: &Settings, records: Vec<Record>, effects: &mut Vec<Effect>) {
-        let proposed = self.propose(settings, records, effects);
+    fn propose_own(
+        &mut self,
+        settings: &Settings,
+        records: Vec<Record>,
+        cause: Option<(Mono, Cause<'_>)>,
+        effects: &mut Vec<Effect>,
+    ) {
+        let proposed = self.propose(settings, records, cause, effects);
         debug_assert!(proposed.is_ok(), "{proposed:?}");
     }
 
@@ -576,11 +617,12 @@ impl<'a> Turn<'a> {
 
 impl Turn<'_> {
     /// Fences a broker that will not be heard from any more.
-    fn end_session(&mut self, id: BrokerId, effects: &mut Vec<Effect>) {
+    fn end_session(&mut self, id: BrokerId, reason: &'static str, effects: &mut Vec<Effect>) {
         self.active.sessions.remove(&id);
         if self.active.broker(id).is_some_and(|broker| !broker.fenced) {
             let records = self.fence(id);
-            self.active.propose_own(self.settings, records, effects);
+            let cause = Some((self.now.mono, Cause::of_broker(reason, id)));
+            self.active.propose_own(self.settings, records, cause, effects);
         }
     }
 

@@ -289,6 +289,7 @@ impl Quorum {
                 let proposed = running.raft.raise_kraft_version(now, epoch, &mut self.raft_effects);
                 self.proposed(now, epoch, base, proposed, effects);
             }
+            controller::Effect::Log(event) => effects.log(Level::Info, event.message, event.fields),
             controller::Effect::Answer { token, response } => {
                 let Some((origin, version)) = self.pending_requests.remove(&token.0) else { return };
                 let mut has_resigned = false;

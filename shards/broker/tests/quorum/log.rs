@@ -358,3 +358,11 @@ fn nothing_is_written_behind_a_write_that_has_not_ended() {
         assert!(has_topic(&rig, "before") && !has_topic(&rig, "t0"));
     }
 }
+
+#[test]
+fn the_controllers_log_messages_reach_the_nodes_log() {
+    let mut rig = Rig::quorum(Shape::default());
+    register(&mut rig);
+    assert!(created(&mut rig, "t"));
+    assert_eq!(rig.lines("created topic topic=t topic.id="), 1);
+}

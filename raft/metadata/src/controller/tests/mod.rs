@@ -41,6 +41,7 @@ use protocol::{Timestamp, Uuid};
 use std::fmt::Write as _;
 
 mod administration;
+mod event_log;
 mod lifecycle;
 mod mutations;
 mod outages;
@@ -74,6 +75,7 @@ struct Script {
     log: crate::replay::Replay,
     end: i64,
     effects: Vec<Effect>,
+    events: Vec<LogEvent>,
     tokens: u64,
     denied: Vec<&'static str>,
     is_own: bool,
@@ -93,6 +95,7 @@ impl Script {
             log: crate::replay::Replay::default(),
             end: 0,
             effects: Vec::new(),
+            events: Vec::new(),
             tokens: 0,
             denied: Vec::new(),
             is_own: true,
@@ -117,7 +120,12 @@ impl Script {
                 });
             }
         }
-        self.effects.extend(effects);
+        for effect in effects {
+            match effect {
+                Effect::Log(event) => self.events.push(event),
+                effect => self.effects.push(effect),
+            }
+        }
     }
 
     /// Becomes leader behind one control record.
@@ -232,6 +240,7 @@ impl Script {
                         writeln!(text, "  {}", show(record)).unwrap();
                     }
                 }
+                Effect::Log(_) => unreachable!("log messages are kept apart"),
                 Effect::RaiseQuorum { base, .. } => writeln!(text, "raise quorum @{base}").unwrap(),
                 Effect::Answer { token, response } => {
                     writeln!(text, "answer {} {}", token.0, answer(&response)).unwrap()
