@@ -11,6 +11,7 @@ mod delete_records;
 mod denied;
 mod denied_groups;
 mod exactly_once;
+mod fetch_sessions;
 mod groups;
 mod leaving;
 mod metadata;

@@ -321,8 +321,8 @@ fn collect(
         let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
         session.want(reference, topic.partitions.iter().map(|part| (part.partition, wanted(&part))));
     }
-    // Behind what is wanted: what is in both goes.
-    for topic in request.forgotten_topics_data {
+    // Behind what is wanted: what is in both goes. A full fetch forgets nothing.
+    for topic in request.forgotten_topics_data.into_iter().filter(|_| fetch.incremental) {
         let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
         session.forget(&reference, topic.partitions.iter());
     }
