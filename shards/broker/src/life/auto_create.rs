@@ -4,12 +4,13 @@
 //! by each core. The topic is there soon, or the next request for it tries again. Clients only see that they wait, so the log says
 //! when brokers are lacking.
 //!
-//! Internal topics get the settings of their coordinator, all others the defaults of this broker.
+//! Internal topics get the settings of their coordinator, all others the controller's defaults, unless this broker's
+//! `server.properties` sets them (KIP-1211).
 
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use metadata::config::static_config::FixedConfig;
+use metadata::config::static_config::StaticConfig;
 use metadata::topics;
 use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use protocol::{ErrorCode, Map, Mono, Set};
@@ -89,10 +90,10 @@ impl AutoCreate {
         }
         let asked: Set<&str> = names.iter().map(|name| &**name).collect();
         missing.sort_by_cached_key(|name| asked.contains(name));
-        let fixed = &node.identity.config.fixed;
+        let config = &node.identity.config;
         let request = CreateTopicsRequest {
-            topics: names.iter().map(|name| topic(fixed, name)).collect(),
-            timeout_ms: fixed.request_timeout_ms,
+            topics: names.iter().map(|name| topic(config, name)).collect(),
+            timeout_ms: config.fixed.request_timeout_ms,
             validate_only: false,
         };
         match peers::ask(node, Issuer::AutoCreate, Peer::Controller, &request, client, effects) {
@@ -106,7 +107,9 @@ impl AutoCreate {
     }
 }
 
-fn topic<'a>(fixed: &FixedConfig, name: &'a str) -> CreatableTopic<'a> {
+fn topic<'a>(config: &StaticConfig, name: &'a str) -> CreatableTopic<'a> {
+    let fixed = &config.fixed;
+    let if_set = |key, value: i32| if config.originals().contains_key(key) { value } else { -1 };
     let (num_partitions, replication_factor, configs) = match name {
         "__consumer_offsets" => (
             fixed.offsets_topic_num_partitions,
@@ -139,7 +142,12 @@ fn topic<'a>(fixed: &FixedConfig, name: &'a str) -> CreatableTopic<'a> {
                 ("segment.bytes", fixed.share_coordinator_state_topic_segment_bytes.to_string()),
             ],
         ),
-        _ => (fixed.num_partitions, fixed.default_replication_factor as i16, Vec::new()),
+        _ => (
+            if_set("num.partitions", fixed.num_partitions),
+            i16::try_from(if_set("default.replication.factor", fixed.default_replication_factor))
+                .unwrap_or(i16::MAX),
+            Vec::new(),
+        ),
     };
     let configs = configs.into_iter().map(|(key, value)| CreatableTopicConfig {
         name: Cow::Borrowed(key),

@@ -201,3 +201,14 @@ fn a_body_that_ends_early_closes_the_connection() {
     let sent = rig.send_body(conn, ApiKey::Metadata, 1, &[0, 0, 0, 1, 0, 5, b'a']);
     assert!(rig.is_closed(sent));
 }
+
+#[test]
+fn an_auto_created_topic_has_the_controllers_defaults_unless_the_broker_sets_its_own() {
+    let own = [("num.partitions", "1"), ("default.replication.factor", "1")];
+    for (settings, expected) in [(&own[..0], (-1, -1)), (&own[1..], (-1, 1)), (&own[..], (1, 1))] {
+        let mut rig = Rig::shards(settings);
+        rig.ask(4, &named(&["new"]));
+        let create: CreateTopicsRequest<'_> = decode(&rig.asked()[0].1.body, 7);
+        assert_eq!((create.topics[0].num_partitions, create.topics[0].replication_factor), expected);
+    }
+}
