@@ -52,15 +52,26 @@ fn connect(address: &Address, timeout: Duration) -> Result<(OwnedFd, SocketAddr)
     let found =
         (address.host.as_str(), address.port).to_socket_addrs().map_err(|_| DialError::Unreachable)?;
     let share = timeout.checked_div(found.len() as u32).ok_or(DialError::Unreachable)?;
-    let mut error = DialError::Refused;
-    for address in found {
-        match open(address, share) {
+    first_connection(found, |address| open(address, share))
+}
+
+/// A refusal counts even if other addresses of the name have no route, as its IPv6 address often has not. After a
+/// timeout it does not: the process may listen there and be slow.
+fn first_connection<T>(
+    addresses: impl Iterator<Item = SocketAddr>,
+    open: impl Fn(SocketAddr) -> io::Result<T>,
+) -> Result<(T, SocketAddr), DialError> {
+    let (mut is_refused, mut has_timed_out) = (false, false);
+    for address in addresses {
+        match open(address) {
             Ok(socket) => return Ok((socket, address)),
-            Err(why) if why.kind() == io::ErrorKind::ConnectionRefused => {}
-            Err(_) => error = DialError::Unreachable,
+            Err(why) => {
+                is_refused |= why.kind() == io::ErrorKind::ConnectionRefused;
+                has_timed_out |= why.kind() == io::ErrorKind::TimedOut;
+            }
         }
     }
-    Err(error)
+    Err(if is_refused && !has_timed_out { DialError::Refused } else { DialError::Unreachable })
 }
 
 fn open(address: SocketAddr, timeout: Duration) -> io::Result<OwnedFd> {
@@ -73,4 +84,24 @@ fn open(address: SocketAddr, timeout: Duration) -> io::Result<OwnedFd> {
     let socket = stream.into();
     sys::net::prepare(&socket, None);
     Ok(socket)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use io::ErrorKind::{ConnectionRefused, NetworkUnreachable, TimedOut};
+
+    #[test]
+    fn a_name_refuses_if_one_address_does_and_the_others_have_no_route() {
+        let dial = |errors: [Option<io::ErrorKind>; 2]| {
+            let addresses = (0..2).map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
+            let open =
+                |to: SocketAddr| errors[usize::from(to.port())].map_or(Ok(()), |kind| Err(kind.into()));
+            first_connection(addresses, open).err()
+        };
+        assert_eq!(dial([Some(NetworkUnreachable), Some(ConnectionRefused)]), Some(DialError::Refused));
+        assert_eq!(dial([Some(ConnectionRefused), Some(TimedOut)]), Some(DialError::Unreachable));
+        assert_eq!(dial([Some(NetworkUnreachable); 2]), Some(DialError::Unreachable));
+        assert_eq!(dial([Some(ConnectionRefused), None]), None);
+    }
 }
