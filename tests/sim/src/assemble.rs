@@ -215,7 +215,7 @@ impl Shape {
         writer.finish(now)
     }
 
-    /// Reads the dirs in a run of the system and takes the clean markers away. Also says whether every dir had one.
+    /// Reads the dirs in a run of the system. Also says whether every dir has a clean marker.
     pub fn identity(&self, disk: &dyn Disk, seed: u64, system_run: u32) -> Result<(Identity, bool), Refusal> {
         let config = self.config();
         let (mut dirs, mut cluster) = (Vec::new(), None);

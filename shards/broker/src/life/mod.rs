@@ -2,9 +2,10 @@
 //!
 //! Runs on shard 0 and speaks to the controller through the peer seam alone, so that the controller may be a lane away or
 //! a Kafka node. Rules of `BrokerLifecycleManager`:
-//! - register until it works, with the epoch of the clean marker; the broker epoch comes back;
+//! - register with the epoch of the clean marker; the broker epoch comes back. A broker whose registration is rejected for
+//!   `initial.broker.registration.timeout.ms` exits. One that reaches no controller keeps retrying;
 //! - then a heartbeat every `broker.heartbeat.interval.ms`; `want_fence` goes away once the metadata is caught up and
-//!   every partition that the first metadata named is open;
+//!   every partition that the first metadata named is open, and returns while the node cannot follow the metadata log;
 //! - register anew when the controller does not know this run any more, since somebody has unregistered the broker;
 //! - a stop asks with `want_shut_down` until the controller has moved the leaders away, then the logs are closed; with
 //!   `controlled.shutdown.enable=false` they are closed at once, and so they are when no controller has answered for a whole session.
@@ -92,6 +93,10 @@ pub struct Lifecycle {
     refused: Option<&'static str>,
     /// When the controller is said to be silent.
     silent_from: Mono,
+    /// Since when every registration has been rejected.
+    rejected_since: Option<Mono>,
+    /// See `quorum/stall.rs`.
+    is_metadata_stalled: bool,
     assignments: Assignments,
 }
 
@@ -118,6 +123,8 @@ impl Lifecycle {
             ready_said: false,
             refused: None,
             silent_from: Mono::NEVER,
+            rejected_since: None,
+            is_metadata_stalled: false,
         }
     }
 
@@ -197,7 +204,8 @@ impl Lifecycle {
             broker_id: self.identity.id.0,
             broker_epoch: node.broker_epoch.0,
             current_metadata_offset: node.metadata_offset.0,
-            want_fence: self.state == State::Fenced && self.open_cores < self.identity.shards,
+            want_fence: self.is_metadata_stalled
+                || (self.state == State::Fenced && self.open_cores < self.identity.shards),
             want_shut_down: self.state == State::Leaving,
             offline_log_dirs: self
                 .failed_dirs
@@ -255,6 +263,8 @@ impl Lifecycle {
         if done {
             self.retry_ms = RETRY_MS;
         } else {
+            // A new controller gives the previous incarnation a new session.
+            self.rejected_since = None;
             self.next = now.mono.after_ms(self.retry_ms);
             self.retry_ms = (2 * self.retry_ms).min(RETRY_MS_MAX);
         }
@@ -287,6 +297,7 @@ impl Lifecycle {
     ) -> bool {
         let Ok(response) = peers::read::<BrokerRegistrationRequest<'_>>(body) else { return false };
         let code = ErrorCode::try_from(response.error_code).unwrap_or(ErrorCode::UnknownServerError);
+        self.check_rejection(now, code, effects);
         match code {
             ErrorCode::None => {
                 node.broker_epoch = BrokerEpoch(response.broker_epoch);
@@ -321,6 +332,31 @@ impl Lifecycle {
                 );
                 true
             }
+        }
+    }
+
+    /// A second process with this id must not wait until the real broker restarts.
+    fn check_rejection(&mut self, now: Now, code: ErrorCode, effects: &mut Effects) {
+        let cause = match code {
+            ErrorCode::DuplicateBrokerRegistration | ErrorCode::ClusterAuthorizationFailed => {
+                "Check whether another running node has this node.id"
+            }
+            ErrorCode::InconsistentClusterId => "The log directories were formatted for another cluster",
+            ErrorCode::UnsupportedVersion => {
+                "The cluster has a feature level that this release does not support"
+            }
+            ErrorCode::InvalidRegistration => "Check whether another broker has one of these directory ids",
+            _ => return self.rejected_since = None,
+        };
+        let since = *self.rejected_since.get_or_insert(now.mono);
+        if now.mono >= since.after_ms(registration_timeout_ms(&self.identity)) {
+            let why = format!(
+                "the controller rejects the registration of broker {} with {}; exiting after \
+                 initial.broker.registration.timeout.ms. {cause}",
+                self.identity.id,
+                code.name()
+            );
+            effects.push(Effect::Fatal(why.into()));
         }
     }
 
@@ -414,6 +450,12 @@ impl Lifecycle {
         self.assignments.placed(key, dir, seen);
     }
 
+    /// The node has become unable to follow the metadata log, or able again.
+    pub fn on_metadata_stalled(&mut self, now: Now, is_stalled: bool) {
+        self.is_metadata_stalled = is_stalled;
+        self.next = self.next.min(now.mono);
+    }
+
     /// A core has opened all partitions of the first metadata.
     pub fn logs_open(&mut self, now: Now, count: u32, effects: &mut Effects) {
         self.open_cores += 1;
@@ -479,14 +521,15 @@ impl Lifecycle {
         }
     }
 
-    /// A core has closed its partitions; when all have, the log dirs are marked. A stop that comes before every log was
-    /// opened marks nothing: those that were not are still as the last run left them.
+    /// A core has closed its partitions; when all have, the log dirs are marked. Logs that were not opened are as the
+    /// last run left them, so an earlier stop marks the dirs only if they were clean, and the broker epoch has changed since.
     pub fn logs_closed(&mut self, node: &mut Node) {
         self.closed_cores += 1;
         if self.closed_cores < self.identity.shards {
             return;
         }
-        if self.open_cores == self.identity.shards {
+        let were_clean = self.identity.dirs.iter().all(|dir| dir.clean || dir.is_lost());
+        if self.open_cores == self.identity.shards || (were_clean && node.broker_epoch != BrokerEpoch::NONE) {
             let epoch = node.broker_epoch;
             self.tell_all(node, || Mesh::CloseDirs(epoch));
         } else {
@@ -513,4 +556,12 @@ impl Lifecycle {
     pub fn is_stopping(&self) -> bool {
         matches!(self.state, State::Leaving | State::Closing | State::Stopped)
     }
+}
+
+/// How long the controller may reject a registration before the broker exits. After a kill it does so for one session, whatever
+/// `initial.broker.registration.timeout.ms` says.
+pub(crate) fn registration_timeout_ms(identity: &Identity) -> i64 {
+    let fixed = &identity.config.fixed;
+    let session_ms = i64::from(fixed.broker_session_timeout_ms);
+    i64::from(fixed.initial_broker_registration_timeout_ms).max(session_ms + session_ms / 4)
 }

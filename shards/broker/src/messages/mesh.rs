@@ -73,6 +73,8 @@ pub enum Mesh {
     },
     /// To every shard: the controller has registered this broker.
     BrokerRegistered(BrokerEpoch),
+    /// To shard 0: whether the node is unable to follow the metadata log. While it is, the broker asks to be fenced.
+    MetadataStalled(bool),
     /// The controlled shutdown is complete: close the logs.
     CloseLogs,
     /// The sender has closed all its logs. Sent to every core, after the sender's last checkpoint entries.

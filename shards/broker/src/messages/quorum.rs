@@ -28,6 +28,10 @@ pub enum QuorumJobResult {
     ReadSnapshot(PendingRead, IoResult<Bytes>),
     /// A segment roll, deletion or other operation on the log's files.
     FileWork(Work, IoResult<()>),
+    /// The clean shutdown markers were removed; the result for each log dir that had one.
+    MarkersRemoved(Vec<(u16, IoResult<()>)>),
+    /// The last file work before a fatal error is done; the error.
+    Failed(String),
     /// The log was closed.
     Closed,
 }

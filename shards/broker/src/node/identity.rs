@@ -1,7 +1,7 @@
 //! Reads a node's log dirs and makes its identity of them and of its configuration, before any core runs.
 //!
-//! The step between a checked `server.properties` with locked, identified dirs and the machines. It takes the clean markers
-//! away, so it is done once a start. Knows nothing of listeners' sockets, and decides nothing beyond reading.
+//! The step between a checked `server.properties` with locked, identified dirs and the machines. It leaves the clean markers
+//! to `quorum/markers.rs`. Knows nothing of listeners' sockets, and decides nothing beyond reading.
 
 use std::fmt;
 use std::io;
@@ -149,9 +149,6 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
         previous_epoch = Some(previous_epoch.map_or(epoch, |other: i64| other.min(epoch)));
         let mut take_over = || {
             mend(disk, path, &mut found, say)?;
-            if found.clean_shutdown.is_some() {
-                dir::remove_clean_shutdown(disk, path)?;
-            }
             // Nothing else asks for it: partitions keep whatever is sound.
             held.restarted.as_ref().filter(|_| *path != metadata_path).map_or(Ok(()), |note| note.write(disk))
         };

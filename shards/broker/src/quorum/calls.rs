@@ -59,10 +59,13 @@ impl Quorum {
         let listener = &self.identity.raft.listener;
         let event = match result.map(|body| decode_response(key, version, &body, listener)) {
             Ok(Some(Ok(response))) => {
-                if let (Response::Fetch(fetched), Some(running)) = (&response, &mut self.running)
-                    && fetched.at.error == code::NONE
-                {
-                    running.last_heard = Some((fetched.at.leader, now.mono));
+                if let (Response::Fetch(fetched), Some(running)) = (&response, &mut self.running) {
+                    if fetched.at.error == code::NONE {
+                        running.last_heard = Some((fetched.at.leader, now.mono));
+                        let reported = Some(fetched.high_watermark).filter(|offset| offset.0 >= 0);
+                        running.leader_high_watermark = running.leader_high_watermark.max(reported);
+                    }
+                    self.check_duplicate_of_leader(now, &fetched.at, effects);
                 }
                 RaftEvent::Response { call, response }
             }

@@ -21,7 +21,7 @@ use storage::{Disk, Loaded, OpenMode};
 use super::log::{RETRY_MS, Reserve};
 use super::{Quorum, job, recovery, store};
 use crate::messages::effect::{Effect, Effects};
-use crate::messages::io::{IoFailure, IoResult, io_result};
+use crate::messages::io::{IoFailure, IoResult, Shortage, io_result};
 use crate::messages::log::Level;
 use crate::messages::quorum::{QuorumJobResult, RaftWorkResult};
 
@@ -103,7 +103,12 @@ impl Quorum {
                 return self.job_done(now, QuorumJobResult::Closed, effects);
             }
             // A broker has promised nothing in it.
-            Err(IoFailure::Full(_)) if is_vote && !self.identity.raft.controller => {}
+            Err(IoFailure::Full(shortage)) if is_vote && !self.identity.raft.controller => {
+                // Nor can it connect to the new leader then.
+                if shortage == Shortage::Descriptors {
+                    self.stall.on_failure("no file descriptors to connect to the quorum leader");
+                }
+            }
             Err(IoFailure::Full(_)) => {
                 // A leader writes none of these. Raft's word that it is over waits behind this.
                 running.control(now, controller::Event::Resigned, &mut self.controller_effects);

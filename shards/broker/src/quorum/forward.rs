@@ -1,7 +1,10 @@
 //! Where a request for the controller goes that a core of this node has: to this node's own while that is active, otherwise to the
 //! leader that raft knows. While it knows none, requests wait for a moment.
 //!
-//! Invariant: no request waits for a controller that raft has seen replaced.
+//! Invariants:
+//! - No request waits for a controller that raft has seen replaced.
+//! - No request leaves before this node has caught up with the metadata log once. A registration changes the broker epoch and so
+//!   voids the clean shutdown marker, which a start that cannot catch up must keep.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -38,6 +41,7 @@ struct Deferred {
 pub struct Forwarding {
     active: Active,
     deferred: VecDeque<Deferred>,
+    has_caught_up: bool,
 }
 
 impl Forwarding {
@@ -72,6 +76,7 @@ impl Quorum {
 
     /// Lets go what has waited for a controller, in the order in which it came.
     pub(super) fn forward(&mut self, now: Now, effects: &mut Effects) {
+        self.forwarding.has_caught_up |= self.is_caught_up();
         let active = self.active();
         if active != self.forwarding.active {
             self.links.on_controller_changed(effects);
@@ -110,7 +115,9 @@ impl Quorum {
             return Active::Here;
         }
         match self.running.as_ref().and_then(|running| running.raft.leader_peer()) {
-            Some(raft::Peer { id, host, port }) if id != self.identity.id => {
+            Some(raft::Peer { id, host, port })
+                if id != self.identity.id && self.forwarding.has_caught_up =>
+            {
                 Active::At(Arc::new(Address { host, port }))
             }
             _ => Active::Unknown,

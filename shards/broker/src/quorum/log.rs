@@ -22,7 +22,8 @@ use storage::jobs::perform;
 use storage::work::{DeleteSegments, SyncPlan, Work};
 use storage::{FileRef, Placement};
 
-use super::{Operation, Quorum, UnappliedBatch, job};
+use super::publish::Feed;
+use super::{Operation, Quorum, UnappliedBatch, job, markers};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{Issuer, Token};
 use crate::messages::io::{IoFailure, IoResult, io_result, sync_result};
@@ -47,7 +48,9 @@ pub(super) struct Writes {
     under_way: usize,
     /// When what found the disk full is tried again.
     pub(super) retry_at: Option<Mono>,
-    is_full: bool,
+    pub(super) is_full: bool,
+    /// Of all that waits.
+    size: usize,
 }
 
 impl Writes {
@@ -57,7 +60,7 @@ impl Writes {
 
     /// Whether so much waits that no more is to be fetched.
     pub(super) fn is_backed_up(&self) -> bool {
-        self.waiting.iter().map(|write| write.bytes.len()).sum::<usize>() > raft::BATCH_BYTES_MAX
+        self.size > raft::BATCH_BYTES_MAX
     }
 }
 
@@ -93,6 +96,7 @@ impl Quorum {
             };
             running.unapplied.push_back(UnappliedBatch { end, bytes: bytes.clone() });
             let Placement { file, position, .. } = placement;
+            running.writes.size += bytes.len();
             running.writes.waiting.push_back(Write { end, file: FileRef::clone(&file), position, bytes });
             self.keep_space(&file, position, effects);
         }
@@ -143,6 +147,7 @@ impl Quorum {
         let written = std::mem::take(&mut writes.under_way);
         match result {
             Ok(()) => {
+                writes.size -= writes.waiting.range(..written).map(|write| write.bytes.len()).sum::<usize>();
                 if let Some(last) = writes.waiting.drain(..written).next_back() {
                     running.log.written(last.end);
                 }
@@ -229,8 +234,15 @@ impl Quorum {
             }
             (Err(failure), _) => {
                 let why = format!("failed to sync the metadata log in {}: {failure}", self.path.display());
-                effects.push(Effect::Fatal(why.into()));
-                return;
+                if self.feed.has_started() {
+                    return effects.push(Effect::Fatal(why.into()));
+                }
+                // Only a start without markers writes the end of this log again.
+                let identity = Arc::clone(&self.identity);
+                return job(effects, move |disk| {
+                    markers::remove(disk, &identity);
+                    QuorumJobResult::Failed(why)
+                });
             }
         }
         running.is_syncing = false;
@@ -302,11 +314,15 @@ impl Quorum {
         // What found no space was never answered for.
         let back = (!writes.waiting.is_empty()).then(|| running.log.take_back());
         let finish = running.log.close();
-        let (identity, were_opened) = (Arc::clone(&self.identity), running.is_current);
+        let identity = Arc::clone(&self.identity);
+        let own =
+            self.node.image.brokers.get(&identity.id).filter(|own| own.incarnation == identity.incarnation);
+        let epoch = own.map_or(identity.previous_epoch, |own| own.epoch);
+        let restores_markers = matches!(self.feed, Feed::RemovingMarkers { .. });
         job(effects, move |disk| {
-            // Without an image no shard has touched a log. A broker that has lost its marks would be eligible to lead no more.
-            for dir in identity.dirs.iter().filter(|dir| dir.clean && !were_opened) {
-                let _ = write_clean_shutdown(disk, &dir.path, identity.previous_epoch.0);
+            // Without an image no shard has touched a log.
+            for (_, dir) in markers::marked_dirs(&identity).filter(|_| restores_markers) {
+                let _ = write_clean_shutdown(disk, &dir.path, epoch.0);
             }
             // What could not be done is done by the recovery at the next start.
             let _ = back

@@ -13,6 +13,7 @@ mod envelope;
 pub mod follower;
 mod forward;
 mod log;
+mod markers;
 pub mod offline;
 mod probes;
 mod publish;
@@ -22,6 +23,7 @@ pub mod replicas;
 mod report;
 mod serve;
 mod snapshots;
+mod stall;
 pub mod store;
 pub mod tiered;
 
@@ -141,8 +143,14 @@ struct Running {
     has_led: bool,
     /// Whether the image is known to be of this run's time; see `publish`.
     is_current: bool,
+    /// Whether an image has had the registration of this run's broker.
+    was_registered: bool,
     /// The other node that has last answered as the leader, and when.
     last_heard: Option<(BrokerId, Mono)>,
+    /// The previous leader, while the session of its broker is shortened.
+    predecessor: Option<BrokerId>,
+    /// The highest that a leader has reported in a Fetch response.
+    leader_high_watermark: Option<Offset>,
 }
 
 impl Running {
@@ -209,6 +217,8 @@ pub struct Quorum {
     calls: Map<Token, calls::Call>,
     registration: registration::Registration,
     probes: probes::Probes,
+    feed: publish::Feed,
+    stall: stall::Stall,
     /// Until when a leader that stops waits for its successor.
     hand_over_by: Option<Mono>,
     raft_effects: RaftEffects,
@@ -243,6 +253,8 @@ impl Quorum {
             calls: Map::default(),
             registration: registration::Registration::default(),
             probes: probes::Probes::default(),
+            feed: publish::Feed::Waiting,
+            stall: stall::Stall::default(),
             hand_over_by: None,
             raft_effects: RaftEffects::new(),
             controller_effects: Vec::new(),
@@ -357,6 +369,12 @@ impl Quorum {
             RaftEffect::Send { to, call, request } => self.call(now, to, call, &request, effects),
             RaftEffect::Reply { token, response } => self.respond(token, response, effects),
             RaftEffect::Fault(fault) => {
+                if let Fault::TruncationBelowHighWatermark { .. }
+                | Fault::BadRecords { .. }
+                | Fault::BadSnapshot { .. } = fault
+                {
+                    self.stall.on_failure("the leader's records do not continue this node's metadata log");
+                }
                 // Whoever reaches the listener may name a leader.
                 let level = match fault {
                     Fault::InconsistentLeader { .. } => Level::Warn,
@@ -404,13 +422,14 @@ impl Quorum {
             running.control(now, event, made);
             let end = running.raft.committed();
             running.control(now, controller::Event::Committed { end }, made);
+            running.predecessor = running.last_heard.map(|(id, _)| id);
             if let Some((id, at)) = running.last_heard.take() {
                 running.control(now, controller::Event::LastHeard { id, at }, made);
             }
             if let Some(gone) = probes::own_earlier_run(&self.identity, running.replay.image()) {
                 running.control(now, gone, made);
             }
-            self.probes.suspect_all(now.mono);
+            self.probes.on_elected(now.mono, running.predecessor, self.identity.raft.request_timeout_ms);
         } else {
             running.control(now, controller::Event::Resigned, made);
         }
@@ -435,6 +454,9 @@ impl Quorum {
         self.probes.tick(now.mono, &mut self.node, effects);
         if self.registration.retry_at.take_if(|at| *at <= now.mono).is_some() {
             self.maybe_register(now, effects);
+        }
+        if self.feed.retry_at().is_some_and(|at| at <= now.mono) && !self.stopping {
+            self.remove_markers(effects);
         }
         if self.hand_over_by.take_if(|by| *by <= now.mono).is_some() {
             self.close(effects);
@@ -486,6 +508,8 @@ impl Quorum {
             QuorumJobResult::LookedUp(reading, result) => self.looked_up(reading, result, effects),
             QuorumJobResult::ReadSnapshot(reading, result) => self.read_done(reading, result, effects),
             QuorumJobResult::FileWork(work, result) => self.work_done(now, work, result.is_ok()),
+            QuorumJobResult::MarkersRemoved(results) => self.on_markers_removed(now, &results, effects),
+            QuorumJobResult::Failed(why) => effects.push(Effect::Fatal(why.into())),
             QuorumJobResult::Closed => {
                 self.running = None;
                 effects.push(Effect::Stopped);
@@ -509,7 +533,10 @@ impl Machine for Quorum {
                 self.connections.arrived(conn, frame, effects);
                 self.ready.push_back(conn);
             }
-            Event::InputClosed { conn } => self.connections.finished(conn, effects),
+            Event::InputClosed { conn } => {
+                self.connections.finished(conn, effects);
+                self.probes.on_closed(now.mono, conn);
+            }
             Event::Closed { conn } => {
                 self.connections.closed(conn);
                 self.probes.on_closed(now.mono, conn);
@@ -565,6 +592,7 @@ impl Machine for Quorum {
         // What has waited for the log's files to rest.
         self.drive(now, effects);
         self.pump(now, effects);
+        self.check_stall(now, effects);
         self.forward(now, effects);
         self.links.tick(now.mono, &mut self.node, effects);
         self.links.finish(now.mono, &mut self.node, effects);
@@ -595,7 +623,13 @@ impl Quorum {
         }
         match &self.running {
             Some(running) if !self.closing => {
-                let state = [running.unblock_at, self.registration.retry_at, self.hand_over_by];
+                let state = [
+                    running.unblock_at,
+                    self.registration.retry_at,
+                    self.hand_over_by,
+                    self.feed.retry_at().filter(|_| !self.stopping),
+                    self.stall.deadline,
+                ];
                 let state = state.into_iter().flatten().fold(self.probes.deadline(), Mono::min);
                 let late_sync = running.late_sync.as_ref().map_or(Mono::NEVER, |(at, ..)| *at);
                 let removal = running.removals.iter().map(|(at, _)| *at).min().unwrap_or(Mono::NEVER);

@@ -1,15 +1,19 @@
-//! Finds out that a broker's process has ended, long before its session does.
+//! Detects that a broker's process has exited, long before its session times out.
 //!
-//! The system closes the connections of a process that dies and refuses new ones to its ports. So when the connection of a
-//! broker's heartbeats breaks, or a controller begins to lead, the broker's listener is dialed. Nothing is sent. A broker that
-//! is frozen or cut off refuses nothing, and is left to its session.
+//! The kernel closes the connections of a dead process and refuses new ones to its ports. So the broker's listeners are dialed when
+//! its connections to this controller close, and after an election. Nothing is sent. A broker that is frozen or cut off refuses
+//! nothing, and is left to its session.
 //!
-//! Invariant: a refusal counts only where this node has reached the same run of the broker at the same address before. What is
-//! advertised may mean another machine here, or lie behind a firewall. Every controller tries that out, since it may lead next.
+//! A refusal may also come from a proxy or firewall in front of a live broker. A broker is fenced only if all of these hold:
+//! - This node has reached the same incarnation at the refusing address before. Every controller tries, since it may lead next.
+//! - Every probed listener that was ever reached refuses.
+//! - The broker has no open connection on which it has sent a heartbeat or a metadata Fetch.
+//! - After an election, it has had time to find the new controller.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use metadata::cluster::Broker;
 use metadata::controller;
 use metadata::delta::Delta;
 use metadata::image::Image;
@@ -22,36 +26,74 @@ use crate::messages::log::Level;
 use crate::messages::peer::{Address, DialError};
 use crate::node::{Identity, Node};
 
-/// The pauses between the dials of one occasion. A process that dies may close its listener last, and Kafka opens it a moment
+/// The pauses between the dials of one series. A dying process may close its listener last, and Kafka opens its listeners a moment
 /// after it is unfenced.
 const PAUSES_MS: [i64; 5] = [25, 75, 200, 700, 3_000];
+/// A registration may name any number of listeners.
+const LISTENERS_COUNT_MAX: usize = 8;
 
 /// The brokers of other nodes.
 #[derive(Default)]
 pub(super) struct Probes(BTreeMap<BrokerId, Probe>);
 
+/// A kind of request that every live broker keeps sending to the active controller.
+#[derive(Clone, Copy)]
+pub(super) enum Contact {
+    Heartbeat,
+    Fetch,
+}
+
 struct Probe {
     epoch: BrokerEpoch,
-    address: Arc<Address>,
     is_fenced: bool,
+    /// By [`Contact`]: the connection of the last such request, while it is open.
+    contacts: [Option<ConnId>; 2],
+    listeners: Vec<Listener>,
+}
+
+struct Listener {
+    address: Arc<Address>,
     was_reached: bool,
-    /// Where its last heartbeat came in.
-    heartbeats: Option<ConnId>,
+    /// The last dial of the current series was refused.
+    is_refusing: bool,
     dial: Option<Token>,
     next: Mono,
-    /// Those that are left.
+    /// Those left of the current series.
     pauses_ms: &'static [i64],
 }
 
-impl Probe {
-    fn suspect(&mut self, now: Mono) {
-        if !self.is_fenced {
-            (self.next, self.pauses_ms) = (now, &PAUSES_MS);
+impl Listener {
+    fn new(address: Address) -> Self {
+        let address = Arc::new(address);
+        Self {
+            address,
+            was_reached: false,
+            is_refusing: false,
+            dial: None,
+            next: Mono::NEVER,
+            pauses_ms: &[],
         }
     }
 
-    fn rest(&mut self) {
+    fn start_series(&mut self, at: Mono) {
+        (self.next, self.pauses_ms, self.is_refusing) = (at, &PAUSES_MS, false);
+    }
+
+    fn end_series(&mut self) {
         (self.next, self.pauses_ms) = (Mono::NEVER, &[]);
+    }
+}
+
+impl Probe {
+    fn suspect(&mut self, at: Mono) {
+        if !self.is_fenced {
+            self.listeners.iter_mut().for_each(|listener| listener.start_series(at));
+        }
+    }
+
+    fn has_exited(&self) -> bool {
+        let mut reached = self.listeners.iter().filter(|listener| listener.was_reached).peekable();
+        self.contacts == [None; 2] && reached.peek().is_some() && reached.all(|listener| listener.is_refusing)
     }
 }
 
@@ -60,70 +102,79 @@ impl Probes {
         for change in delta.brokers.iter().filter(|change| change.key != identity.id) {
             let known = self.0.remove(&change.key);
             let Some(broker) = &change.after else { continue };
-            let listener = &identity.config.node.inter_broker_listener;
-            let between = broker.endpoints.iter().find(|endpoint| endpoint.listener == *listener);
-            let Some(endpoint) = between.or(broker.endpoints.first()) else { continue };
-            let address = Arc::new(Address { host: endpoint.host.clone(), port: endpoint.port });
-            let same = known.filter(|probe| probe.epoch == broker.epoch && probe.address == address);
-            let new = Probe {
-                epoch: broker.epoch,
-                address,
-                is_fenced: true,
-                was_reached: false,
-                heartbeats: None,
-                dial: None,
-                next: Mono::NEVER,
-                pauses_ms: &[],
+            let addresses = addresses(identity, broker);
+            let is_same = |probe: &Probe| {
+                probe.epoch == broker.epoch && probe.listeners.iter().map(|it| &*it.address).eq(&addresses)
             };
-            let mut probe = Probe { is_fenced: broker.fenced, ..same.unwrap_or(new) };
-            if probe.is_fenced {
-                probe.rest();
-            } else if !probe.was_reached {
-                probe.suspect(now);
+            let mut probe = known.filter(is_same).unwrap_or_else(|| Probe {
+                epoch: broker.epoch,
+                is_fenced: true,
+                contacts: [None; 2],
+                listeners: addresses.into_iter().map(Listener::new).collect(),
+            });
+            probe.is_fenced = broker.fenced;
+            for listener in &mut probe.listeners {
+                if broker.fenced {
+                    listener.end_series();
+                } else if !listener.was_reached {
+                    listener.start_series(now);
+                }
             }
             self.0.insert(change.key, probe);
         }
     }
 
-    pub(super) fn on_heartbeat(&mut self, id: BrokerId, conn: ConnId) {
+    pub(super) fn on_contact(&mut self, id: BrokerId, contact: Contact, conn: ConnId) {
         let Some(probe) = self.0.get_mut(&id) else { return };
-        probe.heartbeats = Some(conn);
-        if probe.was_reached {
-            probe.rest();
-        }
+        probe.contacts[contact as usize] = Some(conn);
+        probe.listeners.iter_mut().filter(|listener| listener.was_reached).for_each(Listener::end_series);
     }
 
     pub(super) fn on_closed(&mut self, now: Mono, conn: ConnId) {
-        let concerned = self.0.values_mut().filter(|probe| probe.heartbeats == Some(conn));
-        concerned.for_each(|probe| probe.suspect(now));
+        for probe in self.0.values_mut().filter(|probe| probe.contacts.contains(&Some(conn))) {
+            probe.contacts = probe.contacts.map(|contact| contact.filter(|open| *open != conn));
+            if probe.contacts == [None; 2] {
+                probe.suspect(now);
+            }
+        }
     }
 
-    /// This controller leads from now on, and has heard nobody.
-    pub(super) fn suspect_all(&mut self, now: Mono) {
-        self.0.values_mut().for_each(|probe| probe.suspect(now));
+    /// This controller has become active. The broker beside its predecessor is the likely casualty and is dialed at once. Any other may
+    /// wait out a request to the old leader before it looks for the new one.
+    pub(super) fn on_elected(&mut self, now: Mono, predecessor: Option<BrokerId>, request_timeout_ms: i64) {
+        let later = now.after_ms(request_timeout_ms.saturating_mul(3) / 2);
+        for (id, probe) in &mut self.0 {
+            probe.suspect(if Some(*id) == predecessor { now } else { later });
+        }
     }
 
     pub(super) fn deadline(&self) -> Mono {
-        self.0
-            .values()
-            .filter(|probe| probe.dial.is_none())
-            .map(|probe| probe.next)
-            .fold(Mono::NEVER, Mono::min)
+        let listeners = self.0.values().flat_map(|probe| &probe.listeners);
+        listeners.filter(|it| it.dial.is_none()).map(|it| it.next).fold(Mono::NEVER, Mono::min)
     }
 
     pub(super) fn tick(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
-        for probe in self.0.values_mut().filter(|probe| probe.dial.is_none() && probe.next <= now) {
+        let listeners = self.0.values_mut().flat_map(|probe| &mut probe.listeners);
+        for listener in listeners.filter(|it| it.dial.is_none() && it.next <= now) {
             let token = node.token(Issuer::Quorum);
-            probe.dial = Some(token);
-            probe.next = probe.pauses_ms.split_off_first().map_or(Mono::NEVER, |ms| now.after_ms(*ms));
-            effects.push(Effect::Dial {
-                token,
-                address: Arc::clone(&probe.address),
-                timeout_ms: 1_000,
-                frame_size_max: 0,
-            });
+            listener.dial = Some(token);
+            listener.next = listener.pauses_ms.split_off_first().map_or(Mono::NEVER, |ms| now.after_ms(*ms));
+            let address = Arc::clone(&listener.address);
+            effects.push(Effect::Dial { token, address, timeout_ms: 1_000, frame_size_max: 0 });
         }
     }
+}
+
+/// Only a node that is a broker itself knows the inter-broker listener; on a controller the setting is usually at its default.
+fn addresses(identity: &Identity, broker: &Broker) -> Vec<Address> {
+    let node = &identity.config.node;
+    let inter_broker = broker.endpoint(&node.inter_broker_listener).filter(|_| node.is_broker);
+    let endpoints = inter_broker.map_or(&broker.endpoints[..], std::slice::from_ref);
+    endpoints
+        .iter()
+        .take(LISTENERS_COUNT_MAX)
+        .map(|it| Address { host: it.host.clone(), port: it.port })
+        .collect()
 }
 
 /// An earlier run of this node's own broker needs no dial: it has ended, since this run has locked its log dirs.
@@ -145,23 +196,23 @@ impl Quorum {
         if let Ok(conn) = result {
             effects.push(Effect::Close { conn });
         }
-        let found = self.probes.0.iter_mut().find(|(_, probe)| probe.dial == Some(token));
-        let (Some((&id, probe)), Some(running)) = (found, &mut self.running) else { return };
-        probe.dial = None;
-        match result {
-            Ok(_) if !probe.was_reached => {
-                probe.was_reached = true;
-                probe.rest();
-            }
-            Err(DialError::Refused) if probe.was_reached && running.controller.is_active() => {
-                probe.rest();
-                let what = vec![("broker", id.to_string())];
-                effects.log(Level::Warn, "broker refuses connections; fencing it", what);
-                let event = controller::Event::BrokerGone { id, epoch: probe.epoch };
-                running.control(now, event, &mut self.controller_effects);
-                self.drive(now, effects);
-            }
-            _ => {}
+        let found = self.probes.0.iter_mut().find_map(|(id, probe)| {
+            let index = probe.listeners.iter().position(|listener| listener.dial == Some(token))?;
+            Some((*id, probe, index))
+        });
+        let (Some((id, probe, index)), Some(running)) = (found, &mut self.running) else { return };
+        let listener = &mut probe.listeners[index];
+        (listener.dial, listener.is_refusing) = (None, result == Err(DialError::Refused));
+        if result.is_ok() && !std::mem::replace(&mut listener.was_reached, true) {
+            listener.end_series();
+        }
+        if !probe.is_fenced && probe.has_exited() && running.controller.is_active() {
+            probe.listeners.iter_mut().for_each(Listener::end_series);
+            let fields = vec![("broker", id.to_string())];
+            effects.log(Level::Warn, "broker refuses connections; fencing it", fields);
+            let event = controller::Event::BrokerGone { id, epoch: probe.epoch };
+            running.control(now, event, &mut self.controller_effects);
+            self.drive(now, effects);
         }
     }
 }

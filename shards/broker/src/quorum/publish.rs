@@ -10,7 +10,8 @@ use metadata::cluster::Broker;
 use metadata::controller;
 use metadata::delta::Delta;
 use metadata::image::Image;
-use protocol::{Now, Offset};
+use protocol::{Mono, Now, Offset};
+use raft::RoleName;
 
 use super::{Quorum, recovery};
 use crate::messages::effect::{Effect, Effects};
@@ -19,11 +20,44 @@ use crate::messages::mesh::{Mesh, MetadataUpdate};
 use crate::node::Identity;
 use crate::node::edge::configure_edge;
 
+/// Whether the shards get the images.
+pub(super) enum Feed {
+    /// No image is known to be current yet.
+    Waiting,
+    /// See `markers`. `retry_at` is set while no job is in flight.
+    RemovingMarkers {
+        retry_at: Option<Mono>,
+    },
+    Live,
+    /// The shards have this image, in which the broker is fenced; see `stall`.
+    SteppedDown(Arc<Image>),
+}
+
+impl Feed {
+    pub(super) fn has_started(&self) -> bool {
+        matches!(self, Self::Live | Self::SteppedDown(_))
+    }
+
+    pub(super) fn retry_at(&self) -> Option<Mono> {
+        if let Self::RemovingMarkers { retry_at } = self { *retry_at } else { None }
+    }
+}
+
 impl Quorum {
+    /// Whether the image has all that the leader has reported as committed.
+    pub(super) fn is_caught_up(&self) -> bool {
+        self.running.as_ref().is_some_and(|running| {
+            let end = self.node.metadata_offset.plus(1);
+            running.raft.role() == RoleName::Leader
+                || running.leader_high_watermark.is_some_and(|hw| hw <= end)
+        })
+    }
+
     /// Applies what is committed, tells the shards, then lets answers go.
     pub(super) fn committed(&mut self, now: Now, end: Offset, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         running.log.on_high_watermark(end.min(running.log.end()));
+        self.stall.on_progress();
         let mut bytes = 0;
         while let Some(batch) = running.unapplied.pop_front_if(|batch| batch.end <= end) {
             bytes += batch.bytes.len() as u64;
@@ -47,10 +81,10 @@ impl Quorum {
         self.maybe_register(now, effects);
     }
 
-    fn publish(&mut self, now: Now, mut published: MetadataUpdate, effects: &mut Effects) {
+    fn publish(&mut self, now: Now, published: MetadataUpdate, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         let (identity, image) = (&self.identity, &published.image);
-        let (layers, is_first) = (Arc::clone(&self.node.layers), self.node.metadata_offset == Offset::NONE);
+        let layers = Arc::clone(&self.node.layers);
         self.node.publish(&published);
         if identity.raft.controller {
             self.node.metrics.faults.elected(&published.delta);
@@ -66,30 +100,53 @@ impl Quorum {
             }
             return;
         }
-        let own = published.delta.brokers.iter().find(|change| change.key == identity.id);
+        let own = image.brokers.get(&identity.id);
+        let change = published.delta.brokers.iter().find(|change| change.key == identity.id);
         if running.is_current
-            && own.is_some_and(|change| {
+            && change.is_some_and(|change| {
                 is_replaced(identity, change.before.as_deref(), change.after.as_deref())
             })
         {
             let why = "another broker has registered with this node.id and different log dirs";
             return effects.push(Effect::Fatal(why.into()));
         }
-        if !running.is_current {
-            let is_alone = running.raft.voters().is_only(identity.raft.key())
-                && image.brokers.values().all(|broker| broker.id == identity.id);
-            let own = image.brokers.get(&identity.id);
-            if !is_alone && own.is_none_or(|broker| broker.incarnation != identity.incarnation) {
-                return;
-            }
-            running.is_current = true;
-            if !is_first {
-                published.delta = Delta::between(&Image::empty(), image);
-            }
+        let is_registered = own.is_some_and(|broker| broker.incarnation == identity.incarnation);
+        // A delayed registration of an earlier run has these log dirs too, but is never unfenced.
+        if running.was_registered && !is_registered && own.is_some_and(|broker| !broker.fenced) {
+            let why = "another broker with this node.id, on a copy of these log directories, has taken the place of this one";
+            return effects.push(Effect::Fatal(why.into()));
         }
-        let published = Arc::new(published);
-        for to in (0..identity.shards).map(CoreId) {
-            effects.push(Effect::Mesh { to, message: Mesh::MetadataPublished(Arc::clone(&published)) });
+        running.was_registered |= is_registered;
+        match self.feed {
+            Feed::Waiting => {
+                let is_alone = running.raft.voters().is_only(identity.raft.key())
+                    && image.brokers.values().all(|broker| broker.id == identity.id);
+                if is_alone || is_registered {
+                    running.is_current = true;
+                    self.remove_markers(effects);
+                }
+            }
+            Feed::Live => self.send_to_shards(published, effects),
+            Feed::RemovingMarkers { .. } | Feed::SteppedDown(_) => {}
+        }
+    }
+
+    /// Gives the shards their first image.
+    pub(super) fn start_feed(&mut self, effects: &mut Effects) {
+        self.replace_image(&Image::empty(), Arc::clone(&self.node.image), effects);
+        self.feed = Feed::Live;
+    }
+
+    /// Sends `image` to the shards, which have `shown`.
+    pub(super) fn replace_image(&self, shown: &Image, image: Arc<Image>, effects: &mut Effects) {
+        let (delta, offset) = (Delta::between(shown, &image), image.provenance.last);
+        self.send_to_shards(MetadataUpdate { image, delta, offset }, effects);
+    }
+
+    fn send_to_shards(&self, update: MetadataUpdate, effects: &mut Effects) {
+        let update = Arc::new(update);
+        for to in (0..self.identity.shards).map(CoreId) {
+            effects.push(Effect::Mesh { to, message: Mesh::MetadataPublished(Arc::clone(&update)) });
         }
     }
 }

@@ -41,12 +41,12 @@ impl Quorum {
     }
 
     /// Without a restart of the system since, and after a clean stop anyway, writes have reached the file in order: damage with sound
-    /// batches behind it was acknowledged.
+    /// batches behind it was acknowledged. A broker-only node has acknowledged nothing: it truncates the log there and fetches the rest again.
     fn last_run(&self) -> store::LastRun {
         let dirs = &self.identity.dirs;
-        let in_order = self.identity.metadata_restarted.is_none();
+        let in_order = self.identity.metadata_restarted.is_none() && self.identity.raft.controller;
         match dirs.iter().find(|dir| self.path.parent() == Some(&dir.path)) {
-            Some(dir) => store::LastRun { in_order: dir.clean || in_order, unsynced: !dir.clean },
+            Some(dir) => store::LastRun { in_order, unsynced: !dir.clean },
             // One of its own has no marker: the same run has written to the others.
             None => {
                 store::LastRun { in_order, unsynced: dirs.is_empty() || !dirs.iter().all(|dir| dir.clean) }
@@ -246,7 +246,10 @@ impl Quorum {
             last_timestamp,
             has_led: false,
             is_current: false,
+            was_registered: false,
             last_heard: None,
+            predecessor: None,
+            leader_high_watermark: None,
         }))
     }
 }

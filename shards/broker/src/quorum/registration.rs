@@ -5,10 +5,12 @@ use metadata::controller::{self, Request};
 use metadata::image::Image;
 use protocol::client as wire;
 use protocol::{Mono, Now};
+use raft::message::Standing;
 
 use super::{Origin, Quorum};
+use crate::life::registration_timeout_ms;
 use crate::messages::client::ANONYMOUS;
-use crate::messages::effect::Effects;
+use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{Issuer, Token};
 use crate::messages::peer::Peer;
 use crate::node::{Identity, ListenerKind};
@@ -23,6 +25,8 @@ pub(super) struct Registration {
     is_done: bool,
     asked: Option<Token>,
     pub(super) retry_at: Option<Mono>,
+    /// Since when the quorum has named this node's id as the leader of an epoch that this node never led.
+    duplicate_since: Option<Mono>,
 }
 
 impl Registration {
@@ -40,6 +44,24 @@ impl Registration {
 }
 
 impl Quorum {
+    /// A duplicate of the active controller's node finds no controller that could reject its registration. It exits as any other
+    /// duplicate does.
+    pub(super) fn check_duplicate_of_leader(&mut self, now: Now, at: &Standing, effects: &mut Effects) {
+        let Some(running) = &self.running else { return };
+        let since = &mut self.registration.duplicate_since;
+        if at.leader != self.identity.id || at.epoch <= running.raft.leader_and_epoch().epoch {
+            *since = None;
+        } else if now.mono >= since.get_or_insert(now.mono).after_ms(registration_timeout_ms(&self.identity))
+        {
+            let why = format!(
+                "another running node has node.id={} and leads the metadata quorum; exiting after \
+                 initial.broker.registration.timeout.ms",
+                self.identity.id
+            );
+            effects.push(Effect::Fatal(why.into()));
+        }
+    }
+
     /// Where this controller leads, what brokers ask comes behind its registration, as with Kafka.
     pub(super) fn maybe_register(&mut self, now: Now, effects: &mut Effects) {
         let Some(running) = self.running.as_mut().filter(|_| self.identity.raft.controller) else { return };

@@ -5,9 +5,10 @@
 //! answer only names, without ever stalling the core. An answer whose records are not written yet waits for them.
 
 use bytes::Bytes;
+use metadata::controller;
 use protocol::enums::AclOperation;
 use protocol::{ApiKey, Now};
-use raft::message::{ReadLog, Records, Response, SnapshotBytes, code};
+use raft::message::{ReadLog, Records, Request, Response, SnapshotBytes, code};
 use raft::wire::{Inbound, decode_request, encode_response};
 use raft::{RaftEvent, RequestToken, SnapshotId};
 use storage::jobs::perform;
@@ -15,6 +16,7 @@ use storage::log::Located;
 use storage::lookup::Outcome;
 use storage::{Disk, OpenMode};
 
+use super::probes::Contact;
 use super::{Operation, Origin, Quorum, job};
 use crate::messages::client::Client;
 use crate::messages::effect::{Effect, Effects};
@@ -61,6 +63,14 @@ impl Quorum {
         }
         match decoded {
             Some(Ok(Inbound::Request(request))) => {
+                if let (Request::Fetch(fetch), Origin::Conn { request, .. }) = (&request, &origin) {
+                    self.probes.on_contact(fetch.replica.id, Contact::Fetch, request.conn);
+                    // The previous leader is alive, so its broker gets a full session.
+                    if let Some(id) = running.predecessor.take_if(|id| *id == fetch.replica.id) {
+                        let event = controller::Event::LastHeard { id, at: now.mono };
+                        running.control(now, event, &mut self.controller_effects);
+                    }
+                }
                 self.next_request += 1;
                 let token = RequestToken(self.next_request);
                 self.raft_requests.insert(token, RaftRequest { origin, key, version });

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use metadata::controller;
 use protocol::{ApiKey, BrokerId, Now};
 
+use super::probes::Contact;
 use super::{Origin, Quorum};
 use crate::api::table::{self, By};
 use crate::api::{self, NodeCx};
@@ -75,7 +76,7 @@ impl Quorum {
             if let (controller::Request::BrokerHeartbeat(heartbeat), Origin::Conn { request, .. }) =
                 (request, &origin)
             {
-                self.probes.on_heartbeat(BrokerId(heartbeat.broker_id), request.conn);
+                self.probes.on_contact(BrokerId(heartbeat.broker_id), Contact::Heartbeat, request.conn);
             }
             let caller = controller::Caller {
                 version,

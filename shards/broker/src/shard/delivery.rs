@@ -191,7 +191,7 @@ impl Shard {
                 self.dirs.logs_closed(&mut self.node, effects);
                 self.on_lifecycle(now, message, effects);
             }
-            Mesh::DirsClosed | Mesh::LogsOpened(_) | Mesh::ReplicaPlaced(..) => {
+            Mesh::DirsClosed | Mesh::MetadataStalled(_) | Mesh::LogsOpened(_) | Mesh::ReplicaPlaced(..) => {
                 self.on_lifecycle(now, message, effects);
             }
             Mesh::QuotaUsed(used) => self.node.quotas.heard(now.mono, used),
@@ -216,6 +216,7 @@ impl Shard {
         match message {
             Mesh::LogsOpened(count) => lifecycle.logs_open(now, count, effects),
             Mesh::LogsClosed => lifecycle.logs_closed(&mut self.node),
+            Mesh::MetadataStalled(is_stalled) => lifecycle.on_metadata_stalled(now, is_stalled),
             Mesh::DirsClosed => lifecycle.dirs_closed(&mut self.node),
             Mesh::ReplicaPlaced(key, dir, seen) => lifecycle.placed(key, dir, seen),
             _ => {}

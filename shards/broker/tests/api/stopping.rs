@@ -2,6 +2,7 @@
 
 use metadata::records::Record;
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use sim::assemble::Shape;
 use sim::faults::Kind;
 use sim::rig::Rig;
 use sim::rig::records::uuid;
@@ -92,4 +93,31 @@ fn a_log_that_is_written_to_all_the_time_is_closed_all_the_same() {
     rig.release();
     assert_eq!(code(&mut rig, first), Some(0));
     assert!(rig.read(MARKER).is_some());
+}
+
+/// A node that has stopped cleanly and starts again, while its jobs are held.
+fn restarting() -> Rig {
+    let mut rig = Rig::node(Shape::default());
+    rig.stop();
+    rig.hold().jobs = true;
+    rig.restart_unready();
+    rig
+}
+
+#[test]
+fn a_stop_at_any_step_of_a_start_leaves_the_clean_shutdown_marker() {
+    for steps in 0.. {
+        let mut rig = restarting();
+        for _ in 0..steps {
+            rig.until("it has a job", |rig| rig.running().held_jobs() > 0 || rig.running().ready);
+            if rig.running().ready {
+                return assert_eq!(rig.read(MARKER), None);
+            }
+            rig.run_job(0);
+        }
+        rig.begin_stop();
+        rig.run_jobs();
+        rig.stop();
+        assert!(rig.read(MARKER).is_some(), "after {steps} jobs");
+    }
 }

@@ -17,6 +17,7 @@ pub mod records;
 use broker::messages::event::Event;
 use broker::node::identity::Refusal;
 use protocol::{Now, Rng, Timestamp};
+use storage::jobs::dir::remove_clean_shutdown;
 
 use crate::assemble::Shape;
 use crate::dice::Dice;
@@ -147,6 +148,12 @@ impl Rig {
         self.stage.system_run += u32::from(std::mem::take(&mut self.is_rebooted));
         let Stage { disk, run, system_run, .. } = &self.stage;
         let (identity, _) = self.shape.identity(disk, u64::from(*run), *system_run)?;
+        if self.cast == Cast::Shards {
+            // The quorum's core does that before the first image.
+            for dir in identity.dirs.iter().filter(|dir| dir.clean && !dir.is_lost()) {
+                remove_clean_shutdown(disk, &dir.path).expect("a sound disk");
+            }
+        }
         self.stage.start(identity, self.cast, Dice::for_script()).hold = self.hold;
         self.seam = Seam::default();
         self.publish_again();
@@ -173,6 +180,20 @@ impl Rig {
         if self.cast == Cast::Whole {
             self.until_ready();
         }
+    }
+
+    /// Like [`Rig::restart`], without waiting until the node is ready.
+    pub fn restart_unready(&mut self) {
+        self.hold = self.running().hold;
+        self.stage.end(Crash::Process);
+        self.start();
+    }
+
+    /// The operator asks to stop.
+    pub fn begin_stop(&mut self) {
+        let Stage { node, queue, .. } = &mut self.stage;
+        node.as_mut().expect("it runs").stop(queue);
+        self.settle();
     }
 
     /// The operator asks to stop, and the node has stopped; the next [`Rig::restart`] finds what it left.

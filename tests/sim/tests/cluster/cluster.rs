@@ -17,6 +17,7 @@ use sim::queue::{MS, Queue, Thing};
 use sim::trace::Trace;
 
 use crate::audit::{Audit, Files};
+use crate::duplicate::Duplicate;
 use crate::plan::{Cue, Fault, Plan, pick};
 use crate::wires::{Dial, Way, Wires};
 
@@ -78,7 +79,8 @@ pub struct Cluster {
     pub turns: u64,
     pub trace: Trace,
     /// The machine of each run, from run 1 on.
-    runs: Vec<usize>,
+    pub runs: Vec<usize>,
+    pub duplicate: Option<Duplicate>,
     steps: Map<usize, Step>,
     steps_count: usize,
 }
@@ -90,16 +92,10 @@ impl Cluster {
     /// Machines that start their nodes as soon as time passes.
     pub fn new(plan: Plan) -> Self {
         let mut rng = Rng::new(!plan.seed);
-        let host = |shape: &Shape| Host {
-            shape: shape.clone(),
-            disk: SimDisk::new(rng.next_u64()),
-            clock: Clock { drift_ppm: rng.below(2_001) as i64 - 1_000, ahead_ms: rng.below(200) as i64 },
-            node: None,
-            health: Health::Whole,
-            doom: None,
-            is_stopping: false,
-            is_dark: false,
-            system_run: 1,
+        let host = |shape: &Shape| {
+            let disk = SimDisk::new(rng.next_u64());
+            let clock = Clock { drift_ppm: rng.below(2_001) as i64 - 1_000, ahead_ms: rng.below(200) as i64 };
+            Host::new(shape.clone(), disk, clock)
         };
         let hosts = plan.nodes.iter().map(host).collect();
         let mut net = Net::new(Dice::new(Rng::new(rng.next_u64())));
@@ -119,6 +115,7 @@ impl Cluster {
             turns: 0,
             trace: Trace::default(),
             runs: Vec::new(),
+            duplicate: None,
             steps: Map::default(),
             steps_count: 0,
         };
@@ -191,6 +188,9 @@ impl Cluster {
                 self.audit.before_image(files, number, shard, image);
             }),
             thing => node.happens(&mut self.queue, &mut self.net, thing),
+        }
+        if let Some(duplicate) = self.duplicate.filter(|_| number == self.plan.nodes.len()) {
+            return self.check_duplicate(duplicate);
         }
         let has_ended = host.disk.is_stopped() || node.fatal.is_some();
         if let Some(why) = &node.fatal {
@@ -276,6 +276,20 @@ impl Cluster {
 }
 
 impl Host {
+    pub fn new(shape: Shape, disk: SimDisk, clock: Clock) -> Self {
+        Self {
+            shape,
+            disk,
+            clock,
+            node: None,
+            health: Health::Whole,
+            doom: None,
+            is_stopping: false,
+            is_dark: false,
+            system_run: 1,
+        }
+    }
+
     pub fn files(&self) -> Files<'_> {
         Files { disk: &self.disk, shape: &self.shape }
     }

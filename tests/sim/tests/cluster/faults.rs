@@ -126,6 +126,8 @@ impl Cluster {
                 host.clock.ahead_ms = (host.clock.ahead_ms + by_ms).clamp(-AHEAD_MS_MAX, AHEAD_MS_MAX);
                 node.clock = host.clock;
             }
+            Harm::Duplicate => self.start_duplicate(number),
+            Harm::NewAddress { is_hidden } => self.move_node(number, is_hidden),
             Harm::SlowDisk => {
                 node.hold = Hold { appends: self.rng.one_in(2), syncs: true, ..Hold::default() };
                 self.after(ms * MS, Step::MendDisk(number));

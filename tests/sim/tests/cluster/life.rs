@@ -35,12 +35,7 @@ pub struct Life {
 
 /// Panics where something does not hold.
 pub fn run(plan: &Plan) -> Report {
-    let cluster = Cluster::new(plan.clone());
-    cluster.audit.say(format_args!(
-        "brokers {:?}, clients {:?}, {:?}",
-        plan.brokers, plan.clients, plan.nodes[0].props
-    ));
-    let mut life = Life { world: Rc::new(RefCell::new(World::new(cluster))), clients: Vec::new() };
+    let mut life = Life::new(plan);
     life.settle();
     life.add(Client::make_topics);
     life.settle();
@@ -72,6 +67,15 @@ impl Life {
     pub fn add<F: Future<Output = ()> + 'static>(&mut self, work: impl FnOnce(Client) -> F) {
         self.world.borrow_mut().cluster.queue.push(0, Thing::Timer(self.clients.len()));
         self.clients.push(Some(Box::pin(work(Client::new(&self.world)))));
+    }
+
+    pub fn new(plan: &Plan) -> Self {
+        let cluster = Cluster::new(plan.clone());
+        cluster.audit.say(format_args!(
+            "brokers {:?}, clients {:?}, {:?}",
+            plan.brokers, plan.clients, plan.nodes[0].props
+        ));
+        Self { world: Rc::new(RefCell::new(World::new(cluster))), clients: Vec::new() }
     }
 
     fn schedule(&self, plan: &Plan) {

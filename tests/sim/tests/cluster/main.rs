@@ -3,15 +3,18 @@
 //! `plan` says what a seed stands for, `cluster`, `wires` and `faults` make it happen, `clients` work meanwhile, and `audit` looks at every
 //! turn. docs/testing.md says how to run one life, or many.
 
+mod addresses;
 mod audit;
 #[cfg(feature = "bugs")]
 mod bugs;
 mod clients;
 mod cluster;
+mod duplicate;
 mod faults;
 mod full_disks;
 mod life;
 mod openings;
+mod outages;
 mod plan;
 mod shrink;
 mod wires;
@@ -26,7 +29,7 @@ use plan::{Plan, Weather};
 const COUNT: usize = 6;
 
 /// What has to happen within so many lives, or they show too little.
-const MARKS: [(usize, &str); 18] = [
+const MARKS: [(usize, &str); 20] = [
     (COUNT, "a batch is acknowledged"),
     (COUNT, "an election from the ISR"),
     (100, "an election from the ELR"),
@@ -43,6 +46,8 @@ const MARKS: [(usize, &str); 18] = [
     (100, "the metadata log is truncated"),
     (100, "the voters change"),
     (100, "disks stay full"),
+    (100, "a node changes its address"),
+    (500, "a duplicate broker exits"),
     (500, "a snapshot is fetched"),
     (500, "a broker with empty disks"),
 ];

@@ -15,6 +15,8 @@ impl Plan {
             }
             4 | 5 => responses_come_late(rng, &self.brokers),
             6 => controller_is_cut_off(rng),
+            7 => self.duplicate_a_broker(rng),
+            8 | 9 => return self.add_moves(rng),
             _ => return,
         };
         let length_ms = opening.iter().map(|fault| fault.at_ms + fault.for_ms).max().unwrap_or(0) + 1_000;

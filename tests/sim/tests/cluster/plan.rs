@@ -102,6 +102,12 @@ pub enum Harm {
     FullDisk,
     /// The `n`th operation of a kind fails; the node is started again later.
     BrokenDisk(Kind, u64),
+    /// A second process starts with its id (`duplicate`).
+    Duplicate,
+    /// It advertises another host name from its next start on (`addresses`).
+    NewAddress {
+        is_hidden: bool,
+    },
 }
 
 #[derive(Clone, Copy, Debug)]

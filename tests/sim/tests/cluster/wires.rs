@@ -69,6 +69,8 @@ pub enum Obstacle {
 pub struct Wires {
     /// Each with its end.
     pub obstacles: Vec<(u64, Obstacle)>,
+    /// New connections to brokers' listeners are refused, though the brokers run.
+    pub are_proxies_down: bool,
     dialers: BTreeMap<usize, Dialer>,
     /// Of connections that nodes have dialed.
     ports: Map<usize, u16>,
@@ -195,11 +197,20 @@ impl Cluster {
     pub fn perform(&mut self, run: u32, core: u16, effect: Effect) {
         match effect {
             Effect::Dial { token, address, timeout_ms, .. } => {
-                let to = address.host.strip_prefix("node").and_then(|id| id.parse().ok());
-                let to = to.unwrap_or_else(|| panic!("nobody has advertised that: {address:?}"));
                 let latency = MS / 10 + self.rng.below(2 * self.net.latency_max);
                 let until = self.queue.now() + timeout_ms as u64 * MS;
-                self.after(latency, Step::Dial(Dial { run, core, token, to, port: address.port, until }));
+                match self.resolve(&address) {
+                    Ok(to) => self
+                        .after(latency, Step::Dial(Dial { run, core, token, to, port: address.port, until })),
+                    Err(error) => {
+                        let at = if error == DialError::Refused { self.queue.now() + latency } else { until };
+                        self.queue.push_of(
+                            run,
+                            at,
+                            Thing::Deliver(core, Event::Dialed { token, result: Err(error) }),
+                        );
+                    }
+                }
             }
             Effect::SendBytes { conn, bytes } => {
                 let conn = (conn.0 >> 32) as usize;

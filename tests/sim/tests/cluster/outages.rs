@@ -1,0 +1,217 @@
+//! Scripted outages of single nodes, in a cluster that is otherwise healthy. The audit runs as in any life.
+
+use broker::partitions::partition::Role;
+use protocol::{BrokerId, Rng};
+use sim::disk::Crash;
+use sim::node::files::Hold;
+use storage::{Disk, OpenMode, names};
+
+use crate::clients::{Client, KEPT};
+use crate::cluster::Cluster;
+use crate::life::{self, Life};
+use crate::plan::{Fault, Harm, Plan, Reach, Target, Weather, Work};
+
+const SESSION_MS: u64 = 9_000;
+
+/// The plan of the first seed with so many controllers and nodes, of which the last three or more are brokers; without faults.
+fn plan(controllers_count: usize, nodes_count: usize, is_dynamic: bool) -> Plan {
+    let fits = |plan: &Plan| {
+        (plan.voters.len(), plan.nodes.len(), plan.nodes[0].dynamic)
+            == (controllers_count, nodes_count, is_dynamic)
+    };
+    let mut plan =
+        (0..).map(|seed| Plan::new(seed, Weather::Rough)).find(fits).expect("there is such a layout");
+    (plan.faults, plan.clients, plan.length_ms) = (Vec::new(), vec![Work::Produce(KEPT)], 1_000);
+    for shape in &mut plan.nodes {
+        shape.own_metadata_dir = true;
+        shape.props.push(("broker.session.timeout.ms", SESSION_MS.to_string()));
+        shape.props.push(("leader.imbalance.check.interval.seconds", "300".to_owned()));
+    }
+    plan
+}
+
+impl Life {
+    fn with_topics(plan: &Plan) -> Self {
+        let mut life = Self::new(plan);
+        life.settle();
+        life.add(Client::make_topics);
+        life.settle();
+        life
+    }
+
+    fn on<T>(&self, act: impl FnOnce(&mut Cluster) -> T) -> T {
+        act(&mut self.world.borrow_mut().cluster)
+    }
+
+    fn inflict(&self, number: usize, harm: Harm, for_ms: u64) {
+        self.on(|cluster| cluster.fault(Fault { at_ms: 0, for_ms, target: Target::Node(number), harm }));
+    }
+
+    fn controller(&self) -> usize {
+        self.on(|cluster| cluster.audit.controller()).expect("one is elected")
+    }
+
+    fn is_fenced(&self, number: usize) -> bool {
+        self.on(|cluster| {
+            cluster.audit.image.brokers.get(&BrokerId(number as i32)).is_some_and(|it| it.fenced)
+        })
+    }
+
+    /// How many partitions a node leads by its own belief.
+    fn led_count(&self, number: usize) -> usize {
+        self.on(|cluster| {
+            let node = cluster.hosts[number].node.as_ref().expect("it runs");
+            let open =
+                (0..node.shards()).filter_map(|core| node.shard(core)).flat_map(|it| it.partitions().open());
+            open.filter(|partition| matches!(partition.role, Role::Leader(_))).count()
+        })
+    }
+
+    /// A broker that leads partitions and is not the active controller.
+    fn some_leader(&self) -> usize {
+        let brokers = self.on(|cluster| cluster.plan.brokers.clone());
+        let mut others = brokers.into_iter().map(|id| id as usize).filter(|id| *id != self.controller());
+        others.find(|id| self.led_count(*id) > 0).expect("leaders are spread")
+    }
+
+    fn has_markers(&self, number: usize) -> bool {
+        self.on(|cluster| {
+            let host = &cluster.hosts[number];
+            host.shape
+                .log_dirs()
+                .iter()
+                .all(|dir| host.disk.peek(dir, names::CLEAN_SHUTDOWN, true, |_| ()).is_some())
+        })
+    }
+}
+
+#[test]
+fn a_voter_with_a_full_metadata_disk_gives_up_leadership_and_rejoins() {
+    for has_election in [false, true] {
+        let mut life = Life::with_topics(&plan(3, 3, has_election));
+        let full = life.some_leader();
+        life.on(|cluster| cluster.hosts[full].disk.set_full(Some(cluster.hosts[full].shape.metadata_dir())));
+        if has_election {
+            life.inflict(life.controller(), Harm::Stop, 0);
+        }
+        life.pass(3_000);
+        assert_eq!(life.led_count(full), 0, "election: {has_election}");
+        life.pass(if has_election { 2 * SESSION_MS } else { 0 });
+        assert!(life.is_fenced(full), "election: {has_election}");
+        life.on(|cluster| cluster.mend_disk(full));
+        life.settle();
+    }
+}
+
+#[test]
+fn a_broker_only_node_whose_disk_hangs_gives_up_leadership_and_rejoins() {
+    let mut life = Life::with_topics(&plan(3, 6, false));
+    let hung = life.some_leader();
+    // The election makes it write `quorum-state`.
+    life.on(|cluster| {
+        cluster.hosts[hung].node.as_mut().expect("it runs").hold = Hold { jobs: true, ..Hold::default() }
+    });
+    life.inflict(life.controller(), Harm::Stop, 0);
+    life.pass(SESSION_MS - 1_000);
+    assert_ne!(life.led_count(hung), 0, "a slow disk is tolerated for a session");
+    life.pass(4_000);
+    assert_eq!((life.led_count(hung), life.is_fenced(hung)), (0, true));
+    life.on(|cluster| {
+        cluster.mend_disk(hung);
+        let node = cluster.hosts[hung].node.as_mut().expect("it runs");
+        while node.held_jobs() > 0 {
+            node.run_held_job(&mut cluster.queue, 0);
+        }
+    });
+    life.settle();
+}
+
+#[test]
+fn brokers_keep_leading_while_the_only_voter_has_a_full_metadata_disk() {
+    let mut life = Life::with_topics(&plan(1, 3, false));
+    let before = [0, 1, 2].map(|number| life.led_count(number));
+    life.on(|cluster| cluster.hosts[0].disk.set_full(Some(cluster.hosts[0].shape.metadata_dir())));
+    life.pass(2 * SESSION_MS);
+    assert_eq!([0, 1, 2].map(|number| life.led_count(number)), before);
+}
+
+#[test]
+fn a_refusing_proxy_fences_no_live_broker_and_a_dead_one_is_fenced_at_once() {
+    let mut life = Life::with_topics(&plan(3, 6, false));
+    let partitions = |life: &Life| {
+        life.on(|cluster| {
+            cluster.audit.image.partitions().map(|(.., it)| it.partition_epoch).collect::<Vec<_>>()
+        })
+    };
+    life.inflict(3, Harm::Crash(Crash::Process, 0), 1_000);
+    life.pass(500);
+    assert!(life.is_fenced(3));
+    life.settle();
+    let before = partitions(&life);
+    life.on(|cluster| cluster.wires.are_proxies_down = true);
+    // A controller that restarts never reaches the brokers, so the freeze comes first.
+    for harm in [Harm::Freeze(None), Harm::Stop] {
+        life.inflict(life.controller(), harm, 4_000);
+        life.pass(8_000);
+        assert_eq!(partitions(&life), before, "after {harm:?}");
+    }
+}
+
+#[test]
+fn a_start_that_is_killed_before_it_opens_a_log_keeps_the_clean_shutdown_marker() {
+    let mut life = Life::with_topics(&plan(1, 4, false));
+    let cut_off = Harm::Partition(Reach { others: 1 << 3, is_deaf: true, is_mute: true, port: None });
+    life.inflict(3, Harm::Stop, 3_000);
+    life.pass(2_000);
+    assert!(life.has_markers(3));
+    life.inflict(0, cut_off, 5_000);
+    life.pass(3_000);
+    assert!(life.on(|cluster| cluster.hosts[3].node.is_some()));
+    life.on(|cluster| cluster.crash(3));
+    assert!(life.has_markers(3));
+    life.settle();
+    assert!(!life.has_markers(3));
+}
+
+#[test]
+fn a_broker_only_node_fetches_a_corrupt_metadata_log_again() {
+    let mut plan = plan(1, 4, false);
+    plan.nodes[3].props.push(("metadata.log.max.record.bytes.between.snapshots", "1000000".to_owned()));
+    let mut life = Life::with_topics(&plan);
+    life.inflict(3, Harm::Stop, 3_000);
+    life.pass(2_000);
+    life.on(|cluster| {
+        let (disk, dir) =
+            (&cluster.hosts[3].disk, cluster.hosts[3].shape.metadata_dir().join("__cluster_metadata-0"));
+        let segments =
+            disk.list(&dir).expect("it exists").into_iter().filter(|it| it.name.ends_with(names::LOG));
+        let largest = segments.max_by_key(|segment| segment.len).expect("it has one");
+        let file = disk.open(&dir.join(largest.name), OpenMode::Write).expect("it exists");
+        file.write_at(b"corrupt", largest.len / 2).expect("it has room");
+    });
+    life.settle();
+}
+
+#[test]
+fn a_duplicate_of_any_broker_exits_without_taking_its_id() {
+    for number in 0..3 {
+        let mut plan = plan(3, 3, true);
+        plan.faults = plan.duplicate_a_broker(&mut Rng::new(1));
+        (plan.faults[0].target, plan.length_ms) = (Target::Node(number), plan.faults[0].for_ms + 1_000);
+        assert_eq!(life::run(&plan).marks.get("a duplicate broker exits"), Some(&1));
+    }
+}
+
+#[test]
+fn brokers_reach_a_controller_that_moves_or_advertises_an_unreachable_address() {
+    for is_dynamic in [false, true] {
+        let mut life = Life::with_topics(&plan(1, 4, is_dynamic));
+        for is_hidden in [false, true] {
+            life.inflict(0, Harm::NewAddress { is_hidden }, 0);
+            life.inflict(0, Harm::Stop, 100);
+            life.settle();
+            life.pass(2 * SESSION_MS);
+            assert_eq!([1, 2, 3].map(|number| life.is_fenced(number)), [false; 3], "dynamic: {is_dynamic}");
+        }
+    }
+}
