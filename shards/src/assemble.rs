@@ -206,7 +206,8 @@ fn setup(parts: &Parts, disk: Arc<dyn Disk>) -> Setup {
     let inter_broker = node.listeners.iter().position(|listener| listener.name == node.inter_broker_listener);
     setup.inter_broker = inter_broker.map(|place| ListenerId(place as u16));
     // What was set at run time follows with the first metadata, before a client is let in.
-    setup.connections = limits::of(&Layers::resolve(&parts.config, &Props::new(), &Props::new()), Vec::new());
+    setup.connections =
+        limits::of(&Layers::resolve(&parts.config, &Props::new(), &Props::new()), Vec::new(), Vec::new());
     setup.request_size_max = usize::try_from(settings.read::<i32>("socket.request.max.bytes")).unwrap_or(0);
     setup.idle = u64::try_from(fixed.connections_max_idle_ms).ok().map(Duration::from_millis);
     setup.send_buffer = buffer("socket.send.buffer.bytes");

@@ -14,13 +14,17 @@ use crate::quotas::{ConnectionLimits, ListenerLimits};
 use crate::rates::AddressLimits;
 
 /// Reads them. Listeners have the numbers of their places in `listeners`.
-pub fn of(layers: &Layers, rates: Vec<AddressRate>) -> ConnectionLimits {
+pub fn of(layers: &Layers, rates: Vec<AddressRate>, peers: Vec<String>) -> ConnectionLimits {
     let config = BrokerConfig::read(layers);
+    // The names of other brokers are looked up only where it matters.
+    let limits_addresses =
+        config.values.max_connections_per_ip < i32::MAX || !config.connections_per_ip_max.is_empty();
     let overrides = config.connections_per_ip_max.into_iter();
     ConnectionLimits {
         connections_max: unsigned(config.values.max_connections),
         connections_per_ip_max: unsigned(config.values.max_connections_per_ip),
         connections_per_ip_overrides: overrides.map(|(host, max)| (host, unsigned(max))).collect(),
+        peers: if limits_addresses { peers } else { Vec::new() },
         creation_rate_max: unsigned(config.values.max_connection_creation_rate),
         addresses: AddressLimits {
             window: Window::new(
@@ -78,7 +82,8 @@ mod tests {
         let cluster = props(&[("max.connections", "9"), ("max.connection.creation.rate", "8")]);
         let broker =
             props(&[("listener.name.plaintext.max.connections", "7"), ("max.connections.per.ip", "4")]);
-        let limits = of(&Layers::resolve(&file, &cluster, &broker), Vec::new());
+        let limits = of(&Layers::resolve(&file, &cluster, &broker), Vec::new(), vec!["peer".to_owned()]);
+        assert_eq!(limits.peers, ["peer"]);
         assert_eq!(
             (limits.connections_max, limits.connections_per_ip_max, limits.creation_rate_max),
             (9, 4, 8)

@@ -99,7 +99,8 @@ fn names<'a>(configured: &'a mut Configured, open: &[bool]) -> impl Iterator<Ite
     let new = listeners.iter_mut().flatten().zip(open).filter(|(_, is_open)| !**is_open);
     let counted = limits.connections_per_ip_overrides.iter_mut().map(|(host, _)| host);
     let rated = limits.addresses.per_second.iter_mut().filter_map(|(host, _)| host.as_mut());
-    let hosts = new.map(|(listener, _)| &mut listener.host).chain(counted).chain(rated);
+    let hosts =
+        new.map(|(listener, _)| &mut listener.host).chain(counted).chain(rated).chain(&mut limits.peers);
     hosts.filter(|host| !host.is_empty() && literal(host).is_err())
 }
 

@@ -239,7 +239,7 @@ where
         listeners,
         shards,
         quorum,
-        quotas: quotas(),
+        quotas: quotas().with_peers(setup.inter_broker, setup.shards),
         controller_quotas: quotas(),
         rates: AddressRates::default(),
         inter_broker: setup.inter_broker,

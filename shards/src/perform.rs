@@ -83,9 +83,9 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.channels.send(to, Parcel::PeerResponse(token, result));
             }
             Effect::Log(line) => self.tell(Notice::Log(line)),
-            Effect::Reconfigure(layers, rates) => {
+            Effect::Reconfigure(layers, rates, peers) => {
                 let listeners = Some(listeners::of(&layers.node));
-                let configured = Configured { limits: limits::of(&layers, rates), listeners };
+                let configured = Configured { limits: limits::of(&layers, rates, peers), listeners };
                 self.tell(Notice::Configured(Box::new(configured)));
             }
             Effect::SetLogLevel(level) => self.tell(Notice::LogLevel(level)),

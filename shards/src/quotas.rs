@@ -5,6 +5,10 @@
 //! that limit, let in by the exempt listener or left by a limit that was lowered, are closed, those idle longest first.
 //! Above the limit of an address a connection is accepted and closed. Above a creation rate accepting waits.
 //!
+//! A Corelog broker opens its connections to another broker once per shard, where Kafka opens them once. So that a limit per address
+//! chosen for Kafka does not stop replication, the address of each other broker may have those extra connections on top of the limit,
+//! on the inter-broker listener only.
+//!
 //! Pure: takes the time and the addresses of hosts, knows no sockets.
 //!
 //! Invariants:
@@ -43,6 +47,8 @@ pub struct ConnectionLimits {
     pub connections_per_ip_max: u32,
     /// `max.connections.per.ip.overrides`: addresses or names of hosts.
     pub connections_per_ip_overrides: Vec<(String, u32)>,
+    /// The inter-broker host of each other broker. Empty if no address has a limit.
+    pub peers: Vec<String>,
     /// `max.connection.creation.rate`, per second.
     pub creation_rate_max: u32,
     /// How fast addresses may connect.
@@ -66,6 +72,7 @@ impl Default for ConnectionLimits {
             connections_max: i32::MAX as u32,
             connections_per_ip_max: i32::MAX as u32,
             connections_per_ip_overrides: Vec::new(),
+            peers: Vec::new(),
             creation_rate_max: i32::MAX as u32,
             addresses: AddressLimits::default(),
             listeners: Vec::new(),
@@ -140,13 +147,29 @@ pub enum Verdict {
     TooManyOfAddress,
 }
 
+/// The connections of one address.
+#[derive(Clone, Copy, Default)]
+struct AddressCount {
+    all: u32,
+    inter_broker: u32,
+}
+
+/// Connections that a shard may have to one broker, one per API: Fetch, OffsetForLeaderEpoch, ListOffsets, AddPartitionsToTxn and
+/// WriteTxnMarkers.
+const LINKS_PER_SHARD: u32 = 5;
+
 /// The counts.
 pub struct Quotas {
     limits: ConnectionLimits,
     /// The overrides of the limits, by address.
     by_override: Map<IpAddr, u32>,
     listeners: Vec<Listener>,
-    by_address: Map<IpAddr, u32>,
+    by_address: Map<IpAddr, AddressCount>,
+    /// How many other brokers are at each address.
+    peers: Map<IpAddr, u32>,
+    inter_broker: Option<ListenerId>,
+    /// Connections of one other broker that do not count against the limit of its address.
+    peer_allowance: u32,
     total: u32,
     /// Of these, so many were told to go.
     leaving: u32,
@@ -164,11 +187,19 @@ impl Quotas {
             bucket: Bucket::new(limits.creation_rate_max),
             listeners: (0..listeners).map(listener).collect(),
             by_override: by_override(&limits, resolve),
+            peers: peers(&limits, resolve),
+            inter_broker: None,
+            peer_allowance: 0,
             limits,
             by_address: Map::default(),
             total: 0,
             leaving: 0,
         }
+    }
+
+    /// Allows for other brokers on `inter_broker`. Their number of shards is not known, and is taken to be this node's.
+    pub fn with_peers(self, inter_broker: Option<ListenerId>, shards: u16) -> Self {
+        Self { inter_broker, peer_allowance: LINKS_PER_SHARD * u32::from(shards.saturating_sub(1)), ..self }
     }
 
     /// There is a listener more, with the next number.
@@ -195,6 +226,7 @@ impl Quotas {
         if limits.connections_per_ip_overrides != self.limits.connections_per_ip_overrides {
             self.by_override = by_override(&limits, resolve);
         }
+        self.peers = peers(&limits, resolve);
         self.bucket.set_rate(limits.creation_rate_max);
         for (place, listener) in self.listeners.iter_mut().enumerate() {
             listener.limits = limits.listener(place);
@@ -230,7 +262,10 @@ impl Quotas {
 
     /// Counts a connection that was accepted through an open gate.
     pub fn accepted(&mut self, listener: ListenerId, address: IpAddr) -> Verdict {
-        let count = self.by_address.get(&address).copied().unwrap_or(0);
+        let mut count = self.by_address.get(&address).copied().unwrap_or_default();
+        count.all += 1;
+        count.inter_broker += u32::from(self.inter_broker == Some(listener));
+        let allowance = self.peers.get(&address).map_or(0, |peers| peers * self.peer_allowance);
         let limit = self.by_override.get(&address).copied().unwrap_or(self.limits.connections_per_ip_max);
         let Some(entry) = self.listeners.get_mut(usize::from(listener.0)) else {
             return Verdict::TooManyOfAddress;
@@ -239,12 +274,13 @@ impl Quotas {
         if !entry.is_protected {
             self.bucket.tokens -= 1.0;
         }
-        if count >= limit {
+        // A limit of 0 blocks an address altogether.
+        if limit == 0 || count.all - count.inter_broker.min(allowance) > limit {
             return Verdict::TooManyOfAddress;
         }
         entry.count += 1;
         self.total += 1;
-        self.by_address.insert(address, count + 1);
+        self.by_address.insert(address, count);
         Verdict::Admit
     }
 
@@ -256,12 +292,21 @@ impl Quotas {
         self.total = self.total.saturating_sub(1);
         self.leaving = self.leaving.saturating_sub(1);
         if let Some(count) = self.by_address.get_mut(&address) {
-            *count -= 1;
-            if *count == 0 {
+            count.all -= 1;
+            count.inter_broker -= u32::from(self.inter_broker == Some(listener));
+            if count.all == 0 {
                 self.by_address.remove(&address);
             }
         }
     }
+}
+
+fn peers(limits: &ConnectionLimits, resolve: Resolve) -> Map<IpAddr, u32> {
+    let mut peers = Map::default();
+    for address in limits.peers.iter().filter_map(|host| resolve(host)) {
+        *peers.entry(address).or_default() += 1;
+    }
+    peers
 }
 
 fn by_override(limits: &ConnectionLimits, resolve: Resolve) -> Map<IpAddr, u32> {
@@ -377,5 +422,30 @@ mod tests {
         let Gate::Until(next) = quotas.gate(CLIENTS, at(1000)) else { panic!("the bucket is empty") };
         assert!(next > at(1050) && next <= at(1101), "a tenth of a second for the next, got {next:?}");
         assert_eq!(quotas.gate(CLIENTS, at(1101)), Gate::Open);
+    }
+
+    #[test]
+    fn per_shard_connections_of_other_brokers_do_not_count_against_max_connections_per_ip() {
+        let peers = ["10.0.0.1", "10.0.0.1", "10.0.0.2", "10.0.0.3"].map(str::to_owned).to_vec();
+        let connections_per_ip_overrides = vec![("10.0.0.3".to_owned(), 0)];
+        let limits = ConnectionLimits {
+            connections_per_ip_max: 2,
+            peers,
+            connections_per_ip_overrides,
+            ..ConnectionLimits::default()
+        };
+        let mut quotas = quotas(&limits).with_peers(Some(BROKERS), 3);
+        let fill = |quotas: &mut Quotas, listener, host| {
+            (0..100).take_while(|_| quotas.accepted(listener, parse(host).unwrap()) == Verdict::Admit).count()
+        };
+        assert_eq!(fill(&mut quotas, CLIENTS, "10.0.0.1"), 2);
+        assert_eq!(fill(&mut quotas, BROKERS, "10.0.0.1"), 20);
+        assert_eq!(fill(&mut quotas, BROKERS, "10.0.0.2"), 12);
+        assert_eq!(fill(&mut quotas, BROKERS, "10.0.0.3"), 0);
+        assert_eq!(fill(&mut quotas, BROKERS, "10.0.0.4"), 2);
+        for _ in 0..5 {
+            quotas.released(BROKERS, parse("10.0.0.2").unwrap());
+        }
+        assert_eq!(fill(&mut quotas, CLIENTS, "10.0.0.2"), 2);
     }
 }

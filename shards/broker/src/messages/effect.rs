@@ -109,7 +109,8 @@ pub enum Effect {
     },
     Log(Box<LogLine>),
     /// Passes changed dynamic broker configs and connection rate quotas to the I/O layer, which enforces connection limits.
-    Reconfigure(Arc<Layers>, Vec<AddressRate>),
+    /// The last field has the inter-broker host of each other broker.
+    Reconfigure(Arc<Layers>, Vec<AddressRate>, Vec<String>),
     /// Sets the log level of the code outside this crate. It never becomes less verbose than the level given at startup.
     SetLogLevel(Level),
     /// This broker is registered, unfenced and caught up.

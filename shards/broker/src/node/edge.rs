@@ -19,13 +19,16 @@ pub fn configure_edge(before: &Arc<Layers>, node: &Node, delta: &Delta, effects:
     if is_other {
         tell_ignored(layers, effects);
     }
-    if is_other || delta.quotas.iter().any(|entity| entity.get(IP).is_some()) {
+    if is_other || !delta.brokers.is_empty() || delta.quotas.iter().any(|entity| entity.get(IP).is_some()) {
         let quotas = node.image.quotas.iter();
         let rates = quotas.filter_map(|(entity, quotas)| {
             let address = entity.get(IP)?.map(str::to_owned);
             Some((address, *quotas.get("connection_creation_rate")?))
         });
-        effects.push(Effect::Reconfigure(Arc::clone(layers), rates.collect()));
+        let others = node.image.brokers.values().filter(|broker| broker.id != node.identity.id);
+        let peers = others
+            .filter_map(|broker| Some(broker.endpoint(&layers.node.inter_broker_listener)?.host.clone()));
+        effects.push(Effect::Reconfigure(Arc::clone(layers), rates.collect(), peers.collect()));
     }
 }
 

@@ -37,3 +37,18 @@ fn leaders_and_controllers_alone_count_and_a_replica_being_added_is_not_missed()
     eventually("it is reassigned", || (of_first("reassigningpartitions") == [1]).then_some(()));
     assert_eq!(of_first("underreplicatedpartitions"), [1], "t, and not u");
 }
+
+#[test]
+fn a_follower_with_more_shards_than_max_connections_per_ip_is_not_refused() {
+    let settings = [("corelog.shards", "16"), ("max.connections.per.ip", "10")];
+    let mut cluster = Cluster::format("per-ip", &["broker,controller", BROKER], Voters::Static, &settings);
+    let admin = SocketAddr::from((Ipv4Addr::LOCALHOST, free_ports::<1>()[0]));
+    crate::set(&cluster[1], &[&format!("corelog.admin.listener={admin}")]);
+    cluster.start(cluster.ids());
+    cluster[1].tool(&format!("topics --create --topic t --replica-assignment {}", ["1:2"; 96].join(",")));
+    eventually("the follower has more connections than the limit", || {
+        let count = "kafka_server_socket_server_metrics_connection_count";
+        (Scrape::of(admin).sum(count, &[("listener", "PLAINTEXT")]) > 12.0).then_some(())
+    });
+    assert_eq!(Scrape::of(admin).drops("connection", "address-limit"), 0.0);
+}
