@@ -53,7 +53,6 @@ fn a_steady_produce_and_consume_load_logs_nothing() {
     let mut connection = connect(&node);
     connection.create_topic("t", 2, 1, &[]).expect("it is created");
     node.wait_until("both partitions are led", |node| node.times_logged("became leader") == 2);
-    let before = node.log().len();
     for offset in 0..500 {
         for partition in 0..2 {
             let mut batch = BatchBuilder::new(Offset(0));
@@ -66,8 +65,14 @@ fn a_steady_produce_and_consume_load_logs_nothing() {
     // The log is written in order, so everything about the load precedes the message about the signal.
     assert!(node.stop().success());
     let log = node.log();
-    let first = log[before..].lines().next().unwrap_or_default();
-    assert!(first.contains("stopping; another signal"), "{}", &log[before..]);
+    let running: Vec<&str> =
+        log.lines().take_while(|line| !line.contains("stopping; another signal")).collect();
+    let last = running.last().expect("the start is logged");
+    assert!(
+        ["became leader", "created topic", "msg=ready"].iter().any(|setup| last.contains(setup)),
+        "{log}"
+    );
+    assert_eq!(log.matches("became leader").count(), 2, "{log}");
 }
 
 #[test]
