@@ -154,7 +154,7 @@ impl Plan {
                 listener: &self.listener,
                 now,
             };
-            let bytes = checkpoint.encode().map_err(|e| std::io::Error::other(format!("{e:?}")))?;
+            let bytes = checkpoint.encode().map_err(|e| std::io::Error::other(e.to_string()))?;
             let folder = dir.join(FOLDER);
             fs::create_dir_all(&folder)?;
             let temporary = folder.join(format!("{FILE}.part"));

@@ -54,7 +54,7 @@ fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
         shards: settings.shards,
         cpus: settings.cpus.clone(),
         seed: rng.next_u64(),
-        notify: Arc::new(move |core, notice| on_notice(&events, core, notice)),
+        notify: Arc::new(move |core, notice| on_notice(&events, core.0, notice)),
     };
     let (mut running, observer) = assemble::start(parts).map_err(|e| e.to_string())?;
     let life = admin::start(settings, &dirs.cluster_id, observer);
@@ -125,7 +125,7 @@ fn greet(settings: &Settings, running: &Running) {
     }
 }
 
-fn on_notice(events: &Sender<Seen>, core: impl std::fmt::Debug, notice: Notice) {
+fn on_notice(events: &Sender<Seen>, core: u16, notice: Notice) {
     match notice {
         Notice::Log(line) => log::from_core(&line),
         Notice::LogLevel(level) => log::raise(level),
@@ -134,7 +134,7 @@ fn on_notice(events: &Sender<Seen>, core: impl std::fmt::Debug, notice: Notice) 
         // The acceptor has heard of it.
         Notice::Configured(_) => {}
         Notice::Fatal(why) => drop(events.send(Seen::Fatal(why))),
-        Notice::Stopped => log::debug("a core has stopped", &[("core", &format!("{core:?}"))]),
+        Notice::Stopped => log::debug("a core has stopped", &[("core", &core)]),
     }
 }
 

@@ -103,7 +103,7 @@ fn encode(mut image: Image, id: SnapshotId, voter: Voter, now: Now) -> Result<Ve
         let mut value = Vec::new();
         record
             .encode(image.metadata_version(), &mut value)
-            .map_err(|error| format!("{record:?}: {error:?}"))?;
+            .map_err(|error| format!("failed to encode a metadata record: {error}"))?;
         writer.append(now, [value.into()]);
     }
     Ok(writer.finish(now))
