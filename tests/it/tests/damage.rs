@@ -128,7 +128,7 @@ fn a_hole_and_a_torn_tail_are_told_by_log_and_metrics() {
     node.start();
     wait_for_leaders(&mut node);
     assert_eq!(counts(), [1.0; 3]);
-    for words in ["found corrupt batches; fetches of these offsets fail", "end cut off at offset 39"] {
+    for words in ["found corrupt batches; fetches of these offsets fail", "tail truncated at offset 39"] {
         node.wait_until(words, |node| node.times_logged(words) == 1);
     }
     assert_eq!(node.times_logged("partition=t-0 epoch=-1"), 0);
