@@ -41,6 +41,7 @@ impl Partition {
     ) {
         let message = match self.role {
             Role::Leader(_) => "became leader",
+            Role::Follower(BrokerId::NONE, _) => "partition has no leader",
             Role::Follower(..) => "became follower",
             // The failure of the log dir is logged once for all its partitions.
             Role::Offline => return,

@@ -50,7 +50,9 @@ fn role_changes_and_a_reassigned_replica_are_logged() {
         &mut rig,
         "became follower partition=t-0 epoch=6 leader=2 isr=2 replicas=1,2 end=1 high.watermark=0",
     );
-    rig.apply(&[partition_in(7, 1, 0, &[2], &[2], 2)]);
+    rig.apply(&[partition_in(7, 1, 0, &[1, 2], &[2], -1)]);
+    logged_once(&mut rig, "partition has no leader partition=t-0 epoch=7 leader=-1");
+    rig.apply(&[partition_in(8, 1, 0, &[2], &[2], 2)]);
     let line = format!("deleting partition log partition=t-0 topic.id={} reason=replica reassigned", uuid(1));
     logged_once(&mut rig, &line);
 }
