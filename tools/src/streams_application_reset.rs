@@ -48,7 +48,7 @@ pub static TOOL: Tool = Tool {
         Opt::text(
             &["to-datetime"],
             "datetime",
-            "Reset to the first record at or after this time, such as `YYYY-MM-DDThh:mm:ss.sss`. It is UTC \
+            "Reset to the first record at or after this time, such as `2026-01-31T23:59:59.000`. It is UTC \
              unless it ends in an offset such as +02:00.",
         ),
         Opt::text(
