@@ -349,7 +349,7 @@ impl Lifecycle {
             _ => return self.rejected_since = None,
         };
         let since = *self.rejected_since.get_or_insert(now.mono);
-        if now.mono >= since.after_ms(registration_timeout_ms(&self.identity)) {
+        if now.mono >= since.after_ms(self.identity.registration_timeout_ms()) {
             let why = format!(
                 "the controller rejects the registration of broker {} with {}; exiting after \
                  initial.broker.registration.timeout.ms. {cause}",
@@ -556,12 +556,4 @@ impl Lifecycle {
     pub fn is_stopping(&self) -> bool {
         matches!(self.state, State::Leaving | State::Closing | State::Stopped)
     }
-}
-
-/// How long the controller may reject a registration before the broker exits. After a kill it does so for one session, whatever
-/// `initial.broker.registration.timeout.ms` says.
-pub(crate) fn registration_timeout_ms(identity: &Identity) -> i64 {
-    let fixed = &identity.config.fixed;
-    let session_ms = i64::from(fixed.broker_session_timeout_ms);
-    i64::from(fixed.initial_broker_registration_timeout_ms).max(session_ms + session_ms / 4)
 }

@@ -206,6 +206,14 @@ pub struct Identity {
 }
 
 impl Identity {
+    /// How long the controller may reject a registration before the broker exits. After a kill it does so for one session, whatever
+    /// `initial.broker.registration.timeout.ms` says.
+    pub(crate) fn registration_timeout_ms(&self) -> i64 {
+        let fixed = &self.config.fixed;
+        let session_ms = i64::from(fixed.broker_session_timeout_ms);
+        i64::from(fixed.initial_broker_registration_timeout_ms).max(session_ms + session_ms / 4)
+    }
+
     /// The core of the quorum.
     #[must_use]
     pub fn quorum(&self) -> CoreId {

@@ -8,7 +8,6 @@ use protocol::{Mono, Now};
 use raft::message::Standing;
 
 use super::{Origin, Quorum};
-use crate::life::registration_timeout_ms;
 use crate::messages::client::ANONYMOUS;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{Issuer, Token};
@@ -51,7 +50,7 @@ impl Quorum {
         let since = &mut self.registration.duplicate_since;
         if at.leader != self.identity.id || at.epoch <= running.raft.leader_and_epoch().epoch {
             *since = None;
-        } else if now.mono >= since.get_or_insert(now.mono).after_ms(registration_timeout_ms(&self.identity))
+        } else if now.mono >= since.get_or_insert(now.mono).after_ms(self.identity.registration_timeout_ms())
         {
             let why = format!(
                 "another running node has node.id={} and leads the metadata quorum; exiting after \
