@@ -116,7 +116,7 @@ fn a_lost_quorum_goes_on_with_a_survivor_that_knows_less_than_its_broker() {
     std::fs::write(&log, [read(), vec![7; 100]].concat()).expect("it is ours");
 
     let (before, said) = (read(), corelog(&recover).expect("it can be read"));
-    assert!(["has 1 topics", "it is damaged", "WARNING"].iter().all(|words| said.contains(words)), "{said}");
+    assert!(["has 1 topics", "it is corrupt", "WARNING"].iter().all(|words| said.contains(words)), "{said}");
     assert_eq!(read(), before);
     corelog(&format!("{recover} --force")).expect("it is done");
     std::fs::remove_dir_all(cluster[2].data().join("__cluster_metadata-0")).expect("it is there");
