@@ -5,7 +5,9 @@
 //!
 //! Invariants:
 //! - every key is honoured, rejected by name, or named in a warning;
-//! - no warning prints a value, since it may be a secret.
+//! - no warning prints a value that may be a secret.
+
+mod values;
 
 use crate::failure::Exception;
 use crate::warning::{did_you_mean, warn};
@@ -149,6 +151,7 @@ pub fn load(path: Option<&str>, clients: &[Client]) -> Result<Props, Exception> 
     for entry in &entries {
         check(&format!("{path}, line {}", entry.line), &entry.key, &entry.value, clients)?;
     }
+    values::warn_of_invalid(path, &entries, clients);
     Ok(properties::into_props(entries))
 }
 
@@ -188,7 +191,13 @@ fn check(place: &str, key: &str, value: &str, clients: &[Client]) -> Result<(), 
         Some(Ignored(why)) => format!("{why}."),
         None => {
             let known = TABLE.iter().flat_map(|(_, names)| names.iter().copied());
-            format!("it is not a client config.{}", did_you_mean(key, known))
+            let hint = did_you_mean(key, known);
+            // A line of a PEM key or a password that was wrapped without a backslash is read as a key.
+            if hint.is_empty() && value.trim_matches(['=', ' ']).is_empty() {
+                warn(&format!("{place}: ignoring text that is not a client config and has no value."));
+                return Ok(());
+            }
+            format!("it is not a client config.{hint}")
         }
     };
     warn(&format!("{place}: ignoring {key:?}: {why}"));

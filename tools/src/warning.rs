@@ -5,7 +5,10 @@
 use crate::help;
 use std::io::Write as _;
 
+/// Prints one line. Control characters, which come from the user's text, are escaped.
 pub fn warn(text: &str) {
+    let escape = |c: char| if c.is_control() { c.escape_debug().to_string() } else { c.to_string() };
+    let text: String = text.chars().map(escape).collect();
     #[cfg(test)]
     PRINTED.with_borrow_mut(|printed| *printed += &format!("{text}\n"));
     // A closed standard error must not fail the command.
@@ -24,4 +27,15 @@ thread_local!(static PRINTED: std::cell::RefCell<String> = const { std::cell::Re
 #[cfg(test)]
 pub fn take() -> String {
     PRINTED.take()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_warning_is_one_line_without_control_characters() {
+        warn("a\nb\u{1b}[2J \"c\"");
+        assert_eq!(take(), "a\\nb\\u{1b}[2J \"c\"\n");
+    }
 }
