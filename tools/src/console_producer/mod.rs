@@ -165,7 +165,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let mut reader = given::settings(options, "reader-config")?;
     reader.extend(given::pairs(given::values(options, ["reader-property", "property"])));
     let format = LineFormat::new(&reader)?;
-    let producer = Producer::new(producer_props(options)?)?;
+    let producer = Producer::without_transactions(producer_props(options)?)?;
     streams.out.flush()?;
     signals::watch();
     let mut session = Session {

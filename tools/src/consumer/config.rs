@@ -4,6 +4,7 @@ use super::assignors::Assignor;
 use crate::calendar;
 use crate::failure::Exception;
 use crate::producer::{ms, number};
+use crate::warning::warn;
 use metadata::config::Props;
 use std::time::Duration;
 
@@ -126,5 +127,40 @@ impl ConsumerConfig {
             request_timeout: ms(props, "request.timeout.ms", 30_000)?,
             receive_buffer_size: number(props, "receive.buffer.bytes", 65_536, -1..=i32::MAX)?,
         })
+    }
+
+    /// Warns of configs that only the other group protocol reads. Kafka's consumer rejects them.
+    pub fn warn_of_unused(&self, props: &Props) {
+        let (protocol, keys): (_, &[&str]) = if self.is_modern {
+            ("consumer", &["heartbeat.interval.ms", "partition.assignment.strategy", "session.timeout.ms"])
+        } else {
+            ("classic", &["group.remote.assignor"])
+        };
+        for key in keys.iter().filter(|key| props.get(**key).is_some_and(|value| !value.trim().is_empty())) {
+            warn(&format!("ignoring {key:?}: it has no effect with group.protocol={protocol}."));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_config_of_the_other_group_protocol_gets_a_warning() {
+        for (protocol, ignored) in [("consumer", "session.timeout.ms"), ("classic", "group.remote.assignor")]
+        {
+            let pairs = [
+                ("group.protocol", protocol),
+                ("session.timeout.ms", "9000"),
+                ("group.remote.assignor", "range"),
+            ];
+            let props = Props::from(pairs.map(|(key, value)| (key.to_owned(), value.to_owned())));
+            ConsumerConfig::new(&props).unwrap().warn_of_unused(&props);
+            assert_eq!(
+                crate::warning::take(),
+                format!("ignoring {ignored:?}: it has no effect with group.protocol={protocol}.\n")
+            );
+        }
     }
 }

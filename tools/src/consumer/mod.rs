@@ -112,6 +112,7 @@ impl Consumer {
     pub fn new(mut props: Props, wanted: Wanted) -> Result<Self, Exception> {
         crate::client_config::resolve(&mut props)?;
         let config = ConsumerConfig::new(&props)?;
+        config.warn_of_unused(&props);
         props.insert("client.id".to_owned(), config.client_id.clone());
         let servers = props.get("bootstrap.servers").cloned().unwrap_or_default();
         let mut cluster = Cluster::new(&servers, false, props).map_err(|why| why.constructing("consumer"))?;

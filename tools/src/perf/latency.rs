@@ -96,7 +96,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     while !consumer.is_placed() && Instant::now() < deadline {
         consumer.poll(Instant::now() + Duration::from_millis(1))?;
     }
-    let mut producer = Producer::new(with(&[("linger.ms", "0"), ("acks", &plan.acks)]))?;
+    let mut producer = Producer::without_transactions(with(&[("linger.ms", "0"), ("acks", &plan.acks)]))?;
     let latencies = measure(&plan, &mut consumer, &mut producer, streams)?;
     consumer.close(CLOSE_TIMEOUT);
     print(latencies, streams)

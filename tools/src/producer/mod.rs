@@ -92,6 +92,15 @@ pub struct Counts {
 }
 
 impl<M> Producer<M> {
+    /// For a tool that never begins a transaction. Kafka's producer fails there if it has a `transactional.id`.
+    pub fn without_transactions(props: Props) -> Result<Self, Exception> {
+        let producer = Self::new(props)?;
+        if producer.config.transactional_id.is_some() {
+            crate::warning::warn("ignoring \"transactional.id\": this tool does not send in transactions.");
+        }
+        Ok(producer)
+    }
+
     /// `props` are Kafka's settings of a producer; `bootstrap.servers` among them.
     pub fn new(mut props: Props) -> Result<Self, Exception> {
         crate::client_config::resolve(&mut props)?;

@@ -158,3 +158,13 @@ fn a_rest_that_is_over_is_not_waited_for() {
     producer.metadata.is_stale = false;
     assert!(producer.next_due(now).is_some_and(|due| due > now));
 }
+
+#[test]
+fn a_transactional_id_that_a_tool_does_not_use_gets_a_warning() {
+    let server = &crate::stub::brokers(1, &[0], |_| crate::stub::Reply::Usual)[0];
+    let file = crate::tests::Saved::new("transactional.id=x\nretries=1\nacks=all\n");
+    let args =
+        format!("--bootstrap-server {server} --topic t --max-messages 0 --command-config {}", file.path);
+    assert_eq!(crate::tests::run_line("verifiable-producer", &args).0, 0);
+    assert!(crate::warning::take().contains("ignoring \"transactional.id\""));
+}

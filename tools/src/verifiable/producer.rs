@@ -94,7 +94,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let prefix = number("value-prefix")?;
     let keys = number("repeating-keys")?.and_then(|count| u64::try_from(count).ok());
     let mut create_time = number("message-create-time")?.filter(|&time| time != -1);
-    let producer = Producer::new(producer_props(options)?)?;
+    let producer = Producer::without_transactions(producer_props(options)?)?;
     let topic = options.value("topic").unwrap_or_default().to_owned();
     let mut session = Session { topic, producer, sent: 0, acked: 0 };
 
