@@ -1,14 +1,15 @@
 //! The one reader of text files that users save: properties, JSON, CSV and payloads.
 //!
 //! Editors, spreadsheets and PowerShell add a byte order mark or write UTF-16. Kafka's tools misread or reject both; these
-//! are decoded here. The grammar of each format is for its own module.
+//! are decoded here. Files that were concatenated have a mark at the start of a later line too. The grammar of each format is
+//! for its own module.
 //!
 //! Invariant: an error names the file, and the line where there is one.
 
 use crate::failure::Exception;
 use crate::warning::warn;
 use metadata::config::Props;
-use metadata::config::properties::{self, Entry};
+use metadata::config::properties::{self, BYTE_ORDER_MARK, Entry};
 use std::collections::HashMap;
 use std::fmt::Write as _;
 use std::io::{ErrorKind, Read as _};
@@ -50,8 +51,12 @@ pub fn text(path: &str) -> Result<String, Exception> {
 
 /// The assignments of a properties file. An unmarked file is Latin-1, as Java reads it.
 pub fn entries(path: &str) -> Result<Vec<Entry>, Exception> {
-    let bytes = bytes(path)?;
+    let mut bytes = bytes(path)?;
     let is_latin1 = Encoding::of(&bytes) == Encoding::Unmarked;
+    if is_latin1 {
+        let lines = bytes.split_inclusive(|byte| *byte == b'\n');
+        bytes = lines.flat_map(|line| line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(line)).copied().collect();
+    }
     let is_misread = is_latin1 && str::from_utf8(&bytes).is_ok();
     let entries =
         if is_latin1 { parse(path, &bytes)? } else { parse_unicode(path, &decode(path, bytes.clone())?)? };
@@ -110,7 +115,7 @@ fn decode(path: &str, bytes: Vec<u8>) -> Result<String, Exception> {
         }),
     };
     text.drain(..text.len() - text.trim_start_matches('\u{feff}').len());
-    Ok(text)
+    Ok(text.replace("\n\u{feff}", "\n"))
 }
 
 fn decode_wide(
@@ -148,11 +153,15 @@ fn parse(path: &str, latin1: &[u8]) -> Result<Vec<Entry>, Exception> {
 /// The parser reads Latin-1, so other characters are handed to it as escapes.
 fn parse_unicode(path: &str, text: &str) -> Result<Vec<Entry>, Exception> {
     let mut escaped = String::with_capacity(text.len());
+    let mut follows_backslash = false;
     for unit in text.encode_utf16() {
         match u8::try_from(unit).ok().filter(u8::is_ascii) {
             Some(byte) => escaped.push(byte.into()),
+            // A second backslash would escape the first, and leave the digits as text.
+            None if follows_backslash => drop(write!(escaped, "u{unit:04X}")),
             None => drop(write!(escaped, "\\u{unit:04X}")),
         }
+        follows_backslash = unit == u16::from(b'\\') && !follows_backslash;
     }
     parse(path, escaped.as_bytes())
 }
@@ -208,5 +217,21 @@ mod tests {
             warnings.contains("line 1: ignoring \"a\"") && warnings.contains("line 2: the value of \"b\"")
         );
         assert_eq!(warnings.lines().count(), 2);
+    }
+
+    #[test]
+    fn a_backslash_before_a_non_ascii_character_is_dropped_as_java_drops_it() {
+        let file = Saved::new("a=x\\\u{dc}\nb=x\\\\\u{dc}\nc=\\\u{1f600}\n");
+        let props = unicode_props(&file.path).unwrap();
+        assert_eq!([&props["a"], &props["b"], &props["c"]], ["x\u{dc}", "x\\\u{dc}", "\u{1f600}"]);
+    }
+
+    #[test]
+    fn concatenated_files_lose_every_byte_order_mark() {
+        for first in ["", "\u{feff}"] {
+            let file = Saved::new(format!("{first}a=1\r\n\u{feff}b=2\r\n"));
+            assert_eq!(text(&file.path).as_deref(), Ok("a=1\r\nb=2\r\n"));
+            assert_eq!(props(&file.path).unwrap()["b"], "2");
+        }
     }
 }
