@@ -115,6 +115,7 @@ pub fn duration(text: &str) -> Result<i64, Exception> {
     };
     let body = body.strip_prefix(['P', 'p']).filter(|body| !body.is_empty()).ok_or_else(wrong)?;
     let (mut ms, mut number, mut is_time) = (0.0, String::new(), false);
+    let mut has_comma = false;
     for letter in body.chars() {
         let unit = match (letter.to_ascii_uppercase(), is_time) {
             ('T', false) if number.is_empty() => {
@@ -126,11 +127,16 @@ pub fn duration(text: &str) -> Result<i64, Exception> {
             ('M', true) => 60_000.0,
             ('S', true) => 1000.0,
             ('0'..='9' | '.' | ',' | '-' | '+', _) => {
+                has_comma |= letter == ',';
                 number.push(if letter == ',' { '.' } else { letter });
                 continue;
             }
             _ => return Err(wrong()),
         };
+        // A decimal comma is for seconds alone: `PT1,000M` is not one minute.
+        if std::mem::take(&mut has_comma) && !letter.eq_ignore_ascii_case(&'S') {
+            return Err(wrong());
+        }
         ms += std::mem::take(&mut number).parse::<f64>().map_err(|_| wrong())? * unit;
     }
     if number.is_empty() && !body.ends_with(['T', 't']) {
@@ -157,8 +163,9 @@ mod tests {
     #[test]
     fn a_duration_is_read_in_all_its_units() {
         assert_eq!(duration("P1DT2H3M4.5S"), Ok(93_784_500));
+        assert_eq!(duration("PT1M0,5S"), Ok(60_500));
         assert_eq!(duration("-PT1S"), Ok(-1000));
-        for wrong in ["P", "PT", "1D", "P1H", "PT1X", "P1"] {
+        for wrong in ["P", "PT", "1D", "P1H", "PT1X", "P1", "PT1,000M", "P1,095D"] {
             assert!(duration(wrong).is_err(), "{wrong}");
         }
     }

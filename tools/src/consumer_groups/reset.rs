@@ -7,7 +7,7 @@ use crate::failure::{Exception, Refusal};
 use crate::options::Options;
 use crate::warning::warn;
 use crate::{Streams, calendar, hashed};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Options that say where to.
 pub(super) const SCENARIOS: [&str; 8] = [
@@ -52,6 +52,9 @@ pub fn partitions(cluster: &mut Cluster, topics: &[String]) -> Result<Vec<Partit
             out.extend(topic.partitions.iter().map(|partition| (topic.name.clone(), partition.index)));
         }
     }
+    // ListOffsets rejects a partition that it is asked for twice.
+    let mut seen = BTreeSet::new();
+    out.retain(|name| seen.insert(name.clone()));
     Ok(out)
 }
 
@@ -269,14 +272,28 @@ pub(super) fn read(options: &Options, groups: &[String]) -> Result<BTreeMap<Stri
         warn(&format!("--topic does not limit --from-file: every partition in {path} is reset."));
     }
     let mut plans: BTreeMap<String, BTreeMap<PartitionName, i64>> = BTreeMap::new();
-    for Row { line, group, partition, offset } in super::csv::read(path)? {
+    let rows = super::csv::read(path)?;
+    let has_short_rows = rows.iter().any(|row| row.group.is_none());
+    for Row { line, group, partition, offset } in rows {
         let group = match (group, options.values("group")) {
+            // `orders,0,1,234` would pass for a row of the group `orders`, and leave the reset half done.
+            (Some(group), _)
+                if has_short_rows && !groups.contains(&group) && partition.0.parse::<i32>().is_ok() =>
+            {
+                let why = "expected topic,partition,offset; write the offset without a thousands separator";
+                return Err(invalid(path, line, why));
+            }
             (Some(group), _) => group,
             (None, [group]) => group.clone(),
             _ => return Err(invalid(path, line, "a row without a group needs exactly one --group")),
         };
         if offset < 0 {
             return Err(Exception::argument(format!("Invalid negative offset: {path}, line {line}")));
+        }
+        let is_legal = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+        if groups.contains(&group) && (partition.0.is_empty() || !partition.0.chars().all(is_legal)) {
+            let why = format!("{path}, line {line}: {:?} is not a valid topic name", partition.0);
+            return Err(Exception::kafka("InvalidTopic", why));
         }
         if !groups.contains(&group) && !plans.contains_key(&group) {
             warn(&format!(
@@ -314,5 +331,25 @@ mod tests {
         let name = |index| ("t".to_owned(), index);
         assert_eq!(partitions_of("t:0,2"), Ok(vec![name(0), name(2)]));
         assert!(partitions_of("t:a").is_err() && partitions_of("t:0:1").is_err());
+    }
+
+    #[test]
+    fn an_offset_with_a_thousands_separator_is_rejected() {
+        let error = plan_of("t,0,5\nt,1,1,234\n").unwrap_err();
+        assert!(error.message().contains("line 2: ") && error.message().contains("thousands"), "{error}");
+        assert_eq!(plan_of("t,0,5\ng,t,1,7\nother,t,2,1\n"), Ok(vec![5, 7]));
+    }
+
+    #[test]
+    fn an_invalid_topic_name_is_reported_with_its_line() {
+        let error = plan_of("t,0,5\n't',1,7\n").unwrap_err();
+        assert!(error.is("InvalidTopic") && error.message().contains("line 2: \"'t'\""), "{error}");
+    }
+
+    #[test]
+    fn a_partition_that_is_named_twice_is_reset_once() {
+        let mut cluster = Cluster::new("127.0.0.1:1", false, Default::default()).unwrap();
+        let found = partitions(&mut cluster, &["t:1,0".to_owned(), "t:0".to_owned()]);
+        assert_eq!(found, Ok(vec![("t".to_owned(), 1), ("t".to_owned(), 0)]));
     }
 }
