@@ -236,10 +236,10 @@ impl Groups {
             Request::Heartbeat(heartbeat) => classic::heartbeat(self, world, asker, &heartbeat, out),
             Request::Commit(commit) => offsets::commit(self, world, asker, client, commit, out),
             Request::Fetch { group, .. } if reads_committed => {
-                offsets::fetch_committed(self, asker, &group, out);
+                offsets::fetch_committed(self, world, asker, &group, out);
             }
             Request::Fetch { group, require_stable } => {
-                offsets::fetch(self, asker, &group, require_stable, out);
+                offsets::fetch(self, world, asker, &group, require_stable, out);
             }
             Request::DeleteOffsets(delete) => offsets::delete(self, asker, &delete, out),
             Request::Describe(_) => self.describe(asker, client, &name, out),

@@ -2,6 +2,9 @@
 //!
 //! A commit is checked as a whole: by the group, and for a member of KIP-848 by each partition. What is left is written as one batch, without a
 //! check that its topics exist: that is the host's.
+//!
+//! OffsetFetch shows no offset with the id of a deleted topic, even if a rollback, a restart or a leader change cut its removal short.
+//! Such an offset stays in the log until it expires or is replaced.
 
 use std::collections::BTreeMap;
 
@@ -191,18 +194,14 @@ impl Offsets {
     /// What OffsetFetch answers for one partition.
     fn fetch(
         &self,
-        topic: &str,
-        topic_id: Uuid,
+        topic: &FetchedTopic<'_>,
         partition_index: i32,
         require_stable: bool,
     ) -> OffsetFetchResponsePartitions<'static> {
-        let is_unstable = require_stable && self.open.has(topic, partition_index);
-        let value = self.get(topic, partition_index).filter(|_| !is_unstable);
+        let is_unstable = require_stable && self.open.has(topic.name, partition_index);
+        let value = self.get(topic.name, partition_index).filter(|_| !is_unstable);
         let error = if is_unstable { ErrorCode::UnstableOffsetCommit } else { ErrorCode::None };
-        OffsetFetchResponsePartitions {
-            error_code: error.code(),
-            ..fetched(topic_id, partition_index, value)
-        }
+        OffsetFetchResponsePartitions { error_code: error.code(), ..fetched(topic, partition_index, value) }
     }
 
     /// Tombstones for the partitions whose offsets all fit: a tombstone removes the offsets of open transactions too. `fits` is told
@@ -384,14 +383,32 @@ pub fn refusal(request: &OffsetCommitRequest<'static>, error: ErrorCode) -> Offs
     OffsetCommitResponse { topics: topics.collect(), ..OffsetCommitResponse::default() }
 }
 
+/// A topic of an OffsetFetch.
+struct FetchedTopic<'a> {
+    name: &'a str,
+    /// None if no topic has that name.
+    id: Option<Uuid>,
+}
+
+impl<'a> FetchedTopic<'a> {
+    /// `id` is the one in the request, or zero.
+    fn new(world: &World<'_>, name: &'a str, id: Uuid) -> Self {
+        let id = if id.is_zero() { world.topics.named(name).map(|topic| topic.id) } else { Some(id) };
+        Self { name, id }
+    }
+
+    /// Whether the offset is of this topic, and not of a deleted one with its name. An old record without a topic id is shown, as in Kafka.
+    fn owns(&self, value: &OffsetCommitValue<'_>) -> bool {
+        value.topic_id.is_zero() || self.id == Some(value.topic_id)
+    }
+}
+
 fn fetched(
-    topic_id: Uuid,
+    topic: &FetchedTopic<'_>,
     partition_index: i32,
     value: Option<&OffsetCommitValue<'static>>,
 ) -> OffsetFetchResponsePartitions<'static> {
-    // What was committed of an earlier topic of that name says nothing of this one.
-    let value =
-        value.filter(|value| value.topic_id.is_zero() || topic_id.is_zero() || value.topic_id == topic_id);
+    let value = value.filter(|value| topic.owns(value));
     OffsetFetchResponsePartitions {
         partition_index,
         committed_offset: value.map_or(-1, |value| value.offset),
@@ -404,6 +421,7 @@ fn fetched(
 /// OffsetFetch of one group, as of the high watermark.
 pub fn fetch_committed(
     groups: &Groups,
+    world: &World<'_>,
     asker: Asker,
     request: &OffsetFetchRequestGroup<'static>,
     out: &mut Vec<Output>,
@@ -416,15 +434,16 @@ pub fn fetch_committed(
         }
     }
     if values.is_empty() {
-        return fetch(groups, asker, request, false, out);
+        return fetch(groups, world, asker, request, false, out);
     }
     let offsets = groups.held.get(&*request.group_id).map(|held| &held.offsets);
     let mut topics = Vec::<OffsetFetchResponseTopics<'static>>::new();
     if let Some(wanted) = &request.topics {
         for topic in wanted {
+            let current = FetchedTopic::new(world, &topic.name, topic.topic_id);
             let partition = |index: &i32| {
                 let value = values.get(&(&*topic.name, *index)).copied();
-                fetched(topic.topic_id, *index, value.unwrap_or_else(|| offsets?.get(&topic.name, *index)))
+                fetched(&current, *index, value.unwrap_or_else(|| offsets?.get(&topic.name, *index)))
             };
             let partitions = topic.partition_indexes.iter().map(partition).collect();
             topics.push(OffsetFetchResponseTopics {
@@ -439,16 +458,13 @@ pub fn fetch_committed(
                 values.entry((topic, *index)).or_insert(Some(value));
             }
         }
-        for ((name, index), value) in values.into_iter().filter(|(_, value)| value.is_some()) {
-            let partition = fetched(Uuid::ZERO, index, value);
-            match topics.last_mut().filter(|topic| topic.name == name) {
-                Some(topic) => topic.partitions.push(partition),
-                None => topics.push(OffsetFetchResponseTopics {
-                    name: name.to_owned().into(),
-                    topic_id: Uuid::ZERO,
-                    partitions: vec![partition],
-                }),
-            }
+        let values: Vec<_> = values.into_iter().filter_map(|(key, value)| Some((key, value?))).collect();
+        for rows in values.chunk_by(|((one, _), _), ((next, _), _)| one == next) {
+            let ((name, _), _) = rows[0];
+            let partitions = rows.iter().map(|((_, index), value)| (*index, *value));
+            topics.extend(whole_topic(world, name, partitions, |topic, index, value| {
+                fetched(topic, index, Some(value))
+            }));
         }
     }
     let group_id = request.group_id.clone();
@@ -459,6 +475,7 @@ pub fn fetch_committed(
 /// OffsetFetch, of one group. One that is not there has committed nothing.
 pub fn fetch(
     groups: &Groups,
+    world: &World<'_>,
     asker: Asker,
     request: &OffsetFetchRequestGroup<'static>,
     require_stable: bool,
@@ -477,29 +494,39 @@ pub fn fetch(
         let offsets = held.map_or(&nothing, |held| &held.offsets);
         if let Some(topics) = &request.topics {
             response.topics.extend(topics.iter().map(|topic| {
+                let current = FetchedTopic::new(world, &topic.name, topic.topic_id);
                 OffsetFetchResponseTopics {
                     name: topic.name.clone(),
                     topic_id: topic.topic_id,
                     partitions: (topic.partition_indexes.iter())
-                        .map(|partition| {
-                            offsets.fetch(&topic.name, topic.topic_id, *partition, require_stable)
-                        })
+                        .map(|partition| offsets.fetch(&current, *partition, require_stable))
                         .collect(),
                 }
             }));
         } else {
-            response.topics.extend(offsets.topics.iter().map(|(name, partitions)| {
-                OffsetFetchResponseTopics {
-                    name: name.clone().into(),
-                    topic_id: Uuid::ZERO,
-                    partitions: (partitions.keys())
-                        .map(|partition| offsets.fetch(name, Uuid::ZERO, *partition, require_stable))
-                        .collect(),
-                }
+            response.topics.extend(offsets.topics.iter().filter_map(|(name, partitions)| {
+                let partitions = partitions.iter().map(|(index, value)| (*index, value));
+                whole_topic(world, name, partitions, |topic, index, _| {
+                    offsets.fetch(topic, index, require_stable)
+                })
             }));
         }
     }
     out.push(Output::Answer(asker, Response::Fetch(response)));
+}
+
+/// One topic in the response to an OffsetFetch of all topics; none if all of its offsets belong to a deleted topic.
+fn whole_topic<'a>(
+    world: &World<'_>,
+    name: &str,
+    offsets: impl Iterator<Item = (i32, &'a OffsetCommitValue<'static>)>,
+    row: impl Fn(&FetchedTopic<'_>, i32, &OffsetCommitValue<'static>) -> OffsetFetchResponsePartitions<'static>,
+) -> Option<OffsetFetchResponseTopics<'static>> {
+    let topic = FetchedTopic::new(world, name, Uuid::ZERO);
+    let offsets = offsets.filter(|(_, value)| topic.owns(value));
+    let partitions: Vec<_> = offsets.map(|(index, value)| row(&topic, index, value)).collect();
+    let name = name.to_owned().into();
+    (!partitions.is_empty()).then_some(OffsetFetchResponseTopics { name, topic_id: Uuid::ZERO, partitions })
 }
 
 /// OffsetDelete. Offsets of topics that members want stay.

@@ -5,6 +5,7 @@ use coordinator::{Record, Request};
 use protocol::client::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
+use protocol::client::offset_fetch::OffsetFetchRequestGroup;
 use protocol::client::txn_offset_commit::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
@@ -109,5 +110,38 @@ fn commit_to_an_undeleted_topic_survives_the_removal_of_old_offsets() {
         let mut host = deleting(current_id(), vec![Entry::Record(offset(GROUP, current_id(), 900))]);
         write(&mut host, current_id(), 1);
         check_offset(host, "commit", 1);
+    }
+}
+
+/// The responses to an OffsetFetch of all topics: of stable offsets, and as of the high watermark.
+fn fetch_all(host: &mut Host) -> [String; 2] {
+    [true, false].map(|require_stable| {
+        let group = OffsetFetchRequestGroup { group_id: GROUP.into(), topics: None, ..Default::default() };
+        host.ask("a", 9, Request::Fetch { group, require_stable });
+        last_response(host)
+    })
+}
+
+#[test]
+fn offsets_of_a_deleted_topic_are_not_fetched_after_their_removal_was_interrupted() {
+    for is_recreated in [true, false] {
+        for interruption in ["restart", "hold\n wait 1\n fail"] {
+            let mut host = deleting(OLD, vec![Entry::Record(offset(GROUP, OLD, 900))]);
+            if !is_recreated {
+                host.run("topic t 0");
+            }
+            host.run_all(interruption);
+            host.run_all(&format!("a commit {GROUP} u:0=7\n wait 1"));
+            // The second time a write of the group is in flight.
+            for step in ["wait 1".to_owned(), format!("hold\n a commit {GROUP} u:1=8")] {
+                host.run_all(&step);
+                for response in fetch_all(&mut host) {
+                    assert!(response.contains("committed_offset=7 "), "{response}");
+                    assert!(!response.contains("name=t "), "{response}");
+                }
+                let response = host.run_all(&format!("a fetch {GROUP} t:0"));
+                assert!(response.contains("committed_offset=-1 "), "{response}");
+            }
+        }
     }
 }
