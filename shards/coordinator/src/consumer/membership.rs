@@ -382,7 +382,12 @@ pub fn matched(groups: &mut Groups, world: &World<'_>, name: &str, found: Vec<(S
         if group.subscribers(&expression) > 0 {
             has_changed |= match group.resolved().get(&expression) {
                 Some(before) => before.topics != value.topics,
-                None => !value.topics.is_empty() || has_unwanted_target(group, world, &expression),
+                // A target that is being computed may still be for the subscriber's earlier subscription.
+                None => {
+                    !value.topics.is_empty()
+                        || group.assigning.is_some()
+                        || has_unwanted_target(group, world, &expression)
+                }
             };
             groups.put(member::expression_record(name, &expression, Some(value)));
         }

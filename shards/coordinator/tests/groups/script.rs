@@ -11,7 +11,7 @@
 //! - of KIP-848: `beat` and `show`, see `consumer.rs`
 //!
 //! Of the host: `end PRODUCER commit` or `abort` brings the end of a transaction; `wait MS`; `hold` keeps writes from being committed, `commit` ends that, `fail` takes them back; `restart` begins
-//! anew from what was committed; `slow` keeps what is to be computed from being so, `compute` ends that; `forget TOPIC` deletes a topic; `topic NAME COUNT` makes one, or gives it more partitions.
+//! anew from what was committed; `slow` keeps what is to be computed from being so, `compute` ends that, `compute newest` finishes the newest job alone; `forget TOPIC` deletes a topic; `topic NAME COUNT` makes one, or gives it more partitions.
 
 use std::collections::BTreeMap;
 
@@ -365,6 +365,10 @@ impl Host {
                     let computed = work.run();
                     self.act(|groups, world, out| groups.computed(world, computed, out));
                 }
+            }
+            ["compute", "newest"] => {
+                let work = self.slow.as_mut().and_then(Vec::pop).expect("a job waits");
+                self.act(|groups, world, out| groups.computed(world, work.run(), out));
             }
             ["restart"] => self.restart(),
             ["end", producer, how] => {

@@ -69,3 +69,16 @@ fn partitions_move_on_when_a_members_new_pattern_matches_nothing() {
         );
     }
 }
+
+#[test]
+fn partitions_move_on_when_a_members_pattern_turns_to_nothing_while_its_first_target_is_computed() {
+    let mut host = Host::new(1);
+    host.settings.slices.assignment_size_max = 0;
+    host.run_all("topic orders 4\n b beat g regex=orders.*\n wait 1000\n b beat g\n wait 11000\n slow");
+    host.run_all("a beat g regex=orders.*\n a beat g epoch=0 regex=none.*\n compute newest\n compute");
+    for _ in 0..4 {
+        host.run_all("wait 6000\n a beat g owns=\n b beat g");
+    }
+    let shown = host.run_all("x show g");
+    assert!(shown.contains("group_state=Stable") && shown.matches("[0, 1, 2, 3]").count() == 2, "{shown}");
+}
