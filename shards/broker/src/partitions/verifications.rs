@@ -1,18 +1,19 @@
 //! Merges the partitions that wait for a transaction coordinator into one AddPartitionsToTxn request per transaction and pass.
 //!
 //! The coordinator writes a transaction's whole partition list each time it grows, so n single requests would write n² bytes. The
-//! batches of one Produce reach their shards over several passes. Each request therefore names all partitions of the Produce that this
-//! broker leads: the first adds them with one record, and the others find them added.
+//! batches of one Produce reach their shards over several passes, one by one if jobs validate them. A shard's first request for a Produce
+//! therefore names all of its partitions that this broker leads, and adds them with one record. Later requests name only the partitions
+//! that wait, or they would cost n² CPU time instead.
 //!
 //! Invariant: every partition's token gets exactly one error code.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use protocol::client::add_partitions_to_txn::{
     AddPartitionsToTxnResult, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
-use protocol::{ErrorCode, Map, Set};
+use protocol::{ErrorCode, Map};
 
 use crate::messages::ids::{Issuer, Token};
 use crate::messages::partition::Transactional;
@@ -24,7 +25,17 @@ pub struct Verifications {
     /// By transactional id, producer id, producer epoch and `verify_only`.
     unsent: BTreeMap<(String, i64, i16, bool), Unsent>,
     /// By the token of the merged request.
-    in_flight: Map<Token, Vec<Waiting>>,
+    in_flight: Map<Token, InFlight>,
+    /// The Produce requests whose partitions a request has named, by address. The `Weak` keeps the address from being reused.
+    named: Map<usize, Weak<Transactional>>,
+    /// Finished Produce requests are dropped from `named` when it grows beyond this.
+    named_count_max: usize,
+}
+
+struct InFlight {
+    waiting: Vec<Waiting>,
+    /// The Produce requests that it has put into `named`.
+    named: Vec<Arc<Transactional>>,
 }
 
 #[derive(Default)]
@@ -71,9 +82,8 @@ impl Verifications {
         for waiting in &unsent.waiting {
             topics.entry(&waiting.topic).or_default().insert(waiting.partition);
         }
-        let mut seen = Set::default();
-        let produces = unsent.produces.iter().filter(|produce| seen.insert(Arc::as_ptr(produce)));
-        for key in produces.flat_map(|produce| &produce.partitions) {
+        let named: Vec<_> = unsent.produces.into_iter().filter(|produce| self.mark_named(produce)).collect();
+        for key in named.iter().flat_map(|produce| &produce.partitions) {
             let leader = node.image.partition(key.topic, key.partition).map(|partition| partition.leader);
             if let Some(topic) = node.topic(key.topic).filter(|_| leader == Some(node.identity.id)) {
                 topics.entry(&topic.name).or_default().insert(key.partition.0);
@@ -91,8 +101,20 @@ impl Verifications {
             topics: topics.collect(),
         };
         let token = node.token(Issuer::Partition);
-        self.in_flight.insert(token, unsent.waiting);
+        self.in_flight.insert(token, InFlight { waiting: unsent.waiting, named });
         Some((token, request))
+    }
+
+    /// Returns whether the partitions of the Produce still have to be named.
+    fn mark_named(&mut self, produce: &Arc<Transactional>) -> bool {
+        if produce.partitions.is_empty() {
+            return false;
+        }
+        if self.named.len() > self.named_count_max {
+            self.named.retain(|_, produce| produce.strong_count() > 0);
+            self.named_count_max = 2 * self.named.len();
+        }
+        self.named.insert(Arc::as_ptr(produce).addr(), Arc::downgrade(produce)).is_none()
     }
 
     /// The token and the error code of each partition that has waited for this response.
@@ -106,12 +128,18 @@ impl Verifications {
             let rows = topic.results_by_partition.iter();
             codes.extend(rows.map(|row| ((&*topic.name, row.partition_index), row.partition_error_code)));
         }
-        let all_waiting = self.in_flight.remove(&token).unwrap_or_default();
+        let Some(request) = self.in_flight.remove(&token) else { return Vec::new() };
+        // Nothing was added, and the batches are retried.
+        if codes.values().any(|code| *code == ErrorCode::ConcurrentTransactions.code()) {
+            for produce in &request.named {
+                self.named.remove(&Arc::as_ptr(produce).addr());
+            }
+        }
         let with_code = |waiting: &Waiting| {
             let code = codes.get(&(&*waiting.topic, waiting.partition));
             let code = code.and_then(|code| ErrorCode::try_from(*code).ok());
             (waiting.token, code.unwrap_or(ErrorCode::UnknownServerError))
         };
-        all_waiting.iter().map(with_code).collect()
+        request.waiting.iter().map(with_code).collect()
     }
 }

@@ -4,6 +4,7 @@ use protocol::client::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnResponse, AddPartitionsToTxnResult,
     AddPartitionsToTxnTopicResult,
 };
+use protocol::compress::{Codec, Compression};
 use sim::rig::clients::encode;
 use sim::rig::records::broker;
 
@@ -75,18 +76,21 @@ fn a_produce_adds_no_partition_that_is_led_elsewhere() {
     assert_eq!(described.transaction_states[0].topics[0].partitions, Vec::from_iter(1..WIDTH));
 }
 
-#[test]
-fn each_request_to_a_remote_coordinator_names_all_partitions_of_the_produce() {
+/// A wide script whose transaction coordinator is on another broker.
+fn with_remote_coordinator() -> Script {
     let mut script = Script::wide();
     script.rig.apply(&[broker(1, false), broker(2, false)]);
     script.rig.apply(&[0, 1].map(|index| partition_in(6, TRANSACTIONS, index, &[2], &[2], 2)));
     script.rig.join();
-    let request = script.wide_produce();
-    let sent = script.rig.send(12, &request);
-    let mut requests_count = 0;
-    while let Some(call) = script.rig.call() {
+    script
+}
+
+/// Responds for the remote coordinator, which rejects partition 1. Returns the partitions that each request named.
+fn respond_as_coordinator(rig: &mut Rig) -> Vec<Vec<i32>> {
+    let mut named = Vec::new();
+    while let Some(call) = rig.call() {
         if call.key == ApiKey::ApiVersions {
-            let versions = script.rig.ask(
+            let versions = rig.ask(
                 call.version,
                 &ApiVersionsRequest {
                     client_software_name: "test".into(),
@@ -94,25 +98,61 @@ fn each_request_to_a_remote_coordinator_names_all_partitions_of_the_produce() {
                     ..Default::default()
                 },
             );
-            script.rig.reply(&call, Some(&encode(call.version, &versions)));
+            rig.reply(&call, Some(&encode(call.version, &versions)));
             continue;
         }
-        requests_count += 1;
         let add: AddPartitionsToTxnRequest<'_> = decode(&call.body, call.version);
-        assert_eq!(add.transactions[0].topics[0].partitions, Vec::from_iter(0..WIDTH));
+        let partitions = add.transactions[0].topics[0].partitions.clone();
         // Each batch gets the code of its own partition.
-        let result = |partition_index| AddPartitionsToTxnPartitionResult {
+        let result = |&partition_index: &i32| AddPartitionsToTxnPartitionResult {
             partition_index,
             partition_error_code: if partition_index == 1 { 120 } else { 0 },
         };
-        let results_by_partition = (0..WIDTH).map(result).collect();
+        let results_by_partition = partitions.iter().map(result).collect();
         let topic_results = vec![AddPartitionsToTxnTopicResult { name: "wide".into(), results_by_partition }];
         let results_by_transaction =
             vec![AddPartitionsToTxnResult { transactional_id: "tx".into(), topic_results }];
         let response = AddPartitionsToTxnResponse { results_by_transaction, ..Default::default() };
-        script.rig.reply(&call, Some(&encode(call.version, &response)));
+        rig.reply(&call, Some(&encode(call.version, &response)));
+        named.push(partitions);
     }
-    assert!((1..10).contains(&requests_count), "{requests_count}");
+    named
+}
+
+#[test]
+fn each_request_to_a_remote_coordinator_names_all_partitions_of_the_produce() {
+    let mut script = with_remote_coordinator();
+    let request = script.wide_produce();
+    let sent = script.rig.send(12, &request);
+    let named = respond_as_coordinator(&mut script.rig);
+    assert!(named.iter().all(|partitions| *partitions == Vec::from_iter(0..WIDTH)), "{named:?}");
+    assert!((1..10).contains(&named.len()), "{}", named.len());
+    assert_eq!(codes(&script.rig.answer(sent).expect("a response"))[..3], [0, 120, 0]);
+}
+
+#[test]
+fn batches_that_arrive_one_by_one_do_not_each_name_all_partitions() {
+    let mut script = with_remote_coordinator();
+    // It unpacks to so much that a job validates it.
+    let (id, epoch) = script.producer;
+    let mut batch = BatchBuilder::new(Offset(0))
+        .compression(Compression::new(Codec::Lz4))
+        .producer(ProducerId(id), ProducerEpoch(epoch), 0)
+        .transactional(true);
+    batch.append(script.rig.now().wall, None, Some(&vec![0; 600 << 10]), []);
+    let (batch, mut request) = (batch.finish(), script.wide_produce());
+    for partition in &mut request.topic_data[0].partition_data {
+        partition.records = Some(batch.clone().into());
+    }
+    script.rig.hold().jobs = true;
+    let (sent, mut named) = (script.rig.send(12, &request), Vec::new());
+    while script.rig.running().held_jobs() > 0 {
+        script.rig.run_job(0);
+        named.extend(respond_as_coordinator(&mut script.rig));
+    }
+    assert_eq!(named.len(), WIDTH as usize);
+    assert_eq!(named[0], Vec::from_iter(0..WIDTH));
+    assert_eq!(named.iter().filter(|partitions| partitions.len() > 1).count(), 2, "one for each shard");
     assert_eq!(codes(&script.rig.answer(sent).expect("a response"))[..3], [0, 120, 0]);
 }
 
