@@ -2,7 +2,8 @@
 //! in a segment, members of a classic group.
 //!
 //! Each load runs at two sizes, a factor of ten apart, each on a new node. Linear work costs ten times as much, quadratic work up to a
-//! hundred times. The node's CPU time and its bytes are counted, never the time on the clock.
+//! hundred times. The node's CPU time and its bytes are counted, never the time on the clock. The two nodes take turns round by round, so
+//! that a change in the machine's speed affects both.
 
 use std::fmt::Write;
 use std::fs;
@@ -45,33 +46,43 @@ struct Load {
     round: &'static str,
     /// The smaller size.
     size: usize,
-    run: fn(&Plan, usize, usize) -> io::Result<Cost>,
+    /// One where the load uses only a few partitions. A partition's shard follows from its random topic id, so with two shards a request
+    /// would cross shards on one node and not on the other.
+    shards: &'static str,
+    start: fn(&Plan, usize) -> io::Result<(Running, Round)>,
 }
+
+/// Runs one round. Returns the bytes that count beside those of the logs.
+type Round = Box<dyn FnMut() -> io::Result<usize>>;
 
 const LOADS: [Load; 4] = [
     Load {
         title: "partitions in a transaction",
         round: "one Produce to all partitions, then a commit",
         size: 200,
-        run: wide_transaction,
+        shards: "2",
+        start: wide_transaction,
     },
     Load {
         title: "producers with open offsets in a group",
         round: "each producer writes the offsets of a shared partition and of one other, then all commit",
         size: 300,
-        run: open_offsets,
+        shards: "1",
+        start: open_offsets,
     },
     Load {
         title: "aborted transactions in a segment",
         round: "after a restart, read_committed fetches of 16 KiB read the partition; the bytes are those of the responses",
         size: 1_000,
-        run: aborted_transactions,
+        shards: "1",
+        start: aborted_transactions,
     },
     Load {
         title: "members of a classic group",
         round: "all members join, sync, send one heartbeat and leave",
         size: 100,
-        run: classic_group,
+        shards: "1",
+        start: classic_group,
     },
 ];
 
@@ -95,46 +106,66 @@ pub struct Report {
 pub fn measure(setup: &Setup, rounds: usize) -> io::Result<Report> {
     let mut report = Report { frame: setup.begin()?, rounds: rounds.max(1), costs: Vec::new() };
     for load in &LOADS {
-        let run = |size| {
-            let mut plan = setup.plan("corelog", None)?;
-            plan.settings = [
-                ("corelog.shards", "2"),
-                ("offsets.topic.num.partitions", "1"),
-                ("transaction.state.log.num.partitions", "1"),
-                // All members join one generation.
-                ("group.initial.rebalance.delay.ms", "300"),
-            ]
-            .map(|(key, value)| (key, value.to_owned()))
-            .to_vec();
-            let cost = (load.run)(&plan, size, report.rounds)?;
+        let sizes = [load.size, load.size * FACTOR];
+        let mut runs = [Run::start(setup, load, sizes[0])?, Run::start(setup, load, sizes[1])?];
+        for _ in 0..report.rounds {
+            runs.iter_mut().try_for_each(Run::measure_round)?;
+        }
+        let [small, large] = runs;
+        let costs = [small.finish()?, large.finish()?];
+        for (size, cost) in sizes.iter().zip(&costs) {
             println!("{size:>6} {}: {:.1} ms, {:.0} bytes", load.title, cost.cpu_ms, cost.bytes);
-            fs::remove_dir_all(&plan.dir).map(|()| cost)
-        };
-        let costs = [run(load.size)?, run(load.size * FACTOR)?];
+        }
         report.costs.push(costs);
     }
     Ok(report)
 }
 
-/// The median cost of `rounds` rounds after a first one, and the end of the node. A round returns the bytes that count beside those of
-/// the logs.
-fn run_rounds(
-    plan: &Plan,
+/// One load at one size, on its own node.
+struct Run {
+    plan: Plan,
     node: Running,
-    rounds: usize,
-    mut round: impl FnMut() -> io::Result<usize>,
-) -> io::Result<Cost> {
-    round()?;
-    let (data, mut cpu_ms, mut bytes) = (plan.dir.join("data"), Vec::new(), Vec::new());
-    for _ in 0..rounds {
-        let (size, ran) = (logs_size(&data)?, Ran::of(node.pid, ""));
-        let other_bytes = round()?;
-        cpu_ms.push(Ran::of(node.pid, "").since(ran).nanos as f64 / 1e6);
-        bytes.push((logs_size(&data)? - size) as f64 + other_bytes as f64);
+    round: Round,
+    costs: Vec<Cost>,
+}
+
+impl Run {
+    /// Starts the node, and runs a first round that does not count.
+    fn start(setup: &Setup, load: &Load, size: usize) -> io::Result<Self> {
+        let mut plan = setup.plan(&format!("corelog-{size}"), None)?;
+        plan.settings = [
+            ("corelog.shards", load.shards),
+            ("offsets.topic.num.partitions", "1"),
+            ("transaction.state.log.num.partitions", "1"),
+            // All members join one generation.
+            ("group.initial.rebalance.delay.ms", "300"),
+        ]
+        .map(|(key, value)| (key, value.to_owned()))
+        .to_vec();
+        let (node, mut round) = (load.start)(&plan, size)?;
+        round()?;
+        Ok(Self { plan, node, round, costs: Vec::new() })
     }
-    node.kill()?;
-    let median = |values| report::median(&report::sorted(values)).expect("there is at least one round");
-    Ok(Cost { cpu_ms: median(cpu_ms), bytes: median(bytes) })
+
+    fn measure_round(&mut self) -> io::Result<()> {
+        let data = self.plan.dir.join("data");
+        let (size, ran) = (logs_size(&data)?, Ran::of(self.node.pid, ""));
+        let other_bytes = (self.round)()?;
+        let cpu_ms = Ran::of(self.node.pid, "").since(ran).nanos as f64 / 1e6;
+        self.costs.push(Cost { cpu_ms, bytes: (logs_size(&data)? - size) as f64 + other_bytes as f64 });
+        Ok(())
+    }
+
+    /// Removes the node, and returns the median cost of a round.
+    fn finish(self) -> io::Result<Cost> {
+        self.node.kill()?;
+        fs::remove_dir_all(&self.plan.dir)?;
+        let median = |of: fn(&Cost) -> f64| {
+            let values: Vec<f64> = self.costs.iter().map(of).collect();
+            report::median(&report::sorted(values)).expect("there is at least one round")
+        };
+        Ok(Cost { cpu_ms: median(|cost| cost.cpu_ms), bytes: median(|cost| cost.bytes) })
+    }
 }
 
 /// The size of all segments but those of the metadata log, which grows with time.
@@ -155,36 +186,40 @@ fn logs_size(data: &Path) -> io::Result<u64> {
     Ok(size)
 }
 
-fn wide_transaction(plan: &Plan, size: usize, rounds: usize) -> io::Result<Cost> {
+fn wide_transaction(plan: &Plan, size: usize) -> io::Result<(Running, Round)> {
     let node = Server::Corelog.start(plan)?;
-    let connection = &mut connect(node.at)?;
-    let topic = create_topic(connection, "wide", size as i32)?;
-    let mut producer = Producer::init(connection, 0)?;
-    run_rounds(plan, node, rounds, || {
+    let mut connection = connect(node.at)?;
+    let topic = create_topic(&mut connection, "wide", size as i32)?;
+    let mut producer = Producer::init(&mut connection, 0)?;
+    let round = move || {
+        let connection = &mut connection;
         producer.produce(connection, &topic, &[b'v'; 10])?;
         producer.end(connection, true)?;
         // EndTxn does not wait for all markers; the next epoch does.
         producer = Producer::init(connection, 0)?;
         Ok(0)
-    })
+    };
+    Ok((node, Box::new(round)))
 }
 
-fn open_offsets(plan: &Plan, size: usize, rounds: usize) -> io::Result<Cost> {
+fn open_offsets(plan: &Plan, size: usize) -> io::Result<(Running, Round)> {
     let node = Server::Corelog.start(plan)?;
-    let connection = &mut connect(node.at)?;
-    let topic = create_topic(connection, "input", 100)?;
-    wait_for_groups(connection)?;
-    let producers = (0..size).map(|number| Producer::init(connection, number));
+    let mut connection = connect(node.at)?;
+    let topic = create_topic(&mut connection, "input", 100)?;
+    wait_for_groups(&mut connection)?;
+    let producers = (0..size).map(|number| Producer::init(&mut connection, number));
     let mut producers = producers.collect::<io::Result<Vec<_>>>()?;
-    run_rounds(plan, node, rounds, || {
+    let round = move || {
+        let connection = &mut connection;
         for (producer, partition) in producers.iter().zip((1..topic.partitions).cycle()) {
             producer.commit_offsets(connection, &topic, [0, partition])?;
         }
         producers.iter_mut().try_for_each(|producer| producer.end(connection, true)).map(|()| 0)
-    })
+    };
+    Ok((node, Box::new(round)))
 }
 
-fn aborted_transactions(plan: &Plan, size: usize, rounds: usize) -> io::Result<Cost> {
+fn aborted_transactions(plan: &Plan, size: usize) -> io::Result<(Running, Round)> {
     let node = Server::Corelog.start(plan)?;
     let connection = &mut connect(node.at)?;
     let topic = create_topic(connection, "aborted", 1)?;
@@ -198,16 +233,18 @@ fn aborted_transactions(plan: &Plan, size: usize, rounds: usize) -> io::Result<C
     wait_for_end(connection, &topic, end)?;
     node.stop()?;
     let node = Server::Corelog.start(plan)?;
-    let connection = &mut connect(node.at)?;
-    wait_for_end(connection, &topic, end)?;
-    run_rounds(plan, node, rounds, || {
+    let mut connection = connect(node.at)?;
+    wait_for_end(&mut connection, &topic, end)?;
+    let round = move || {
+        let connection = &mut connection;
         let (mut offset, mut response_bytes) = (Offset(0), Vec::new());
         while offset.0 < end {
             offset =
                 fetch_committed(connection, &topic, offset, &mut response_bytes).map_err(io::Error::other)?;
         }
         Ok(response_bytes.len())
-    })
+    };
+    Ok((node, Box::new(round)))
 }
 
 /// Appends the response to `bytes`, and returns the next offset.
@@ -231,11 +268,11 @@ fn fetch_committed(
     if next > offset { Ok(next) } else { Err(Error::Missing("batch")) }
 }
 
-fn classic_group(plan: &Plan, size: usize, rounds: usize) -> io::Result<Cost> {
+fn classic_group(plan: &Plan, size: usize) -> io::Result<(Running, Round)> {
     let node = Server::Corelog.start(plan)?;
     wait_for_groups(&mut connect(node.at)?)?;
     let mut members = (0..size).map(|_| connect(node.at)).collect::<io::Result<Vec<_>>>()?;
-    run_rounds(plan, node, rounds, || rebalance(&mut members).map(|()| 0).map_err(io::Error::other))
+    Ok((node, Box::new(move || rebalance(&mut members).map(|()| 0).map_err(io::Error::other))))
 }
 
 /// Up to JoinGroup v3 a member needs no first request for its id.
@@ -398,8 +435,8 @@ impl report::Report for Report {
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {
         writeln!(
             out,
-            "One node with two shards. Each figure is the median of {} rounds: the CPU time of all of the node's threads, and the bytes \
-             that it appends to its logs. The goal is that neither grows more than {RATIO_MAX} times.\n",
+            "One node for each size; they take turns. Each figure is the median of {} rounds: the CPU time of all of the node's \
+             threads, and the bytes that it appends to its logs. The goal is that neither grows more than {RATIO_MAX} times.\n",
             self.rounds
         )?;
         writeln!(out, "| load | sizes | CPU, ms | CPU ratio | bytes | bytes ratio | goal met |")?;
@@ -420,6 +457,8 @@ impl report::Report for Report {
             )?;
         }
         writeln!(out, "\nOne round:\n")?;
-        LOADS.iter().try_for_each(|load| writeln!(out, "- {}: {}.", load.title, load.round))
+        LOADS
+            .iter()
+            .try_for_each(|load| writeln!(out, "- {} (shards: {}): {}.", load.title, load.shards, load.round))
     }
 }

@@ -292,7 +292,7 @@ fn idle(options: &Options<'_>) -> io::Result<()> {
 
 fn growth(options: &Options<'_>) -> io::Result<()> {
     let setup = options.setup()?;
-    options.conclude(&setup, growth::measure(&setup, options.number("--rounds")?.unwrap_or(5)))
+    options.conclude(&setup, growth::measure(&setup, options.number("--rounds")?.unwrap_or(9)))
 }
 
 fn replicated(options: &Options<'_>) -> io::Result<()> {
