@@ -489,8 +489,8 @@ impl Turn<'_> {
     }
 
     /// Where the log dir of before is gone, the replica leads again from this one. But not for having been the last leader: its log
-    /// has begun anew, and the other replicas would give up theirs. A replica that comes back from `LOST` is not such a one: its
-    /// broker has reported that itself, and takes it back only when the replica may lead.
+    /// has begun anew, and the other replicas would give up theirs. This does not apply to a replica that enters or leaves `LOST`:
+    /// its broker takes that back only when the replica may lead, and it must still be the last known leader then.
     fn place_replica(
         &self,
         topic: &Topic,
@@ -503,6 +503,7 @@ impl Turn<'_> {
         let is_emptied = partition.last_known_elr == [id]
             && partition.replicas.len() > 1
             && !partition.elr.contains(&id)
+            && dir != directory::LOST
             && partition.directory_of(id) != Some(directory::LOST)
             && !self.has_online_replica(partition, id);
         let may_lead = (!is_emptied || rules.unclean) && self.active.broker(id)?.has_online_dir(dir);

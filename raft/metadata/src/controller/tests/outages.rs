@@ -110,6 +110,22 @@ fn the_last_leader_is_not_elected_with_an_empty_disk() {
     assert_eq!((partition(&s).directories[1], partition(&s).leader), (Uuid([60; 16]), BrokerId::NONE));
 }
 
+#[test]
+fn the_last_leader_is_elected_when_every_replica_got_a_new_disk() {
+    let mut s = back_with(&[101]);
+    s.wait(10_000).register_with(1, 10, -1, &[50]).register_with(2, 11, -1, &[60]).committed();
+    for id in [1, 2] {
+        assign(&mut s, "t", id, directory::LOST);
+        s.beat(id, |_| {});
+    }
+    assert_eq!(
+        (partition(&s).leader, &partition(&s).last_known_elr[..]),
+        (BrokerId::NONE, &[BrokerId(2)][..])
+    );
+    place(&mut s, "t", 2, 60);
+    assert_eq!(partition(&s).leader, BrokerId(2));
+}
+
 /// Both disks fill up at once, and broker 2 is killed before it has taken its report back.
 #[test]
 fn the_last_leader_is_elected_when_it_returns_from_the_lost_directory() {
