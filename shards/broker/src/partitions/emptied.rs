@@ -6,19 +6,80 @@
 //!
 //! Invariants:
 //! - The broker stays fenced until the metadata shows `LOST`, and no directory exists before that: a restart finds the same state.
+//! - Nor is any other log created before that if a whole log dir was emptied, since only its blankness shows the loss.
 //! - It leads only if every replica was emptied, or `unclean.leader.election.enable` is set and no other replica is online.
 
 use metadata::topics::{self, directory};
 use protocol::{Now, Offset};
 
 use super::Partitions;
-use super::life::Life;
+use super::life::{Life, Stage, is_electable};
 use super::unwritable::{is_online, report_lost};
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::node::{LogDir, Node, TopicEntry};
 
+/// What keeps this shard from creating logs at the start.
+#[derive(Default)]
+pub(super) struct Unreported {
+    /// Electable replicas, of any shard, that the metadata still places in a blank log dir.
+    replicas: Vec<PartitionKey>,
+    /// This shard's partitions whose creation waits for them.
+    deferred: Vec<PartitionKey>,
+}
+
 impl Partitions {
+    /// Looks through the first image. Every shard sees the same images, so all resume at the same one.
+    pub(super) fn find_unreported(&mut self, node: &Node) {
+        if !node.image.metadata_version().has_directory_assignment()
+            || !self.identity.dirs.iter().any(|dir| dir.is_blank)
+        {
+            return;
+        }
+        let found = &self.identity.found;
+        for (topic, partition, _) in node.image.partitions() {
+            let key = PartitionKey { topic: topic.id, partition };
+            if self.is_unreported(node, key)
+                && found.dir_of(&topic.name, partition, topic.id).is_none()
+                && found.deleted_of(key).is_none()
+            {
+                self.unreported.replicas.push(key);
+            }
+        }
+    }
+
+    /// Resumes creating logs once the metadata shows every emptied replica as `LOST`.
+    pub(super) fn check_unreported(&mut self, node: &Node) {
+        let mut replicas = std::mem::take(&mut self.unreported.replicas);
+        replicas.retain(|key| self.is_unreported(node, *key));
+        if replicas.is_empty() && self.queue.stage < Stage::Closing {
+            self.queue.waiting.extend(std::mem::take(&mut self.unreported.deferred));
+        }
+        self.unreported.replicas = replicas;
+    }
+
+    /// Puts off creating a log while an emptied replica is unreported. Returns whether it did.
+    pub(super) fn maybe_defer_creation(&mut self, key: PartitionKey) -> bool {
+        if self.unreported.replicas.is_empty() {
+            return false;
+        }
+        self.entries.entry(key).and_modify(|entry| entry.life = Life::Waiting);
+        self.unreported.deferred.push(key);
+        true
+    }
+
+    /// Holds only for a replica that `maybe_withhold` reports: the wait for any other would not end.
+    fn is_unreported(&self, node: &Node, key: PartitionKey) -> bool {
+        let named = self.named_dir(node, key);
+        self.identity.dirs.iter().any(|dir| dir.is_blank && !dir.is_lost() && Some(dir.id) == named)
+            && is_electable(node, key)
+            && node
+                .image
+                .partition(key.topic, key.partition)
+                .is_some_and(|it| !it.has_leader() && it.replicas.len() > 1)
+            && node.topic(key.topic).is_some_and(|topic| !topic.config.unclean_leader_election_enable)
+    }
+
     /// Whether a replica that has no directory at the start had one before. It may also have been assigned while the broker was down.
     pub(super) fn was_emptied(&self, node: &Node, key: PartitionKey, topic: &str) -> bool {
         let image = node.image.partition(key.topic, key.partition);

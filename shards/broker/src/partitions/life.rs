@@ -26,6 +26,7 @@ use storage::names::DirName;
 use super::Partitions;
 use super::deleted::Deleted;
 use super::partition::{Partition, Role};
+use super::unwritable::is_online;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::mesh::{Mesh, MetadataUpdate};
@@ -160,7 +161,7 @@ impl Partitions {
                     }
                     (false, false) => {}
                 }
-                if needs_election(self.identity.id, change.before.as_deref(), change.after.as_deref()) {
+                if needs_election(node, key, change.before.as_deref(), change.after.as_deref()) {
                     self.report_dir_again(node, key);
                 }
             }
@@ -175,8 +176,10 @@ impl Partitions {
                 self.clear_strays(node, effects);
             }
             self.find_deleted(now, node);
+            self.find_unreported(node);
             self.begin_upkeep(now, node, effects);
         }
+        self.check_unreported(node);
         self.open_next(now, node, effects);
         self.tell_first(node);
         self.step_noted(now, node, effects);
@@ -397,13 +400,19 @@ pub(super) fn is_electable(node: &Node, key: PartitionKey) -> bool {
     })
 }
 
-/// Whether a change takes this broker's replica out of the `LOST` directory and leaves the partition without a leader. Kafka's
-/// controller elects by the directories before a change, so it has to be told a second time.
+/// Whether a partition may lack a leader only because this broker's replica was `LOST`. Kafka's controller elects by the directories
+/// before a change, so it has to be told a second time. An image may skip the `LOST` state.
 fn needs_election(
-    own: BrokerId,
+    node: &Node,
+    key: PartitionKey,
     before: Option<&topics::Partition>,
     after: Option<&topics::Partition>,
 ) -> bool {
+    let own = node.identity.id;
     let is_lost = |partition: &topics::Partition| partition.directory_of(own) == Some(directory::LOST);
-    before.is_some_and(is_lost) && after.is_some_and(|after| !is_lost(after) && !after.has_leader())
+    let Some(after) = after.filter(|after| !is_lost(after) && !after.has_leader()) else { return false };
+    before.is_some_and(is_lost)
+        || (node.image.metadata_version().has_directory_assignment()
+            && is_electable(node, key)
+            && is_online(node, after, own))
 }

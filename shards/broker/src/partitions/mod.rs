@@ -133,6 +133,7 @@ pub struct Partitions {
     cleaner: cleaning::Cleaner,
     moves: moving::Moves,
     unwritable: unwritable::Unwritable,
+    unreported: emptied::Unreported,
     /// Directories without metadata that are being set aside.
     strays_under_way: u32,
     rng: Rng,
@@ -217,6 +218,7 @@ impl Partitions {
             cleaner: cleaning::Cleaner::default(),
             moves: moving::Moves::default(),
             unwritable: unwritable::Unwritable::default(),
+            unreported: emptied::Unreported::default(),
             strays_under_way: 0,
             rng,
         }

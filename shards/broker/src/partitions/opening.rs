@@ -89,12 +89,15 @@ impl Partitions {
             }
             let future = self.abandoned_future(node, key, found);
             let known = self.deleted.get(&key).and_then(|deleted| deleted.known);
-            let deleted = self.deleted_dir(node, key).filter(|_| own.is_none());
             // What was found at the start is out of date where the log has been open since.
             let future = future.filter(|_| known.is_none());
             let was_emptied = is_awaited
                 && own.is_none_or(|copy| copy.is_blank)
                 && self.was_emptied(node, key, &topic.name);
+            // `LOST` no longer says in which log dir the replica was. A deleted directory may be the copy that a move left behind.
+            let is_reported = self.entries[&key].is_emptied
+                || (was_emptied && self.named_dir(node, key) == Some(directory::LOST));
+            let deleted = self.deleted_dir(node, key).filter(|_| own.is_none() && !is_reported);
             // A stray may lack deletions that the leader has long compacted away. It is used only if the metadata counts on its records.
             let stray = self.identity.found.stray_of(&topic.name, key.partition, key.topic);
             let is_replaced = self.entries[&key].is_emptied || (was_emptied && found.is_none());
@@ -112,6 +115,7 @@ impl Partitions {
             let place = match (&own_stray, found) {
                 (Some((dir, _)), _) => *dir,
                 (None, Some(copy)) => copy.dir,
+                (None, None) if self.maybe_defer_creation(key) => continue,
                 (None, None) => {
                     self.make(now, node, key, &topic, &mut new, effects);
                     continue;

@@ -136,6 +136,17 @@ fn a_replica_of_a_partition_without_a_leader_reports_its_log_dir_twice() {
     assert_eq!(reported(&mut rig, 2_000), None);
 }
 
+/// One image may hold both a resignation and its withdrawal.
+#[test]
+fn a_replica_that_never_sees_itself_lost_still_asks_for_an_election() {
+    let mut rig = leader();
+    let dir = own_dir(&rig);
+    rig.apply(&[state(5, &[1, 2], 1, |it| it.directories[0] = dir)]);
+    rig.apply(&[directory::LOST, dir].map(|named| state(6, &[1], -1, |it| it.directories[0] = named)));
+    assert_eq!(reported(&mut rig, 30), Some(dir));
+    assert_eq!(reported(&mut rig, 2_000), None);
+}
+
 #[test]
 fn a_leader_that_cannot_create_its_log_resigns() {
     let mut rig = broker_of(1, Shape::with(&[]), &[1, 2], 0);
@@ -234,6 +245,41 @@ fn an_emptied_last_leader_is_offline_until_another_replica_leads() {
         rig.apply(&[state(7, &[2], 2, lost)]);
         assert_eq!(reported(&mut rig, 1_100), Some(own_dir(&rig)));
         assert!(has_log(&rig));
+    }
+}
+
+/// Another log in the log dir would make the next start take the emptied replica for a new one.
+#[test]
+fn an_emptied_log_dir_stays_blank_until_the_controller_knows_what_it_has_lost() {
+    let others = |rig: &Rig| (1..5).filter(|index| rig.names("").contains(&format!("t-{index}"))).count();
+    let mut rig = emptied(true, |it| it.last_known_elr = ids(&[1]));
+    rig.apply(&[1, 2, 3, 4].map(|index| partition_in(6, 1, index, &[1, 2], &[2], 2)));
+    for _ in 0..2 {
+        rig.restart();
+        rig.pass(6_000);
+        assert_eq!((has_log(&rig), others(&rig), rig.running().logs_open), (false, 0, false));
+    }
+    rig.apply(&[state(6, &[], -1, |it| it.directories[0] = directory::LOST)]);
+    rig.pass(1_100);
+    assert_eq!((has_log(&rig), others(&rig), rig.running().logs_open), (false, 4, true));
+}
+
+/// The replica had just moved to a log dir that is gone now, and its old copy was not removed yet.
+#[test]
+fn an_emptied_replica_does_not_restore_the_copy_that_a_move_left_behind() {
+    let mut rig = leader();
+    write(&mut rig, "a");
+    rig.close();
+    rig.disk().rename(&rig.path("t-0"), &rig.path(&format!("t-0.{:032x}-delete", 1))).expect("it is there");
+    rig.apply(&[state(6, &[1], -1, |it| it.directories[0] = uuid(78))]);
+    rig.restart();
+    rig.register();
+    assert_eq!(reported(&mut rig, 100), Some(directory::LOST));
+    rig.apply(&[state(6, &[1], -1, |it| it.directories[0] = directory::LOST)]);
+    for _ in 0..2 {
+        assert_eq!((reported(&mut rig, 2_000), has_log(&rig)), (None, false));
+        rig.restart();
+        rig.register();
     }
 }
 
