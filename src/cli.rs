@@ -613,7 +613,7 @@ mod tests {
             ("corelog --log-level loud", "--log-level loud: must be one of error, warn, info, debug"),
             ("corelog --log-format xml", "--log-format xml: must be one of human, logfmt, json, kafka"),
             (
-                "bin/kafka-acls.sh --list",
+                "bin/kafka-jmx.sh --list",
                 "only for kafka-server-start.sh, kafka-server-stop.sh, kafka-storage.sh, kafka-topics.sh",
             ),
             ("corelog start f --override =x", "needs KEY=VALUE"),

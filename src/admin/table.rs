@@ -20,6 +20,9 @@ const MEMORY: &[&str] = &["jvm_memory_used_bytes", "jvm_memory_bytes_used"];
 /// How far beyond the longest timeout a transaction counts as late (KIP-664).
 const LATE_TRANSACTION_MARGIN_MS: i64 = 5 * 60_000;
 
+const AUTHORIZER: &str =
+    "kafka.server:type=plugins,config=authorizer.class.name,class=StandardAuthorizer,role=*";
+
 macro_rules! table {
     ($(#[doc = $help:literal] $metric:expr;)*) => { &[$($metric.described($help),)*] };
 }
@@ -184,6 +187,16 @@ pub static TABLE: &[Metric] = table! {
     attribute("kafka.server:type=LeaderReplication", "byte-rate", |v, out| throttled(v, out, 0));
     /// Bytes per second received for throttled replicas. Present once a replica has been throttled.
     attribute("kafka.server:type=FollowerReplication", "byte-rate", |v, out| throttled(v, out, 1));
+
+    // The authorizer, if one is configured.
+    /// ACLs in this node's metadata.
+    attribute(AUTHORIZER, "acls-total-count", |v, out| authorizer(v, out, |cores| cores.iter().map(|core| core.report.image.acls.len()).max().unwrap_or(0).into()));
+    /// Authorization checks per minute that were allowed.
+    attribute(AUTHORIZER, "authorization-allowed-rate-per-minute", |v, out| authorizer(v, out, |cores| checks(cores, 0..1)));
+    /// Authorization checks per minute that were denied, including those that only filter a list.
+    attribute(AUTHORIZER, "authorization-denied-rate-per-minute", |v, out| authorizer(v, out, |cores| checks(cores, 1..2)));
+    /// Authorization checks per minute.
+    attribute(AUTHORIZER, "authorization-request-rate-per-minute", |v, out| authorizer(v, out, |cores| checks(cores, 0..2)));
     /// Partitions led here with a transaction open for 5 minutes beyond transaction.max.timeout.ms (KIP-664).
     gauge("kafka.server:type=ReplicaManager,name=PartitionsWithLateTransactionsCount", |v, out| {
         let late = v.now_ms() - most(v, |s| s.transaction_timeout_ms_max) as i64 - LATE_TRANSACTION_MARGIN_MS;
@@ -542,6 +555,24 @@ fn throttled(view: &View, out: &mut Out<'_>, side: usize) {
     if view.cores.iter().filter_map(|core| core.report.shard).any(|shard| shard.throttled_bytes[side] > 0) {
         out(&[], Value::Float(view.cores.iter().map(|core| core.throttled_rates[side]).sum()));
     }
+}
+
+/// One value for each role of the node. The quorum's core serves the controller.
+fn authorizer(view: &View, out: &mut Out<'_>, of: fn(&[Core]) -> Value<'static>) {
+    let Some((quorum, shards)) = view.cores.split_last() else { return };
+    if quorum.report.authorizer.is_none() {
+        return;
+    }
+    if shards.iter().any(|core| core.report.image.provenance.last.0 >= 0) {
+        out(&["broker"], of(shards));
+    }
+    if view.facts.is_controller {
+        out(&["controller"], of(std::slice::from_ref(quorum)));
+    }
+}
+
+fn checks(cores: &[Core], outcomes: std::ops::Range<usize>) -> Value<'static> {
+    Value::Float(cores.iter().flat_map(|core| &core.authorization_rates[outcomes.clone()]).sum())
 }
 
 fn mean_load(view: &View, out: &mut Out<'_>, of: fn(&ShardReport) -> LoadTimes) {

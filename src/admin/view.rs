@@ -84,6 +84,8 @@ pub struct Core {
     pub idle: f64,
     /// Bytes a second of throttled replicas in the same time: sent, and received.
     pub throttled_rates: [f64; 2],
+    /// Authorization checks a minute in the same time: allowed, and denied.
+    pub authorization_rates: [f64; 2],
 }
 
 /// See the module's comment.
@@ -143,7 +145,21 @@ impl View {
                 let had = before.map_or(0, |view| bytes(&view.cores[number].report));
                 bytes(&report).saturating_sub(had) as f64 / time.as_secs_f64().max(1e-3)
             });
-            cores.push(Core { report: *report, traffic: seen.traffic, loop_, busy, idle, throttled_rates });
+            let authorization_rates = [0, 1].map(|outcome| {
+                let count =
+                    |report: &CoreReport| report.authorizer.map_or(0, |it| [it.allowed, it.denied][outcome]);
+                let had = before.map_or(0, |view| count(&view.cores[number].report));
+                count(&report).saturating_sub(had) as f64 * 60.0 / time.as_secs_f64().max(1e-3)
+            });
+            cores.push(Core {
+                report: *report,
+                traffic: seen.traffic,
+                loop_,
+                busy,
+                idle,
+                throttled_rates,
+                authorization_rates,
+            });
         }
         let newest = cores.iter().max_by_key(|core| core.report.image.provenance.last);
         let image = Arc::clone(&newest.expect("a node has cores").report.image);

@@ -345,14 +345,7 @@ fn torn_from(name: &DirName, found: &LogDir, image: &Image) -> Option<Offset> {
 
 /// What the cluster has that is not built here yet.
 fn unserved(image: &Image, found: &mut Findings) {
-    let lines = [
-        (
-            image.acls.len(),
-            "access control entries: everybody may do everything until there is an authorizer",
-        ),
-        (image.scram.len(), "SCRAM credentials"),
-        (image.tokens.len(), "delegation tokens"),
-    ];
+    let lines = [(image.scram.len(), "SCRAM credentials"), (image.tokens.len(), "delegation tokens")];
     found
         .unserved
         .extend(lines.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")));

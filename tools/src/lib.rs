@@ -4,6 +4,7 @@
 //! of `TOOLS` and a file that is named after it. It speaks to the cluster as any client does; nothing here knows a
 //! broker from within.
 
+pub mod acls;
 pub mod admin;
 pub mod broker_api_versions;
 pub mod calendar;
@@ -152,6 +153,7 @@ impl Streams<'_> {
 pub static TOOLS: &[&Tool] = &[
     &topics::TOOL,
     &configs::TOOL,
+    &acls::TOOL,
     &consumer_groups::TOOL,
     &groups::TOOL,
     &get_offsets::TOOL,

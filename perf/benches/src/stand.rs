@@ -328,7 +328,6 @@ fn identity(dir: &Path) -> Identity {
             vec![ID],
             Vec::new(),
         ),
-        authorizer: |_, _, _, _, _| true,
         slices: broker::node::Slices::DEFAULT,
         config,
     }

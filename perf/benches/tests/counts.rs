@@ -181,3 +181,36 @@ fn release_build() -> PathBuf {
 fn instructions(program: &Path, work: &str, count: u32) -> u64 {
     Profile::of(program, work, count).total
 }
+
+#[test]
+fn an_authorization_check_allocates_nothing() {
+    use metadata::authorizer::{ALLOW_EVERYONE, Action, Authorizer, CLASS};
+    use protocol::enums::{AclOperation, ResourceType};
+
+    let (mut image, mut rng) = (metadata::image::Image::empty(), protocol::Rng::new(1));
+    let (operation, resource) = (AclOperation::Write, ResourceType::Topic);
+    for number in 0..1000 {
+        let acl = metadata::access::Acl {
+            resource_type: resource.code(),
+            resource_name: format!("t{number}"),
+            pattern_type: 3 + (number % 2) as i8,
+            principal: "User:u".to_owned(),
+            host: "10.0.0.0/8".to_owned(),
+            operation: operation.code(),
+            permission: 3,
+        };
+        let record = metadata::records::Record::Acl { id: protocol::Uuid::random(&mut rng), acl: acl.into() };
+        image.apply(&record).unwrap();
+    }
+    let props = [(ALLOW_EVERYONE.to_owned(), "true".to_owned())].into();
+    let (authorizer, acls) = (Authorizer::read(CLASS, &props).unwrap().unwrap(), Some(&image.acl_index));
+    let strict = Authorizer::read(CLASS, &Default::default()).unwrap().unwrap();
+    let (before, address) = (allocations::so_far().0, [10, 0, 0, 1].into());
+    let allowed = [("User:u", "t500"), ("User:u", "t1x"), ("User:v", "t500"), ("User:v", "other")].map(
+        |(principal, name)| {
+            authorizer.decide(acls, &Action { principal, address, operation, resource, name }).is_allowed()
+        },
+    );
+    assert!(strict.decide_any_topic_write(acls, "User:u", address).is_allowed());
+    assert_eq!((allowed, allocations::so_far().0), ([true, true, false, true], before));
+}

@@ -5,11 +5,12 @@
 
 use crate::image::Image;
 use protocol::Timestamp;
+use protocol::enums::{AclOperation, ResourceType};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 /// One access control entry; enums are their numbers on the wire.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Acl {
     /// `ResourceType`.
     pub resource_type: i8,
@@ -59,6 +60,26 @@ const LITERAL: i8 = 3;
 #[must_use]
 pub fn are_known(numbers: [i8; 4]) -> bool {
     numbers.iter().all(|number| *number != UNKNOWN)
+}
+
+/// The operations that are checked on a type of resource.
+#[must_use]
+pub fn operations_of(resource: ResourceType) -> &'static [AclOperation] {
+    use AclOperation::{
+        Alter, AlterConfigs, ClusterAction, Create, CreateTokens, Delete, Describe, DescribeConfigs,
+        DescribeTokens, IdempotentWrite, Read, TwoPhaseCommit, Write,
+    };
+    match resource {
+        ResourceType::Topic => &[Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs],
+        ResourceType::Cluster => {
+            &[Create, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, IdempotentWrite]
+        }
+        ResourceType::Group => &[Read, Delete, Describe, DescribeConfigs, AlterConfigs],
+        ResourceType::TransactionalId => &[Write, Describe, TwoPhaseCommit],
+        ResourceType::DelegationToken => &[Describe],
+        ResourceType::User => &[CreateTokens, DescribeTokens],
+        ResourceType::Unknown | ResourceType::Any => &[],
+    }
 }
 
 impl AclFilter<'_> {

@@ -6,6 +6,7 @@
 //! Invariants: `topic_ids` and `topics` hold the same topics. A record that cannot be applied leaves the image as it was.
 
 use crate::access::{Acl, DelegationToken, QuotaEntity, ScramCredential, ScramKey};
+use crate::authorizer::AclIndex;
 use crate::cluster::{Broker, BrokerChange, Controller, Endpoint};
 use crate::features::{Features, METADATA_VERSION, MetadataVersion};
 use crate::records::{Record, Resource, ResourceKind};
@@ -45,6 +46,8 @@ pub struct Image {
     pub next_producer_id: ProducerId,
     /// Access control entries by id.
     pub acls: SharedMap<Uuid, Arc<Acl>>,
+    /// The same ACLs, indexed for authorization.
+    pub acl_index: AclIndex,
     /// SCRAM credentials.
     pub scram: SharedMap<ScramKey, Arc<ScramCredential>>,
     /// Delegation tokens by id.
@@ -126,6 +129,7 @@ impl Image {
             quotas: SharedMap::new(),
             next_producer_id: ProducerId::NONE,
             acls: SharedMap::new(),
+            acl_index: AclIndex::default(),
             scram: SharedMap::new(),
             tokens: SharedMap::new(),
         }
@@ -306,10 +310,14 @@ impl Image {
             Record::ClientQuota { entity, key, value } => self.set_quota(entity, key, *value),
             Record::ProducerIds { next, .. } => self.next_producer_id = *next,
             Record::Acl { id, acl } => {
-                self.acls.insert(*id, Arc::clone(acl));
+                if let Some(replaced) = self.acls.insert(*id, Arc::clone(acl)) {
+                    self.acl_index.remove(*id, &replaced);
+                }
+                self.acl_index.insert(*id, acl);
             }
             Record::RemoveAcl { id } => {
-                self.acls.remove(id).ok_or(ApplyError::UnknownAcl(*id))?;
+                let acl = self.acls.remove(id).ok_or(ApplyError::UnknownAcl(*id))?;
+                self.acl_index.remove(*id, &acl);
             }
             Record::ScramCredential { key, credential } => {
                 self.scram.insert(key.clone(), Arc::clone(credential));

@@ -108,7 +108,7 @@ impl<K: Ord, V> SharedMap<K, V> {
     }
 
     /// The entries from `key` on, itself included.
-    pub fn range_from<Q: Ord + ?Sized>(&self, key: &Q) -> impl Iterator<Item = (&K, &V)>
+    pub fn range_from<Q: Ord + ?Sized>(&self, key: &Q) -> impl Iterator<Item = (&K, &V)> + use<'_, Q, K, V>
     where
         K: Borrow<Q>,
     {

@@ -141,10 +141,7 @@ fn what_is_not_built_is_refused_by_name() {
             "listeners",
         ),
         ("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "listeners"),
-        (
-            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            "authorizer.class.name",
-        ),
+        ("authorizer.class.name=com.example.CustomAuthorizer", "authorizer.class.name"),
         ("remote.log.storage.system.enable=true", "remote.log.storage.system.enable"),
         ("delegation.token.secret.key=abc", "delegation.token.secret.key"),
         ("create.topic.policy.class.name=x", "create.topic.policy.class.name"),

@@ -65,6 +65,13 @@ pub struct Metrics {
     pub loads: [LoadTimes; 2],
 }
 
+/// Authorization checks by outcome, including those that only filter a list.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct AuthorizerCounts {
+    pub allowed: u64,
+    pub denied: u64,
+}
+
 /// What is counted where something has gone wrong.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct FaultCounts {

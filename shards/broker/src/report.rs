@@ -75,6 +75,8 @@ pub struct CoreReport {
     pub follower_fetches: ApiCounts,
     /// See [`Metrics`].
     pub closed_unanswered: u64,
+    /// `None` without an authorizer.
+    pub authorizer: Option<crate::metrics::AuthorizerCounts>,
     /// See [`Metrics`].
     pub faults: FaultCounts,
     /// See [`Metrics`].
@@ -254,6 +256,7 @@ impl CoreReport {
             replication: node.metrics.replication,
             follower_fetches: node.metrics.whole(ApiKey::Fetch, &node.metrics.follower_fetches),
             closed_unanswered: *closed_unanswered,
+            authorizer: node.identity.config.authorizer.as_ref().map(|_| node.audit.counts()),
             faults: node.metrics.faults,
             refused: node.metrics.refused,
             failed_dirs: dirs.clone().filter(|dir| node.dirs.is_failed(*dir)).collect(),

@@ -293,6 +293,7 @@ impl Machine for Shard {
         replicas.finish(&mut turn);
         self.partitions.finish(&mut self.node, effects);
         self.links.finish(now.mono, &mut self.node, effects);
+        self.node.audit.flush(now.mono, effects);
         self.node.loggers.filter(effects);
         self.tell_used(effects);
     }

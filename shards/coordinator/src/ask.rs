@@ -37,6 +37,7 @@ use protocol::{ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId};
 use crate::log::LogEvent;
 use crate::overview::GroupFilter;
 use crate::record::Record;
+use crate::topics::TopicFilter;
 use crate::work::Work;
 
 /// Whom an answer is for. The host's own number; the coordinator only keeps it.
@@ -52,6 +53,8 @@ pub struct Client {
     pub id: String,
     /// Its address, as Kafka writes it: `/127.0.0.1`.
     pub host: String,
+    /// Limits what a subscription by regular expression matches; `None` without an authorizer.
+    pub describable: Option<TopicFilter>,
 }
 
 /// A request about one group.

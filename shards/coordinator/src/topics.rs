@@ -57,3 +57,35 @@ impl fmt::Debug for Names {
         f.write_str("Names")
     }
 }
+
+/// The topics that a client may describe.
+#[derive(Clone)]
+pub struct TopicFilter(Arc<dyn Fn(&str) -> bool + Send + Sync>);
+
+impl TopicFilter {
+    #[must_use]
+    pub fn new(allows: impl Fn(&str) -> bool + Send + Sync + 'static) -> Self {
+        Self(Arc::new(allows))
+    }
+
+    /// The names that pass. They are filtered when they are read.
+    #[must_use]
+    pub fn apply(&self, names: Names) -> Names {
+        let allows = Arc::clone(&self.0);
+        Names::new(move || names.read().into_iter().filter(|name| allows(name)).collect())
+    }
+}
+
+impl PartialEq for TopicFilter {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Eq for TopicFilter {}
+
+impl fmt::Debug for TopicFilter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("TopicFilter")
+    }
+}

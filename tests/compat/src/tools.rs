@@ -9,7 +9,7 @@ use crate::{here, peer, tools_cluster};
 use it::folder::Folder;
 use it::node::Node;
 use it::script::{self, Runner};
-use it::tools::{FOREIGN, NODE, plain, words};
+use it::tools::{NODE, plain, words};
 
 /// What a run without `--full` leaves out: each command starts a JVM.
 const LONG: [&str; 7] =
@@ -39,7 +39,7 @@ pub fn run(words: &[&str], is_full: bool) -> u32 {
     if words == ["ours"] || words.is_empty() && is_full {
         let ours = ["timeout", "60", &it::binary().display().to_string()];
         peer::with_kafka(&mut report, &NODE, |report, node| {
-            scripts(report, &all_but(&FOREIGN), &ours, node, false)
+            scripts(report, &all_but(&[]), &ours, node, false)
         });
     }
     if is_full && words.is_empty() {

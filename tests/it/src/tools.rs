@@ -12,9 +12,6 @@ pub const NODE: [(&str, &str); 2] = [("num.partitions", "4"), ("default.replicat
 /// APIs that Kafka serves and the binary does not, yet: tools that list APIs show them.
 const UNSERVED: [&str; 3] = ["Share", "StreamsGroup", "UUID(91)"];
 
-/// Scripts of tools that the binary does not have.
-pub const FOREIGN: [&str; 1] = ["9-acls"];
-
 /// All scripts, in the order in which they are run on one node.
 pub fn scripts() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../compat/tools");

@@ -310,7 +310,7 @@ fn what_lies_in_kafkas_directory_is_told_and_stays_as_it_is() {
         text.contains("A node may start here") && text.contains("66 partitions keep every record"),
         "{text}"
     );
-    assert!(text.contains("access control entries"), "{text}");
+    assert!(!text.contains("access control entries"), "{text}");
     assert_eq!(listing(&data), before, "nothing is changed");
 
     let log = data.join("t.only-none-0/00000000000000000000.log");

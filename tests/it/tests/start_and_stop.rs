@@ -164,10 +164,7 @@ fn what_is_not_built_is_refused_by_name_before_anything_is_opened() {
         (format!("{protocol}SSL"), "listeners"),
         (format!("{protocol}SASL_PLAINTEXT"), "listeners"),
         (format!("{protocol}SASL_SSL"), "listeners"),
-        (
-            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer".to_string(),
-            "authorizer.class.name",
-        ),
+        ("authorizer.class.name=com.example.CustomAuthorizer".to_string(), "authorizer.class.name"),
     ] {
         let mut command = Command::new(binary());
         command.arg("start").arg(node.properties());
@@ -486,10 +483,10 @@ fn a_wrong_word_about_the_log_is_refused_with_the_choices() {
 
 #[test]
 fn a_link_named_like_another_of_kafkas_scripts_says_which_there_are() {
-    let refused = Command::new(binary()).arg0("kafka-acls.sh").arg("--list").output().expect("runs");
+    let refused = Command::new(binary()).arg0("kafka-jmx.sh").arg("--list").output().expect("runs");
     assert_eq!(refused.status.code(), Some(1));
     let said = String::from_utf8_lossy(&refused.stderr);
-    assert!(said.contains("kafka-acls.sh, only for kafka-server-start.sh, "), "{said}");
+    assert!(said.contains("kafka-jmx.sh, only for kafka-server-start.sh, "), "{said}");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use it::binary;
 use it::folder::Folder;
 use it::node::Node;
 use it::script::{self, Runner};
-use it::tools::{FOREIGN, NODE, plain, scripts, words};
+use it::tools::{NODE, plain, scripts, words};
 
 #[test]
 fn tools_print_what_kafkas_print() {
@@ -19,10 +19,43 @@ fn tools_print_what_kafkas_print() {
     let mut differences = String::new();
     for file in scripts() {
         let name = file.file_stem().and_then(|name| name.to_str()).unwrap_or_default();
-        if !FOREIGN.contains(&name) {
-            let difference = script::compare(&file, &runner);
-            differences += &difference.map_or(String::new(), |text| format!("{name} {text}\n"));
-        }
+        let difference = script::compare(&file, &runner);
+        differences += &difference.map_or(String::new(), |text| format!("{name} {text}\n"));
     }
     assert!(differences.is_empty(), "{differences}");
+}
+
+#[test]
+fn acls_are_added_enforced_listed_and_removed() {
+    let class = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let mut node =
+        Node::up("acls", &[("authorizer.class.name", class), ("allow.everyone.if.no.acl.found", "true")]);
+    let address = node.address().to_string();
+    let run = |words: &str| {
+        let mut command = std::process::Command::new(binary());
+        command.args(words.split(' ')).arg("--bootstrap-server").arg(&address);
+        let output = command.output().expect("the binary runs");
+        (output.status.success(), String::from_utf8_lossy(&output.stdout).into_owned())
+    };
+    let pattern = "ResourcePattern(resourceType=TOPIC, name=pay, patternType=PREFIXED)";
+    let entry = "(principal=User:ANONYMOUS, host=127.0.0.0/8, operation=DESCRIBE, permissionType=DENY)";
+    let acl = "--deny-principal User:ANONYMOUS --deny-host 127.0.0.0/8 --operation describe --topic pay \
+               --resource-pattern-type prefixed";
+    assert!(run("topics --create --topic payments").0);
+    let added = format!("Adding ACLs for resource `{pattern}`: \n \t{entry}\n\n");
+    assert_eq!(run(&format!("acls --add {acl}")), (true, added));
+    assert!(run(&format!("acls --add {acl}")).1.ends_with("already exists.\n"));
+    let listed = format!("Current ACLs for resource `{pattern}`:\n\t{entry}\n\n");
+    assert_eq!(run("acls --list --topic payments --resource-pattern-type match"), (true, listed));
+    assert_eq!(run("topics --list").1.trim(), "");
+    assert!(!run("configs --alter --topic payments --add-config retention.ms=1").0);
+
+    assert!(!run(&format!("acls --remove {acl}")).0, "nobody confirms");
+    assert!(run(&format!("acls --remove --force {acl}")).0);
+    assert_eq!(run("topics --list").1.trim(), "payments");
+
+    assert!(!run("acls --add --allow-principal User:a --operation ClusterAction --topic t").0);
+    assert!(run("acls --add --allow-principal User:a --producer --consumer --topic t --group g").0);
+    assert_eq!(run("acls --list --principal User:a").1.matches("principal=User:a").count(), 5);
+    node.wait_until("the denial is logged", |node| node.times_logged("authorization denied") > 0);
 }

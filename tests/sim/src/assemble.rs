@@ -5,8 +5,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use broker::node::Identity;
 use broker::node::identity::{self, Origin, Refusal};
-use broker::node::{Authorizer, Identity};
 use bytes::Bytes;
 use metadata::config::Props;
 use metadata::config::static_config::StaticConfig;
@@ -51,8 +51,6 @@ pub struct Shape {
     pub memory_bytes: u64,
     /// Bytes of a segment of the metadata log, below what the settings allow.
     pub metadata_segment_bytes: Option<u32>,
-    /// Who may do what, where that is not everybody everything.
-    pub authorizer: Option<Authorizer>,
     /// Coordinators leave nearly all work to a later turn or to a job.
     pub has_small_slices: bool,
 }
@@ -69,7 +67,6 @@ impl Default for Shape {
             props: Vec::new(),
             memory_bytes: 64 << 20,
             metadata_segment_bytes: None,
-            authorizer: None,
             has_small_slices: false,
         }
     }
@@ -249,7 +246,6 @@ impl Shape {
         if self.has_small_slices {
             identity.slices = broker::node::Slices::SMALL;
         }
-        identity.authorizer = self.authorizer.unwrap_or(identity.authorizer);
         let clean = identity.dirs.iter().all(|dir| dir.clean);
         Ok((identity, clean))
     }

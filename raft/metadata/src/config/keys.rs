@@ -59,7 +59,7 @@ pub static IP_QUOTA: Table = Table::new(&IP_QUOTA_KEYS, &sorted(&IP_QUOTA_KEYS))
 /// Prefixes of keys that other parts of Kafka read from the file and no table names.
 const FOREIGN_PREFIXES: [&str; 2] = ["rlmm.config.", "rsm.config."];
 /// Keys of the same kind: the standard authorizer's.
-const FOREIGN: [&str; 2] = ["super.users", "allow.everyone.if.no.acl.found"];
+pub const AUTHORIZER: [&str; 2] = [crate::authorizer::SUPER_USERS, crate::authorizer::ALLOW_EVERYONE];
 
 /// The broker key that holds the default of a topic key.
 pub fn topic_synonym(topic_key: &str) -> Option<&'static str> {
@@ -116,6 +116,7 @@ pub fn is_dynamic(name: &str) -> bool {
 pub fn is_known(name: &str) -> bool {
     broker_key(name).is_some()
         || is_of_missing_plugin(name)
+        || AUTHORIZER.contains(&name)
         || STATIC_QUOTA.get(name).is_some()
         || static_quotas::is_idle(name)
         || name == policy::POLICIES
@@ -123,9 +124,9 @@ pub fn is_known(name: &str) -> bool {
         || name.starts_with("config.providers.")
 }
 
-/// Whether the key configures Kafka's authorizer or a tiered storage plugin, neither of which is implemented.
+/// Whether the key configures a tiered storage plugin, which is not implemented.
 pub fn is_of_missing_plugin(name: &str) -> bool {
-    FOREIGN.contains(&name) || FOREIGN_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+    FOREIGN_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// Whether a value, in Kafka's text form, is one that Corelog cannot accept at run time; with the reason.

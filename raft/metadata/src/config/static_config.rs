@@ -12,6 +12,7 @@ use super::relations::{self, NodeConfig};
 use super::settings::{Settings, typed_settings};
 use super::static_quotas::{self, StaticQuotas};
 use super::value::Value;
+use crate::authorizer::Authorizer;
 
 /// What requests may hold where `queued.max.request.bytes` says nothing. Kafka has no bound then.
 pub const QUEUED_REQUEST_BYTES_DEFAULT: u64 = 256 << 20;
@@ -27,6 +28,8 @@ pub struct StaticConfig {
     pub quotas: Option<StaticQuotas>,
     /// Which topics may be made and altered.
     pub policies: TopicPolicies,
+    /// `None` allows everything.
+    pub authorizer: Option<Authorizer>,
 }
 
 /// What the log should say about a file.
@@ -63,7 +66,9 @@ impl StaticConfig {
         let (on_create, on_alter) =
             (is_ours("create.topic.policy.class.name"), is_ours("alter.config.policy.class.name"));
         let policies = TopicPolicies::read(on_create, on_alter, &originals)?;
-        Ok((StaticConfig { originals, settings, node, fixed, quotas, policies }, notices))
+        let class = settings.text("authorizer.class.name").unwrap_or_default();
+        let authorizer = Authorizer::read(&class, &originals)?;
+        Ok((StaticConfig { originals, settings, node, fixed, quotas, policies, authorizer }, notices))
     }
 
     /// The assignments as they stood in the file; `node.id` and `broker.id` stand for each other.
@@ -90,6 +95,7 @@ fn with_both_ids(mut props: Props) -> Props {
 }
 
 fn notices(originals: &Props, node: &NodeConfig) -> Notices {
+    let has_authorizer = originals.get("authorizer.class.name").is_some_and(|class| !class.trim().is_empty());
     let mut notices = Notices::default();
     for (name, text) in originals {
         let Some(key) = keys::broker_key(name) else {
@@ -97,7 +103,9 @@ fn notices(originals: &Props, node: &NodeConfig) -> Notices {
                 notices.unknown.push(name.clone());
             } else if static_quotas::is_idle(name) {
                 notices.tuning.push(name.clone());
-            } else if keys::is_of_missing_plugin(name) {
+            } else if keys::is_of_missing_plugin(name)
+                || (keys::AUTHORIZER.contains(&name.as_str()) && !has_authorizer)
+            {
                 notices.unbuilt.push(name.clone());
             }
             continue;

@@ -8,6 +8,7 @@ use super::api::{Response, Texts, own};
 use super::topics::too_large;
 use super::{Outcome, RECORDS_PER_REQUEST_MAX, Refusal, Turn};
 use crate::access::{Acl, AclFilter, ScramCredential, ScramKey};
+use crate::authorizer::Host;
 use crate::records::Record;
 use protocol::client::alter_user_scram_credentials as scram;
 use protocol::client::create_acls::{AclCreation, AclCreationResult, CreateAclsRequest, CreateAclsResponse};
@@ -38,10 +39,11 @@ impl Turn<'_> {
             return Err(Refusal::bare(ErrorCode::UnknownServerError));
         }
         let mut records: Vec<Record> = Vec::new();
+        let mut created = BTreeSet::new();
         let mut texts = Texts::default();
         let mut results = Vec::with_capacity(request.creations.len());
         for creation in &request.creations {
-            if let Err(refusal) = check_creation(creation) {
+            if let Err(refusal) = check_creation(creation, self.level().has_cidr_acls()) {
                 results.push(AclCreationResult {
                     error_code: refusal.code.code(),
                     error_message: texts.of(Some(&refusal)),
@@ -57,15 +59,19 @@ impl Turn<'_> {
                 operation: creation.operation,
                 permission: creation.permission_type,
             };
-            let made = records.iter().any(|r| matches!(r, Record::Acl { acl: other, .. } if **other == acl));
-            if !made && !self.state().acls.values().any(|other| **other == acl) {
-                let id = Uuid::random(self.rng);
-                records.push(Record::Acl { id, acl: Arc::new(acl) });
+            let acl = Arc::new(acl);
+            if !self.state().acl_index.contains(&acl) && created.insert(Arc::clone(&acl)) {
+                if records.len() == RECORDS_PER_REQUEST_MAX {
+                    return Err(too_large());
+                }
+                // A record with a used id would replace that ACL.
+                let mut id = Uuid::random(self.rng);
+                while self.state().acls.contains_key(&id) {
+                    id = Uuid::random(self.rng);
+                }
+                records.push(Record::Acl { id, acl });
             }
             results.push(AclCreationResult::default());
-        }
-        if records.len() > RECORDS_PER_REQUEST_MAX {
-            return Err(too_large());
         }
         let response = CreateAclsResponse { results, ..Default::default() };
         Ok(Outcome { records, response: Response::CreateAcls(response) })
@@ -226,13 +232,27 @@ fn is_for_any(creation: &AclCreation<'_>) -> bool {
         || [PatternType::Any.code(), PatternType::Match.code()].contains(&creation.resource_pattern_type)
 }
 
-fn check_creation(creation: &AclCreation<'_>) -> Result<(), Refusal> {
+fn check_creation(creation: &AclCreation<'_>, has_cidr: bool) -> Result<(), Refusal> {
     let invalid = |text: &'static str| Err(Refusal::new(ErrorCode::InvalidRequest, text));
     if creation.resource_type == ResourceType::Cluster.code() && creation.resource_name != "kafka-cluster" {
         return invalid("The only valid name for the CLUSTER resource is kafka-cluster");
     }
     if creation.resource_name.is_empty() {
         return invalid("Invalid empty resource name");
+    }
+    let AclCreation { principal, host, .. } = creation;
+    if !principal.contains(':') {
+        return invalid("Could not parse principal: expected Type:name, such as User:alice");
+    }
+    if host.is_empty() {
+        return invalid("The host must not be empty: use * for any host");
+    }
+    if host.contains('/') && !has_cidr {
+        let text = "CIDR ranges in ACL hosts require metadata.version 4.4-IV1 or higher";
+        return Err(Refusal::new(ErrorCode::UnsupportedVersion, text));
+    }
+    if host.contains('/') && Host::parse(host) == Host::Unmatched {
+        return invalid("Invalid CIDR range: expected an address and a prefix length, such as 10.0.0.0/8");
     }
     Ok(())
 }

@@ -5,7 +5,7 @@
 //! all resources in the order of the request. Another broker's config is refused. AlterConfigs knows no loggers.
 //!
 //! Versions: IncrementalAlterConfigs 0 (KIP-339), 1 flexible; AlterConfigs 1 throttling, 2 flexible.
-//! Whether a resource may be altered is the controller's affair, but for loggers.
+//! Whether a resource may be altered is the controller's affair, but for brokers and loggers.
 
 use std::borrow::Cow;
 
@@ -59,7 +59,7 @@ pub fn start_incremental(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 false => Err((ErrorCode::ClusterAuthorizationFailed, String::new())),
             }))
         } else {
-            check(cx.node, ResourceKind(row.kind), &row.name, Changes::Incremental(&changes))
+            check(cx.node, cx.client, ResourceKind(row.kind), &row.name, Changes::Incremental(&changes))
                 .err()
                 .map(Verdict::from)
         };
@@ -129,7 +129,7 @@ pub fn start_whole(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         }
         let values: Vec<(&str, Option<&str>)> =
             resource.configs.iter().map(|config| (&*config.name, config.value.as_deref())).collect();
-        row.verdict = check(cx.node, ResourceKind(row.kind), &row.name, Changes::Replace(&values))
+        row.verdict = check(cx.node, cx.client, ResourceKind(row.kind), &row.name, Changes::Replace(&values))
             .err()
             .map(Verdict::from);
     }
@@ -170,7 +170,17 @@ fn rows<'a>(resources: impl Iterator<Item = (i8, &'a str)>) -> Vec<Row> {
 }
 
 /// What a broker finds wrong with a change.
-fn check(node: &Node, kind: ResourceKind, name: &str, changes: Changes<'_>) -> Result<(), Refused> {
+fn check(
+    node: &Node,
+    client: &Client,
+    kind: ResourceKind,
+    name: &str,
+    changes: Changes<'_>,
+) -> Result<(), Refused> {
+    // Validation reveals the broker's config and may open files, so it is not left to the controller to authorize this.
+    if kind == ResourceKind::BROKER && !client.allows_cluster(node, AclOperation::AlterConfigs) {
+        return Err((ErrorCode::ClusterAuthorizationFailed, String::new()));
+    }
     changes.check_form().map_err(refusal)?;
     match kind {
         ResourceKind::TOPIC | ResourceKind::CLIENT_METRICS | ResourceKind::GROUP => Ok(()),

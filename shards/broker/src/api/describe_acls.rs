@@ -1,11 +1,16 @@
 //! DescribeAcls, versions 1 to 3, on both kinds of listeners.
 //!
-//! There is no authorizer, so nobody has the entries that the metadata may hold. A filter for what is unknown by its number
+//! Without an authorizer the ACLs in the metadata are not shown. A filter for what is unknown by its number
 //! closes the connection, as with Kafka.
 
-use metadata::access;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use metadata::access::{self, AclFilter};
 use protocol::ErrorCode;
-use protocol::client::describe_acls::{DescribeAclsRequest, DescribeAclsResponse};
+use protocol::client::describe_acls::{
+    AclDescription, DescribeAclsRequest, DescribeAclsResource, DescribeAclsResponse,
+};
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
 
@@ -22,6 +27,10 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
         return Outcome::Close;
     }
     let (code, message) = match cx.client.allows_cluster(cx.node, AclOperation::Describe) {
+        true if cx.node.identity.config.authorizer.is_some() => return describe(cx, &request),
+        false if cx.client.is_too_early(cx.node) => {
+            (ErrorCode::UnknownServerError, "The authorizer is not ready.")
+        }
         true => (ErrorCode::SecurityDisabled, "No Authorizer is configured on the broker"),
         false => (ErrorCode::ClusterAuthorizationFailed, "Cluster authorization failed."),
     };
@@ -30,4 +39,32 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
         error_message: Some(message.into()),
         ..Default::default()
     })
+}
+
+fn describe(cx: &mut NodeCx<'_>, request: &DescribeAclsRequest<'_>) -> Outcome {
+    let filter = AclFilter {
+        resource_type: request.resource_type_filter,
+        resource_name: request.resource_name_filter.as_deref(),
+        pattern_type: request.pattern_type_filter,
+        principal: request.principal_filter.as_deref(),
+        host: request.host_filter.as_deref(),
+        operation: request.operation,
+        permission: request.permission_type,
+    };
+    let image = Arc::clone(&cx.node.image);
+    let mut by_pattern: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for acl in image.acls.values().filter(|acl| filter.matches(acl)) {
+        by_pattern.entry((acl.resource_type, &*acl.resource_name, acl.pattern_type)).or_default().push(
+            AclDescription {
+                principal: acl.principal.as_str().into(),
+                host: acl.host.as_str().into(),
+                operation: acl.operation,
+                permission_type: acl.permission,
+            },
+        );
+    }
+    let resources = by_pattern.into_iter().map(|((resource_type, name, pattern_type), acls)| {
+        DescribeAclsResource { resource_type, resource_name: name.into(), pattern_type, acls }
+    });
+    cx.answer(DescribeAclsResponse { resources: resources.collect(), ..Default::default() })
 }

@@ -34,7 +34,10 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let page = Page { image: &image, listener: &listener.name, limit: limit.max(1) };
     let (client, node) = (&*cx.client, &*cx.node);
     let operations = |name: &str| {
-        let may_describe = client.allows(node, AclOperation::Describe, ResourceType::Topic, name);
+        let may_describe = match request.topics.is_empty() {
+            true => client.allows_quietly(node, AclOperation::Describe, ResourceType::Topic, name),
+            false => client.allows(node, AclOperation::Describe, ResourceType::Topic, name),
+        };
         may_describe.then(|| client.operations(node, ResourceType::Topic, name))
     };
     let answer = page.turn(&request, operations).unwrap_or_else(|code| refusal(&request, code));

@@ -36,8 +36,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
             ErrorCode::TransactionalIdAuthorizationFailed
         }
         // Whoever may write to some topic may do it idempotently.
-        None if !client.allows_cluster(node, AclOperation::IdempotentWrite)
-            && !writes(ResourceType::Topic, "*") =>
+        None if !client.allows_cluster_quietly(node, AclOperation::IdempotentWrite)
+            && !client.allows_any_topic_write(node) =>
         {
             ErrorCode::ClusterAuthorizationFailed
         }

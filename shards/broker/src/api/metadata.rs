@@ -56,7 +56,10 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let (mut missing, mut denied) = (Vec::new(), Vec::new());
     match asked {
         Asked::All => {
-            answer.topics.extend(image.topics_from("").filter(describes).map(|topic| view.topic(topic)));
+            let is_listed = |topic: &&Arc<Topic>| {
+                client.allows_quietly(node, AclOperation::Describe, ResourceType::Topic, &topic.name)
+            };
+            answer.topics.extend(image.topics_from("").filter(is_listed).map(|topic| view.topic(topic)));
         }
         Asked::Ids(ids) => {
             let unknown = ids.iter().filter(|id| image.topic(**id).is_none());
@@ -89,7 +92,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     }
     let mut not_to_be_made = Vec::new();
     if request.allow_auto_topic_creation && identity.config.fixed.auto_create_topics_enable {
-        if !client.allows_cluster(node, AclOperation::Create) {
+        if !client.allows_cluster_quietly(node, AclOperation::Create) {
             (missing, not_to_be_made) =
                 missing.into_iter().partition(|name| allows(AclOperation::Create, name));
         }

@@ -272,6 +272,7 @@ pub fn head(
         return Err(Outcome::Close);
     }
     client.set_id(header.client_id);
+    client.request = Some(key);
     let head = RequestHead { key, version: header.version, correlation_id: header.correlation_id };
     match range(key, kind, has_unstable) {
         Some((min, max)) if (min..=max).contains(&head.version) && table::is_built(key, kind) => {

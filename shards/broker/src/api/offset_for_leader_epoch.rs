@@ -28,7 +28,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     };
     let mut gather = cx.waiting.gather(cx.head, finish);
     let (client, node) = (&*cx.client, &*cx.node);
-    let all = client.allows_cluster(node, AclOperation::ClusterAction);
+    let all = client.allows_cluster_quietly(node, AclOperation::ClusterAction);
     let describes = |topic: &&OffsetForLeaderTopic<'_>| {
         all || client.allows(node, AclOperation::Describe, ResourceType::Topic, &topic.topic)
     };

@@ -37,8 +37,8 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = WriteTxnMarkersRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
     };
-    let operations = [AclOperation::Alter, AclOperation::ClusterAction];
-    let is_allowed = operations.into_iter().any(|operation| cx.client.allows_cluster(cx.node, operation));
+    let is_allowed = cx.client.allows_cluster_quietly(cx.node, AclOperation::Alter)
+        || cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);
     let mut gather = cx.waiting.gather(cx.head, finish);
     for of_producer in &request.markers {
         let marker = Marker {
@@ -85,7 +85,7 @@ fn mark(cx: &mut Cx<'_>, row: u32, key: PartitionKey, topic: &str, marker: Marke
     if topic != coordinators::TOPIC {
         return cx.ask_owner(row, key, PartitionRequest::WriteMarker { marker });
     }
-    let client = Client { version: cx.head.version, id: String::new(), host: String::new() };
+    let client = Client { version: cx.head.version, ..Client::default() };
     let question = Box::new(CoordinatorRequest { client, request: Request::Mark(marker) });
     let requester = Requester::row_of(cx.node.core, cx.request, row);
     cx.node.send(cx.node.identity.owner(key), Mesh::CoordinatorRequest { requester, key, request: question });

@@ -1,13 +1,10 @@
-//! Who is at the other end of a connection, and what they may do.
-//!
-//! What an authorizer says of it is asked here, and what it uses is counted.
+//! Who is at the other end of a connection, and what it uses of its quotas.
 
 use std::borrow::Cow;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use protocol::Mono;
-use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Str;
 
 use crate::messages::client::{ANONYMOUS, Client};
@@ -16,8 +13,6 @@ use crate::messages::partition::Transactional;
 use crate::messages::quota::QuotaKind;
 use crate::node::Node;
 
-/// The name of the one resource of its type.
-const CLUSTER: &str = "kafka-cluster";
 /// How much of a name a line of the log holds: a client may give one of 32 KiB.
 const LOGGED_CHARS_MAX: usize = 100;
 
@@ -32,6 +27,7 @@ impl Client {
             id: String::new(),
             software: (String::new(), String::new()),
             transaction: None,
+            request: None,
             throttled_ms: 0,
             is_follower: false,
         }
@@ -104,47 +100,5 @@ impl Client {
             ("id", cut(&self.id)),
             ("software", format!("{} {}", cut(name), cut(version))),
         ]
-    }
-
-    /// Whether it may do this to the resource of that name.
-    #[must_use]
-    pub fn allows(&self, node: &Node, operation: AclOperation, resource: ResourceType, name: &str) -> bool {
-        (node.identity.authorizer)(&self.principal, self.address.ip(), operation, resource, name)
-    }
-
-    /// Whether it may do this to the cluster as a whole.
-    #[must_use]
-    pub fn allows_cluster(&self, node: &Node, operation: AclOperation) -> bool {
-        self.allows(node, operation, ResourceType::Cluster, CLUSTER)
-    }
-
-    /// What it may do to the cluster, one bit per operation; nothing for who may not describe it.
-    #[must_use]
-    pub fn cluster_operations(&self, node: &Node) -> i32 {
-        match self.allows_cluster(node, AclOperation::Describe) {
-            true => self.operations(node, ResourceType::Cluster, CLUSTER),
-            false => 0,
-        }
-    }
-
-    /// What it may do to the resource of that name, one bit per operation.
-    #[must_use]
-    pub fn operations(&self, node: &Node, resource: ResourceType, name: &str) -> i32 {
-        use AclOperation::{
-            Alter, AlterConfigs, ClusterAction, Create, Delete, Describe, DescribeConfigs, IdempotentWrite,
-            Read, Write,
-        };
-        let all: &[AclOperation] = match resource {
-            ResourceType::Topic => {
-                &[Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs]
-            }
-            ResourceType::Cluster => {
-                &[Create, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, IdempotentWrite]
-            }
-            ResourceType::Group => &[Read, Delete, Describe, DescribeConfigs, AlterConfigs],
-            _ => &[],
-        };
-        let allowed = all.iter().filter(|operation| self.allows(node, **operation, resource, name));
-        allowed.fold(0, |bits, operation| bits | 1 << operation.code())
     }
 }

@@ -19,6 +19,7 @@
 //! It knows no API beyond "is it a Produce". Bytes of an answer that is not next are kept until it is. A connection is
 //! forgotten when the loop has closed it and everything that was started on it has ended.
 
+mod authorization;
 pub mod client;
 pub mod reply;
 

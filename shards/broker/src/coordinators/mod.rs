@@ -122,7 +122,7 @@ pub fn ask_transaction(
             Mesh::Response { requester: asker, response: ShardResponse::Coordinator(Box::new(refusal)) },
         );
     };
-    let client = Client { version: ADD_PARTITIONS_VERSION, id: String::new(), host: String::new() };
+    let client = Client { version: ADD_PARTITIONS_VERSION, ..Client::default() };
     let question = Box::new(CoordinatorRequest { client, request });
     node.send(
         node.identity.owner(key),

@@ -1,5 +1,5 @@
 //! The identity of a connection's client, which travels with a forwarded request. Authorization and quotas are in
-//! `connections/client.rs`.
+//! `connections/`.
 
 use std::borrow::Cow;
 use std::net::SocketAddr;
@@ -24,6 +24,8 @@ pub struct Client {
     pub software: (String, String),
     /// Caches the transactional id of its last transactional Produce, which the next one usually repeats.
     pub transaction: Option<Arc<Transactional>>,
+    /// The API of its last request, for the audit log.
+    pub request: Option<protocol::ApiKey>,
     /// The throttle time of its next response.
     pub throttled_ms: i32,
     /// Its last Fetch was an authorized replica fetch, which client quotas do not apply to.

@@ -198,7 +198,6 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
         controller,
         cluster: origin.cluster,
         takes_telemetry: origin.config.originals().get(TELEMETRY).is_some_and(|text| text.trim() == "true"),
-        authorizer: |_, _, _, _, _| true,
         slices: super::Slices::DEFAULT,
         config: origin.config,
     })

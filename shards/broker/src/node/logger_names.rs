@@ -13,7 +13,7 @@ pub(super) const LOGGERS: [(&str, &str); 181] = [
     ("com.yammer.metrics.reporting.JmxReporter", "-"),
     ("corelog", "-"),
     ("kafka", "-"),
-    ("kafka.authorizer.logger", "-"),
+    ("kafka.authorizer.logger", "node/audit"),
     ("kafka.cluster.Partition", "partitions/"),
     ("kafka.coordinator.transaction.TransactionCoordinator", "coordinators/"),
     ("kafka.coordinator.transaction.TransactionMarkerChannelManager", "coordinators/"),

@@ -35,11 +35,13 @@ pub struct Loggers {
     levels: [Option<u8>; LOGGERS.len()],
     /// Whether any is not as at the start.
     are_set: bool,
+    /// Whether the audit log is at DEBUG; cached because every authorization asks.
+    logs_grants: bool,
 }
 
 impl Default for Loggers {
     fn default() -> Self {
-        Self { root: INFO, levels: [None; LOGGERS.len()], are_set: false }
+        Self { root: INFO, levels: [None; LOGGERS.len()], are_set: false, logs_grants: false }
     }
 }
 
@@ -69,6 +71,12 @@ impl Loggers {
             None => {}
         }
         self.are_set = self.root != INFO || self.levels.iter().any(Option::is_some);
+        self.logs_grants = self.level("kafka.authorizer.logger").unwrap_or(self.root) > INFO;
+    }
+
+    #[must_use]
+    pub fn logs_grants(&self) -> bool {
+        self.logs_grants
     }
 
     /// The loudest level that holds for any of them.

@@ -3,6 +3,7 @@
 //! The metadata comes as (image, delta); beside the image each core keeps a table of topics with what a request needs
 //! at once (id, partition count, resolved config), changed only by deltas.
 
+pub mod audit;
 pub mod edge;
 pub mod found;
 pub mod identity;
@@ -13,11 +14,11 @@ pub mod loggers;
 pub mod quotas;
 
 use std::collections::VecDeque;
-use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 pub use coordinator::settings::Slices;
+use metadata::authorizer::AclIndex;
 use metadata::config::Props;
 use metadata::config::dynamic::Layers;
 use metadata::config::static_config::StaticConfig;
@@ -27,7 +28,6 @@ use metadata::delta::TopicChange;
 use metadata::image::Image;
 use metadata::records::{Resource, ResourceKind};
 use protocol::compress::Compression;
-use protocol::enums::{AclOperation, ResourceType};
 use protocol::records::ValidateRules;
 use protocol::{BrokerEpoch, BrokerId, Map, Offset, PartitionIndex, Rng, Timestamp, Uuid};
 use storage::LogConfig;
@@ -154,9 +154,6 @@ impl LogDir {
     }
 }
 
-/// Says whether a principal (`Type:name`) may do something from an address to the resource of that name.
-pub type Authorizer = fn(&str, IpAddr, AclOperation, ResourceType, &str) -> bool;
-
 /// What does not change while the node runs.
 pub struct Identity {
     /// `node.id`
@@ -200,8 +197,6 @@ pub struct Identity {
     pub controller: controller::Settings,
     /// `corelog.client.telemetry`: clients are told that they may tell of themselves.
     pub takes_telemetry: bool,
-    /// Who may do what: everybody everything, until ACLs are followed.
-    pub authorizer: Authorizer,
     pub slices: Slices,
 }
 
@@ -286,7 +281,10 @@ pub struct Node {
     pub timers: Wheel<Timer>,
     /// The newest metadata.
     pub image: Arc<Image>,
-    /// The last offset of the metadata log in it.
+    /// The image has every ACL that was committed before this run began. Until then only super users are authorized.
+    pub are_acls_loaded: bool,
+    pub audit: audit::Audit,
+    /// The last offset of the metadata log in `image`.
     pub metadata_offset: Offset,
     /// The offset at which features last changed.
     pub features_offset: Offset,
@@ -344,6 +342,8 @@ impl Node {
                 .is_some_and(|class| class.ends_with(".RackAwareReplicaSelector")),
             metrics: Metrics::default(),
             image: Arc::new(Image::empty()),
+            are_acls_loaded: false,
+            audit: audit::Audit::default(),
             metadata_offset: Offset::NONE,
             features_offset: Offset::NONE,
             subscriptions_offset: Offset::NONE,
@@ -361,6 +361,12 @@ impl Node {
             next_token: 0,
             identity,
         }
+    }
+
+    /// `None` until they are loaded.
+    #[must_use]
+    pub fn acls(&self) -> Option<&AclIndex> {
+        self.are_acls_loaded.then_some(&self.image.acl_index)
     }
 
     /// The listener that a connection came in on.
@@ -423,6 +429,8 @@ impl Node {
     pub fn publish(&mut self, published: &MetadataUpdate) -> Vec<Arc<TopicEntry>> {
         self.image = Arc::clone(&published.image);
         self.metadata_offset = published.offset;
+        // A shard gets no image that is older than this run. The quorum does, and decides for itself.
+        self.are_acls_loaded |= self.core != self.identity.quorum();
         let delta = &published.delta;
         if delta.features {
             self.features_offset = published.offset;

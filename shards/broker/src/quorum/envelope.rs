@@ -37,13 +37,19 @@ impl Quorum {
         };
         let Some(sender) = self.connections.client(request.conn) else { return };
         let may = sender.allows_cluster(&self.node, AclOperation::ClusterAction);
-        let opened = may.then_some(()).ok_or(ErrorCode::ClusterAuthorizationFailed).and_then(|()| {
+        let denial = match sender.is_too_early(&self.node) {
+            true => ErrorCode::UnknownServerError,
+            false => ErrorCode::ClusterAuthorizationFailed,
+        };
+        let opened = may.then_some(()).ok_or(denial).and_then(|()| {
             let mut client = client(&envelope, sender.listener)?;
             let (inner, body) = inner(&envelope.request_data, &mut client)?;
             Ok((Origin::Envelope { request, head, inner, client: Box::new(client) }, inner, body))
         });
         let done = opened.and_then(|(origin, inner, body)| {
-            if !self.is_active() {
+            // The broker retries on NOT_CONTROLLER, so its client does not notice that the ACLs are still loading.
+            let is_early = origin.client(&self.connections).is_some_and(|it| it.is_too_early(&self.node));
+            if !self.is_active() || is_early {
                 return Err(ErrorCode::NotController);
             }
             let what = (inner.key.code(), inner.version);

@@ -596,6 +596,7 @@ impl Machine for Quorum {
         self.forward(now, effects);
         self.links.tick(now.mono, &mut self.node, effects);
         self.links.finish(now.mono, &mut self.node, effects);
+        self.node.audit.flush(now.mono, effects);
         self.node.loggers.filter(effects);
     }
 

@@ -74,6 +74,10 @@ impl Quorum {
             self.publish(now, MetadataUpdate { image: Arc::new(image), delta, offset }, effects);
         }
         let Some(running) = &mut self.running else { return };
+        // This run's own registration proves that the image has caught up with the high watermark of its start.
+        self.node.are_acls_loaded = self.node.are_acls_loaded
+            || self.registration.is_in(&self.identity, &self.node.image)
+            || (running.is_current && running.raft.high_watermark().is_some_and(|known| known <= end));
         running.control(now, controller::Event::Committed { end }, &mut self.controller_effects);
         if running.is_snapshot_due {
             self.snapshot(now, end, effects);

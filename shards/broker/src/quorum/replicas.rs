@@ -53,9 +53,12 @@ impl Quorum {
         let decoded = decode_request(key, version, body);
         let may = |client: &Client| client.allows_cluster(&self.node, needed(key));
         if let Some(Ok(_)) = decoded
-            && !origin.client(&self.connections).is_none_or(may)
+            && let Some(client) = origin.client(&self.connections).filter(|client| !may(client))
         {
-            let refused = Response::Refused(code::CLUSTER_AUTHORIZATION_FAILED);
+            let refused = Response::Refused(match client.is_too_early(&self.node) {
+                true => protocol::ErrorCode::UnknownServerError.code(),
+                false => code::CLUSTER_AUTHORIZATION_FAILED,
+            });
             let mut body = Vec::new();
             let written = encode_response(&mut body, key, version, &refused, "");
             self.reply(origin, written.map(|()| body), effects);

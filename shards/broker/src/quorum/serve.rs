@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use metadata::controller;
-use protocol::{ApiKey, BrokerId, Now};
+use protocol::enums::{AclOperation, ResourceType};
+use protocol::{ApiKey, BrokerId, ErrorCode, Now};
 
 use super::probes::Contact;
 use super::{Origin, Quorum};
@@ -62,6 +63,13 @@ impl Quorum {
             By::Controller => {}
             _ => return Err(origin),
         }
+        if let Some(client) =
+            origin.client(&self.connections).filter(|client| client.is_too_early(&self.node))
+        {
+            // For the audit log: the outcome is known.
+            let _ = client.allows_cluster(&self.node, AclOperation::ClusterAction);
+            return self.reject_early(origin, (key, version), body, effects);
+        }
         let Some(running) = &mut self.running else { return Err(origin) };
         self.next_request += 1;
         let token = self.next_request;
@@ -69,12 +77,17 @@ impl Quorum {
         let (client, node) = (origin.client(&self.connections), &self.node);
         // A node that asks for itself may do everything.
         let allows = |operation, resource, name: &str| {
-            client.is_none_or(|client| client.allows(node, operation, resource, name))
+            client.is_none_or(|client| match is_optional(key, operation, resource) {
+                true => client.allows_quietly(node, operation, resource, name),
+                false => client.allows(node, operation, resource, name),
+            })
         };
         let principal = client.map_or(ANONYMOUS, |client| &*client.principal);
         let handed = controller::Request::decode(key, version, body, |request| {
             if let (controller::Request::BrokerHeartbeat(heartbeat), Origin::Conn { request, .. }) =
                 (request, &origin)
+                && client
+                    .is_some_and(|client| client.allows_cluster_quietly(node, AclOperation::ClusterAction))
             {
                 self.probes.on_contact(BrokerId(heartbeat.broker_id), Contact::Heartbeat, request.conn);
             }
@@ -94,6 +107,24 @@ impl Quorum {
             return Err(origin);
         }
         self.pending_requests.insert(token, (origin, version));
+        Ok(())
+    }
+
+    /// Rejects a request that arrives before the ACLs are loaded. Returns the origin if the body cannot be decoded.
+    fn reject_early(
+        &mut self,
+        origin: Origin,
+        (key, version): (ApiKey, i16),
+        body: &[u8],
+        effects: &mut Effects,
+    ) -> Result<(), Origin> {
+        let refusal = controller::Refusal::new(ErrorCode::UnknownServerError, "The authorizer is not ready.");
+        let mut response = None;
+        controller::Request::decode(key, version, body, |request| response = Some(request.refuse(&refusal)));
+        let Some(response) = response else { return Err(origin) };
+        let mut body = Vec::new();
+        let written = response.encode(&mut body, version);
+        self.reply(origin, written.map(|()| body), effects);
         Ok(())
     }
 
@@ -178,5 +209,16 @@ impl Quorum {
                 None
             }
         }
+    }
+}
+
+/// Whether a request can succeed although this check fails, so that the audit log shows no denial.
+fn is_optional(key: ApiKey, operation: AclOperation, resource: ResourceType) -> bool {
+    match key {
+        ApiKey::CreateTopics => {
+            resource == ResourceType::Cluster || operation == AclOperation::DescribeConfigs
+        }
+        ApiKey::DeleteTopics => resource == ResourceType::Cluster,
+        _ => false,
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use broker::node::Authorizer;
+use metadata::access::Acl;
 use protocol::client::add_raft_voter::AddRaftVoterRequest;
 use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
 use protocol::client::describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
@@ -39,6 +39,8 @@ use sim::assemble::Shape;
 use sim::rig::Rig;
 use sim::rig::clients::{CONTROLLER, PLAIN};
 
+use crate::acls::{self, ANYONE, allow, deny};
+
 /// What somebody may not do.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum May {
@@ -74,8 +76,7 @@ fn who_may_not_is_told_what_kafka_tells() {
     let answers = run(&mut |may, controller, key, version, body| {
         if may != now {
             now = may;
-            rig.shape.authorizer = Some(may.authorizer());
-            rig.restart();
+            acls::restart_with(&mut rig, &may.acls());
         }
         let conn = rig.connect(0, if controller { CONTROLLER } else { PLAIN });
         let sent = rig.send_body(conn, key, version, &body);
@@ -93,21 +94,20 @@ fn who_may_not_is_told_what_kafka_tells() {
 }
 
 impl May {
-    pub fn authorizer(self) -> Authorizer {
-        fn is_secret(name: &str) -> bool {
-            matches!(name, "secret" | "hidden")
-        }
-        fn is_clusters(operation: AclOperation, resource: ResourceType, name: &str) -> bool {
-            resource == ResourceType::Cluster || (operation, name) == (AclOperation::Create, "unmade")
-        }
-        match self {
-            Self::All => |_, _, _, _, _| true,
-            Self::NotSecret => |_, _, _, _, name| !is_secret(name),
-            Self::NotCluster => |_, _, operation, resource, name| !is_clusters(operation, resource, name),
-            Self::Neither => {
-                |_, _, operation, resource, name| !is_secret(name) && !is_clusters(operation, resource, name)
+    pub fn acls(self) -> Vec<Acl> {
+        use ResourceType::{Cluster, Group, Topic, TransactionalId};
+        let mut acls = Vec::new();
+        for resource in [Topic, Group, TransactionalId] {
+            acls.push(allow(ANYONE, AclOperation::All, resource, "*"));
+            if matches!(self, Self::NotSecret | Self::Neither) {
+                acls.extend(["secret", "hidden"].map(|name| deny(ANYONE, AclOperation::All, resource, name)));
             }
         }
+        acls.push(match self {
+            Self::All | Self::NotSecret => allow(ANYONE, AclOperation::All, Cluster, acls::CLUSTER),
+            Self::NotCluster | Self::Neither => deny(ANYONE, AclOperation::Create, Topic, "unmade"),
+        });
+        acls
     }
 }
 

@@ -23,7 +23,6 @@ use protocol::client::offset_fetch::{
     OffsetFetchResponse,
 };
 use protocol::client::sync_group::{SyncGroupRequest, SyncGroupResponse};
-use protocol::enums::ResourceType;
 use sim::rig::Rig;
 use sim::rig::clients::PLAIN;
 use sim::rig::records::feature;
@@ -32,7 +31,8 @@ use super::denied::{Ask, May, Script};
 
 #[test]
 fn who_may_not_use_a_group_is_told_what_kafka_tells() {
-    let mut rig = Rig::shards(&[]);
+    let mut rig = Rig::shards(&[crate::acls::AUTHORIZER]);
+    crate::acls::publish(&mut rig, &May::All.acls());
     for (name, id) in [("__consumer_offsets", 1), ("open", 2), ("secret", 3)] {
         rig.topic(name, id, 2);
     }
@@ -41,7 +41,7 @@ fn who_may_not_use_a_group_is_told_what_kafka_tells() {
     let answers = run(&mut |may, _, key, version, body| {
         if may != now {
             now = may;
-            rig.shape.authorizer = Some(may.authorizer());
+            crate::acls::publish(&mut rig, &may.acls());
             rig.restart();
             rig.pass(100);
         }
@@ -58,8 +58,7 @@ fn who_may_use_no_group_is_denied_before_its_name_is_looked_at() {
     let mut rig = Rig::shards(&[]);
     let code = |rig: &mut Rig| rig.ask(4, &HeartbeatRequest::default()).error_code;
     assert_eq!(code(&mut rig), 24);
-    rig.shape.authorizer = Some(|_, _, _, resource, _| resource != ResourceType::Group);
-    rig.restart();
+    let mut rig = Rig::shards(&[crate::acls::AUTHORIZER]);
     assert_eq!(code(&mut rig), 30);
 }
 

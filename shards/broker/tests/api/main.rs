@@ -1,5 +1,6 @@
 //! The APIs of a broker, frame by frame: what a client sends, what it gets, what the controller is asked.
 
+mod acls;
 mod administration;
 mod bounds;
 mod cleaning;

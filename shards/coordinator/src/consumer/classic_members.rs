@@ -127,7 +127,7 @@ fn try_join(
     };
     let last_match = membership::last_match(groups, name);
     let change = membership::describe(groups, name, &id, about);
-    membership::maybe_match(groups, world, name, last_match, change, out);
+    membership::maybe_match(groups, world, client, name, last_match, change, out);
     let is_new = change.names || change.expression;
     membership::maybe_bump(groups, world, name, is_new.then(|| cause(reason)));
     let group = membership::group(groups, name);

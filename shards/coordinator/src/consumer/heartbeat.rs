@@ -246,7 +246,7 @@ fn stay(
     let change = membership::describe(groups, name, &id, about);
     let assignor = membership::group(groups, name).assignor(assignors);
     let has_new_assignor = assignor != assignor_before;
-    membership::maybe_match(groups, world, name, last_match, change, out);
+    membership::maybe_match(groups, world, client, name, last_match, change, out);
     // Who takes the place of a static member may want nothing new, but others still wait for what the classic group was about to assign.
     let is_wanted =
         change.names || change.expression && change.is_resolved || has_new_assignor || was_rebalancing;

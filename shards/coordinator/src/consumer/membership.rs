@@ -337,10 +337,11 @@ pub fn last_match(groups: &Groups, name: &str) -> LastMatch {
 }
 
 /// Has the group's expressions matched with all topics, if there is a new one, if topics have changed, or if it was long ago. The members
-/// hear of it by a new epoch ([`matched`]).
+/// hear of it by a new epoch ([`matched`]). As in Kafka, the result is the group's, and the ACLs of the member that triggers it apply.
 pub fn maybe_match(
     groups: &mut Groups,
     world: &World<'_>,
+    client: &crate::ask::Client,
     name: &str,
     last: LastMatch,
     change: Change,
@@ -365,7 +366,8 @@ pub fn maybe_match(
         return;
     }
     let expressions = group.expressions().map(str::to_owned).collect();
-    let task = Task::Match { expressions, topics: world.topics.names(), version, timestamp: now };
+    let topics = client.describable.iter().fold(world.topics.names(), |names, filter| filter.apply(names));
+    let task = Task::Match { expressions, topics, version, timestamp: now };
     out.push(Output::Compute(Box::new(Work { group: name.to_owned(), task, waiting: None })));
     group_mut(groups, name).is_matching = true;
 }

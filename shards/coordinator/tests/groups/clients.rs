@@ -87,7 +87,8 @@ impl Life {
         &mut self,
         request: ConsumerGroupHeartbeatRequest<'static>,
     ) -> ConsumerGroupHeartbeatResponse<'static> {
-        let client = Client { version: 1, id: "client".to_owned(), host: "/127.0.0.1".to_owned() };
+        let client =
+            Client { version: 1, id: "client".to_owned(), host: "/127.0.0.1".to_owned(), describable: None };
         let request = Request::ConsumerHeartbeat(request);
         match self.act(|groups, world, out| groups.request(world, Asker(1), &client, request, out)) {
             Some(Response::ConsumerHeartbeat(answer)) => answer,

@@ -316,7 +316,8 @@ impl Host {
         let asker = ask::Asker(self.askers.len() as u64);
         self.askers.push((name.to_owned(), request.group().unwrap_or_default().to_owned()));
         self.answered.push(false);
-        let client = ask::Client { version, id: name.to_owned(), host: format!("/{name}") };
+        let client =
+            ask::Client { version, id: name.to_owned(), host: format!("/{name}"), describable: None };
         self.act(|groups, world, out| groups.request(world, asker, &client, request, out));
     }
 

@@ -196,7 +196,8 @@ impl Host {
     fn ask(&mut self, name: &str, version: i16, request: Request) {
         let asker = ask::Asker(self.askers.len() as u64);
         self.askers.push(name.to_owned());
-        let client = ask::Client { version, id: name.to_owned(), host: format!("/{name}") };
+        let client =
+            ask::Client { version, id: name.to_owned(), host: format!("/{name}"), describable: None };
         self.act(|transactions, world, out| transactions.request(world, asker, &client, request, out));
     }
 

@@ -61,6 +61,12 @@ impl Rig {
         }
     }
 
+    /// The image that [`Rig::apply`] has built.
+    #[must_use]
+    pub fn applied(&self) -> Option<&Image> {
+        self.controller.replay.as_ref().map(Replay::image)
+    }
+
     /// The shards of a new run see the metadata in one piece.
     pub(super) fn publish_again(&mut self) {
         self.controller.replay = None;

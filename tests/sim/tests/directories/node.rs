@@ -15,10 +15,8 @@ use crate::tables::Tables;
 use crate::tar::{Packed, untar};
 
 /// Settings that say where a node listens and what it is; the simulator has its own.
-const OWN: [&str; 12] = [
+const OWN: [&str; 9] = [
     "advertised.listeners",
-    "allow.everyone.if.no.acl.found",
-    "authorizer.class.name",
     "controller.listener.names",
     "controller.quorum.bootstrap.servers",
     "controller.quorum.voters",
@@ -27,7 +25,6 @@ const OWN: [&str; 12] = [
     "listeners",
     "log.dirs",
     "process.roles",
-    "super.users",
 ];
 
 /// Files by their paths, the log dir first.

@@ -18,7 +18,10 @@ pub(super) const SERVER: &[Key] = &[
     list("config.providers", "")
         .cluster_wide()
         .of_file("values from outside are read at the start, for the settings file alone"),
-    string("authorizer.class.name", "").refused("access control is not built yet"),
+    string("authorizer.class.name", "").refused_unless(
+        &[crate::authorizer::CLASS],
+        "Java plugins cannot be loaded; only the standard authorizer is built in",
+    ),
     list("early.start.listeners", "").or_null().tuning(),
     string("broker.rack", "").or_null(),
     boolean("controlled.shutdown.enable", "true"),

@@ -165,8 +165,10 @@ fn listed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         }
         groups.extend(response.groups);
     }
-    if !cx.client.allows_cluster(cx.node, AclOperation::Describe) {
-        groups.retain(|group| allows(cx, AclOperation::Describe, &group.group_id));
+    if !cx.client.allows_cluster_quietly(cx.node, AclOperation::Describe) {
+        groups.retain(|group| {
+            cx.client.allows_quietly(cx.node, AclOperation::Describe, ResourceType::Group, &group.group_id)
+        });
     }
     let count = groups.len();
     sliced::respond(cx, ListGroupsResponse { groups, ..Default::default() }, count)

@@ -122,18 +122,18 @@ fn begin(cx: &mut Cx<'_>, finish: Finish) -> Box<Gather> {
 /// Asks the coordinator of a partition; its answer fills the row.
 fn ask(cx: &mut Cx<'_>, row: u32, key: PartitionKey, request: Request) {
     // Members alone are known by them. An id may be long, and other requests are about many groups.
-    let (id, host) = match request {
+    let (id, host, describable) = match request {
         Request::Join(_) | Request::ConsumerHeartbeat(_) => {
-            (cx.client.id.clone(), host(cx.client.address.ip()))
+            (cx.client.id.clone(), host(cx.client.address.ip()), cx.client.describable_topics(cx.node))
         }
-        _ => (String::new(), String::new()),
+        _ => (String::new(), String::new(), None),
     };
     let version = match cx.head.key {
         // It has versions of its own: to the coordinator it is what older clients add.
         ApiKey::AddOffsetsToTxn => cx.head.version.min(3),
         _ => cx.head.version,
     };
-    let client = Client { version, id, host };
+    let client = Client { version, id, host, describable };
     let requester = Requester::row_of(cx.node.core, cx.request, row);
     let to = cx.node.identity.owner(key);
     cx.node.send(
@@ -148,10 +148,7 @@ fn ask(cx: &mut Cx<'_>, row: u32, key: PartitionKey, request: Request) {
 
 /// An address as Java writes it.
 fn host(address: IpAddr) -> String {
-    match address {
-        IpAddr::V4(address) => format!("/{address}"),
-        IpAddr::V6(address) => format!("/{}", address.segments().map(|part| format!("{part:x}")).join(":")),
-    }
+    format!("/{}", metadata::authorizer::java_text(address))
 }
 
 /// Whether the client may do this to a group.

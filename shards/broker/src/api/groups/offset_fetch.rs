@@ -161,5 +161,6 @@ fn is_shown(cx: &Cx<'_>, topic: &mut OffsetFetchResponseTopics<'_>) -> bool {
     if cx.head.version >= 10 && topic.topic_id == Uuid::ZERO {
         topic.topic_id = cx.node.topic_named(&topic.name).map_or(Uuid::ZERO, |known| known.id);
     }
-    describes(cx, &topic.name) && (cx.head.version < 10 || topic.topic_id != Uuid::ZERO)
+    cx.client.allows_quietly(cx.node, AclOperation::Describe, ResourceType::Topic, &topic.name)
+        && (cx.head.version < 10 || topic.topic_id != Uuid::ZERO)
 }

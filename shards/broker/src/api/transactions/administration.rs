@@ -49,7 +49,7 @@ fn described(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let states = gather.take_responses().into_iter().filter_map(|response| {
         let Response::DescribeTransaction(mut state) = response else { return None };
         state.topics.retain(|topic| {
-            cx.client.allows(cx.node, AclOperation::Describe, ResourceType::Topic, &topic.topic)
+            cx.client.allows_quietly(cx.node, AclOperation::Describe, ResourceType::Topic, &topic.topic)
         });
         Some(state)
     });
@@ -105,7 +105,14 @@ fn listed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         all.unknown_state_filters.extend(response.unknown_state_filters);
         all.transaction_states.extend(response.transaction_states);
     }
-    all.transaction_states.retain(|state| allows(cx, AclOperation::Describe, &state.transactional_id));
+    all.transaction_states.retain(|state| {
+        cx.client.allows_quietly(
+            cx.node,
+            AclOperation::Describe,
+            ResourceType::TransactionalId,
+            &state.transactional_id,
+        )
+    });
     let Some(pattern) = pattern else { return cx.answer(all) };
     all.throttle_time_ms = cx.client.throttle_ms();
     cx.answer_by_job(JobQueue::Long, move |_, out, version| {

@@ -1,0 +1,158 @@
+//! The authorizer's audit log (`kafka.authorizer.logger`) and its counters, per core.
+//!
+//! Requests are authorized through a shared reference to the node, so decisions wait in cells until the end of the pass.
+//!
+//! Invariant: a denial is logged, repeats the one before it in the pass, or is counted as suppressed. Only a logged decision
+//! allocates.
+
+use std::cell::Cell;
+use std::net::IpAddr;
+
+use metadata::authorizer::{Action, Decision, java_text};
+use protocol::enums::{AclOperation, PatternType, ResourceType};
+use protocol::{ApiKey, Mono};
+
+use crate::messages::effect::Effects;
+use crate::messages::log::Level;
+use crate::metrics::AuthorizerCounts;
+
+const DENIED: &str = "authorization denied";
+const WINDOW_MS: i64 = 10_000;
+/// Per window and core.
+const DENIALS_COUNT_MAX: u64 = 100;
+/// A client can send a name of 32 KiB.
+const NAME_SIZE_MAX: usize = 256;
+
+/// Which outcomes of a check are logged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Logged {
+    Both,
+    /// A denial only filters a list, or another check follows.
+    Grants,
+    /// The result is only reported to the client.
+    Neither,
+}
+
+/// See the module's comment.
+#[derive(Default)]
+pub struct Audit {
+    counts: Cell<AuthorizerCounts>,
+    pending: Cell<Vec<Entry>>,
+    /// In the current window, including the suppressed ones.
+    denials_count: Cell<u64>,
+    window_end: Option<Mono>,
+    /// Entries are pending or a window is open.
+    is_active: Cell<bool>,
+}
+
+struct Entry {
+    is_allowed: bool,
+    principal: String,
+    address: IpAddr,
+    operation: AclOperation,
+    resource: ResourceType,
+    name: String,
+    request: Option<ApiKey>,
+    rule: String,
+}
+
+impl Audit {
+    #[must_use]
+    pub fn counts(&self) -> AuthorizerCounts {
+        self.counts.get()
+    }
+
+    pub fn count(&self, is_allowed: bool) {
+        let AuthorizerCounts { allowed, denied } = self.counts.get();
+        let (allowed, denied) = (allowed + u64::from(is_allowed), denied + u64::from(!is_allowed));
+        self.counts.set(AuthorizerCounts { allowed, denied });
+    }
+
+    /// Queues a decision for the log.
+    #[cold]
+    pub fn record(&self, action: &Action<'_>, decision: Decision<'_>, request: Option<ApiKey>) {
+        let Action { principal, address, operation, resource, name } = *action;
+        let (is_allowed, name) = (decision.is_allowed(), cut(name));
+        let mut pending = self.pending.take();
+        // A request is often checked once for each partition of a topic.
+        let is_repeated = pending.last().is_some_and(|last| {
+            (last.is_allowed, last.address, last.operation, last.resource, last.request)
+                == (is_allowed, address, operation, resource, request)
+                && (&*last.principal, &*last.name) == (principal, name)
+        });
+        if !is_repeated {
+            self.denials_count.set(self.denials_count.get() + u64::from(!is_allowed));
+            if is_allowed || self.denials_count.get() <= DENIALS_COUNT_MAX {
+                let (principal, name, rule) = (principal.to_owned(), name.to_owned(), rule(decision));
+                pending.push(Entry {
+                    is_allowed,
+                    principal,
+                    address,
+                    operation,
+                    resource,
+                    name,
+                    request,
+                    rule,
+                });
+            }
+        }
+        self.pending.set(pending);
+        self.is_active.set(true);
+    }
+
+    /// Logs the decisions of this pass, and the suppressed count of a window that has ended.
+    #[inline]
+    pub fn flush(&mut self, now: Mono, effects: &mut Effects) {
+        if self.is_active.get() {
+            self.write(now, effects);
+        }
+    }
+
+    #[cold]
+    fn write(&mut self, now: Mono, effects: &mut Effects) {
+        for entry in self.pending.take() {
+            let fields = vec![
+                ("principal", entry.principal),
+                ("host", java_text(entry.address)),
+                ("operation", entry.operation.name().to_owned()),
+                ("resource", format!("{}:{}", entry.resource.name(), entry.name)),
+                ("request", entry.request.map_or("", |key| key.name()).to_owned()),
+                ("rule", entry.rule),
+            ];
+            match entry.is_allowed {
+                true => effects.log(Level::Debug, "authorization granted", fields),
+                false => effects.log(Level::Info, DENIED, fields),
+            }
+        }
+        if now < *self.window_end.get_or_insert(now.after_ms(WINDOW_MS)) {
+            return;
+        }
+        let suppressed = self.denials_count.take().saturating_sub(DENIALS_COUNT_MAX);
+        if suppressed > 0 {
+            let fields = vec![("event", DENIED.to_owned()), ("count", suppressed.to_string())];
+            effects.log(Level::Info, "suppressed repeated log messages", fields);
+        }
+        self.window_end = None;
+        self.is_active.set(false);
+    }
+}
+
+fn cut(name: &str) -> &str {
+    let end = (0..=name.len().min(NAME_SIZE_MAX)).rfind(|end| name.is_char_boundary(*end));
+    &name[..end.unwrap_or(0)]
+}
+
+/// Kafka's name of the rule.
+fn rule(decision: Decision<'_>) -> String {
+    match decision {
+        Decision::SuperUser => "SuperUser".to_owned(),
+        Decision::NotReady => "AuthorizerNotReady".to_owned(),
+        Decision::DefaultAllow => "DefaultAllow".to_owned(),
+        Decision::DefaultDeny => "DefaultDeny".to_owned(),
+        Decision::Allow(acl) | Decision::Deny(acl) => {
+            let operation = AclOperation::try_from(acl.operation).unwrap_or(AclOperation::Unknown).name();
+            let pattern = PatternType::try_from(acl.pattern_type).unwrap_or(PatternType::Unknown).name();
+            format!("MatchingAcl({} {} {operation} {pattern}:{})", acl.principal, acl.host, acl.resource_name)
+        }
+    }
+}
