@@ -23,23 +23,25 @@ use std::path::{Path, PathBuf};
 /// and those of `broker` the simulator, which runs scripts for them.
 const ARROWS: &[(&str, &[&str])] = &[
     ("protocol", &[]),
-    ("client", &["protocol"]),
+    ("security", &[]),
+    ("tls", &["security"]),
+    ("client", &["protocol", "security", "tls"]),
     ("protocol-codegen", &[]),
     ("bodies", &["protocol", "protocol-codegen"]),
     ("storage", &["protocol"]),
     ("raft", &["protocol"]),
-    ("metadata", &["protocol", "raft"]),
+    ("metadata", &["protocol", "security", "raft"]),
     ("coordinator", &["protocol"]),
-    ("broker", &["protocol", "storage", "raft", "metadata", "coordinator"]),
-    ("shards", &["protocol", "storage", "raft", "metadata", "broker"]),
-    ("tools", &["protocol", "protocol-codegen", "client", "storage", "metadata"]),
-    ("corelog", &["protocol", "client", "storage", "raft", "metadata", "shards", "tools"]),
-    ("sim", &["protocol", "storage", "raft", "metadata", "broker", "history"]),
+    ("broker", &["protocol", "security", "storage", "raft", "metadata", "coordinator"]),
+    ("shards", &["protocol", "security", "tls", "storage", "raft", "metadata", "broker"]),
+    ("tools", &["protocol", "security", "protocol-codegen", "client", "storage", "metadata"]),
+    ("corelog", &["protocol", "security", "tls", "client", "storage", "raft", "metadata", "shards", "tools"]),
+    ("sim", &["protocol", "security", "storage", "raft", "metadata", "broker", "history"]),
     ("history", &[]),
     ("it", &["protocol", "client", "bodies", "history"]),
     ("compat", &["protocol", "client", "it", "history"]),
     ("perf", &["protocol", "client", "storage"]),
-    ("benches", &["protocol", "storage", "raft", "metadata", "broker"]),
+    ("benches", &["protocol", "security", "storage", "raft", "metadata", "broker"]),
 ];
 
 /// What the tests of any crate may use.
@@ -66,6 +68,7 @@ const BROKER_DEPENDENTS: &[&str] = &["shards", "sim", "benches"];
 /// Folders that decide and do nothing else. `storage/src/jobs` does file work behind a trait and is let off below.
 const PURE: &[&str] = &[
     "protocol/src",
+    "protocol/security/src",
     "storage/src",
     "raft/src",
     "raft/metadata/src",
@@ -74,7 +77,8 @@ const PURE: &[&str] = &[
 ];
 
 /// Where sockets and clocks may appear.
-const EDGE: &[&str] = &["shards/src", "shards/tests", "src", "tools", "protocol/client", "tests", "perf"];
+const EDGE: &[&str] =
+    &["shards/src", "shards/tests", "src", "tools", "protocol/client", "protocol/tls", "tests", "perf"];
 
 const TOP: &[&str] =
     &["src", "tools", "shards", "protocol", "storage", "raft", "tests", "perf", "deploy", "docs"];

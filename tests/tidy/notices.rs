@@ -12,7 +12,7 @@ const PAGE: &str = "THIRD-PARTY-NOTICES.md";
 /// Fixed, so that the page is the same on every machine.
 const TARGET: &str = "x86_64-unknown-linux-gnu";
 /// Folders in which a crate bundles a C library.
-const BUNDLED: [&str; 1] = ["zstd"];
+const BUNDLED: [&str; 2] = ["zstd", "aws-lc"];
 
 const HEAD: &str = "\
 # Third-party notices

@@ -1,0 +1,206 @@
+//! The server's side of a SASL exchange: tokens in, challenges and a verdict out.
+//!
+//! The messages for clients are Kafka's, and do not say whether a user exists. The cause for the log does.
+
+use super::Mechanism;
+use super::scram::{self, Credential, Hash};
+use super::settings::Enabled;
+use crate::secret::{Secret, SecretRng};
+
+/// The longest SCRAM message. Kafka has no bound but the frame's; a client's first message is kept until its second.
+const SCRAM_MESSAGE_SIZE_MAX: usize = 16 << 10;
+
+/// An exchange in progress.
+#[derive(Debug, Default)]
+pub enum Exchange {
+    #[default]
+    Start,
+    /// The server-first message of SCRAM was sent.
+    Challenged(Box<Challenge>),
+}
+
+#[derive(Debug)]
+pub struct Challenge {
+    user: String,
+    client_nonce_len: usize,
+    /// The client's nonce followed by the server's.
+    nonce: String,
+    /// The client-first message without its header, and the server-first message.
+    transcript: String,
+}
+
+#[derive(PartialEq, Eq, Debug)]
+pub enum Step {
+    /// Send the token and wait for the next.
+    Continue(Vec<u8>),
+    /// Send the token; the client is this user.
+    Authenticated { token: Vec<u8>, user: String },
+}
+
+#[derive(PartialEq, Eq, Debug)]
+pub struct Failure {
+    /// For the client.
+    pub message: String,
+    /// For the log.
+    pub cause: &'static str,
+    /// The name that the client claimed, if it got that far.
+    pub user: Option<String>,
+}
+
+/// Finds a user's SCRAM credential.
+pub type Credentials<'a> = &'a dyn Fn(Hash, &str) -> Option<Credential>;
+
+impl Exchange {
+    /// Takes the client's next token. After a verdict the exchange is at its start again.
+    pub fn step(
+        &mut self,
+        enabled: &Enabled,
+        credentials: Credentials<'_>,
+        rng: &mut SecretRng,
+        token: &[u8],
+    ) -> Result<Step, Failure> {
+        let Mechanism::Scram(hash) = enabled.mechanism else { return plain(enabled, token) };
+        let fail = |cause, user| Failure {
+            message: format!(
+                "Authentication failed during authentication due to invalid credentials with SASL mechanism {}",
+                enabled.mechanism
+            ),
+            cause,
+            user,
+        };
+        let exchange = std::mem::take(self);
+        let text = str::from_utf8(token).ok().filter(|text| text.len() <= SCRAM_MESSAGE_SIZE_MAX);
+        let text = text.ok_or_else(|| fail(MALFORMED, None))?;
+        match exchange {
+            Self::Start => {
+                let first = ClientFirst::parse(text).ok_or_else(|| fail(MALFORMED, None))?;
+                if first.is_token {
+                    return Err(fail("delegation tokens are not supported", None));
+                }
+                let Some(credential) = credentials(hash, &first.user) else {
+                    return Err(fail("the user has no credential for this mechanism", Some(first.user)));
+                };
+                if first.authorization_id.is_some_and(|id| id != first.user) {
+                    return Err(other_authorization_id(first.user));
+                }
+                let nonce = format!("{}{}", first.nonce, rng.nonce());
+                let reply =
+                    format!("r={nonce},s={},i={}", scram::encode(&credential.salt), credential.iterations);
+                let (client_nonce_len, transcript) = (first.nonce.len(), format!("{},{reply}", first.bare));
+                *self = Self::Challenged(Box::new(Challenge {
+                    user: first.user,
+                    client_nonce_len,
+                    nonce,
+                    transcript,
+                }));
+                Ok(Step::Continue(reply.into_bytes()))
+            }
+            // The credential is looked up again: one that was deleted or changed meanwhile no longer counts.
+            Self::Challenged(challenge) => {
+                match challenge.verify(hash, credentials(hash, &challenge.user), text) {
+                    Ok(token) => Ok(Step::Authenticated { token, user: challenge.user }),
+                    Err(cause) => Err(fail(cause, Some(challenge.user))),
+                }
+            }
+        }
+    }
+}
+
+const MALFORMED: &str = "malformed SASL message";
+const WRONG_PASSWORD: &str = "wrong password";
+
+fn plain(enabled: &Enabled, token: &[u8]) -> Result<Step, Failure> {
+    let fail = |message: &str, cause, user| Err(Failure { message: message.to_owned(), cause, user });
+    let parts: Vec<&[u8]> = token.splitn(4, |byte| *byte == 0).collect();
+    let [authorization_id, name, password] = parts[..] else {
+        let message = format!("Invalid SASL/PLAIN response: expected 3 tokens, got {}", parts.len());
+        return fail(&message, MALFORMED, None);
+    };
+    let user = String::from_utf8_lossy(name).into_owned();
+    if name.is_empty() {
+        return fail("Authentication failed: username not specified", "no user name", None);
+    }
+    if password.is_empty() {
+        return fail("Authentication failed: password not specified", "no password", Some(user));
+    }
+    let known = enabled.passwords.get(&user).filter(|_| user.as_bytes() == name);
+    // An unknown user costs the same comparison as a known one.
+    let is_equal = *known.unwrap_or(&Secret::default()) == Secret::new(password);
+    if !is_equal {
+        let cause = if known.is_some() { WRONG_PASSWORD } else { "unknown user" };
+        return fail("Authentication failed: Invalid username or password", cause, Some(user));
+    }
+    if !authorization_id.is_empty() && authorization_id != name {
+        return Err(other_authorization_id(user));
+    }
+    Ok(Step::Authenticated { token: Vec::new(), user })
+}
+
+fn other_authorization_id(user: String) -> Failure {
+    Failure {
+        message:
+            "Authentication failed: Client requested an authorization id that is different from username"
+                .into(),
+        cause: "the authorization id differs from the user name",
+        user: Some(user),
+    }
+}
+
+/// `n,[a=ID],[m=X,]n=USER,r=NONCE[,key=value]...`
+struct ClientFirst<'a> {
+    authorization_id: Option<String>,
+    user: String,
+    nonce: &'a str,
+    /// The extension `tokenauth=true` (KIP-48).
+    is_token: bool,
+    bare: &'a str,
+}
+
+impl<'a> ClientFirst<'a> {
+    fn parse(text: &'a str) -> Option<Self> {
+        let (authorization_id, bare) = text.strip_prefix("n,")?.split_once(',')?;
+        let authorization_id = match authorization_id {
+            "" => None,
+            id => Some(scram::unescape(id.strip_prefix("a=")?)?),
+        };
+        let mut fields = bare.split(',').peekable();
+        fields.next_if(|field| field.starts_with("m="));
+        let user = scram::unescape(fields.next()?.strip_prefix("n=")?)?;
+        let nonce = fields.next()?.strip_prefix("r=").filter(|nonce| scram::is_nonce(nonce))?;
+        let mut is_token = false;
+        for extension in fields {
+            let (key, value) = extension.split_once('=')?;
+            is_token |= key == "tokenauth" && value.eq_ignore_ascii_case("true");
+        }
+        Some(Self { authorization_id, user, nonce, is_token, bare })
+    }
+}
+
+impl Challenge {
+    /// Checks `c=BINDING,r=NONCE[,key=value]...,p=PROOF`, and returns the server-final message.
+    fn verify(
+        &self,
+        hash: Hash,
+        credential: Option<Credential>,
+        text: &str,
+    ) -> Result<Vec<u8>, &'static str> {
+        let (without_proof, proof) = text.rsplit_once(",p=").ok_or(MALFORMED)?;
+        let proof = Secret::new(scram::decode(proof).ok_or(MALFORMED)?);
+        let nonce =
+            without_proof.strip_prefix("c=").and_then(|rest| rest.split(',').nth(1)?.strip_prefix("r="));
+        let nonce = nonce.ok_or(MALFORMED)?;
+        // librdkafka before 2.6.1 repeats its own nonce in front.
+        let is_repeated = nonce.strip_prefix(&self.nonce[..self.client_nonce_len]) == Some(&self.nonce);
+        if nonce != self.nonce && !is_repeated {
+            return Err("the nonce is not the server's");
+        }
+        let credential = credential.ok_or("the credential was deleted")?;
+        let signed = format!("{},{without_proof}", self.transcript);
+        let client_key = scram::xor(&proof, &hash.hmac(&credential.stored_key, signed.as_bytes()));
+        if client_key.is_none_or(|key| hash.digest(&key) != credential.stored_key) {
+            return Err(WRONG_PASSWORD);
+        }
+        let signature = hash.hmac(&credential.server_key, signed.as_bytes());
+        Ok(format!("v={}", scram::encode(signature.expose())).into_bytes())
+    }
+}

@@ -1,0 +1,195 @@
+//! Loaded stores and rules, from which sessions start. New stores make a new context, so no session of the old one is resumed.
+
+use std::sync::Arc;
+
+use rustls::SupportedProtocolVersion;
+use rustls::client::ResolvesClientCert;
+use rustls::crypto::{CryptoProvider, aws_lc_rs};
+use rustls::pki_types::ServerName;
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::CertifiedKey;
+use rustls::version::{TLS12, TLS13};
+use rustls::{
+    ClientConfig, ClientConnection, ServerConfig, ServerConnection, SignatureAlgorithm, SignatureScheme,
+};
+
+use crate::principal::{self, MappingRules};
+use crate::session::Session;
+use crate::settings::{ClientAuth, Settings};
+use crate::stores::{self, Certificate, KeyEntry};
+use crate::verifier::{Verifier, parse};
+
+#[derive(Debug)]
+pub struct Context {
+    client: Arc<ClientConfig>,
+    /// `None` without a key store.
+    server: Option<Arc<ServerConfig>>,
+    rules: MappingRules,
+    client_auth: ClientAuth,
+    /// When the first of the key store's certificates expires, in seconds since 1970.
+    pub expires_at_s: Option<i64>,
+    /// Entries of `ssl.enabled.protocols` and `ssl.cipher.suites` that are not supported and are left out.
+    pub ignored: Vec<String>,
+}
+
+/// The entries of a key store, in the order in which they are preferred.
+#[derive(Debug)]
+struct Keys(Vec<Arc<CertifiedKey>>);
+
+impl Context {
+    /// Reads files, so it must not run on a shard.
+    pub fn load(settings: &Settings) -> Result<Self, String> {
+        let mut ignored = Vec::new();
+        let (provider, versions) = provider(settings, &mut ignored)?;
+        let mut keys = Vec::new();
+        if let Some(store) = &settings.key_store {
+            for entry in stores::keys(store, settings.key_password.as_ref())? {
+                keys.push(
+                    certified(entry, &provider)
+                        .map_err(|cause| format!("{}: {cause}", stores::origin(store)))?,
+                );
+            }
+        }
+        keys.sort_by_key(|certified| certified.key.algorithm() == SignatureAlgorithm::RSA);
+        let expiries =
+            keys.iter().filter_map(|it| Some(parse(it.cert.first()?).ok()?.validity().not_after.timestamp()));
+        let expires_at_s = expiries.min();
+        let keys = Arc::new(Keys(keys));
+        let verifier =
+            Arc::new(Verifier::new(trusted(settings)?, settings, provider.signature_verification_algorithms));
+
+        let no_suite =
+            |_| "ssl.cipher.suites has no suite for the versions in ssl.enabled.protocols".to_owned();
+        let client =
+            ClientConfig::builder_with_provider(Arc::clone(&provider)).with_protocol_versions(&versions);
+        let client = client.map_err(no_suite)?.dangerous().with_custom_certificate_verifier(verifier.clone());
+        let server = ServerConfig::builder_with_provider(provider).with_protocol_versions(&versions);
+        let mut server =
+            server.map_err(no_suite)?.with_client_cert_verifier(verifier).with_cert_resolver(keys.clone());
+        server.ignore_client_order = true;
+        let rules = MappingRules::parse(&settings.mapping_rules);
+        Ok(Self {
+            server: (!keys.0.is_empty()).then(|| Arc::new(server)),
+            client: Arc::new(client.with_client_cert_resolver(keys)),
+            rules: rules.map_err(|cause| format!("ssl.principal.mapping.rules: {cause}"))?,
+            client_auth: settings.client_auth,
+            expires_at_s,
+            ignored,
+        })
+    }
+
+    /// The server's side of a new connection.
+    pub fn accept(&self) -> Result<Session, String> {
+        let config =
+            self.server.clone().ok_or("neither ssl.keystore.location nor ssl.keystore.key is set")?;
+        ServerConnection::new(config).map(|it| Session::new(it.into())).map_err(|error| error.to_string())
+    }
+
+    /// The client's side of a new connection to a host name or an IP address.
+    pub fn connect(&self, host: &str) -> Result<Session, String> {
+        let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
+        let name = name.map_err(|_| format!("{host} is not a host name that TLS allows"))?;
+        let connection = ClientConnection::new(Arc::clone(&self.client), name);
+        connection.map(|it| Session::new(it.into())).map_err(|error| error.to_string())
+    }
+
+    /// The user name of an accepted session's client; `None` if it has sent no certificate.
+    pub fn user(&self, session: &Session) -> Result<Option<String>, String> {
+        let Some(der) = session.peer_certificate().filter(|_| self.client_auth != ClientAuth::None) else {
+            return Ok(None);
+        };
+        let subject = principal::rfc2253(parse(der).map_err(|error| error.to_string())?.subject());
+        let user = self.rules.apply(&subject);
+        user.map(Some).ok_or_else(|| format!("no rule of ssl.principal.mapping.rules matches {subject:.200}"))
+    }
+}
+
+impl Keys {
+    fn fitting(&self, schemes: &[SignatureScheme]) -> impl Iterator<Item = &Arc<CertifiedKey>> {
+        self.0.iter().filter(move |certified| certified.key.choose_scheme(schemes).is_some())
+    }
+}
+
+impl ResolvesServerCert for Keys {
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        self.fitting(hello.signature_schemes()).next().cloned()
+    }
+}
+
+impl ResolvesClientCert for Keys {
+    /// As in Java, a certificate is sent only if the server names one of its issuers, or names none.
+    fn resolve(&self, issuers: &[&[u8]], schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        let is_named = |der: &Certificate| {
+            parse(der).is_ok_and(|it| {
+                issuers.contains(&it.issuer().as_raw()) || issuers.contains(&it.subject().as_raw())
+            })
+        };
+        self.fitting(schemes)
+            .find(|certified| issuers.is_empty() || certified.cert.iter().any(is_named))
+            .cloned()
+    }
+
+    fn has_certs(&self) -> bool {
+        !self.0.is_empty()
+    }
+}
+
+fn provider(
+    settings: &Settings,
+    ignored: &mut Vec<String>,
+) -> Result<(Arc<CryptoProvider>, Vec<&'static SupportedProtocolVersion>), String> {
+    let mut provider = aws_lc_rs::default_provider();
+    // Java names TLS 1.3's suites without the version.
+    let suites =
+        provider.cipher_suites.iter().map(|it| (format!("{:?}", it.suite()).replace("TLS13_", "TLS_"), *it));
+    provider.cipher_suites = choose("ssl.cipher.suites", &settings.cipher_suites, suites.collect(), ignored)?;
+    let versions = vec![("TLSv1.3".to_owned(), &TLS13), ("TLSv1.2".to_owned(), &TLS12)];
+    let mut versions = choose("ssl.enabled.protocols", &settings.protocols, versions, ignored)?;
+    versions.retain(|version| provider.cipher_suites.iter().any(|suite| suite.version() == *version));
+    Ok((Arc::new(provider), versions))
+}
+
+/// The supported ones among `wanted`, in that order; all supported ones if it is empty.
+fn choose<T: Copy>(
+    key: &str,
+    wanted: &[String],
+    supported: Vec<(String, T)>,
+    ignored: &mut Vec<String>,
+) -> Result<Vec<T>, String> {
+    let (names, all): (Vec<String>, Vec<T>) = supported.into_iter().unzip();
+    ignored.extend(wanted.iter().filter(|name| !names.contains(name)).cloned());
+    let chosen: Vec<T> =
+        wanted.iter().filter_map(|name| Some(all[names.iter().position(|known| known == name)?])).collect();
+    match (wanted.is_empty(), chosen.is_empty()) {
+        (true, _) => Ok(all),
+        (false, true) => Err(format!("{key} has no supported entry; Corelog has {}", names.join(", "))),
+        (false, false) => Ok(chosen),
+    }
+}
+
+fn certified(
+    KeyEntry { key, chain }: KeyEntry,
+    provider: &CryptoProvider,
+) -> Result<Arc<CertifiedKey>, &'static str> {
+    let key = provider.key_provider.load_private_key(key);
+    let key = key.map_err(
+        |_| "the private key is not RSA of 2048 bits or more, ECDSA (P-256, P-384, P-521) or Ed25519",
+    )?;
+    let own = parse(chain.first().ok_or("the private key has no certificate")?)
+        .map_err(|_| "the certificate is malformed")?;
+    if key.public_key().is_some_and(|public| *public != *own.public_key().raw) {
+        return Err("the private key does not belong to the first certificate");
+    }
+    Ok(Arc::new(CertifiedKey::new(chain.clone(), key)))
+}
+
+fn trusted(settings: &Settings) -> Result<Vec<Certificate>, String> {
+    let Some(store) = &settings.trust_store else {
+        return Ok(rustls_native_certs::load_native_certs().certs);
+    };
+    let trusted = stores::trusted(store)?;
+    match trusted.iter().position(|der| parse(der).is_err()) {
+        Some(at) => Err(format!("{}: certificate {} is malformed", stores::origin(store), at + 1)),
+        None => Ok(trusted),
+    }
+}

@@ -1,0 +1,215 @@
+//! From a client's certificate to its user name: the subject as Java prints it (RFC 2253), then `ssl.principal.mapping.rules`.
+//!
+//! ACLs and `super.users` hold these very strings, so the format is Java's to the byte.
+
+use std::fmt::Write;
+
+use fancy_regex::{Captures, Regex};
+use x509_parser::asn1_rs::{Tag, ToDer};
+use x509_parser::x509::{AttributeTypeAndValue, X509Name};
+
+const KEYWORDS: [(&str, &str); 9] = [
+    ("2.5.4.3", "CN"),
+    ("2.5.4.6", "C"),
+    ("2.5.4.7", "L"),
+    ("2.5.4.8", "ST"),
+    ("2.5.4.9", "STREET"),
+    ("2.5.4.10", "O"),
+    ("2.5.4.11", "OU"),
+    ("0.9.2342.19200300.100.1.1", "UID"),
+    ("0.9.2342.19200300.100.1.25", "DC"),
+];
+
+/// The parsed value of `ssl.principal.mapping.rules`.
+#[derive(Debug)]
+pub struct MappingRules(Vec<Option<Rule>>);
+
+/// `RULE:pattern/replacement/[L|U]`; `DEFAULT` is `None`.
+#[derive(Debug)]
+struct Rule {
+    whole: Regex,
+    pattern: Regex,
+    replacement: String,
+    case: Option<char>,
+}
+
+impl MappingRules {
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let (mut rules, mut rest) = (Vec::new(), text.trim());
+        while !rest.is_empty() {
+            let number = rules.len() + 1;
+            let malformed = || format!("rule {number} is neither DEFAULT nor RULE:pattern/replacement/[L|U]");
+            if let Some(after) = rest.strip_prefix("DEFAULT") {
+                rules.push(None);
+                rest = after;
+            } else {
+                let (pattern, after) =
+                    rest.strip_prefix("RULE:").and_then(until_slash).ok_or_else(malformed)?;
+                let (replacement, after) = until_slash(after).ok_or_else(malformed)?;
+                let case = after.chars().next().filter(|flag| matches!(flag, 'L' | 'U'));
+                let compile =
+                    |text: &str| Regex::new(text).map_err(|error| format!("rule {number}: {error}"));
+                let (pattern, whole) = (compile(pattern)?, compile(&format!("\\A(?:{pattern})\\z"))?);
+                rules.push(Some(Rule { whole, pattern, replacement: replacement.to_owned(), case }));
+                rest = &after[usize::from(case.is_some())..];
+            }
+            rest = rest.trim_start();
+            if !rest.is_empty() {
+                rest = rest.strip_prefix(',').ok_or_else(malformed)?.trim_start();
+            }
+        }
+        Ok(Self(rules))
+    }
+
+    /// The user name by the first rule that matches the whole subject. `None` if there is none, or if matching gives up.
+    #[must_use]
+    pub fn apply(&self, subject: &str) -> Option<String> {
+        for rule in &self.0 {
+            let Some(rule) = rule else { return Some(subject.to_owned()) };
+            if rule.whole.is_match(subject).ok()? {
+                return rule.replace_all(subject);
+            }
+        }
+        None
+    }
+}
+
+impl Rule {
+    /// Java's `replaceAll`, which also replaces an empty match right after another match.
+    fn replace_all(&self, subject: &str) -> Option<String> {
+        let (mut name, mut copied, mut from) = (String::new(), 0, 0);
+        while from <= subject.len()
+            && let Some(captures) = self.pattern.captures_from_pos(subject, from).ok()?
+        {
+            let found = captures.get(0)?;
+            name += &subject[copied..found.start()];
+            self.expand(&captures, &mut name)?;
+            copied = found.end();
+            let next_len = subject[copied..].chars().next().map_or(1, char::len_utf8);
+            from = copied + if found.as_str().is_empty() { next_len } else { 0 };
+        }
+        name += &subject[copied..];
+        Some(match self.case {
+            Some('L') => name.to_lowercase(),
+            Some(_) => name.to_uppercase(),
+            None => name,
+        })
+    }
+
+    /// A `$n` without such a group stays text.
+    fn expand(&self, captures: &Captures<'_, str>, name: &mut String) -> Option<()> {
+        let mut rest = self.replacement.as_str();
+        while let Some((before, after)) = rest.find(['$', '\\']).map(|at| rest.split_at(at)) {
+            name.push_str(before);
+            let (is_escape, after) = (after.starts_with('\\'), &after[1..]);
+            if is_escape {
+                let escaped = after.chars().next()?;
+                name.push(escaped);
+                rest = &after[escaped.len_utf8()..];
+            } else if let Some((group, tail)) = after.strip_prefix('{').and_then(|it| it.split_once('}')) {
+                self.pattern.capture_names().find(|known| *known == Some(group))?;
+                name.push_str(captures.name(group).map_or("", |found| found.as_str()));
+                rest = tail;
+            } else {
+                let digits = after.bytes().take_while(u8::is_ascii_digit).count();
+                let group =
+                    |len: usize| Some((after[..len].parse().ok().filter(|it| *it < captures.len())?, len));
+                let (text, len) = match (1..=digits).rev().find_map(group) {
+                    Some((number, len)) => (captures.get(number).map_or("", |found| found.as_str()), len),
+                    None => ("$", 0),
+                };
+                name.push_str(text);
+                rest = &after[len..];
+            }
+        }
+        name.push_str(rest);
+        Some(())
+    }
+}
+
+/// Splits at the first `/` that has no backslash in front.
+fn until_slash(text: &str) -> Option<(&str, &str)> {
+    let mut is_escaped = false;
+    text.split_once(|c| {
+        let is_end = c == '/' && !is_escaped;
+        is_escaped = c == '\\' && !is_escaped;
+        is_end
+    })
+}
+
+/// The last relative name comes first.
+pub(crate) fn rfc2253(name: &X509Name<'_>) -> String {
+    let mut parts: Vec<String> =
+        name.iter().map(|rdn| rdn.iter().map(attribute).collect::<Vec<_>>().join("+")).collect();
+    parts.reverse();
+    parts.join(",")
+}
+
+fn attribute(attribute: &AttributeTypeAndValue<'_>) -> String {
+    const STRINGS: [Tag; 6] = [
+        Tag::PrintableString,
+        Tag::Utf8String,
+        Tag::TeletexString,
+        Tag::Ia5String,
+        Tag::GeneralString,
+        Tag::BmpString,
+    ];
+    let (oid, value) = (attribute.attr_type().to_id_string(), attribute.attr_value());
+    let keyword = KEYWORDS.iter().find(|(known, _)| *known == oid).map(|(_, keyword)| *keyword);
+    let mut out = format!("{}=", keyword.unwrap_or(&oid));
+    if keyword.is_none() || !STRINGS.contains(&value.tag()) {
+        out.push('#');
+        for byte in value.to_der_vec().unwrap_or_default() {
+            write!(out, "{byte:02x}").expect("a string grows");
+        }
+        return out;
+    }
+    // Java reads every kind of string as UTF-8 here.
+    let text = String::from_utf8_lossy(value.data);
+    let is_blank = |c| c == ' ' || c == '\r';
+    let inner = text.len() - text.trim_start_matches(is_blank).len()..text.trim_end_matches(is_blank).len();
+    for (at, c) in text.char_indices() {
+        match c {
+            '\0' => out += "\\00",
+            _ if ",=+<>#;\"\\".contains(c) || !inner.contains(&at) => out.extend(['\\', c]),
+            _ => out.push(c),
+        }
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_rule_that_matches_the_whole_subject_gives_the_name() {
+        let several = "RULE:^CN=(.*?),OU=Service.*$/$1/L , RULE:^CN=(.*?),OU=(.*?),O=.*$/$1@$2/U,DEFAULT";
+        for (rules, subject, name) in [
+            (several, "CN=App,OU=Services,O=x", Some("app")),
+            (several, "CN=a,OU=b,O=x", Some("A@B")),
+            (several, "CN=a", Some("CN=a")),
+            ("RULE:CN=a/x/", "CN=ab", None),
+            ("RULE:(.*)/x$1/", "CN=a", Some("xCN=ax")),
+            ("RULE:^CN=(.*)$/$1$4$12/", "CN=a", Some("a$4a2")),
+            ("RULE:^CN=a\\/(?<rest>.*)$/${rest}\\/\\$/", "CN=a/b", Some("b/$")),
+            ("RULE:^(?!CN=root)CN=(.*)$/$1/", "CN=root", None),
+            ("", "CN=a", None),
+        ] {
+            assert_eq!(MappingRules::parse(rules).unwrap().apply(subject).as_deref(), name, "{rules}");
+        }
+    }
+
+    #[test]
+    fn a_malformed_rule_is_named() {
+        for rules in [
+            "DEFAULT,x",
+            "DEFAULT,RULE:a/b",
+            "DEFAULT,RULE:a/b/X",
+            "DEFAULT,RULE:(/b/",
+            "DEFAULT,RULE:a)(/b/",
+        ] {
+            assert!(MappingRules::parse(rules).unwrap_err().starts_with("rule 2"), "{rules}");
+        }
+    }
+}

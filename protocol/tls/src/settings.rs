@@ -1,0 +1,166 @@
+//! The `ssl.*` keys of a listener or a client. On a node, `listener.name.NAME.KEY` overrides `KEY`, key by key.
+
+use std::path::Path;
+
+use security::secret::Secret;
+
+/// `ssl.client.auth`
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ClientAuth {
+    None,
+    Requested,
+    Required,
+}
+
+/// Checked against each other; no file has been read yet.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Settings {
+    pub(crate) key_store: Option<Store>,
+    pub(crate) key_password: Option<Secret>,
+    /// `None` for the system's public roots.
+    pub(crate) trust_store: Option<Store>,
+    pub(crate) client_auth: ClientAuth,
+    pub(crate) checks_host_name: bool,
+    pub(crate) protocols: Vec<String>,
+    /// Empty for all.
+    pub(crate) cipher_suites: Vec<String>,
+    pub(crate) mapping_rules: String,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Store {
+    /// The config key that names it, for messages.
+    pub key: String,
+    pub source: Source,
+    pub password: Option<Secret>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Source {
+    File(String),
+    Pem(Secret),
+}
+
+/// Finds the value of a key.
+pub type Get<'a> = &'a dyn Fn(&str) -> Option<&'a str>;
+
+impl Settings {
+    pub fn of_client(get: Get<'_>) -> Result<Self, String> {
+        Keys { get, prefix: String::new() }.read(ClientAuth::None)
+    }
+
+    /// Also how the node connects to that listener of other nodes. A SASL_SSL listener asks for client certificates only if its
+    /// own `ssl.client.auth` says so.
+    pub fn of_listener(get: Get<'_>, listener: &str, has_sasl: bool) -> Result<Self, String> {
+        let keys = Keys { get, prefix: format!("listener.name.{}.", listener.to_lowercase()) };
+        let found =
+            keys.find("ssl.client.auth").filter(|(key, _)| !has_sasl || key.starts_with(&keys.prefix));
+        let client_auth = match found.map(|(key, value)| (key, value.to_lowercase())) {
+            None => ClientAuth::None,
+            Some((key, value)) => match &*value {
+                "none" => ClientAuth::None,
+                "requested" => ClientAuth::Requested,
+                "required" => ClientAuth::Required,
+                _ => return Err(format!("{key} must be required, requested or none")),
+            },
+        };
+        keys.read(client_auth)
+    }
+
+    /// The files that the stores are read from.
+    pub fn files(&self) -> impl Iterator<Item = &Path> {
+        self.key_store.iter().chain(&self.trust_store).filter_map(|store| match &store.source {
+            Source::File(path) => Some(Path::new(path)),
+            Source::Pem(_) => None,
+        })
+    }
+}
+
+struct Keys<'a> {
+    get: Get<'a>,
+    prefix: String,
+}
+
+impl<'a> Keys<'a> {
+    /// The key that counts, and its value.
+    fn find(&self, key: &str) -> Option<(String, &'a str)> {
+        let keys = [format!("{}{key}", self.prefix), key.to_owned()];
+        keys.into_iter().find_map(|key| (self.get)(&key).map(|value| (key, value.trim())))
+    }
+
+    fn find_set(&self, key: &str) -> Option<(String, &'a str)> {
+        self.find(key).filter(|(_, value)| !value.is_empty())
+    }
+
+    fn secret(&self, key: &str) -> Option<Secret> {
+        self.find(key).map(|(_, value)| Secret::new(value))
+    }
+
+    fn list(&self, key: &str) -> Vec<String> {
+        let items = self.find(key).map_or("", |(_, value)| value).split(',').map(str::trim);
+        items.filter(|item| !item.is_empty()).map(str::to_owned).collect()
+    }
+
+    fn read(&self, client_auth: ClientAuth) -> Result<Settings, String> {
+        // A custom engine or trust manager may reject peers that the stores accept.
+        let known: [(&str, &[&str]); 4] = [
+            ("ssl.engine.factory.class", &["org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"]),
+            ("ssl.trustmanager.algorithm", &["PKIX", "SunPKIX", "SunX509", "X509", "X.509"]),
+            ("ssl.keymanager.algorithm", &["SunX509", "NewSunX509", "PKIX"]),
+            ("ssl.endpoint.identification.algorithm", &["https", "ldaps"]),
+        ];
+        let types =
+            ["ssl.keystore.type", "ssl.truststore.type"].map(|key| (key, &["JKS", "PKCS12", "PEM"][..]));
+        for (key, values) in known.into_iter().chain(types) {
+            if let Some((key, value)) = self.find_set(key)
+                && !values.iter().any(|known| known.eq_ignore_ascii_case(value))
+            {
+                return Err(format!("{key}: {value} is not supported; Corelog has {}", values.join(", ")));
+            }
+        }
+        let inline_key =
+            match (self.find_set("ssl.keystore.key"), self.find_set("ssl.keystore.certificate.chain")) {
+                (Some((name, key)), Some((_, chain))) => Some((name, format!("{key}\n{chain}"))),
+                (None, None) => None,
+                _ => {
+                    return Err(
+                        "ssl.keystore.key and ssl.keystore.certificate.chain must be set together".into()
+                    );
+                }
+            };
+        let inline_trust =
+            self.find_set("ssl.truststore.certificates").map(|(key, text)| (key, text.to_owned()));
+        Ok(Settings {
+            key_store: self.store("ssl.keystore.location", "ssl.keystore.password", inline_key)?,
+            key_password: self.secret("ssl.key.password"),
+            trust_store: self.store("ssl.truststore.location", "ssl.truststore.password", inline_trust)?,
+            client_auth,
+            checks_host_name: self
+                .find("ssl.endpoint.identification.algorithm")
+                .is_none_or(|(_, it)| !it.is_empty()),
+            protocols: self.list("ssl.enabled.protocols"),
+            cipher_suites: self.list("ssl.cipher.suites"),
+            mapping_rules: self
+                .find("ssl.principal.mapping.rules")
+                .map_or("DEFAULT", |(_, rules)| rules)
+                .to_owned(),
+        })
+    }
+
+    fn store(
+        &self,
+        location: &str,
+        password: &str,
+        inline: Option<(String, String)>,
+    ) -> Result<Option<Store>, String> {
+        let (key, source) = match (self.find_set(location), inline) {
+            (Some((key, _)), Some((other, _))) => {
+                return Err(format!("only one of {key} and {other} may be set"));
+            }
+            (Some((key, path)), None) => (key, Source::File(path.to_owned())),
+            (None, Some((key, text))) => (key, Source::Pem(Secret::new(text))),
+            (None, None) => return Ok(None),
+        };
+        Ok(Some(Store { key, source, password: self.secret(password) }))
+    }
+}

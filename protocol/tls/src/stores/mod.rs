@@ -1,0 +1,105 @@
+//! Key stores and trust stores: JKS, PKCS12 and PEM.
+//!
+//! A file's first bytes decide its format, not `ssl.keystore.type`: keytool writes PKCS12 into files named `.jks`, and Java
+//! loads either under either type.
+
+mod jks;
+mod pem;
+mod pkcs12;
+
+use std::io::Read;
+
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use security::secret::Secret;
+
+use crate::settings::{Source, Store};
+
+/// Far above any real store; it stops a location such as `/dev/zero`.
+const FILE_SIZE_MAX: u64 = 16 << 20;
+
+pub type Certificate = CertificateDer<'static>;
+
+/// A private key with its certificate chain, its own certificate first.
+pub struct KeyEntry {
+    pub key: PrivateKeyDer<'static>,
+    pub chain: Vec<Certificate>,
+}
+
+/// Fails if there is no key.
+pub fn keys(store: &Store, key_password: Option<&Secret>) -> Result<Vec<KeyEntry>, String> {
+    let (password, key_password) = (text(store.password.as_ref()), text(key_password));
+    load(store, "private key", |bytes| match Format::of(bytes) {
+        Format::Jks => {
+            let password = password.ok_or("ssl.keystore.password is not set")?;
+            jks::Store::read(bytes, Some(password))?.keys(key_password.unwrap_or(password))
+        }
+        Format::Pkcs12 => {
+            pkcs12::keys(bytes, password.ok_or("ssl.keystore.password is not set")?, key_password)
+        }
+        Format::Pem => pem::key(bytes, key_password).map(|entry| vec![entry]),
+    })
+}
+
+/// Fails if there is no certificate. Of a key entry only its own certificate is trusted, as in Java.
+pub fn trusted(store: &Store) -> Result<Vec<Certificate>, String> {
+    let password = text(store.password.as_ref());
+    load(store, "trusted certificate", |bytes| match Format::of(bytes) {
+        Format::Jks => Ok(jks::Store::read(bytes, password)?.trusted()),
+        Format::Pkcs12 => pkcs12::trusted(bytes, password),
+        Format::Pem => pem::certificates(bytes),
+    })
+}
+
+/// Where a store comes from, for messages.
+pub fn origin(store: &Store) -> String {
+    match &store.source {
+        Source::File(path) => format!("{} ({path})", store.key),
+        Source::Pem(_) => store.key.clone(),
+    }
+}
+
+enum Format {
+    Jks,
+    Pkcs12,
+    Pem,
+}
+
+impl Format {
+    fn of(bytes: &[u8]) -> Self {
+        match bytes {
+            _ if bytes.starts_with(&jks::MAGIC) => Self::Jks,
+            // A DER or BER sequence with a long length.
+            [0x30, 0x80..=0x84, ..] => Self::Pkcs12,
+            _ => Self::Pem,
+        }
+    }
+}
+
+fn text(secret: Option<&Secret>) -> Option<&str> {
+    secret.and_then(|secret| str::from_utf8(secret.expose()).ok())
+}
+
+fn load<T>(
+    store: &Store,
+    what: &str,
+    parse: impl FnOnce(&[u8]) -> Result<Vec<T>, String>,
+) -> Result<Vec<T>, String> {
+    let found = match &store.source {
+        Source::Pem(text) => parse(text.expose()),
+        Source::File(path) => read(path).map_err(|error| error.to_string()).and_then(|bytes| parse(&bytes)),
+    };
+    match found {
+        Ok(found) if found.is_empty() => Err(format!("{}: it has no {what}", origin(store))),
+        found => found.map_err(|cause| format!("{}: {cause}", origin(store))),
+    }
+}
+
+fn read(path: &str) -> std::io::Result<Vec<u8>> {
+    // Opening a FIFO would block.
+    if !std::fs::metadata(path)?.is_file() {
+        return Err(std::io::Error::other("it is not a regular file"));
+    }
+    let mut bytes = Vec::new();
+    std::fs::File::open(path)?.take(FILE_SIZE_MAX).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}

@@ -1,0 +1,237 @@
+//! Whole handshakes in memory, between contexts made from the files of `data/generate.sh`.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io::{self, ErrorKind, Read, Write};
+
+use tls::{Context, Session, Settings};
+
+const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data");
+const SERVER: &str = "keystore.location=@server.pem truststore.location=@ca.crt";
+const CLIENT: &str = "truststore.location=@ca.crt";
+
+/// `key=value` words without the `ssl.` of each key. `@a` is the path of a file, and `<a+b` the text of files on one line.
+fn load(words: &str) -> Result<Context, String> {
+    let value = |text: &str| match (text.strip_prefix('@'), text.strip_prefix('<')) {
+        (Some(name), _) => format!("{DATA}/{name}"),
+        (_, Some(names)) => {
+            let read = |name| std::fs::read_to_string(format!("{DATA}/{name}")).unwrap().replace('\n', " ");
+            names.split('+').map(read).collect()
+        }
+        _ => text.to_owned(),
+    };
+    let pairs = words.split_whitespace().map(|word| word.split_once('=').unwrap());
+    let props: BTreeMap<String, String> =
+        pairs.map(|(key, text)| (format!("ssl.{key}"), value(text))).collect();
+    Context::load(&Settings::of_listener(&|key| props.get(key).map(String::as_str), "A", false)?)
+}
+
+struct Wire<'a>(&'a mut VecDeque<u8>, &'a mut VecDeque<u8>);
+
+impl Read for Wire<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.0.is_empty() { Err(ErrorKind::WouldBlock.into()) } else { self.0.read(buffer) }
+    }
+}
+
+impl Write for Wire<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.1.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// The client's and the server's session with the client's user name, or the first failure.
+fn connect(server: &str, client: &str, host: &str) -> Result<(Session, Session, Option<String>), String> {
+    let context = load(server)?;
+    let (mut client, mut server) = (load(client)?.connect(host)?, context.accept()?);
+    let (mut up, mut down) = (VecDeque::new(), VecDeque::new());
+    let is_done = |result: io::Result<()>| match result {
+        Err(error) if error.kind() != ErrorKind::WouldBlock => Err(error.to_string()),
+        result => Ok(result.is_ok()),
+    };
+    for _ in 0..5 {
+        if is_done(client.handshake(&mut Wire(&mut down, &mut up)))?
+            & is_done(server.handshake(&mut Wire(&mut up, &mut down)))?
+        {
+            client.decrypt(down.make_contiguous(), |_| 0).unwrap();
+            let user = context.user(&server)?;
+            return Ok((client, server, user));
+        }
+    }
+    panic!("the handshake does not end");
+}
+
+#[track_caller]
+fn check<T>(result: Result<T, String>, expected: &str, case: &str) {
+    match result {
+        Ok(_) => assert_eq!("", expected, "{case} is accepted"),
+        Err(error) => assert!(
+            !expected.is_empty() && error.contains(expected) && !error.contains("secret"),
+            "{case}: {error}"
+        ),
+    }
+}
+
+#[test]
+fn every_store_format_loads_and_a_bad_store_is_named() {
+    for (store, expected) in [
+        ("keystore.location=@server.jks keystore.password=störe-secret key.password=key-secret", ""),
+        ("keystore.location=@server.p12 keystore.password=secret keystore.type=JKS", ""),
+        (
+            "keystore.location=@legacy.p12 keystore.password=secret key.password=secret keystore.type=pkcs12",
+            "",
+        ),
+        ("keystore.location=@empty-password.p12 keystore.password=", ""),
+        ("keystore.location=@pkcs1.pem", ""),
+        ("keystore.location=@pbes2.pem key.password=secret", ""),
+        ("keystore.location=@3des.pem key.password=secret", ""),
+        ("keystore.key=<server.key keystore.certificate.chain=<server.crt+ca.crt", ""),
+        (
+            "keystore.location=@server.jks keystore.password=secret",
+            "server.jks): the store password is wrong",
+        ),
+        ("keystore.location=@server.jks keystore.password=störe-secret", "ssl.key.password) is wrong"),
+        ("keystore.location=@server.p12 keystore.password=other-secret", "the store password is wrong"),
+        ("keystore.location=@server.p12", "ssl.keystore.password is not set"),
+        ("keystore.location=@trust.jks keystore.password=secret", "it has no private key"),
+        ("keystore.location=@3des.pem", "ssl.key.password is not set"),
+        ("keystore.location=@pbes2.pem key.password=other-secret", "pbes2.pem): the "),
+        ("keystore.location=@server.key", "has no certificate"),
+        ("keystore.location=@absent", "absent): No such file"),
+        ("keystore.location=@", "not a regular file"),
+        ("keystore.location=@../../Cargo.toml", "it is not JKS, PKCS12 or PEM"),
+        ("keystore.key=<client.key keystore.certificate.chain=<server.crt", "does not belong to"),
+        ("keystore.key=<server.key", "must be set together"),
+        ("keystore.location=@server.pem keystore.type=BCFKS", "ssl.keystore.type: BCFKS is not supported"),
+        ("keystore.location=@server.pem engine.factory.class=my.Engine", "my.Engine is not supported"),
+        ("", "neither ssl.keystore.location nor"),
+    ] {
+        check(connect(&format!("{store} {CLIENT}"), CLIENT, "localhost"), expected, store);
+    }
+    for (store, expected) in [
+        ("truststore.location=@trust.jks", ""),
+        ("truststore.location=@trust.p12 truststore.password=secret", ""),
+        ("truststore.location=@server.jks", ""),
+        ("truststore.certificates=<other-ca.crt+ca.crt", ""),
+        ("truststore.location=@trust.jks truststore.password=other-secret", "password is wrong"),
+        ("truststore.location=@trust.p12", "ssl.truststore.password is not set"),
+        ("truststore.location=@untrusted.p12 truststore.password=secret", "it has no trusted certificate"),
+        ("truststore.location=@other-ca.crt", "not issued by a CA in the trust store"),
+    ] {
+        check(connect(SERVER, store, "localhost"), expected, store);
+    }
+}
+
+/// `KIND` is "ordinary", which webpki checks, or "odd", which our own path check does.
+#[test]
+fn certificates_are_accepted_and_rejected_by_the_same_rules_on_both_paths() {
+    // The peer's chain, the trust store, and the verdict on it as a server and as a client.
+    for (chain, trusted, as_server, as_client) in [
+        ("KIND-good.crt", "ca.crt", "", ""),
+        ("KIND-any-usage.crt", "ca.crt", "", ""),
+        ("KIND-server-usage.crt", "ca.crt", "", "extended key usage"),
+        ("KIND-client-usage.crt", "ca.crt", "extended key usage", ""),
+        ("KIND-no-signature.crt", "ca.crt", "digitalSignature", "digitalSignature"),
+        ("KIND-unknown-critical.crt", "ca.crt", "Critical", "Critical"),
+        ("KIND-other-name.crt", "ca.crt", "not for this host name", ""),
+        ("KIND-sha1.crt", "ca.crt", "SHA-1", "SHA-1"),
+        ("KIND-expired.crt", "ca.crt", "expired", "expired"),
+        ("KIND-future.crt", "ca.crt", "not valid yet", "not valid yet"),
+        ("KIND-forged.crt+forged-ca.crt", "ca.crt", "ignature", "ignature"),
+        ("KIND-self-signed.crt+ca.crt", "ca.crt", "not issued by a CA", "not issued by a CA"),
+        ("KIND-self-signed.crt", "KIND-self-signed.crt", "", ""),
+        ("KIND-sha1.crt", "KIND-sha1.crt", "", ""),
+        ("KIND-expired.crt", "KIND-expired.crt", "", ""),
+        ("KIND-below-middle.crt+other-ca.crt+middle.crt", "ca.crt", "", ""),
+        ("KIND-below-middle.crt", "middle.crt", "", ""),
+        ("KIND-below-middle.crt+ca.crt", "ca.crt", "not issued by a CA", "not issued by a CA"),
+        ("KIND-below-middle.crt", "middle-no-ca.crt", "not issued by a CA", "not issued by a CA"),
+        ("KIND-below-middle.crt+middle-v1.crt", "ca.crt", "not issued by a CA", "not issued by a CA"),
+        ("KIND-below-middle.crt+middle-no-ca.crt", "ca.crt", "not issued by a CA", "not issued by a CA"),
+        ("KIND-below-middle.crt+middle-no-signing.crt", "ca.crt", "not issued by a CA", "not issued by a CA"),
+        ("KIND-below-middle.crt+middle-expired.crt", "ca.crt", "expired", "expired"),
+        ("KIND-below-lower.crt+lower.crt+middle.crt", "ca.crt", "ath", "ath"),
+        ("ordinary-constrained.crt", "constrained-ca.crt", "not for this host name", ""),
+        ("odd-constrained.crt", "constrained-ca.crt", "name constraints", "name constraints"),
+    ] {
+        for (kind, version) in
+            [("ordinary", "TLSv1.2"), ("ordinary", "TLSv1.3"), ("odd", "TLSv1.2"), ("odd", "TLSv1.3")]
+        {
+            let peer = format!("keystore.key=<client.key keystore.certificate.chain=<{chain} {CLIENT}")
+                .replace("KIND", kind);
+            let judge =
+                format!("truststore.location=@{trusted} enabled.protocols={version}").replace("KIND", kind);
+            let case = format!("{kind} {chain} under {trusted}, {version}");
+            check(connect(&peer, &judge, "localhost"), as_server, &case);
+            let judge = format!("{judge} keystore.location=@server.pem client.auth=requested");
+            let user = connect(&judge, &peer, "localhost")
+                .map(|(.., user)| assert_eq!(user.unwrap(), "CN=localhost"));
+            check(user, as_client, &case);
+        }
+    }
+}
+
+#[test]
+fn an_ip_address_never_matches_a_common_name_and_the_check_can_be_turned_off() {
+    let by_common_name =
+        format!("keystore.key=<client.key keystore.certificate.chain=<odd-good.crt {CLIENT}");
+    check(connect(SERVER, CLIENT, "127.0.0.1"), "", "address");
+    check(connect(SERVER, CLIENT, "127.0.0.2"), "not for this host name", "other address");
+    check(connect(SERVER, CLIENT, "node"), "not for this host name", "common name beside DNS names");
+    check(connect(&by_common_name, CLIENT, "127.0.0.1"), "not for this host name", "no address");
+    check(connect(SERVER, &format!("{CLIENT} endpoint.identification.algorithm="), "other"), "", "unchecked");
+}
+
+#[test]
+fn client_auth_decides_whether_there_is_a_user() {
+    let with_certificate = format!("{CLIENT} keystore.location=@client.pem");
+    let user = |more: &str, client: &str| {
+        connect(&format!("{SERVER} {more}"), client, "localhost").map(|(.., user)| user)
+    };
+    let subject = "1.2.840.113549.1.9.1=#16076340782e6f7267,CN=\\ c\\#1,OU=a+UID=b,O=Acme\\, Inc.,L=München,C=DE,DC=org";
+    assert_eq!(user("client.auth=required", &with_certificate), Ok(Some(subject.to_owned())));
+    assert_eq!(user("client.auth=none", &with_certificate), Ok(None));
+    assert_eq!(user("client.auth=requested", CLIENT), Ok(None));
+    check(user("client.auth=required", CLIENT), "sent no certificate", "required");
+    let rules = "client.auth=required principal.mapping.rules=RULE:^.*,C=";
+    assert_eq!(user(&format!("{rules}(..).*$/$1/L"), &with_certificate), Ok(Some("de".to_owned())));
+    check(user(&format!("{rules}x/x/"), &with_certificate), "no rule of", "rules");
+}
+
+#[test]
+fn unsupported_protocols_and_suites_are_left_out_unless_none_remains() {
+    let old = "enabled.protocols=TLSv1.2,TLSv1.1 cipher.suites=TLS_RSA_WITH_AES_128_CBC_SHA,TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256";
+    let server = format!("{SERVER} {old}");
+    assert_eq!(load(&server).unwrap().ignored, ["TLS_RSA_WITH_AES_128_CBC_SHA", "TLSv1.1"]);
+    check(connect(&server, CLIENT, "localhost"), "", "TLS 1.2");
+    check(
+        connect(&server, &format!("{CLIENT} enabled.protocols=TLSv1.3"), "localhost"),
+        "incompatible",
+        "TLS 1.3",
+    );
+    check(load("enabled.protocols=TLSv1"), "ssl.enabled.protocols has no supported entry", "TLS 1.0");
+    check(load("enabled.protocols=TLSv1.2 cipher.suites=TLS_AES_256_GCM_SHA384"), "has no suite", "no suite");
+}
+
+#[test]
+fn plaintext_arrives_in_order_however_it_is_split_and_taken() {
+    let sent: Vec<u8> = (0..100_000_u32).map(|number| (number % 251) as u8).collect();
+    for (piece_size, room) in [(1, 7), (4_000, 1), (17_000, 16_384), (200_000, 50_000)] {
+        let (mut client, mut server, _) = connect(SERVER, CLIENT, "localhost").unwrap();
+        let (mut wire, mut received) = (Vec::new(), Vec::new());
+        client.encrypt(&sent).unwrap();
+        client.close(&mut wire);
+        let mut take = |bytes: &[u8]| received.write(&bytes[..bytes.len().min(room)]).unwrap();
+        for piece in wire.chunks(piece_size) {
+            server.decrypt(piece, &mut take).unwrap();
+            server.drain(&mut take);
+        }
+        while server.has_plaintext() {
+            server.drain(&mut take);
+        }
+        assert!(received == sent && server.is_closed_by_peer());
+    }
+}
