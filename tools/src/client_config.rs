@@ -13,7 +13,7 @@ use crate::failure::Exception;
 use crate::warning::{did_you_mean, warn};
 use crate::{files, providers};
 use Client::{Admin, Consumer, Producer};
-use Support::{Fixed, Ignored, Rejected, UsedBy};
+use Support::{Fixed, Ignored, Rejected, Security, UsedBy};
 use metadata::config::{Props, keys, properties};
 
 /// What a tool configures with the keys.
@@ -29,6 +29,8 @@ pub enum Client {
 #[derive(Clone, Copy)]
 enum Support {
     UsedBy(&'static [Client]),
+    /// Used by every client whose `security.protocol` needs it.
+    Security,
     /// The tools always behave as with this value. Another gets a warning.
     Fixed(&'static str),
     /// A warning with this reason.
@@ -116,7 +118,41 @@ const TABLE: &[(Support, &[&str])] = &[
         Rejected { unless: "false", why: "two-phase commit is not implemented" },
         &["transaction.two.phase.commit.enable"],
     ),
-    (Ignored("the tools only connect in PLAINTEXT"), &["sasl.", "security.providers", "ssl."]),
+    (
+        Ignored("the tools have SASL PLAIN and SCRAM only"),
+        &["sasl.kerberos.", "sasl.oauthbearer.", "sasl.login.refresh."],
+    ),
+    (
+        Ignored("it has no effect without a JVM"),
+        &["security.providers", "ssl.provider", "ssl.secure.random.implementation"],
+    ),
+    (Ignored("use ssl.enabled.protocols"), &["ssl.protocol"]),
+    (
+        Security,
+        &[
+            "sasl.client.callback.handler.class",
+            "sasl.jaas.config",
+            "sasl.login.callback.handler.class",
+            "sasl.login.class",
+            "sasl.mechanism",
+            "ssl.cipher.suites",
+            "ssl.enabled.protocols",
+            "ssl.endpoint.identification.algorithm",
+            "ssl.engine.factory.class",
+            "ssl.key.password",
+            "ssl.keymanager.algorithm",
+            "ssl.keystore.certificate.chain",
+            "ssl.keystore.key",
+            "ssl.keystore.location",
+            "ssl.keystore.password",
+            "ssl.keystore.type",
+            "ssl.trustmanager.algorithm",
+            "ssl.truststore.certificates",
+            "ssl.truststore.location",
+            "ssl.truststore.password",
+            "ssl.truststore.type",
+        ],
+    ),
     (Ignored("the tools report no metrics"), &["metric.reporters", "metrics."]),
     (Ignored("the tools send bytes as they are"), &["key.serializer", "value.serializer"]),
     (Ignored("only the formatter deserializes records"), &["key.deserializer", "value.deserializer"]),
@@ -164,6 +200,13 @@ pub fn checked(props: Props, clients: &[Client]) -> Result<Props, Exception> {
 /// Replaces the variables of config providers. A second call changes nothing.
 pub fn resolve(props: &mut Props) -> Result<(), Exception> {
     providers::resolve(props).map_err(|error| Exception::new(CONFIG_EXCEPTION, error.message))?;
+    let protocol =
+        props.get("security.protocol").map_or("PLAINTEXT".to_owned(), |text| text.trim().to_uppercase());
+    for (prefix, layer) in [("sasl.", "SASL"), ("ssl.", "SSL")] {
+        if !protocol.contains(layer) && props.extract_if(.., |key, _| key.starts_with(prefix)).count() > 0 {
+            warn(&format!("ignoring the {prefix}* settings, because security.protocol is {protocol}."));
+        }
+    }
     if props.remove("config.providers").is_some() {
         for (key, _) in props.iter().filter(|(_, value)| value.contains("${")) {
             warn(&format!(
@@ -181,6 +224,7 @@ fn check(place: &str, key: &str, value: &str, clients: &[Client]) -> Result<(), 
     let why = match support {
         _ if clients.contains(&Client::Controller) && keys::BROKER.get(key).is_some() => return Ok(()),
         Some(UsedBy(users)) if users.iter().any(|user| clients.contains(user)) => return Ok(()),
+        Some(Security) => return Ok(()),
         Some(Fixed(fixed) | Rejected { unless: fixed, .. }) if is(fixed) => return Ok(()),
         // An admin client neither writes nor reads records, and the file may be shared with those that do.
         Some(Rejected { why, .. }) if clients.contains(&Producer) || clients.contains(&Consumer) => {
@@ -215,12 +259,13 @@ mod tests {
 
     #[test]
     fn a_key_without_effect_is_named_with_its_line_and_without_its_value() {
-        let file = Saved::new("acks=1\nlinger.sm=5\nssl.key.password=secret\ngroup.id=g\ncheck.crcs=true\n");
+        let file =
+            Saved::new("acks=1\nlinger.sm=5\nsasl.oauthbearer.scope=secret\ngroup.id=g\ncheck.crcs=true\n");
         assert_eq!(load(Some(&file.path), &[Producer]).unwrap().len(), 5);
         assert_eq!(
             warning::take().replace(&file.path, "f"),
             "f, line 2: ignoring \"linger.sm\": it is not a client config. Did you mean linger.ms?\n\
-             f, line 3: ignoring \"ssl.key.password\": the tools only connect in PLAINTEXT.\n\
+             f, line 3: ignoring \"sasl.oauthbearer.scope\": the tools have SASL PLAIN and SCRAM only.\n\
              f, line 4: ignoring \"group.id\": this tool does not use it.\n"
         );
     }

@@ -14,7 +14,7 @@ use crate::failure::{Exception, Refusal};
 use crate::options::Options;
 use crate::signals;
 use crate::{calendar, dial};
-use client::{Connection, Error};
+use client::{Connection, Error, Security};
 use metadata::config::Props;
 use protocol::client::describe_cluster::DescribeClusterRequest;
 use protocol::client::find_coordinator::FindCoordinatorRequest;
@@ -80,6 +80,7 @@ pub struct Cluster {
     bootstrap: Vec<String>,
     is_of_controllers: bool,
     config: Props,
+    security: Security,
     client_id: String,
     request_timeout: Duration,
     api_timeout: Duration,
@@ -114,11 +115,8 @@ impl Cluster {
                 Exception::new("org.apache.kafka.common.config.ConfigException", why)
             }),
         };
-        let protocol = config.get("security.protocol").map_or("PLAINTEXT", |text| text.trim());
-        if !protocol.eq_ignore_ascii_case("PLAINTEXT") {
-            let why = format!("security.protocol={protocol} is not supported: only PLAINTEXT is");
-            return Err(Exception::new("org.apache.kafka.common.config.ConfigException", why));
-        }
+        let security = Security::from_properties(&config)
+            .map_err(|cause| Exception::new("org.apache.kafka.common.config.ConfigException", cause))?;
         let key = if is_of_controllers { "bootstrap.controllers" } else { "bootstrap.servers" };
         let bootstrap = resolvable(servers, key)?;
         Ok(Self {
@@ -129,6 +127,7 @@ impl Cluster {
             api_timeout: ms("default.api.timeout.ms", 60_000)?,
             retry_backoff: ms("retry.backoff.ms", 100)?,
             config,
+            security,
             nodes: BTreeMap::new(),
             cluster_id: String::new(),
             controller: -1,
@@ -150,6 +149,11 @@ impl Cluster {
         &self.config
     }
 
+    #[must_use]
+    pub fn security(&self) -> &Security {
+        &self.security
+    }
+
     /// Another one for the same cluster with connections of its own, for whoever asks beside this one. It asks these servers first.
     #[must_use]
     pub fn beside(&self, servers: &[String]) -> Self {
@@ -158,6 +162,7 @@ impl Cluster {
         Self {
             bootstrap,
             config: self.config.clone(),
+            security: self.security.clone(),
             client_id: self.client_id.clone(),
             nodes: self.nodes.clone(),
             cluster_id: self.cluster_id.clone(),
@@ -405,8 +410,11 @@ impl Cluster {
             self.learn(name)?;
             self.nodes.get(&node).map(|node| format!("{}:{}", node.host, node.port)).into_iter().collect()
         };
-        let (connection, failed) = dial::first(&servers, &self.client_id, timeout);
-        for server in failed {
+        let (connection, failed) = dial::first(&servers, &self.client_id, timeout, &self.security);
+        for (server, error) in failed {
+            if connection.is_none() && error.is_authentication() {
+                return Err(exception_of(&error));
+            }
             if !self.unreachable.contains(&server) {
                 let id = &self.client_id;
                 let text = format!(
@@ -502,6 +510,8 @@ pub fn exception_of(error: &Error) -> Exception {
         Error::Encode(_) => {
             Exception::kafka("UnsupportedVersion", "The broker does not support what was asked for")
         }
+        Error::Tls(cause) => Exception::kafka("SslAuthentication", format!("SSL handshake failed: {cause}")),
+        Error::Sasl(cause) => Exception::kafka("SaslAuthentication", *cause),
         Error::Timeout => Exception::kafka("Timeout", "The request timed out."),
         Error::Closed | Error::Io(_) => Exception::of_code(ErrorCode::NetworkException.code(), None),
         other => Exception::new("org.apache.kafka.common.KafkaException", other.to_string()),

@@ -3,7 +3,7 @@
 //! A host that is powered off, or a broker that is frozen, lets a connection attempt run into its timeout. So the next server
 //! is tried after a short delay, while the earlier attempts continue.
 
-use client::{Connection, Error};
+use client::{Connection, Error, Security};
 use protocol::ApiKey;
 use std::sync::mpsc;
 use std::time::Duration;
@@ -11,35 +11,42 @@ use std::time::Duration;
 /// How long one server has before the next is tried as well.
 const STAGGER: Duration = Duration::from_millis(250);
 
-/// The connection, and the servers that had failed by then.
-pub fn first(servers: &[String], client_id: &str, timeout: Duration) -> (Option<Connection>, Vec<String>) {
+/// The connection, and the servers that had failed by then, with the reason.
+pub fn first(
+    servers: &[String],
+    client_id: &str,
+    timeout: Duration,
+    security: &Security,
+) -> (Option<Connection>, Vec<(String, Error)>) {
     if let [server] = servers {
-        let connection = Connection::connect(server.as_str(), client_id, timeout).ok();
-        let failed = if connection.is_none() { servers.to_vec() } else { Vec::new() };
-        return (connection, failed);
+        return match Connection::connect_with(server, client_id, timeout, security) {
+            Ok(connection) => (Some(connection), Vec::new()),
+            Err(error) => (None, vec![(server.clone(), error)]),
+        };
     }
     let (sender, results) = mpsc::channel();
     let mut failed = Vec::new();
     for server in servers {
         let (sender, server, client_id) = (sender.clone(), server.clone(), client_id.to_owned());
+        let security = security.clone();
         // A connection that comes too late is closed with the channel.
         std::thread::spawn(move || {
-            drop(sender.send(greet(&server, &client_id, timeout).map_err(|_| server)))
+            drop(sender.send(greet(&server, &client_id, timeout, &security).map_err(|error| (server, error))))
         });
         match results.recv_timeout(STAGGER) {
             Ok(Ok(connection)) => return (Some(connection), failed),
-            Ok(Err(server)) => failed.push(server),
+            Ok(Err(failure)) => failed.push(failure),
             Err(_) => {}
         }
     }
     drop(sender);
-    let connection = results.iter().find_map(|result| result.map_err(|server| failed.push(server)).ok());
+    let connection = results.iter().find_map(|result| result.map_err(|failure| failed.push(failure)).ok());
     (connection, failed)
 }
 
 /// Connects and waits for the ApiVersions response, since the kernel accepts connections for a frozen process too.
-fn greet(server: &str, client_id: &str, timeout: Duration) -> Result<Connection, Error> {
-    let mut connection = Connection::connect(server, client_id, timeout)?;
+fn greet(server: &str, client_id: &str, timeout: Duration, security: &Security) -> Result<Connection, Error> {
+    let mut connection = Connection::connect_with(server, client_id, timeout, security)?;
     match connection.version(ApiKey::ApiVersions, i16::MAX) {
         Ok(_) | Err(Error::NoVersion(_)) => Ok(connection),
         Err(error) => Err(error),

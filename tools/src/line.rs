@@ -4,7 +4,7 @@
 //! connection waits for nothing: whoever has it asks its socket.
 
 use crate::sockets::{self, Buffer};
-use client::{Connection, Error};
+use client::{Connection, Error, Security};
 use protocol::ApiKey;
 use std::os::fd::AsRawFd;
 use std::panic::resume_unwind;
@@ -22,6 +22,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone, Copy, Debug)]
 pub struct Manner<'a> {
     pub client_id: &'a str,
+    pub security: &'a Security,
     pub timeout: Duration,
     pub buffer: (Buffer, i32),
     /// The API it is for, and the last version of it that the caller speaks.
@@ -77,10 +78,12 @@ impl Line {
 }
 
 fn dial(address: String, manner: &Manner<'_>) -> JoinHandle<Result<(Connection, i16), Error>> {
-    let (client_id, timeout) = (manner.client_id.to_owned(), manner.timeout);
+    let (client_id, timeout, security) =
+        (manner.client_id.to_owned(), manner.timeout, manner.security.clone());
     let ((buffer, size), (key, version_max)) = (manner.buffer, manner.api);
     std::thread::spawn(move || {
-        let mut connection = Connection::connect(address.as_str(), &client_id, timeout.min(CONNECT_TIMEOUT))?;
+        let mut connection =
+            Connection::connect_with(&address, &client_id, timeout.min(CONNECT_TIMEOUT), &security)?;
         connection.set_timeout(timeout)?;
         sockets::set_buffer(connection.stream().as_raw_fd(), buffer, size);
         let version = connection.version(key, version_max)?;

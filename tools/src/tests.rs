@@ -177,7 +177,7 @@ fn command_config_resolves_providers_and_never_drops_its_first_line() {
         values.path
     );
     assert_eq!(list(&provided), (0, "t\n".to_owned()));
-    assert_eq!(list("\u{feff}security.protocol=SSL\n"), (1, String::new()));
+    assert_eq!(list("\u{feff}security.protocol=SASL_SSL\n"), (1, String::new()));
 }
 
 #[test]

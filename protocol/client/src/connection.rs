@@ -5,15 +5,18 @@
 //! - The receive buffer grows with the bytes that arrive, never with the length announced.
 
 use std::collections::VecDeque;
-use std::io::{ErrorKind, Read, Write};
+use std::io::{ErrorKind, Write};
 use std::net::{TcpStream, ToSocketAddrs};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use protocol::client::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use protocol::header::{put_request_header, read_response_header};
 use protocol::{ApiKey, Message, Reader, Request};
+use security::sasl::client::Login;
 
 use crate::error::Error;
+use crate::stream::Stream;
 
 /// The largest frame taken unless set otherwise: the same as a broker's default for requests, and some.
 pub const FRAME_SIZE_MAX: usize = 128 * 1024 * 1024;
@@ -26,7 +29,9 @@ const READ_SIZE_MAX: usize = 256 * 1024;
 /// One connection to one broker.
 #[derive(Debug)]
 pub struct Connection {
-    stream: TcpStream,
+    pub(crate) stream: Stream,
+    /// When to authenticate again, if the SASL session has an end.
+    pub(crate) reauthentication: Option<(Instant, Arc<Login>)>,
     client_id: Option<String>,
     timeout: Duration,
     frame_size_max: usize,
@@ -36,7 +41,7 @@ pub struct Connection {
     /// What is being sent, with how much of it the socket has taken.
     out: Vec<u8>,
     sent: usize,
-    is_nonblocking: bool,
+    pub(crate) is_nonblocking: bool,
     /// Received bytes; those of the frame given out last are dropped at the next receive.
     input: Vec<u8>,
     consumed: usize,
@@ -84,7 +89,8 @@ impl Connection {
     pub fn over(stream: TcpStream, client_id: &str, timeout: Duration) -> Result<Self, Error> {
         stream.set_nodelay(true)?;
         let mut connection = Self {
-            stream,
+            stream: Stream { socket: stream, tls: None },
+            reauthentication: None,
             client_id: Some(client_id.to_owned()),
             timeout: Duration::ZERO,
             frame_size_max: FRAME_SIZE_MAX,
@@ -108,8 +114,8 @@ impl Connection {
         if timeout == self.timeout {
             return Ok(());
         }
-        self.stream.set_read_timeout(Some(timeout))?;
-        self.stream.set_write_timeout(Some(timeout))?;
+        self.stream.socket.set_read_timeout(Some(timeout))?;
+        self.stream.socket.set_write_timeout(Some(timeout))?;
         self.timeout = timeout;
         Ok(())
     }
@@ -117,7 +123,7 @@ impl Connection {
     /// From now on nothing waits, for callers with several connections: requests leave as the socket takes them (`push`), and an
     /// answer is to be taken when it is whole (`pull`).
     pub fn set_nonblocking(&mut self) -> Result<(), Error> {
-        self.stream.set_nonblocking(true)?;
+        self.stream.socket.set_nonblocking(true)?;
         self.is_nonblocking = true;
         Ok(())
     }
@@ -125,15 +131,19 @@ impl Connection {
     /// Whether a part of what was sent waits for room in the socket.
     #[must_use]
     pub fn has_unsent(&self) -> bool {
-        self.sent < self.out.len()
+        self.sent < self.out.len() || self.stream.has_unsent()
     }
 
     /// Sends what the socket takes now.
     pub fn push(&mut self) -> Result<(), Error> {
         while self.has_unsent() {
-            match self.stream.write(&self.out[self.sent..]) {
-                Ok(0) => return Err(Error::Closed),
-                Ok(taken) => self.sent += taken,
+            let written = match &self.out[self.sent..] {
+                [] => self.stream.flush().map(|()| None),
+                bytes => self.stream.write(bytes).map(Some),
+            };
+            match written {
+                Ok(Some(0)) => return Err(Error::Closed),
+                Ok(taken) => self.sent += taken.unwrap_or(0),
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) if error.kind() == ErrorKind::WouldBlock && self.is_nonblocking => return Ok(()),
                 Err(error) => return Err(error.into()),
@@ -167,7 +177,7 @@ impl Connection {
     /// The socket, for addresses and options.
     #[must_use]
     pub fn stream(&self) -> &TcpStream {
-        &self.stream
+        &self.stream.socket
     }
 
     /// How many requests wait for an answer.
@@ -197,6 +207,7 @@ impl Connection {
 
     /// Sends a request that has no answer (Produce with acks 0) or whose answer will be taken by `recv_frame`.
     pub fn send_unanswered<'q, R: Request<'q>>(&mut self, request: &R, version: i16) -> Result<i32, Error> {
+        self.maybe_reauthenticate()?;
         let correlation_id = self.next_correlation_id;
         self.next_correlation_id = self.next_correlation_id.wrapping_add(1);
         let at = self.begin_frame();
@@ -254,7 +265,8 @@ impl Connection {
 
     /// Sends these bytes as they are, without a length before them.
     pub fn send_bytes(&mut self, bytes: &[u8]) -> Result<(), Error> {
-        Ok(self.stream.write_all(bytes)?)
+        self.stream.write_all(bytes)?;
+        Ok(self.stream.flush()?)
     }
 
     /// Takes the next frame, whatever it answers, without its length.
@@ -336,12 +348,9 @@ impl Connection {
         // Grown with what arrives, so that an announced length alone costs nothing.
         let have = self.input.len();
         let step = (end - have).clamp(READ_SIZE_MIN, READ_SIZE_MAX);
-        self.input.resize(have + step, 0);
-        let read = self.stream.read(&mut self.input[have..]);
-        self.input.truncate(have + *read.as_ref().unwrap_or(&0));
-        match read {
-            Ok(0) => Err(Error::Closed),
-            Ok(_) => Ok(()),
+        match self.stream.read_into(&mut self.input, step) {
+            Ok(true) => Ok(()),
+            Ok(false) => Err(Error::Closed),
             Err(error) if error.kind() == ErrorKind::Interrupted => Ok(()),
             Err(error) => Err(error.into()),
         }

@@ -15,6 +15,10 @@ pub enum Error {
     Timeout,
     /// The broker closed the connection.
     Closed,
+    /// The TLS handshake failed, or a record was corrupt.
+    Tls(String),
+    /// The broker's part of the SASL exchange was wrong.
+    Sasl(&'static str),
     /// The broker announced a frame of this size, which is negative or above the connection's bound.
     FrameSize(i32),
     /// Nothing was sent that could be answered.
@@ -64,6 +68,15 @@ impl Error {
         }
     }
 
+    /// Whether TLS or SASL has failed, which a retry does not change.
+    #[must_use]
+    pub fn is_authentication(&self) -> bool {
+        use ErrorCode::{IllegalSaslState, SaslAuthenticationFailed, UnsupportedSaslMechanism};
+        let codes = [UnsupportedSaslMechanism, IllegalSaslState, SaslAuthenticationFailed];
+        matches!(self, Self::Tls(_) | Self::Sasl(_))
+            || codes.iter().any(|code| self.code() == Some(code.code()))
+    }
+
     /// Makes an error of a code other than 0.
     pub(crate) fn of_code(code: i16, message: Option<&str>) -> Result<(), Self> {
         if code == 0 { Ok(()) } else { Err(Self::Kafka { code, message: message.map(str::to_owned) }) }
@@ -76,6 +89,8 @@ impl fmt::Display for Error {
             Self::Io(error) => write!(f, "the connection failed: {error}"),
             Self::Timeout => f.write_str("no answer in time"),
             Self::Closed => f.write_str("the broker closed the connection"),
+            Self::Tls(cause) => write!(f, "TLS failed: {cause}"),
+            Self::Sasl(cause) => write!(f, "SASL authentication failed: {cause}"),
             Self::FrameSize(size) => write!(f, "the broker announced a frame of {size} bytes"),
             Self::NothingPending => f.write_str("no request waits for an answer"),
             Self::Correlation { expected, found } => {
@@ -113,6 +128,7 @@ impl From<io::Error> for Error {
             | io::ErrorKind::ConnectionReset
             | io::ErrorKind::ConnectionAborted
             | io::ErrorKind::BrokenPipe => Self::Closed,
+            io::ErrorKind::InvalidData => Self::Tls(error.to_string()),
             _ => Self::Io(error),
         }
     }

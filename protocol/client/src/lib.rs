@@ -6,6 +6,8 @@
 mod connection;
 mod error;
 mod records;
+mod secure;
+mod stream;
 mod topics;
 
 pub use connection::{Connection, FRAME_SIZE_MAX, Versions};
@@ -13,3 +15,4 @@ pub use error::Error;
 pub use records::{
     Aborted, FetchOptions, Fetched, FetchedRecord, ProduceOptions, Produced, unpack_committed, unpack_records,
 };
+pub use secure::{Security, jaas_file, random_secret};

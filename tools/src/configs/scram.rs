@@ -1,38 +1,17 @@
 //! What a client makes of a password before it leaves the machine (RFC 5802): the broker never sees it.
 
-use sha2::{Digest, Sha256, Sha512};
+use security::sasl::scram::{Hash, ITERATIONS};
+use security::secret::Secret;
 
 /// The mechanisms: name, number on the wire, least iterations.
 pub(super) const MECHANISMS: [(&str, i8); 2] = [("SCRAM-SHA-256", 1), ("SCRAM-SHA-512", 2)];
 
-pub(super) const ITERATIONS_MIN: i32 = 4096;
+pub(super) const ITERATIONS_MIN: i32 = *ITERATIONS.start();
 
 /// The password, salted and hashed `iterations` times.
 pub(super) fn salted(mechanism: i8, password: &[u8], salt: &[u8], iterations: i32) -> Vec<u8> {
-    match mechanism {
-        1 => stretch::<Sha256>(64, password, salt, iterations),
-        _ => stretch::<Sha512>(128, password, salt, iterations),
-    }
-}
-
-fn stretch<D: Digest>(block: usize, password: &[u8], salt: &[u8], iterations: i32) -> Vec<u8> {
-    let mut round = hmac::<D>(block, password, &[salt, &1u32.to_be_bytes()].concat());
-    let mut out = round.clone();
-    for _ in 1..iterations {
-        round = hmac::<D>(block, password, &round);
-        out.iter_mut().zip(&round).for_each(|(sum, byte)| *sum ^= byte);
-    }
-    out
-}
-
-fn hmac<D: Digest>(block: usize, key: &[u8], text: &[u8]) -> Vec<u8> {
-    let mut padded = if key.len() > block { D::digest(key).to_vec() } else { key.to_vec() };
-    padded.resize(block, 0);
-    let part = |pad: u8, text: &[u8]| {
-        let key: Vec<u8> = padded.iter().map(|byte| byte ^ pad).collect();
-        D::new().chain_update(key).chain_update(text).finalize().to_vec()
-    };
-    part(0x5c, &part(0x36, text))
+    let hash = Hash::by_code(mechanism).unwrap_or(Hash::Sha512);
+    hash.salted_password(&Secret::new(password), salt, iterations).expose().to_vec()
 }
 
 #[cfg(test)]

@@ -139,6 +139,7 @@ impl Consumer {
             return Ok(false);
         };
         let manner = Manner {
+            security: self.cluster.security(),
             client_id: &self.config.client_id,
             timeout: self.config.request_timeout,
             buffer: (Buffer::Receive, self.config.receive_buffer_size),

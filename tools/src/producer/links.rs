@@ -83,6 +83,7 @@ impl<M> Producer<M> {
             return false;
         };
         let manner = Manner {
+            security: self.cluster.security(),
             client_id: &self.config.client_id,
             timeout: self.config.request_timeout,
             buffer: (Buffer::Send, self.config.send_buffer_size),

@@ -1,0 +1,141 @@
+//! TLS and SASL from Kafka's client properties: `security.protocol`, `ssl.*` and `sasl.*`.
+
+use std::collections::BTreeMap;
+use std::io::Read;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use protocol::ApiKey;
+use protocol::client::sasl_authenticate::SaslAuthenticateRequest;
+use protocol::client::sasl_handshake::SaslHandshakeRequest;
+use security::jaas;
+use security::sasl::client::{Exchange, Login, Step};
+use security::sasl::settings::Source;
+use security::secret::{Secret, SecretRng};
+
+use crate::{Connection, Error};
+
+/// How connections are secured. The default is PLAINTEXT.
+#[derive(Clone, Debug, Default)]
+pub struct Security {
+    tls: Option<Arc<tls::Context>>,
+    login: Option<Arc<Login>>,
+}
+
+impl Security {
+    /// Loads the stores and the JAAS file that the properties need. The error names the key and the cause.
+    pub fn from_properties(props: &BTreeMap<String, String>) -> Result<Self, String> {
+        let get = |key: &str| props.get(key).map(String::as_str);
+        let (has_tls, has_sasl) =
+            match &*get("security.protocol").unwrap_or("PLAINTEXT").trim().to_uppercase() {
+                "PLAINTEXT" => (false, false),
+                "SSL" => (true, false),
+                "SASL_PLAINTEXT" => (false, true),
+                "SASL_SSL" => (true, true),
+                other => {
+                    return Err(format!(
+                        "security.protocol: {other} is not one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL"
+                    ));
+                }
+            };
+        let mut security = Self::default();
+        if has_tls {
+            security.tls = Some(Arc::new(tls::Context::load(&tls::Settings::of_client(&get)?)?));
+        }
+        if has_sasl {
+            let file = if get("sasl.jaas.config").is_some() { None } else { jaas_file()? };
+            security.login = Some(Arc::new(Source { get: &get, file: file.as_ref() }.client_login()?));
+        }
+        Ok(security)
+    }
+}
+
+/// The file that `-Djava.security.auth.login.config=` names in `KAFKA_OPTS`, if it does.
+pub fn jaas_file() -> Result<Option<jaas::File>, String> {
+    let properties =
+        jaas::system_properties(&std::env::var_os("KAFKA_OPTS").unwrap_or_default().to_string_lossy());
+    let Some(location) = properties.get("java.security.auth.login.config") else { return Ok(None) };
+    // A second `=` makes it Java's only JAAS file.
+    let location = location.trim_start_matches('=');
+    let path = location.strip_prefix("file:").unwrap_or(location);
+    let failed = |cause: &dyn std::fmt::Display| format!("JAAS file {path} (KAFKA_OPTS): {cause}");
+    let bytes = std::fs::read(path).map_err(|error| failed(&error))?;
+    jaas::File::parse(path, &String::from_utf8_lossy(&bytes), &properties)
+        .map(Some)
+        .map_err(|error| failed(&error))
+}
+
+/// 32 bytes from the kernel.
+pub fn random_secret() -> std::io::Result<Secret> {
+    let mut seed = [0; 32];
+    std::fs::File::open("/dev/urandom")?.read_exact(&mut seed)?;
+    Ok(Secret::new(seed))
+}
+
+impl Connection {
+    /// Connects to `host:port`, and completes the TLS handshake and the authentication.
+    pub fn connect_with(
+        address: &str,
+        client_id: &str,
+        timeout: Duration,
+        security: &Security,
+    ) -> Result<Self, Error> {
+        let mut connection = Self::connect(address, client_id, timeout)?;
+        if let Some(context) = &security.tls {
+            let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+            let mut session = context.connect(host).map_err(Error::Tls)?;
+            session.handshake(&mut connection.stream.socket)?;
+            connection.stream.tls = Some(Box::new(session));
+        }
+        if security.tls.is_some() || security.login.is_some() {
+            // TLS 1.3 reports a rejected client certificate only with the first response.
+            connection.versions()?;
+        }
+        if let Some(login) = &security.login {
+            connection.authenticate(Arc::clone(login))?;
+        }
+        Ok(connection)
+    }
+
+    /// Re-authenticates if the session is near its end (KIP-368) and nothing is in flight. Otherwise the broker may close the
+    /// connection, as it may at any time.
+    pub(crate) fn maybe_reauthenticate(&mut self) -> Result<(), Error> {
+        let is_idle = self.pending() == 0 && !self.has_unsent();
+        let Some((_, login)) = self.reauthentication.take_if(|(due, _)| is_idle && *due <= Instant::now())
+        else {
+            return Ok(());
+        };
+        self.stream.socket.set_nonblocking(false)?;
+        let result = self.authenticate(login);
+        self.stream.socket.set_nonblocking(self.is_nonblocking)?;
+        result
+    }
+
+    fn authenticate(&mut self, login: Arc<Login>) -> Result<(), Error> {
+        let began = Instant::now();
+        let response = self.call(&SaslHandshakeRequest { mechanism: login.mechanism.name().into() }, 1)?;
+        if response.error_code != 0 {
+            let (own, enabled) = (login.mechanism, response.mechanisms.join(", "));
+            let message =
+                format!("the broker does not accept {own}; this listener has the mechanisms [{enabled}]");
+            return Error::of_code(response.error_code, Some(&message));
+        }
+        let version = self.version(ApiKey::SaslAuthenticate, i16::MAX)?;
+        let (mut exchange, mut token) = Exchange::start(&login, &mut SecretRng::new(&random_secret()?, 0));
+        let lifetime_ms = loop {
+            let response = self.call(&SaslAuthenticateRequest { auth_bytes: token.into() }, version)?;
+            Error::of_code(response.error_code, response.error_message.as_deref())?;
+            match exchange.step(&response.auth_bytes).map_err(Error::Sasl)? {
+                Step::Challenged(challenge) => {
+                    let salted = challenge.salting.derive(&login.password);
+                    (exchange, token) = challenge.respond(&salted);
+                }
+                Step::Authenticated => break response.session_lifetime_ms,
+            }
+        };
+        let lifetime = u64::try_from(lifetime_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
+        self.reauthentication =
+            lifetime.and_then(|it| began.checked_add(it.mul_f64(0.85))).map(|due| (due, login));
+        Ok(())
+    }
+}
