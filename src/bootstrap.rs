@@ -1,14 +1,15 @@
 //! The bootstrap checkpoint: the snapshot at offset 0 that a formatted directory begins its metadata log with.
 //!
 //! Byte for byte what Kafka 4.4's `format` writes, timestamps aside: a control batch with the snapshot's header, then
-//! `kraft.version` and the voters where the quorum is dynamic; a batch with one feature level record per feature; a control
-//! batch with the footer. It decides nothing: levels and voters are given.
+//! `kraft.version` and the voters where the quorum is dynamic; a batch with one feature level record per feature and one
+//! record per SCRAM credential; a control batch with the footer. It decides nothing: levels and voters are given.
 
 use protocol::client::k_raft_version_record::KRaftVersionRecord;
 use protocol::client::snapshot_footer_record::SnapshotFooterRecord;
 use protocol::client::snapshot_header_record::SnapshotHeaderRecord;
 use protocol::client::voters_record::{Endpoint, KRaftVersionFeature, Voter as VoterFields, VotersRecord};
 use protocol::metadata::feature_level_record::FeatureLevelRecord;
+use protocol::metadata::user_scram_credential_record::UserScramCredentialRecord;
 use protocol::records::{BatchBuilder, ControlType};
 use protocol::{EncodeError, LeaderEpoch, Offset, Timestamp, Uuid};
 
@@ -31,6 +32,7 @@ pub struct Voter {
 pub struct Checkpoint<'a> {
     /// Features at a level above 0 in the order they are written, `metadata.version` first, `kraft.version` not among them.
     pub levels: &'a [(String, i16)],
+    pub users: &'a [crate::add_scram::User],
     pub kraft_version: i16,
     /// Of a dynamic quorum whose voters are known.
     pub voters: &'a [Voter],
@@ -65,6 +67,20 @@ impl Checkpoint<'_> {
             // The frame of a metadata record: frame version, type, version, each as an unsigned varint.
             body.extend([1, FeatureLevelRecord::TYPE as u8, 0]);
             FeatureLevelRecord { name: name.as_str().into(), feature_level: *level }.encode(&mut body, 0)?;
+            features.append(self.now, None, Some(&body), []);
+        }
+        for user in self.users {
+            body.clear();
+            body.extend([1, UserScramCredentialRecord::TYPE as u8, 0]);
+            let record = UserScramCredentialRecord {
+                name: user.name.as_str().into(),
+                mechanism: user.hash as i8,
+                salt: user.credential.salt.as_slice().into(),
+                stored_key: user.credential.stored_key.expose().into(),
+                server_key: user.credential.server_key.expose().into(),
+                iterations: user.credential.iterations,
+            };
+            record.encode(&mut body, 0)?;
             features.append(self.now, None, Some(&body), []);
         }
         next = Offset(next.0 + i64::from(features.record_count()));
@@ -123,7 +139,8 @@ mod tests {
 
     fn encode(kraft_version: i16, levels: &[(String, i16)]) -> Vec<u8> {
         let now = Timestamp(1);
-        let checkpoint = Checkpoint { levels, kraft_version, voters: &[], listener: "CONTROLLER", now };
+        let checkpoint =
+            Checkpoint { levels, users: &[], kraft_version, voters: &[], listener: "CONTROLLER", now };
         checkpoint.encode().expect("small")
     }
 
@@ -149,8 +166,14 @@ mod tests {
         let voters = [Voter { id: 1, directory_id, host: "localhost".into(), port: 9093 }];
         let levels = levels();
         let now = Timestamp(1_795_976_634_820);
-        let ours =
-            Checkpoint { levels: &levels, kraft_version: 1, voters: &voters, listener: "CONTROLLER", now };
+        let ours = Checkpoint {
+            levels: &levels,
+            users: &[],
+            kraft_version: 1,
+            voters: &voters,
+            listener: "CONTROLLER",
+            now,
+        };
         let ours = ours.encode().expect("small");
         assert_eq!(timeless(ours), timeless(DYNAMIC.to_vec()));
     }

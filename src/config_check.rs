@@ -69,13 +69,18 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
     let tuning = notices.tuning.iter().filter(|key| !has_warning(key));
     section("No effect in Corelog (ignored)", tuning.map(|key| (key, None)).collect());
     let count = settings.entries.len();
-    let (verdict, code) = match (notices.refused.is_empty(), settings.unknown_keys().next()) {
-        (false, _) => ("A node would not start with these settings.".to_owned(), 1),
-        (true, Some(_)) => {
-            (format!("A node would start with these {count} settings, and ignore the unknown keys."), 2)
-        }
-        (true, None) => (format!("A node would start with these {count} settings."), 0),
-    };
+    let insecure = settings.secured().err();
+    if let Some(cause) = &insecure {
+        let _ = writeln!(report, "Security:\n  {}", console::visible(cause));
+    }
+    let (verdict, code) =
+        match (notices.refused.is_empty() && insecure.is_none(), settings.unknown_keys().next()) {
+            (false, _) => ("A node would not start with these settings.".to_owned(), 1),
+            (true, Some(_)) => {
+                (format!("A node would start with these {count} settings, and ignore the unknown keys."), 2)
+            }
+            (true, None) => (format!("A node would start with these {count} settings."), 0),
+        };
     (report + &verdict + "\n", code)
 }
 

@@ -34,7 +34,10 @@ pub fn report(settings: &Settings) {
             Purpose::Config => "set the key in server.properties or with --override",
             Purpose::Jmx => "there is no JMX port; metrics are served over HTTP on corelog.admin.listener",
             Purpose::Logging => "use --log-level and --log-format",
-            Purpose::JavaOptions | Purpose::JvmTuning => "there is no JVM",
+            Purpose::JavaOptions => {
+                "there is no JVM; only the JAAS file in KAFKA_OPTS and the properties that it uses are read"
+            }
+            Purpose::JvmTuning => "there is no JVM",
         };
         let write = if purpose == Purpose::JvmTuning { log::info } else { log::warn };
         write("environment variables have no effect", &[("variables", &names.join(",")), ("hint", &hint)]);
@@ -56,6 +59,13 @@ fn purpose(name: &str, value: &str) -> Option<Purpose> {
         "EXTRA_ARGS" => Purpose::JavaOptions,
         _ => match name.strip_prefix("KAFKA_")? {
             "HOME" | "VERSION" => return None,
+            "OPTS"
+                if value
+                    .split_whitespace()
+                    .all(|it| it.starts_with("-Djava.security.auth.login.config=")) =>
+            {
+                return None;
+            }
             "OPTS" => Purpose::JavaOptions,
             "HEAP_OPTS" | "JVM_PERFORMANCE_OPTS" | "GC_LOG_OPTS" | "DEBUG" => Purpose::JvmTuning,
             rest if rest.starts_with("JMX_") => Purpose::Jmx,

@@ -27,6 +27,7 @@ pub struct Plan {
     listener: String,
     version: MetadataVersion,
     levels: BTreeMap<String, i16>,
+    users: Vec<crate::add_scram::User>,
     kraft_version: i16,
     /// `None`: the quorum is not formed by this format.
     voters: Option<Vec<Voter>>,
@@ -39,14 +40,15 @@ impl Plan {
         let node = &settings.config.node;
         let is_controller = node.is_controller;
         let has_static_voters = !node.voters.is_empty();
-        if !args.add_scram.is_empty() {
-            return Err(
-                "--add-scram is not supported yet: SASL is not built into this version of corelog.".into()
-            );
-        }
+        let users = args.add_scram.iter().map(|text| crate::add_scram::parse(text));
+        let users: Vec<_> =
+            users.collect::<Result<_, _>>().map_err(|cause| format!("--add-scram: {cause}"))?;
         let mut levels = parse_levels(&args.features)?;
         let highest = MetadataVersion::highest(settings.config.fixed.unstable_feature_versions_enable);
         let version = release(args.release_version.as_deref(), levels.remove(METADATA_VERSION), highest)?;
+        if !users.is_empty() && !version.has_scram() {
+            return Err(format!("--add-scram needs metadata.version 3.5-IV2 or later, not {version}."));
+        }
         let listener = node.controller_listener_names.first().cloned().unwrap_or_default();
         let voters = match &args.voters {
             InitialVoters::Unsaid | InitialVoters::Absent => None,
@@ -83,6 +85,7 @@ impl Plan {
             listener,
             version,
             levels,
+            users,
             kraft_version,
             voters,
             is_ignoring_formatted: args.is_ignoring_formatted,
@@ -149,6 +152,7 @@ impl Plan {
             let levels = self.written_levels();
             let checkpoint = Checkpoint {
                 levels: &levels,
+                users: &self.users,
                 kraft_version: self.kraft_version,
                 voters: self.voters.as_deref().unwrap_or_default(),
                 listener: &self.listener,

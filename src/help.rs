@@ -97,7 +97,7 @@ Options:
   -r, --release-version VERSION   Use the feature levels of this release, such as 4.0. Default: the newest
   -f, --feature NAME=LEVEL        Override one feature level; repeatable
   -g, --ignore-formatted          Skip directories that are already formatted, instead of failing
-  -S, --add-scram CREDENTIAL      Rejected: SASL is not implemented
+  -S, --add-scram CREDENTIAL      Create a SCRAM user, as in 'SCRAM-SHA-512=[name=admin,password=secret]'; repeatable
 
 Example:
   corelog storage format --standalone -t \"$(corelog storage random-uuid)\" -c server.properties

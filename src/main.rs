@@ -6,6 +6,7 @@
 // They panic where the output cannot be written; `console` does not.
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
+mod add_scram;
 mod admin;
 mod bootstrap;
 mod cli;
@@ -85,7 +86,7 @@ fn start(settings: Result<settings::Settings, String>, options: &cli::StartOptio
     }
     if options.is_daemon {
         // The caller is gone by the time the background process reads its settings, so they are checked here too.
-        return match settings.and_then(|settings| settings.check_supported()) {
+        return match settings.and_then(|settings| settings.check_supported().map(drop)) {
             Ok(()) => start_script::detach(options.is_script),
             Err(why) => {
                 console::complain(&format!("corelog: {}", console::visible(&why)));

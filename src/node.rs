@@ -28,7 +28,7 @@ pub fn run_node(settings: Settings, is_script: bool) -> u8 {
 
 fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
     report_ineffective(settings);
-    settings.check_supported()?;
+    let config = settings.check_supported()?;
     let (events, seen) = channel();
     let signals = signal::listen().map_err(|e| format!("no thread for signals: {e}"))?;
     forward(signals, events.clone());
@@ -45,7 +45,7 @@ fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
     let mut advertised = node.advertised_broker.iter().chain(&node.advertised_controller);
     let needs_host_name = advertised.any(|listener| listener.host.is_none());
     let parts = Parts {
-        config: settings.config.clone(),
+        config,
         cluster: dirs.cluster_id.clone(),
         dirs: dirs.dirs.clone(),
         locks: dirs.locks.clone(),
@@ -54,6 +54,7 @@ fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
         shards: settings.shards,
         cpus: settings.cpus.clone(),
         seed: rng.next_u64(),
+        secret_seed: client::random_secret().map_err(|e| format!("/dev/urandom: {e}"))?,
         notify: Arc::new(move |core, notice| on_notice(&events, core.0, notice)),
     };
     let (mut running, observer) = assemble::start(parts).map_err(|e| e.to_string())?;

@@ -130,10 +130,26 @@ impl Settings {
     }
 
     /// Fails with the keys whose values cannot be ignored and are not supported.
-    pub fn check_supported(&self) -> Result<(), String> {
+    pub fn check_supported(&self) -> Result<StaticConfig, String> {
         let refused: Vec<String> =
             self.notices.refused.iter().map(|r| format!("{}: {}", r.key, r.why)).collect();
-        if refused.is_empty() { Ok(()) } else { Err(format!("unsupported settings: {}", refused.join("; "))) }
+        if refused.is_empty() {
+            self.secured()
+        } else {
+            Err(format!("unsupported settings: {}", refused.join("; ")))
+        }
+    }
+
+    /// The config with its JAAS file, once its SASL settings and TLS stores have proved usable. Formatting needs neither.
+    pub fn secured(&self) -> Result<StaticConfig, String> {
+        let mut config = self.config.clone();
+        let node = &self.config.node;
+        if node.listeners.iter().any(|it| it.protocol.has_sasl()) || node.controller_protocol().1.has_sasl() {
+            config.jaas = client::jaas_file()?.map(Into::into);
+        }
+        metadata::config::sasl::SaslConfig::read(config.originals(), node, config.jaas.as_deref())?;
+        shards::Stores::check(&config)?;
+        Ok(config)
     }
 
     /// Whether a value takes this environment variable through a config provider.

@@ -14,7 +14,7 @@ use std::net::IpAddr;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use broker::messages::ids::{CoreId, ListenerId};
 use broker::messages::log::{Level, LogLine};
@@ -27,6 +27,7 @@ use crate::inbox::{Command, Inbox};
 use crate::limits;
 use crate::listeners::Listeners;
 use crate::names::{self, Names};
+use crate::net::handshakes::{Accepted, Handshakes};
 use crate::quotas::{Gate, ListenerLimits, Quotas, Verdict};
 use crate::rates::AddressRates;
 use crate::setup::{Configured, ListenerSetup};
@@ -106,6 +107,8 @@ impl Controls {
 pub struct Acceptor {
     /// The listeners.
     pub listeners: Listeners,
+    /// Those of the TLS listeners, by listener name.
+    pub handshakes: Vec<(String, Handshakes)>,
     /// The shards.
     pub shards: Vec<Host>,
     /// The quorum's core.
@@ -295,9 +298,15 @@ impl Acceptor {
             Some(quorum) if self.listeners.get(listener).for_controller || least.is_none() => Some(quorum),
             _ => least,
         };
-        if let Some(host) = host {
-            host.load.joined(self.inter_broker != Some(listener));
-            host.inbox.put(Command::Open { socket, listener, address });
+        let Some(host) = host else { return };
+        let (is_client, name) = (self.inter_broker != Some(listener), &self.listeners.get(listener).name);
+        host.load.joined(is_client);
+        match self.handshakes.iter().find(|(known, _)| known == name) {
+            Some((_, handshakes)) => {
+                let (socket, host, at) = (socket.into(), host.clone(), Instant::now());
+                handshakes.push(Accepted { socket, listener, address, host, is_client, at });
+            }
+            None => host.inbox.put(Command::Open { transport: socket.into(), listener, address, user: None }),
         }
     }
 

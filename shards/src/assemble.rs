@@ -51,6 +51,8 @@ pub struct Parts {
     pub cpus: Option<Vec<usize>>,
     /// Random.
     pub seed: u64,
+    /// Random and secret.
+    pub secret_seed: security::secret::Secret,
     /// Who is told of logs and of the node's life.
     pub notify: Notify,
 }
@@ -62,6 +64,8 @@ pub enum AssembleError {
     Dirs(Refusal),
     /// Topics have records in remote storage.
     Tiered(Vec<String>),
+    /// A key store or trust store cannot be used.
+    Tls(String),
     /// The machinery does not start.
     Start(StartError),
 }
@@ -76,6 +80,7 @@ impl std::fmt::Display for AssembleError {
                  cluster-wide, and it is not built here yet. Nothing was changed. The topics are {}",
                 topics.join(", ")
             ),
+            Self::Tls(cause) => f.write_str(cause),
             Self::Start(error) => write!(f, "{error}"),
         }
     }
@@ -149,6 +154,8 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
         .map_err(|cpu| AssembleError::Start(StartError::Cpu(cpu.0, usable.cpus)))?;
     let mut setup = setup(&parts, Arc::clone(&disk));
     setup.devices = devices;
+    let tls = Arc::new(crate::Stores::start(&parts.config, &parts.notify).map_err(AssembleError::Tls)?);
+    setup.tls = Arc::clone(&tls);
     let shards = layout.shards;
     (setup.shards, setup.pinned, setup.others) = (shards, layout.pinned, layout.others);
     refuse_tiered(&*disk, &metadata_log(&parts.config))?;
@@ -159,6 +166,7 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
         host: parts.host,
         shards,
         seed: parts.seed,
+        secret_seed: parts.secret_seed,
         memory_bytes: crate::memory::available(),
     };
     let notify = Arc::clone(&parts.notify);
@@ -176,7 +184,7 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
         }
     };
     let running = run(setup, machine).map_err(AssembleError::Start)?;
-    let observer = running.observer(identity);
+    let observer = running.observer(identity, tls);
     Ok((running, observer))
 }
 
@@ -202,7 +210,7 @@ fn setup(parts: &Parts, disk: Arc<dyn Disk>) -> Setup {
     let mut setup = Setup::new(disk, Arc::clone(&parts.notify));
     setup.runtime = parts.runtime;
     setup.quorum = true;
-    setup.listeners = listeners::of(node);
+    setup.listeners = listeners::of(node, &node.listeners);
     let inter_broker = node.listeners.iter().position(|listener| listener.name == node.inter_broker_listener);
     setup.inter_broker = inter_broker.map(|place| ListenerId(place as u16));
     // What was set at run time follows with the first metadata, before a client is let in.

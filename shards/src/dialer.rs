@@ -7,14 +7,16 @@
 
 use std::io;
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd, OwnedFd};
 use std::sync::Arc;
 use std::time::Duration;
 
 use broker::messages::ids::Token;
-use broker::messages::peer::{Address, DialError};
+use broker::messages::peer::{Address, DialError, LinkKind};
 
 use crate::inbox::{Command, Inbox};
+use crate::net::stores::{ListenerTls, Stores};
+use crate::net::transport::Transport;
 use crate::sys;
 
 /// Attempts of a core at one time.
@@ -23,22 +25,35 @@ const ATTEMPTS_COUNT_MAX: usize = 256;
 /// See the module's comment.
 pub struct Dialer {
     inbox: Arc<Inbox>,
+    pub tls: Arc<Stores>,
     /// Every attempt holds one reference.
     attempts: Arc<()>,
 }
 
 impl Dialer {
     /// For the core that has this inbox.
-    pub fn new(inbox: Arc<Inbox>) -> Self {
-        Self { inbox, attempts: Arc::default() }
+    pub fn new(inbox: Arc<Inbox>, tls: Arc<Stores>) -> Self {
+        Self { inbox, tls, attempts: Arc::default() }
     }
 
     /// Begins an attempt.
-    pub fn dial(&self, token: Token, address: Arc<Address>, timeout: Duration, frame_size_max: usize) {
+    pub fn dial(
+        &self,
+        token: Token,
+        address: Arc<Address>,
+        kind: LinkKind,
+        timeout: Duration,
+        frame_size_max: usize,
+    ) {
         let has_room = Arc::strong_count(&self.attempts) <= ATTEMPTS_COUNT_MAX;
         let (inbox, attempt) = (Arc::clone(&self.inbox), Arc::clone(&self.attempts));
+        let tls = self.tls.of_link(kind);
         let work = move || {
-            inbox.put(Command::Dialed { token, frame_size_max, result: connect(&address, timeout) });
+            let result = connect(&address, timeout).and_then(|(socket, peer)| match tls {
+                Some(tls) => Ok((secure(socket, &address, &tls, timeout)?, peer)),
+                None => Ok((socket.into(), peer)),
+            });
+            inbox.put(Command::Dialed { token, frame_size_max, result });
             drop(attempt);
         };
         if !has_room || std::thread::Builder::new().name("dialer".to_owned()).spawn(work).is_err() {
@@ -72,6 +87,30 @@ fn first_connection<T>(
         }
     }
     Err(if is_refused && !has_timed_out { DialError::Refused } else { DialError::Unreachable })
+}
+
+/// Completes the TLS handshake. A failure never counts as a refused connection, which would fence the peer.
+fn secure(
+    socket: OwnedFd,
+    address: &Address,
+    tls: &ListenerTls,
+    timeout: Duration,
+) -> Result<Transport, DialError> {
+    let (mut stream, deadline) = (TcpStream::from(socket), std::time::Instant::now() + timeout);
+    let session = tls.context().connect(&address.host).and_then(|mut session| {
+        loop {
+            match session.handshake(&mut stream) {
+                Ok(()) => return Ok(Box::new(session)),
+                Err(error) if error.kind() != io::ErrorKind::WouldBlock => return Err(error.to_string()),
+                Err(_) if std::time::Instant::now() > deadline => return Err("timed out".to_owned()),
+                Err(_) => drop(sys::wait::poll_readable(&[stream.as_fd()], &mut Vec::new(), 20)),
+            }
+        }
+    });
+    let tls = session.inspect_err(|cause| {
+        tls.on_failure(("address", format!("{:.255}:{}", address.host, address.port)), cause)
+    });
+    Ok(Transport { socket: stream.into(), tls: Some(tls.map_err(|_| DialError::Unreachable)?) })
 }
 
 fn open(address: SocketAddr, timeout: Duration) -> io::Result<OwnedFd> {

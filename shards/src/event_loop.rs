@@ -74,6 +74,7 @@ pub struct Parts<M, B> {
     pub jobs: Jobs,
     /// Commands of other threads.
     pub inbox: Arc<Inbox>,
+    pub tls: Arc<crate::net::stores::Stores>,
     /// Where the counters are published.
     pub stats: Arc<Stats>,
     /// Who is told of logs and of the node's life.
@@ -122,7 +123,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             files: parts.files,
             channels: parts.channels,
             jobs: parts.jobs,
-            dialer: Dialer::new(Arc::clone(&parts.inbox)),
+            dialer: Dialer::new(Arc::clone(&parts.inbox), parts.tls),
             notify: parts.notify,
             quorum: parts.quorum,
             events: Vec::new(),
@@ -211,13 +212,13 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         for command in self.commands.drain(..) {
             let (backend, events) = (&mut self.backend, &mut self.events);
             match command {
-                Command::Open { socket, listener, address } => {
-                    self.sockets.open(socket, listener, address, self.now.mono, backend, events);
+                Command::Open { transport, listener, address, user } => {
+                    self.sockets.open(transport, listener, (address, user), self.now.mono, backend, events);
                 }
                 Command::Dialed { token, frame_size_max, result } => {
-                    let result = result.and_then(|(socket, address)| {
+                    let result = result.and_then(|(transport, address)| {
                         let conn = self.sockets.insert(
-                            socket,
+                            transport,
                             None,
                             address,
                             frame_size_max,

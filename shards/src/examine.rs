@@ -47,7 +47,16 @@ pub fn examine(
     let mut image = image(disk, Path::new(&config.node.metadata_log_dir));
     refusals.extend(refuse_tiered(disk, &metadata_log(&config)).err().map(|why| why.to_string()));
     let host = "localhost".to_owned();
-    let origin = Origin { config, cluster, dirs, host, shards: 1, seed: 1, memory_bytes: 1 << 30 };
+    let origin = Origin {
+        config,
+        cluster,
+        dirs,
+        host,
+        shards: 1,
+        seed: 1,
+        secret_seed: Default::default(),
+        memory_bytes: 1 << 30,
+    };
     let mut say = |line: LogLine| {
         let fields = line.fields.iter().map(|(name, value)| format!(" {name}={value}"));
         said.push(line.message.to_owned() + &fields.collect::<String>());

@@ -25,7 +25,7 @@ use protocol::{Map, Mono};
 use storage::{Disk, FileRef};
 
 use crate::backend::{Backend, FileOp, FileTask, gather};
-use crate::conn::FileLoad;
+use crate::net::output::FileLoad;
 use crate::reads::{Read, Reads};
 use crate::stalls::{Slowness, Stalls};
 use crate::sys::file::SLICES_MAX;

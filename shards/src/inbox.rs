@@ -3,7 +3,6 @@
 //! Rare compared with what travels in the lanes, so a lock does; the core looks at a flag first.
 
 use std::net::SocketAddr;
-use std::os::fd::OwnedFd;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 
@@ -12,14 +11,15 @@ use broker::messages::ids::{ListenerId, Token};
 use broker::messages::peer::DialError;
 
 use crate::backend::Bell;
+use crate::net::transport::Transport;
 use crate::observer::Look;
 
 /// Something for the core to do.
 pub enum Command {
     /// Serve this connection.
-    Open { socket: OwnedFd, listener: ListenerId, address: SocketAddr },
+    Open { transport: Transport, listener: ListenerId, address: SocketAddr, user: Option<String> },
     /// A connection to another node is made, or is not.
-    Dialed { token: Token, frame_size_max: usize, result: Result<(OwnedFd, SocketAddr), DialError> },
+    Dialed { token: Token, frame_size_max: usize, result: Result<(Transport, SocketAddr), DialError> },
     /// The number of a listener belongs to that name from now on.
     Listens { listener: ListenerId, name: String },
     /// It listens there no more: close what came in by it.

@@ -384,6 +384,7 @@ impl<M: Machine, F: Fn(Seat) -> M> Shared<F> {
             files: Files::new(setup.disk.clone(), setup.tuning.slowness, log),
             channels: post.channels,
             jobs,
+            tls: setup.tls.clone(),
             inbox: post.inbox,
             stats: post.stats,
             notify: self.notify(),

@@ -139,10 +139,10 @@ impl Listening {
     }
 }
 
-/// What the config of a node wants to be listened on. What is to be secured is not opened: it would be in plain text.
-pub fn of(node: &NodeConfig) -> Vec<ListenerSetup> {
-    let plain = node.listeners.iter().filter(|listener| listener.protocol.is_plain());
-    plain
+/// How to open these listeners of a node.
+pub fn of(node: &NodeConfig, listeners: &[metadata::config::listener::Endpoint]) -> Vec<ListenerSetup> {
+    listeners
+        .iter()
         .map(|listener| ListenerSetup {
             name: listener.name.clone(),
             host: listener.host.clone().unwrap_or_default(),

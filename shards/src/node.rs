@@ -24,6 +24,8 @@ use crate::inbox::{Command, Inbox};
 use crate::launch::{Ended, Plan, launch};
 use crate::limits;
 use crate::listeners::Listeners;
+use crate::net::handshakes::Handshakes;
+use crate::net::stores::{ListenerTls, Stores};
 use crate::observer::Observer;
 use crate::quotas::{ConnectionLimits, Quotas};
 use crate::rates::AddressRates;
@@ -115,9 +117,9 @@ impl Running {
     }
 
     /// Somebody who looks at this node from outside of its cores.
-    pub(crate) fn observer(&self, identity: Arc<Identity>) -> Observer {
+    pub(crate) fn observer(&self, identity: Arc<Identity>, tls: Arc<Stores>) -> Observer {
         let Stopper { inboxes, controls, .. } = self.stopper();
-        Observer { inboxes, controls, stats: self.stats.clone(), identity }
+        Observer { inboxes, controls, stats: self.stats.clone(), identity, tls }
     }
 
     /// Takes over new limits of the node's connections.
@@ -235,7 +237,13 @@ where
     let quotas = || Quotas::new(setup.connections.clone(), setup.listeners.len(), limits::resolve);
     let mut shards = launched.hosts;
     let quorum = shards.split_off(usize::from(setup.shards)).pop();
+    let start = |tls: &Arc<ListenerTls>| {
+        Ok((tls.name.clone(), Handshakes::start(Arc::clone(tls), launched.releases.clone())?))
+    };
+    let handshakes =
+        setup.tls.listening().map(start).collect::<Result<_, _>>().map_err(StartError::Thread)?;
     let acceptor = Acceptor {
+        handshakes,
         listeners,
         shards,
         quorum,

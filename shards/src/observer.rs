@@ -41,6 +41,7 @@ pub struct Observer {
     pub(crate) controls: Arc<Controls>,
     pub(crate) stats: Vec<Arc<Stats>>,
     pub(crate) identity: Arc<Identity>,
+    pub(crate) tls: Arc<crate::net::stores::Stores>,
 }
 
 impl Observer {
@@ -79,6 +80,15 @@ impl Observer {
     #[must_use]
     pub fn listeners(&self) -> Vec<String> {
         self.controls.listeners.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// For each listener name with TLS: its failed handshakes, and when its certificate expires, in seconds since 1970.
+    #[must_use]
+    pub fn tls(&self) -> Vec<(String, u64, Option<i64>)> {
+        let listeners = self.tls.listeners().iter();
+        listeners
+            .map(|tls| (tls.name.clone(), tls.failures.load(Ordering::Relaxed), tls.context().expires_at_s))
+            .collect()
     }
 
     /// What each core has published.

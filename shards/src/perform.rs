@@ -33,10 +33,11 @@ impl<M: Machine, B: Backend> Loop<M, B> {
     fn perform_one(&mut self, effect: Effect) {
         let now = self.now.mono;
         match effect {
-            Effect::Dial { token, address, timeout_ms, frame_size_max } => {
+            Effect::Dial { token, address, kind, timeout_ms, frame_size_max } => {
                 self.dialer.dial(
                     token,
                     address,
+                    kind,
                     Duration::from_millis(timeout_ms.unsigned_abs()),
                     frame_size_max,
                 );
@@ -53,6 +54,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             },
             Effect::Close { conn } => self.sockets.close_when_flushed(conn, now),
             Effect::Drain { conn } => self.sockets.tell_drained(conn, &mut self.events),
+            Effect::LimitFrames { conn, size_max } => self.sockets.limit_frames(conn, size_max),
             Effect::SetReading { conn, on } => self.sockets.set_reading(conn, on),
             Effect::Append { token, file, position, buffers } => {
                 self.files.append(token, file, position, buffers);
@@ -84,7 +86,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             }
             Effect::Log(line) => self.tell(Notice::Log(line)),
             Effect::Reconfigure(layers, rates, peers) => {
-                let listeners = Some(listeners::of(&layers.node));
+                self.dialer.tls.reconfigure(&layers);
+                let listeners = Some(listeners::of(&layers.node, &layers.listeners));
                 let configured = Configured { limits: limits::of(&layers, rates, peers), listeners };
                 self.tell(Notice::Configured(Box::new(configured)));
             }

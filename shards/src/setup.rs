@@ -13,6 +13,7 @@ use storage::Disk;
 use crate::backend::ring::{RingRefused, RingSize};
 use crate::cpus;
 use crate::event_loop::Notify;
+use crate::net::stores::Stores;
 use crate::quotas::ConnectionLimits;
 use crate::stalls::Slowness;
 
@@ -99,6 +100,8 @@ pub struct Setup {
     pub quorum: bool,
     /// The listeners, in the order of `listeners`; their numbers follow it.
     pub listeners: Vec<ListenerSetup>,
+    /// The stores of those that have TLS, and of connections to other nodes.
+    pub tls: Arc<Stores>,
     /// The listener between brokers.
     pub inter_broker: Option<ListenerId>,
     /// Limits of connections at the start.
@@ -138,6 +141,7 @@ impl Setup {
             shards: 1,
             quorum: false,
             listeners: Vec::new(),
+            tls: Arc::default(),
             inter_broker: None,
             connections: ConnectionLimits::default(),
             request_size_max: 100 << 20,

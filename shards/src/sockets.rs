@@ -13,7 +13,7 @@ mod pressure;
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::AsFd;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -27,7 +27,10 @@ use storage::FileRef;
 use crate::acceptor::Load;
 use crate::backend::{Backend, Bell, Readiness, WatchKey};
 use crate::buffers::Buffers;
-use crate::conn::{Conn, Ended, FileLoad, Flushed, Received};
+use crate::net::conn::{Conn, Ended};
+use crate::net::input::Received;
+use crate::net::output::{FileLoad, Flushed};
+use crate::net::transport::Transport;
 use crate::table::Table;
 use pressure::Pressure;
 
@@ -59,7 +62,7 @@ impl Releases {
         Arc::new(this)
     }
 
-    fn put(&self, listener: ListenerId, address: IpAddr) {
+    pub fn put(&self, listener: ListenerId, address: IpAddr) {
         self.list.lock().unwrap_or_else(PoisonError::into_inner).push((listener, address));
         if self.waits.load(Ordering::SeqCst)
             && let Some(bell) = self.bell.get()
@@ -177,15 +180,15 @@ impl Sockets {
     /// Takes a connection from the acceptor.
     pub fn open<B: Backend>(
         &mut self,
-        socket: OwnedFd,
+        transport: Transport,
         listener: ListenerId,
-        address: SocketAddr,
+        (address, user): (SocketAddr, Option<String>),
         now: Mono,
         backend: &mut B,
         events: &mut Vec<Event>,
     ) {
         let Some(conn) =
-            self.insert(socket, Some(listener), address, self.limits.request_size_max, now, backend)
+            self.insert(transport, Some(listener), address, self.limits.request_size_max, now, backend)
         else {
             // Nobody has heard of it yet, so it goes without an event.
             return self.release(listener, address.ip());
@@ -196,23 +199,28 @@ impl Sockets {
         }
         self.traffic[place].opened += 1;
         events.push(Event::Accepted { conn, listener, address });
+        events.extend(user.map(|user| Event::Certified { conn, user }));
     }
 
     /// Takes a connection of a listener, or one that was dialed. None where the kernel will not watch it.
     pub fn insert<B: Backend>(
         &mut self,
-        socket: OwnedFd,
+        transport: Transport,
         listener: Option<ListenerId>,
         address: SocketAddr,
         frame_size_max: usize,
         now: Mono,
         backend: &mut B,
     ) -> Option<ConnId> {
-        let id = self.table.insert(|id| Conn::new(id, socket, listener, address, frame_size_max, now));
+        let id = self.table.insert(|id| Conn::new(id, transport, listener, address, frame_size_max, now));
         let conn = self.table.get(id).expect("inserted in the line above");
-        if backend.watch(WatchKey(id.0), conn.socket.as_fd()).is_err() {
+        if backend.watch(WatchKey(id.0), conn.transport.socket.as_fd()).is_err() {
             self.table.remove(id);
             return None;
+        }
+        if conn.wants_read() {
+            conn.to_read = true;
+            self.to_read.push_back(id);
         }
         if let Some(idle) = self.limits.idle {
             if self.idle.len() > 2 * self.table.len() + 1024 {
@@ -253,12 +261,12 @@ impl Sockets {
     pub fn changed<B: Backend>(&mut self, key: WatchKey, change: Readiness, backend: &mut B) {
         let id = ConnId(key.0);
         let Some(conn) = self.table.get(id) else { return };
-        conn.readable |= change.readable;
-        conn.hung_up |= change.hung_up;
+        conn.input.readable |= change.readable;
+        conn.input.hung_up |= change.hung_up;
         conn.writable |= change.writable;
-        if change.ended && backend.watch(key, conn.socket.as_fd()).is_err() {
+        if change.ended && backend.watch(key, conn.transport.socket.as_fd()).is_err() {
             // The next read finds out what there is to find out.
-            conn.readable = true;
+            conn.input.readable = true;
         }
         if conn.wants_read() && !conn.to_read {
             conn.to_read = true;
@@ -288,7 +296,7 @@ impl Sockets {
             }
             let Some(id) = self.to_read.pop_front() else { break };
             let Some(conn) = self.table.get(id) else { continue };
-            if moved >= RECEIVED_PER_TURN_MAX && conn.brings_much() {
+            if moved >= RECEIVED_PER_TURN_MAX && conn.input.brings_much() {
                 self.put_off.push(id);
                 continue;
             }
@@ -297,10 +305,10 @@ impl Sockets {
                 continue;
             }
             over = over || self.buffers.is_over_budget();
-            if !conn.is_mid_frame() {
+            if !conn.input.is_mid_frame() {
                 conn.progress_at = now;
             }
-            let has_room = !over && self.buffers.has_room(conn.memory_wanted());
+            let has_room = !over && self.buffers.has_room(conn.input.memory_wanted());
             if !has_room && !self.pressure.lets_go_on(conn, &self.buffers, now) {
                 continue;
             }
@@ -308,15 +316,15 @@ impl Sockets {
             let frames_before = events.len();
             let outcome = conn.receive(backend, &mut self.buffers, frames_max, events);
             conn.active_at = now;
-            moved += conn.moved;
+            moved += conn.input.moved;
             if let Some(listener) = conn.listener {
-                self.traffic[usize::from(listener.0)].received += conn.moved as u64;
+                self.traffic[usize::from(listener.0)].received += conn.input.moved as u64;
             }
             let has_asked = events.len() > frames_before;
             if has_asked {
                 conn.asked_at = now;
             }
-            let is_done = has_asked || !conn.is_mid_frame() || outcome == Received::Over(Ended::ByPeer);
+            let is_done = has_asked || !conn.input.is_mid_frame() || outcome == Received::Over(Ended::ByPeer);
             self.pressure.note_received(conn, is_done, now);
             match outcome {
                 Received::Drained => {}
@@ -341,8 +349,8 @@ impl Sockets {
     /// Queues a copy of bytes to be sent.
     pub fn queue_copy(&mut self, id: ConnId, bytes: &[u8], now: Mono) {
         if let Some(conn) = self.table.get(id) {
-            conn.lend(&mut self.spare);
-            conn.queue_copy(bytes);
+            conn.output.lend(&mut self.spare);
+            conn.output.queue_copy(bytes);
             self.pressure.note_queued(conn);
             queued(conn, now, &mut self.to_flush);
         }
@@ -351,7 +359,7 @@ impl Sockets {
     /// Queues shared bytes to be sent.
     pub fn queue_shared(&mut self, id: ConnId, bytes: Bytes, now: Mono) {
         if let Some(conn) = self.table.get(id) {
-            conn.queue_shared(bytes);
+            conn.output.queue_shared(bytes);
             queued(conn, now, &mut self.to_flush);
         }
     }
@@ -359,7 +367,7 @@ impl Sockets {
     /// Queues a range of a file to be sent.
     pub fn queue_file(&mut self, id: ConnId, file: FileRef, fd: i32, position: u64, len: usize, now: Mono) {
         if let Some(conn) = self.table.get(id) {
-            conn.queue_file(file, fd, position, len);
+            conn.output.queue_file(file, fd, position, len);
             queued(conn, now, &mut self.to_flush);
         }
     }
@@ -373,7 +381,7 @@ impl Sockets {
         events: &mut Vec<Event>,
     ) {
         let Some(conn) = self.table.get(id) else { return };
-        match conn.end_load(bytes) {
+        match conn.output.end_load(bytes) {
             Ok(()) if conn.to_flush => {}
             Ok(()) => {
                 conn.to_flush = true;
@@ -390,6 +398,13 @@ impl Sockets {
         if conn.wants_read() && !conn.to_read {
             conn.to_read = true;
             self.to_read.push_back(id);
+        }
+    }
+
+    /// Sets or lifts the frame limit of a client that has yet to authenticate.
+    pub fn limit_frames(&mut self, id: ConnId, size_max: Option<usize>) {
+        if let Some(conn) = self.table.get(id) {
+            conn.input.unauthenticated_size_max = size_max;
         }
     }
 
@@ -460,7 +475,7 @@ impl Sockets {
         for index in 0..list.len() {
             let id = list[index];
             let Some(conn) = self.table.get(id) else { continue };
-            if share == 0 && conn.is_owed_much() {
+            if share == 0 && conn.output.is_owed_much() {
                 list[again] = id;
                 again += 1;
                 continue;
@@ -470,14 +485,14 @@ impl Sockets {
                 continue;
             }
             let mut little = usize::MAX;
-            let left = if conn.is_owed_much() { &mut share } else { &mut little };
+            let left = if conn.output.is_owed_much() { &mut share } else { &mut little };
             let before = *left;
             let outcome = conn.flush(backend, left, &mut self.spare);
             if let Some(listener) = conn.listener {
                 self.traffic[usize::from(listener.0)].sent += (before - *left) as u64;
             }
             conn.active_at = now;
-            conn.adapt_share(outcome == Flushed::All);
+            conn.input.adapt_share(outcome == Flushed::All);
             let is_drained = is_drained(conn);
             if conn.tell_drained && is_drained {
                 conn.tell_drained = false;
@@ -492,8 +507,8 @@ impl Sockets {
             }
             match outcome {
                 Flushed::All if conn.closing => self.close(id, backend, events),
-                Flushed::All | Flushed::Blocked => {}
-                Flushed::Locked => self.loads.push(conn.begin_load()),
+                Flushed::All | Flushed::Blocked | Flushed::Loading => {}
+                Flushed::Locked => self.loads.push(conn.output.begin_load(conn.id)),
                 Flushed::More => {
                     conn.to_flush = true;
                     self.put_off.push(id);
@@ -523,7 +538,7 @@ impl Sockets {
             self.traffic[usize::from(listener.0)].closed += 1;
             self.release(listener, conn.address.ip());
         }
-        drop(conn.dismantle(&mut self.buffers));
+        conn.close(backend, &mut self.buffers);
         events.push(Event::Closed { conn: id });
     }
 

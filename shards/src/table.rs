@@ -2,7 +2,7 @@
 
 use broker::messages::ids::ConnId;
 
-use crate::conn::Conn;
+use crate::net::conn::Conn;
 
 /// Generations use 30 bits, so that a connection's number leaves two bits free for the backend.
 const GENERATION_MASK: u32 = (1 << 30) - 1;

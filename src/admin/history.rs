@@ -122,6 +122,7 @@ mod tests {
     fn view(facts: &Arc<Facts>, after: Duration, producers_dropped: u64) -> View {
         let image = Arc::new(Image::empty());
         let report = CoreReport {
+            authentications: Vec::new(),
             apis: Vec::new(),
             syncs: Histogram::default(),
             fetches_expired: 0,
@@ -140,6 +141,7 @@ mod tests {
         };
         let (traffic, loop_) = (Vec::new(), shards::Snapshot::default());
         View {
+            tls: Vec::new(),
             facts: Arc::clone(facts),
             listeners: Default::default(),
             state: State::Ready,

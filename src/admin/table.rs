@@ -138,6 +138,22 @@ pub static TABLE: &[Metric] = table! {
     total("kafka.server:type=socket-server-metrics,listener=*,networkProcessor=*", "incoming-byte-total", |v, out| traffic(v, out, |t| t.received));
     /// Bytes sent, by listener and core.
     total("kafka.server:type=socket-server-metrics,listener=*,networkProcessor=*", "outgoing-byte-total", |v, out| traffic(v, out, |t| t.sent));
+    /// SASL authentications that succeeded, by listener and core.
+    total("kafka.server:type=socket-server-metrics,listener=*,networkProcessor=*", "successful-authentication-total", |v, out| authentications(v, out, |it| it.authenticated));
+    /// SASL authentications that failed, by listener and core.
+    total("kafka.server:type=socket-server-metrics,listener=*,networkProcessor=*", "failed-authentication-total", |v, out| authentications(v, out, |it| it.failed));
+    /// SASL re-authentications that succeeded, by listener and core.
+    total("kafka.server:type=socket-server-metrics,listener=*,networkProcessor=*", "successful-reauthentication-total", |v, out| authentications(v, out, |it| it.reauthenticated));
+    /// SASL re-authentications that failed, by listener and core.
+    total("kafka.server:type=socket-server-metrics,listener=*,networkProcessor=*", "failed-reauthentication-total", |v, out| authentications(v, out, |it| it.reauthentications_failed));
+    /// Connections closed for a request after the end of their SASL session, by listener and core.
+    total("kafka.server:type=socket-server-metrics,listener=*,networkProcessor=*", "expired-connections-killed-count", |v, out| authentications(v, out, |it| it.expired));
+    /// TLS handshakes that failed, with clients and with other nodes, by listener.
+    total("corelog.network:type=Tls,listener=*", "failed-handshakes-total", |v, out| v.tls.iter().for_each(|(name, count, _)| out(&[name], (*count).into())));
+    /// Days until the listener's own certificate expires; negative once it has.
+    attribute("corelog.network:type=Tls,listener=*", "certificate-expiry-days", |v, out| {
+        v.tls.iter().filter_map(|(name, _, days)| Some((name, (*days)?))).for_each(|(name, days)| out(&[name], Value::Float(days)));
+    });
     /// Connections closed after connections.max.idle.ms.
     gauge("kafka.network:type=SocketServer,name=ExpiredConnectionsKilledCount", |v, out| one(out, sum(v, |core| core.loop_.closed_idle)));
     /// Bytes of buffers that hold requests and unsent responses.
@@ -697,6 +713,14 @@ fn traffic(view: &View, out: &mut Out<'_>, of: fn(&shards::Traffic) -> u64) {
     for (number, core) in view.cores.iter().enumerate() {
         for (listener, traffic) in view.listeners.iter().zip(&core.traffic) {
             out(&[listener, &number.to_string()], of(traffic).into());
+        }
+    }
+}
+
+fn authentications(view: &View, out: &mut Out<'_>, of: fn(&shards::metrics::AuthenticationCounts) -> u64) {
+    for (number, core) in view.cores.iter().enumerate() {
+        for (listener, counts) in view.listeners.iter().zip(&core.report.authentications) {
+            out(&[listener, &number.to_string()], of(counts).into());
         }
     }
 }

@@ -112,6 +112,8 @@ pub struct View {
     pub image: Arc<Image>,
     /// Of listeners, by their numbers.
     pub listeners: Vec<String>,
+    /// For each listener with TLS: its name, its failed handshakes, and the days until its certificate expires.
+    pub tls: Vec<(String, u64, Option<f64>)>,
     pub process: Process,
     /// What was dropped beside the cores: what, why, and how many.
     pub drops: Vec<(&'static str, &'static str, u64)>,
@@ -168,6 +170,11 @@ impl View {
         let mut view = View {
             facts: Arc::clone(facts),
             listeners: observer.listeners(),
+            tls: observer
+                .tls()
+                .into_iter()
+                .map(|(name, failures, expiry)| (name, failures, expiry.map(days_until)))
+                .collect(),
             state,
             at,
             cores,
@@ -303,4 +310,8 @@ async fn ask_all(
 /// Whether every core takes its turns.
 pub async fn all_answer(observer: &Observer) -> Result<(), Silent> {
     ask_all(observer, (0..observer.cores_count()).map(|core| (core, Question::Alive))).await.map(drop)
+}
+
+fn days_until(time_s: i64) -> f64 {
+    (time_s - crate::settings::wall_clock().0 / 1000) as f64 / 86_400.0
 }

@@ -345,10 +345,9 @@ fn torn_from(name: &DirName, found: &LogDir, image: &Image) -> Option<Offset> {
 
 /// What the cluster has that is not built here yet.
 fn unserved(image: &Image, found: &mut Findings) {
-    let lines = [(image.scram.len(), "SCRAM credentials"), (image.tokens.len(), "delegation tokens")];
-    found
-        .unserved
-        .extend(lines.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")));
+    if !image.tokens.is_empty() {
+        found.unserved.push(format!("{} delegation tokens", image.tokens.len()));
+    }
 }
 
 /// Groups whose protocols are not built here yet, by name.

@@ -7,6 +7,13 @@ use super::{code_lines, files, has_word, is_test_module, report, under};
 use metadata::config::key::{Class, Key};
 use metadata::config::keys;
 
+/// They look keys up under a listener's prefix, so a key that is named there is read.
+const SECURITY: [&str; 3] = [
+    "protocol/security/src/sasl/settings.rs",
+    "protocol/tls/src/settings.rs",
+    "raft/metadata/src/config/sasl.rs",
+];
+
 /// Where values are checked and described; what happens there alone has no effect on a node.
 const REGISTRY: &str = "raft/metadata/src/config";
 
@@ -36,6 +43,7 @@ const TOGETHER: &[(&str, &str)] = &[
     ("max.connections.per.ip.overrides", "connections_per_ip_max"),
     ("metadata.log.dir", "metadata_log_dir"),
     ("node.id", "node.id"),
+    ("security.inter.broker.protocol", "inter_broker_protocol"),
     ("process.roles", "is_broker"),
     ("replica.alter.log.dirs.io.max.bytes.per.second", "replica_alter_log_dirs_rate_max"),
 ];
@@ -43,6 +51,8 @@ const TOGETHER: &[(&str, &str)] = &[
 struct Code {
     /// Lines outside of the registry.
     outside: String,
+    /// The text of the `SECURITY` files.
+    security: String,
     /// `field: type = "key"` of the registry.
     fields: Vec<(String, String)>,
     /// Fields that the registry's own methods use.
@@ -51,8 +61,16 @@ struct Code {
 
 impl Code {
     fn read() -> Code {
-        let mut code = Code { outside: String::new(), fields: Vec::new(), methods: String::new() };
+        let mut code = Code {
+            outside: String::new(),
+            security: String::new(),
+            fields: Vec::new(),
+            methods: String::new(),
+        };
         for (name, text) in files(".rs") {
+            if SECURITY.contains(&name.as_str()) {
+                code.security += &text;
+            }
             if is_test_module(&name) || !under(&name, &["src", "shards", "raft/metadata/src"]) {
                 continue;
             }
@@ -76,6 +94,7 @@ impl Code {
         let mut fields = self.fields.iter().filter(|(_, key)| key == name).map(|(field, _)| field);
         let together = TOGETHER.iter().find(|(key, _)| *key == name);
         self.outside.contains(&format!("(\"{name}\")"))
+            || self.security.contains(&format!("\"{name}\""))
             || fields.any(|field| uses(&self.outside, field) || uses(&self.methods, field))
             || together.is_some_and(|(_, field)| has_word(&self.outside, field))
     }

@@ -295,11 +295,13 @@ fn identity(dir: &Path) -> Identity {
     props.insert("log.dirs".to_owned(), dir.display().to_string());
     let (config, _) = StaticConfig::load(props).expect("the settings hold");
     let listener = |name: &str, kind, port| Listener {
+        protocol: metadata::config::listener::SecurityProtocol::Plaintext,
         name: name.to_owned(),
         kind,
         advertised: Some(("localhost".to_owned(), port)),
     };
     Identity {
+        secret_seed: Default::default(),
         id: ID,
         cluster: "bench".to_owned(),
         listeners: vec![

@@ -177,7 +177,7 @@ fn what_is_refused_in_the_file_is_refused_at_run_time_and_pools_move_by_half_and
     let secured = "listeners=PLAINTEXT://:9092,CONTROLLER://:9093,SSL://:9094|\
                    listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL";
     let error = alter(secured).unwrap_err();
-    assert!(error.message.contains("TLS and SASL are not built yet"), "{}", error.message);
+    assert!(error.message.contains("must be in server.properties"), "{}", error.message);
     assert!(alter("num.io.threads=16").is_ok());
     // As a running broker answered them.
     for (change, reason) in [

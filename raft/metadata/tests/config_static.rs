@@ -128,19 +128,6 @@ fn kafkas_stock_file_loads_with_nothing_refused_and_nothing_unknown() {
 #[test]
 fn what_is_not_built_is_refused_by_name() {
     for (changes, key) in [
-        (
-            "listeners=PLAINTEXT://:9092,SSL://:9094,CONTROLLER://:9093|listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
-            "listeners",
-        ),
-        (
-            "listeners=A://:9092,CONTROLLER://:9093|listener.security.protocol.map=A:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT|inter.broker.listener.name=A|sasl.enabled.mechanisms=PLAIN|sasl.mechanism.inter.broker.protocol=PLAIN",
-            "listeners",
-        ),
-        (
-            "listeners=PLAINTEXT://:9092,B://:9094,CONTROLLER://:9093|listener.security.protocol.map=PLAINTEXT:PLAINTEXT,B:SASL_SSL,CONTROLLER:PLAINTEXT",
-            "listeners",
-        ),
-        ("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "listeners"),
         ("authorizer.class.name=com.example.CustomAuthorizer", "authorizer.class.name"),
         ("remote.log.storage.system.enable=true", "remote.log.storage.system.enable"),
         ("delegation.token.secret.key=abc", "delegation.token.secret.key"),

@@ -34,6 +34,8 @@ const _: () = {
 /// What a core counts. See the module's comment.
 #[derive(Default)]
 pub struct Metrics {
+    /// By listener.
+    pub authentications: Vec<AuthenticationCounts>,
     /// By the place of the API; none before its first request.
     apis: Vec<Option<Box<ApiCounts>>>,
     /// Whose request was taken up or answered last.
@@ -222,7 +224,28 @@ pub struct Topics {
     free: Vec<TopicPlace>,
 }
 
+/// The SASL authentications of one listener.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct AuthenticationCounts {
+    pub authenticated: u64,
+    pub failed: u64,
+    pub reauthenticated: u64,
+    pub reauthentications_failed: u64,
+    /// Connections closed for a request after their session's end.
+    pub expired: u64,
+}
+
 impl Metrics {
+    pub fn authentication(
+        &mut self,
+        listener: crate::messages::ids::ListenerId,
+    ) -> &mut AuthenticationCounts {
+        let index = usize::from(listener.0);
+        self.authentications
+            .resize(self.authentications.len().max(index + 1), AuthenticationCounts::default());
+        &mut self.authentications[index]
+    }
+
     /// What is counted of an API.
     #[inline]
     pub fn api(&mut self, key: ApiKey) -> &mut ApiCounts {

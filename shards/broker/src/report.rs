@@ -61,6 +61,8 @@ pub enum Report {
 
 /// A core's counts, and how it stands.
 pub struct CoreReport {
+    /// By listener.
+    pub authentications: Vec<crate::metrics::AuthenticationCounts>,
     /// Of the APIs that were asked for.
     pub apis: Vec<(ApiKey, ApiCounts)>,
     /// How long syncs of logs took, in microseconds.
@@ -257,6 +259,7 @@ impl CoreReport {
             follower_fetches: node.metrics.whole(ApiKey::Fetch, &node.metrics.follower_fetches),
             closed_unanswered: *closed_unanswered,
             authorizer: node.identity.config.authorizer.as_ref().map(|_| node.audit.counts()),
+            authentications: node.metrics.authentications.clone(),
             faults: node.metrics.faults,
             refused: node.metrics.refused,
             failed_dirs: dirs.clone().filter(|dir| node.dirs.is_failed(*dir)).collect(),

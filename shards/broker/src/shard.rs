@@ -172,7 +172,7 @@ impl Shard {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.computed(&mut turn, *computed);
             }
-            JobResult::Quorum(_) | JobResult::Untracked => {}
+            JobResult::SaltedPassword(..) | JobResult::Quorum(_) | JobResult::Untracked => {}
         }
     }
 
@@ -207,7 +207,10 @@ impl Machine for Shard {
             event if self.links.owns(&event) => self.links.handle(now.mono, &mut self.node, event, effects),
             Event::Dialed { .. } => {}
             Event::ListenerAdded { listener, name } => self.node.listens(listener, &name),
-            Event::Accepted { conn, listener, address } => self.requests.opened(conn, listener, address),
+            Event::Accepted { conn, listener, address } => {
+                self.requests.connections().accept(now.mono, &self.node, (conn, listener, address), effects);
+            }
+            Event::Certified { conn, user } => self.requests.connections().certify(conn, &user),
             Event::Frame { conn, frame } => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.arrived(&mut turn, conn, frame);
@@ -270,6 +273,7 @@ impl Machine for Shard {
             }
         }
         self.due = due;
+        self.requests.connections().expire_auth(now.mono, &mut self.node, effects);
         self.links.tick(now.mono, &mut self.node, effects);
         if let Some(lifecycle) = &mut self.lifecycle {
             lifecycle.tick(now, &mut self.node, effects);
@@ -312,6 +316,12 @@ impl Machine for Shard {
 
     fn deadline(&self) -> Mono {
         let lifecycle = self.lifecycle.as_ref().map_or(Mono::NEVER, Lifecycle::deadline);
-        self.node.timers.deadline().min(lifecycle).min(self.replicas.deadline()).min(self.links.deadline())
+        self.node
+            .timers
+            .deadline()
+            .min(lifecycle)
+            .min(self.replicas.deadline())
+            .min(self.links.deadline())
+            .min(self.requests.deadline())
     }
 }

@@ -9,8 +9,9 @@ use storage::FileHandle;
 
 use super::*;
 use crate::backend::{Bell, Calls, Ready, Wait, WatchKey, pool};
-use crate::conn::{Conn, Flushed};
 use crate::disk::RealDisk;
+use crate::net::conn::Conn;
+use crate::net::output::Flushed;
 use crate::volume::{Volume, XFS};
 
 const EXT4: u32 = 0xef53;
@@ -181,20 +182,27 @@ fn sendfile_is_replaced_by_a_read_while_a_write_holds_the_xfs_lock() {
         core.files.write_out(&mut core.backend, &mut core.events);
         let _stuck = core.backend.started.pop_front().expect("the allocation is in flight");
         let (here, there) = UnixStream::pair().unwrap();
-        let mut conn = Conn::new(ConnId(1), here.into(), None, ([127, 0, 0, 1], 1).into(), 100, Mono(0));
-        conn.queue_copy(b"<");
-        conn.queue_file(file.clone(), core.files.descriptor(&file).unwrap(), 2, 4);
-        conn.queue_copy(b">");
+        let mut conn = Conn::new(
+            ConnId(1),
+            std::os::fd::OwnedFd::from(here).into(),
+            None,
+            ([127, 0, 0, 1], 1).into(),
+            100,
+            Mono(0),
+        );
+        conn.output.queue_copy(b"<");
+        conn.output.queue_file(file.clone(), core.files.descriptor(&file).unwrap(), 2, 4);
+        conn.output.queue_copy(b">");
         let flush =
             |conn: &mut Conn, core: &mut Core| conn.flush(&mut core.backend, &mut 1000, &mut Vec::new());
         if kind == XFS {
             assert_eq!(flush(&mut conn, &mut core), Flushed::Locked);
-            core.files.load(conn.begin_load());
+            core.files.load(conn.output.begin_load(conn.id));
             core.files.start_reads(&mut core.backend, &mut core.events);
-            assert_eq!(flush(&mut conn, &mut core), Flushed::Blocked);
+            assert_eq!(flush(&mut conn, &mut core), Flushed::Loading);
             core.complete();
             let (_, result) = core.files.take_loaded().next().expect("the read has ended");
-            assert_eq!(conn.end_load(result.ok()), Ok(()));
+            assert_eq!(conn.output.end_load(result.ok()), Ok(()));
         }
         assert_eq!(flush(&mut conn, &mut core), Flushed::All);
         let mut received = BytesMut::with_capacity(100);

@@ -17,7 +17,8 @@ use protocol::{ApiKey, Map, Mono};
 use super::Sockets;
 use crate::backend::Backend;
 use crate::buffers::Buffers;
-use crate::conn::{Conn, FRAME_ROOM_MAX, RECEIVE_SIZE_MIN};
+use crate::net::conn::Conn;
+use crate::net::input::{FRAME_ROOM_MAX, RECEIVE_SIZE_MIN};
 
 /// How often starved connections are looked at.
 const STARVED_LOOK: Duration = Duration::from_millis(10);
@@ -42,7 +43,7 @@ pub(super) struct Pressure {
     starved: Vec<ConnId>,
     /// Whether the other cores know that there are some.
     is_starving: bool,
-    /// Has the node's one right to pass the budget: while its frame comes (`Conn::is_passing`), and until that memory is back.
+    /// Has the node's one right to pass the budget: while its frame comes (`Input::is_passing`), and until that memory is back.
     holder: Option<ConnId>,
     /// When it got that right.
     held_since: Mono,
@@ -61,12 +62,12 @@ impl Pressure {
     /// Whether a connection is read from although there is no room. If not, it waits for its turn.
     pub fn lets_go_on(&mut self, conn: &mut Conn, buffers: &Buffers, now: Mono) -> bool {
         // What this node has asked for is read whatever clients hold: one answer a connection, and they may wait for it.
-        if conn.listener.is_none() || conn.is_passing {
+        if conn.listener.is_none() || conn.input.is_passing {
             return true;
         }
-        if !conn.is_mid_frame() {
-            conn.be_modest();
-        } else if conn.memory_wanted() > 0
+        if !conn.input.is_mid_frame() {
+            conn.input.be_modest();
+        } else if conn.input.memory_wanted() > 0
             && !try_reserve(&mut self.reserved, conn, buffers)
             && !self.try_pass(conn, buffers, now)
         {
@@ -78,28 +79,28 @@ impl Pressure {
     }
 
     fn try_pass(&mut self, conn: &mut Conn, buffers: &Buffers, now: Mono) -> bool {
-        conn.is_passing = buffers.may_pass();
-        if conn.is_passing {
+        conn.input.is_passing = buffers.may_pass();
+        if conn.input.is_passing {
             (self.holder, self.held_since, conn.progress_at) = (Some(conn.id), now, now);
         }
-        conn.is_passing
+        conn.input.is_passing
     }
 
     /// A connection was read from; `is_done` if that has ended a frame.
     pub fn note_received(&mut self, conn: &mut Conn, is_done: bool, now: Mono) {
-        conn.received_since += conn.moved;
+        conn.received_since += conn.input.moved;
         if is_done || conn.received_since >= PROGRESS_BYTES {
             (conn.progress_at, conn.received_since) = (now, 0);
         }
-        conn.is_reserved &= !is_done;
-        if is_done && std::mem::take(&mut conn.is_passing) {
+        conn.input.is_reserved &= !is_done;
+        if is_done && std::mem::take(&mut conn.input.is_passing) {
             self.look_again = true;
         }
     }
 
     /// An answer was copied into a connection.
     pub fn note_queued(&mut self, conn: &mut Conn) {
-        if conn.output_size() > BULKY_SIZE && conn.listener.is_some() {
+        if conn.output.size() > BULKY_SIZE && conn.listener.is_some() {
             self.has_more_unsent = true;
             if !std::mem::replace(&mut conn.is_bulky, true) {
                 self.bulky.push(conn.id);
@@ -129,11 +130,11 @@ impl Pressure {
 fn try_reserve(reserved: &mut Vec<ConnId>, conn: &mut Conn, buffers: &Buffers) -> bool {
     const AWAITED: [ApiKey; 4] =
         [ApiKey::Fetch, ApiKey::AlterPartition, ApiKey::AddPartitionsToTxn, ApiKey::WriteTxnMarkers];
-    let is_awaited = AWAITED.iter().any(|key| Some(key.code()) == conn.api_key());
+    let is_awaited = AWAITED.iter().any(|key| Some(key.code()) == conn.input.api_key());
     let has_place = reserved.contains(&conn.id);
     if !is_awaited
         || (!has_place && reserved.len() == RESERVED_COUNT_MAX)
-        || conn.input_size() + conn.memory_wanted() > FRAME_ROOM_MAX
+        || conn.input.size() + conn.input.memory_wanted() > FRAME_ROOM_MAX
         || has_large_frame(conn.id, buffers)
     {
         return false;
@@ -141,7 +142,7 @@ fn try_reserve(reserved: &mut Vec<ConnId>, conn: &mut Conn, buffers: &Buffers) -
     if !has_place {
         reserved.push(conn.id);
     }
-    conn.is_reserved = true;
+    conn.input.is_reserved = true;
     true
 }
 
@@ -156,7 +157,7 @@ impl Sockets {
         let Self { table, pressure, buffers, to_read, .. } = self;
         pressure.look_again = false;
         pressure.reserved.retain(|&id| {
-            table.get(id).is_some_and(|conn| conn.input_size() > RECEIVE_SIZE_MIN)
+            table.get(id).is_some_and(|conn| conn.input.size() > RECEIVE_SIZE_MIN)
                 || has_large_frame(id, buffers)
         });
         pressure.starved.retain(|&id| {
@@ -195,10 +196,10 @@ impl Sockets {
         let Some(id) = self.pressure.holder else { return };
         let is_kept = || self.buffers.is_over_budget() && has_large_frame(id, &self.buffers);
         let kept_until = match self.table.get(id) {
-            Some(conn) if conn.is_passing => {
+            Some(conn) if conn.input.is_passing => {
                 // One that we do not read from has done nothing wrong, and may keep a little.
-                conn.is_passing = !conn.is_held_up() || conn.input_size() > FRAME_ROOM_MAX;
-                conn.is_passing.then_some(conn.progress_at.after(PATIENCE))
+                conn.input.is_passing = !conn.is_held_up() || conn.input.size() > FRAME_ROOM_MAX;
+                conn.input.is_passing.then_some(conn.progress_at.after(PATIENCE))
             }
             // The frame is whole. It waits behind another request of its client, or for the disk.
             Some(conn) => {
@@ -231,21 +232,23 @@ impl Sockets {
         let waits_for_disk =
             self.buffers.lent().map(|(_, size)| size).sum::<usize>() > self.buffers.share() / 2;
         let is_stuck = |conn: &&mut Conn| {
-            let is_begun = conn.is_mid_frame() && !conn.is_passing;
+            let is_begun = conn.input.is_mid_frame() && !conn.input.is_passing;
             let is_waiting = conn.is_held_up() || (is_begun && !conn.to_read);
-            let is_starved =
-                is_begun && conn.to_read && !conn.is_reserved && now.since(conn.active_at) > STARVED_PATIENCE;
+            let is_starved = is_begun
+                && conn.to_read
+                && !conn.input.is_reserved
+                && now.since(conn.active_at) > STARVED_PATIENCE;
             conn.listener.is_some()
                 && ((is_waiting && now.since(conn.progress_at) > PATIENCE) || (is_starved && !waits_for_disk))
         };
         let mut sizes: Map<ConnId, usize> =
-            self.table.iter().filter(is_stuck).map(|conn| (conn.id, conn.input_size())).collect();
+            self.table.iter().filter(is_stuck).map(|conn| (conn.id, conn.input.size())).collect();
         for (owner, size) in self.buffers.lent() {
             sizes.entry(owner).and_modify(|sum| *sum += size);
         }
         let mut sizes: Vec<(ConnId, usize)> = sizes.into_iter().collect();
         sizes.sort_by_cached_key(|&(id, size)| {
-            (size + self.table.get(id).map_or(0, |it| it.memory_wanted()), id)
+            (size + self.table.get(id).map_or(0, |it| it.input.memory_wanted()), id)
         });
         let mut held = 0;
         for (id, size) in sizes {
@@ -266,8 +269,8 @@ impl Sockets {
         let mut size = 0;
         self.pressure.bulky.retain(|&id| {
             let Some(conn) = self.table.get(id) else { return false };
-            conn.is_bulky = conn.output_size() > BULKY_SIZE;
-            size += if conn.is_bulky { conn.output_size() } else { 0 };
+            conn.is_bulky = conn.output.size() > BULKY_SIZE;
+            size += if conn.is_bulky { conn.output.size() } else { 0 };
             conn.is_bulky
         });
         self.buffers.note_unsent(size)

@@ -106,7 +106,14 @@ fn connected(count: usize) -> (Sockets, Endless, Vec<(ConnId, i32)>, Vec<UnixStr
         let (here, there) = UnixStream::pair().expect("two descriptors");
         let fd = std::os::fd::AsRawFd::as_raw_fd(&here);
         let address = SocketAddr::from(([127, 0, 0, 1], 1));
-        sockets.open(here.into(), ListenerId(0), address, Mono(0), &mut backend, &mut events);
+        sockets.open(
+            std::os::fd::OwnedFd::from(here).into(),
+            ListenerId(0),
+            (address, None),
+            Mono(0),
+            &mut backend,
+            &mut events,
+        );
         let Some(Event::Accepted { conn, .. }) = events.pop() else { panic!("it is open") };
         ids.push((conn, fd));
         others.push(there);

@@ -76,7 +76,12 @@ fn a_listener_without_a_host_is_told_by_the_machines_name() {
     node.wait_until_it_serves();
     let name = std::fs::read_to_string("/proc/sys/kernel/hostname").expect("Linux");
     let (host, port) = told(node.address());
-    assert!(host == name.trim() || host.starts_with(&format!("{}.", name.trim())), "{host}, on {name}");
+    // The canonical name may be any name of the host's address, as in Java.
+    let resolve = |name: &str| {
+        Vec::from_iter(std::net::ToSocketAddrs::to_socket_addrs(&(name, 0)).into_iter().flatten())
+    };
+    let is_this_host = resolve(&host).iter().any(|address| resolve(name.trim()).contains(address));
+    assert!(host == name.trim() || is_this_host, "{host}, on {name}");
     assert_eq!(port, i32::from(client));
 }
 

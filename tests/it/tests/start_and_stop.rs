@@ -159,11 +159,8 @@ fn development_mode_touches_no_folder_of_others() {
 #[test]
 fn what_is_not_built_is_refused_by_name_before_anything_is_opened() {
     let node = Node::format("not-built", &[]);
-    let protocol = "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,EXTERNAL:";
     for (overrides, key) in [
-        (format!("{protocol}SSL"), "listeners"),
-        (format!("{protocol}SASL_PLAINTEXT"), "listeners"),
-        (format!("{protocol}SASL_SSL"), "listeners"),
+        ("delegation.token.secret.key=a".to_string(), "delegation.token.secret.key"),
         ("authorizer.class.name=com.example.CustomAuthorizer".to_string(), "authorizer.class.name"),
     ] {
         let mut command = Command::new(binary());

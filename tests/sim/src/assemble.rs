@@ -231,6 +231,7 @@ impl Shape {
             dirs.push(HeldDir { path, id, restarted });
         }
         let origin = Origin {
+            secret_seed: Default::default(),
             config,
             cluster: cluster.expect("there is a log dir"),
             dirs,

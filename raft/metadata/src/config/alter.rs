@@ -256,7 +256,7 @@ fn check_broker(file: &StaticConfig, layers: &Layers, scope: Scope, new: &Props)
         Scope::Cluster => combine(file, new, &layers.broker)?,
     };
     reconfigure::check(file.originals(), layers, &originals, &settings, &node)?;
-    refuse_unbuilt(new, &node)
+    refuse_unbuilt(new, &node, &file.node)
 }
 
 fn has_duplicates(mut elements: Vec<String>) -> bool {
@@ -267,7 +267,7 @@ fn has_duplicates(mut elements: Vec<String>) -> bool {
 }
 
 /// What is refused by name in the file is refused here too.
-fn refuse_unbuilt(new: &Props, node: &NodeConfig) -> Result<(), ConfigError> {
+fn refuse_unbuilt(new: &Props, node: &NodeConfig, file: &NodeConfig) -> Result<(), ConfigError> {
     for (name, text) in new {
         let Some(key) = dynamic_key(name) else { continue };
         let value = Value::parse(key, text)?;
@@ -276,8 +276,10 @@ fn refuse_unbuilt(new: &Props, node: &NodeConfig) -> Result<(), ConfigError> {
             return Err(ConfigError::invalid_value(name, &value.to_text(), why));
         }
     }
-    match (new.get("listeners"), node.secured()) {
-        (Some(text), Some(why)) => Err(ConfigError::invalid_value("listeners", text, why)),
+    match new.get("listeners") {
+        Some(text) if !node.listeners.iter().all(|listener| file.can_open(listener)) => {
+            Err(ConfigError::invalid_value("listeners", text, super::relations::SECURED_AT_RUN_TIME))
+        }
         _ => Ok(()),
     }
 }

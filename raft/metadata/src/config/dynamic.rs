@@ -39,6 +39,8 @@ pub struct Layers {
     pub originals: Props,
     pub settings: Settings,
     pub node: NodeConfig,
+    /// Those of `node.listeners` that can be opened.
+    pub listeners: Vec<super::listener::Endpoint>,
     /// Why something that was set at run time was left out of `settings`, if it was.
     pub ignored: Option<ConfigError>,
 }
@@ -61,7 +63,9 @@ impl Layers {
         });
         let (originals, settings, node) = resolved
             .unwrap_or_else(|_| (file.originals().clone(), file.settings().clone(), file.node.clone()));
-        Layers { cluster, broker, originals, settings, node, ignored }
+        let listeners =
+            node.listeners.iter().filter(|listener| file.node.can_open(listener)).cloned().collect();
+        Layers { cluster, broker, originals, settings, node, listeners, ignored }
     }
 }
 
@@ -80,8 +84,9 @@ impl Layers {
                 refused.push(Refused { key: name.clone(), why });
             }
         }
-        if let Some(why) = self.node.secured() {
-            refused.push(Refused { key: "listeners".to_string(), why });
+        if self.listeners.len() < self.node.listeners.len() {
+            refused
+                .push(Refused { key: "listeners".to_string(), why: super::relations::SECURED_AT_RUN_TIME });
         }
         refused
     }

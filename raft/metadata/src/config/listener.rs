@@ -41,6 +41,14 @@ impl SecurityProtocol {
     pub fn is_plain(self) -> bool {
         self == SecurityProtocol::Plaintext
     }
+
+    pub fn has_tls(self) -> bool {
+        matches!(self, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)
+    }
+
+    pub fn has_sasl(self) -> bool {
+        matches!(self, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)
+    }
 }
 
 /// One address to listen on, or to be reached at.

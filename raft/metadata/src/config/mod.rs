@@ -24,6 +24,7 @@ pub mod policy;
 pub mod properties;
 mod reconfigure;
 pub mod relations;
+pub mod sasl;
 pub mod settings;
 pub mod static_config;
 pub mod static_quotas;

@@ -43,12 +43,17 @@ impl NodeConfig {
         self.controller_listener_names.iter().any(|known| known == name)
     }
 
-    /// Why the listeners cannot all be opened, where one of them is not in plain text.
-    pub fn secured(&self) -> Option<&'static str> {
-        let is_secured = self.listeners.iter().any(|endpoint| !endpoint.protocol.is_plain());
-        is_secured.then_some("TLS and SASL are not built yet")
+    /// Whether a node that was started with this config can open a listener at run time. A listener name keeps the security
+    /// protocol that it has in the file, and a new name must be PLAINTEXT.
+    pub fn can_open(&self, listener: &Endpoint) -> bool {
+        let of_file = self.listeners.iter().find(|known| known.name == listener.name);
+        of_file.map_or(listener.protocol.is_plain(), |known| known.protocol == listener.protocol)
     }
 }
+
+/// Why [`NodeConfig::can_open`] says no.
+pub const SECURED_AT_RUN_TIME: &str =
+    "a listener with TLS or SASL must be in server.properties, and keeps its security protocol";
 
 fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), ConfigError> {
     if holds {

@@ -30,6 +30,8 @@ pub struct StaticConfig {
     pub policies: TopicPolicies,
     /// `None` allows everything.
     pub authorizer: Option<Authorizer>,
+    /// The JAAS file that `KAFKA_OPTS` names. The caller reads it, where the node has SASL.
+    pub jaas: Option<std::sync::Arc<security::jaas::File>>,
 }
 
 /// What the log should say about a file.
@@ -58,7 +60,7 @@ impl StaticConfig {
         let originals = with_both_ids(props);
         let settings = Settings::parse(&keys::BROKER, &originals)?;
         let node = relations::check(&originals, &settings)?;
-        let notices = notices(&originals, &node);
+        let notices = notices(&originals);
         let fixed = FixedConfig::read(&settings);
         let callback: Option<String> = settings.read("client.quota.callback.class");
         let quotas = StaticQuotas::read(callback.as_deref(), &originals)?;
@@ -68,7 +70,7 @@ impl StaticConfig {
         let policies = TopicPolicies::read(on_create, on_alter, &originals)?;
         let class = settings.text("authorizer.class.name").unwrap_or_default();
         let authorizer = Authorizer::read(&class, &originals)?;
-        Ok((StaticConfig { originals, settings, node, fixed, quotas, policies, authorizer }, notices))
+        Ok((StaticConfig { originals, settings, node, fixed, quotas, policies, authorizer, jaas: None }, notices))
     }
 
     /// The assignments as they stood in the file; `node.id` and `broker.id` stand for each other.
@@ -94,7 +96,7 @@ fn with_both_ids(mut props: Props) -> Props {
     props
 }
 
-fn notices(originals: &Props, node: &NodeConfig) -> Notices {
+fn notices(originals: &Props) -> Notices {
     let has_authorizer = originals.get("authorizer.class.name").is_some_and(|class| !class.trim().is_empty());
     let mut notices = Notices::default();
     for (name, text) in originals {
@@ -126,9 +128,6 @@ fn notices(originals: &Props, node: &NodeConfig) -> Notices {
             }
             Class::Honoured | Class::OfFile(_) | Class::Tuning | Class::Unbuilt => {}
         }
-    }
-    if let Some(why) = node.secured() {
-        notices.refused.push(Refused { key: "listeners".to_string(), why });
     }
     notices
 }

@@ -17,8 +17,8 @@ use protocol::client::delete_acls::{
 };
 use protocol::enums::{AclOperation, AclPermissionType, PatternType, ResourceType};
 use protocol::{ErrorCode, Uuid};
-use sha2::digest::{Digest, Output};
-use sha2::{Sha256, Sha512};
+use security::sasl::scram::{Hash, ITERATIONS};
+use security::secret::Secret;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -165,7 +165,7 @@ impl Turn<'_> {
         if user.is_empty() {
             return Err(Refusal::new(ErrorCode::UnacceptableCredential, "Username must not be empty"));
         }
-        if !matches!(mechanism, SHA_256 | SHA_512) {
+        if Hash::by_code(mechanism).is_none() {
             return Err(Refusal::new(ErrorCode::UnsupportedSaslMechanism, "Unknown SCRAM mechanism"));
         }
         Ok(ScramKey { mechanism, user: user.to_owned() })
@@ -183,16 +183,14 @@ impl Turn<'_> {
     fn upsert_scram(&self, asked: &scram::ScramCredentialUpsertion<'_>) -> Result<Record, Refusal> {
         let key = self.check_scram(&asked.name, asked.mechanism)?;
         let unacceptable = |text: &'static str| Err(Refusal::new(ErrorCode::UnacceptableCredential, text));
-        if asked.iterations < ITERATIONS_MIN {
+        if asked.iterations < *ITERATIONS.start() {
             return unacceptable("Too few iterations");
         }
-        if asked.iterations > ITERATIONS_MAX {
+        if asked.iterations > *ITERATIONS.end() {
             return unacceptable("Too many iterations");
         }
-        let (stored_key, server_key) = match asked.mechanism {
-            SHA_256 => scram_keys::<Sha256>(&asked.salted_password, 64),
-            _ => scram_keys::<Sha512>(&asked.salted_password, 128),
-        };
+        let hash = Hash::by_code(key.mechanism).expect("`check_scram` knows the mechanism");
+        let (stored_key, server_key) = scram_keys(hash, &asked.salted_password);
         let credential = ScramCredential {
             salt: asked.salt.to_vec(),
             stored_key,
@@ -203,26 +201,10 @@ impl Turn<'_> {
     }
 }
 
-/// `ScramMechanism` on the wire.
-const SHA_256: i8 = 1;
-const SHA_512: i8 = 2;
-const ITERATIONS_MIN: i32 = 4_096;
-const ITERATIONS_MAX: i32 = 16_384;
-
 /// What is kept of a salted password (RFC 5802): the stored key, and the server key.
-fn scram_keys<D: Digest>(salted_password: &[u8], block_len: usize) -> (Vec<u8>, Vec<u8>) {
-    let client_key = hmac::<D>(salted_password, b"Client Key", block_len);
-    let server_key = hmac::<D>(salted_password, b"Server Key", block_len);
-    (D::digest(&client_key).to_vec(), server_key.to_vec())
-}
-
-/// HMAC (RFC 2104).
-fn hmac<D: Digest>(key: &[u8], text: &[u8], block_len: usize) -> Output<D> {
-    let mut block = if key.len() > block_len { D::digest(key).to_vec() } else { key.to_vec() };
-    block.resize(block_len, 0);
-    let pad = |with: u8| block.iter().map(|b| b ^ with).collect::<Vec<u8>>();
-    let inner = D::new().chain_update(pad(0x36)).chain_update(text).finalize();
-    D::new().chain_update(pad(0x5c)).chain_update(inner).finalize()
+fn scram_keys(hash: Hash, salted_password: &[u8]) -> (Vec<u8>, Vec<u8>) {
+    let credential = hash.credential(&Secret::new(salted_password), &[], 0);
+    (credential.stored_key.expose().to_vec(), credential.server_key.expose().to_vec())
 }
 
 fn is_for_any(creation: &AclCreation<'_>) -> bool {
@@ -269,12 +251,12 @@ mod tests {
     #[test]
     fn scram_keys_are_those_that_kafka_stored() {
         let salted = "1a81127cfd3a427f1e9845943b30d6abeb43ca4e193852b378446a2f6433deaf";
-        let (stored, server) = scram_keys::<Sha256>(&bytes(salted), 64);
+        let (stored, server) = scram_keys(Hash::Sha256, &bytes(salted));
         assert_eq!(stored, bytes("991d01249866b708545b5bba5d1eaf8861f11ff25677a8bd7b3921118afb26d6"));
         assert_eq!(server, bytes("2c396660b1b31f3be5879d66b233046df9c8bd95a1821a1d6ce07d01ff3a0011"));
         let salted = "201f6b2701fb9e5010d2e82511d760da38f9a43f6cfacb1a699d94df23178c3c\
                       d3d09a99dae420c8886b1ecf8bc94415c5910e555c925f2b558be4cffdeae888";
-        let (stored, server) = scram_keys::<Sha512>(&bytes(salted), 128);
+        let (stored, server) = scram_keys(Hash::Sha512, &bytes(salted));
         let expected = "928e350a7cd1d01b368972b18ae12452ca9f606d137af8dd80da4c238c113480\
                         c5998d73a4f337843c221079e3d026468e7a44d080e35b9dfec806994ceb0ef0";
         assert_eq!(stored, bytes(expected));

@@ -5,7 +5,6 @@
 //!
 //! Invariant: every request that was started is answered once, or its connection is closed.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
@@ -18,12 +17,13 @@ use super::fetch::stream::ColdMemory;
 use super::telemetry::Instances;
 use super::waiting::{Wait, Waiting, Wake};
 use super::{Cx, Outcome, Scratch, fetch};
+use crate::connections::auth::Admission;
 use crate::connections::reply::RequestHead;
 use crate::connections::{Connections, Reply};
 use crate::life::auto_create::AutoCreate;
 use crate::messages::client::Client;
 use crate::messages::fetch_session::SessionTransfer;
-use crate::messages::ids::{ConnId, CoreId, Issuer, ListenerId, RequestRef, Requester, RequesterKind, Token};
+use crate::messages::ids::{ConnId, CoreId, Issuer, RequestRef, Requester, RequesterKind, Token};
 use crate::messages::io::IoResult;
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
@@ -137,9 +137,14 @@ impl Requests {
         self.shared.telemetry.report(behind)
     }
 
-    /// A client has connected.
-    pub fn opened(&mut self, conn: ConnId, listener: ListenerId, address: SocketAddr) {
-        self.connections.open(conn, Client::new(listener, address));
+    /// For what concerns a connection and none of its requests.
+    pub fn connections(&mut self) -> &mut Connections {
+        &mut self.connections
+    }
+
+    #[must_use]
+    pub fn deadline(&self) -> Mono {
+        self.connections.auth_deadline()
     }
 
     /// A client asks something.
@@ -300,7 +305,15 @@ impl Requests {
 
     /// Starts what may start on a connection.
     fn pump(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
-        while let Some((request, mut frame, client)) = self.connections.start_next(conn, turn.effects) {
+        while let Some((request, mut frame, mut client)) = self.connections.start_next(conn, turn.effects) {
+            if client.needs_admission {
+                if self.connections.admit(turn.now.mono, turn.node, request, &frame, turn.effects)
+                    == Admission::Done
+                {
+                    continue;
+                }
+                client = self.connections.client_mut(conn).expect("its request is in flight");
+            }
             let kind = turn.node.listener(client.listener).kind;
             let mut validating = 0;
             let (size, now) = (frame.len(), turn.now.mono);

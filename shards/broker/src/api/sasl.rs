@@ -1,4 +1,5 @@
-//! SaslHandshake, versions 0 and 1, and SaslAuthenticate, versions 0 to 2, where nobody has to log in: on every listener there is.
+//! SaslHandshake, versions 0 and 1, and SaslAuthenticate, versions 0 to 2 outside an authentication: on a listener
+//! without SASL, or on a connection that has authenticated. `connections/auth.rs` handles the others.
 
 use protocol::ErrorCode;
 use protocol::client::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
@@ -23,7 +24,7 @@ pub fn authenticate(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     match SaslAuthenticateRequest::decode(&mut Reader::new(body), cx.head.version) {
         Ok(_) => cx.answer(SaslAuthenticateResponse {
             error_code: ErrorCode::IllegalSaslState.code(),
-            error_message: Some("Nobody has to log in on this listener.".into()),
+            error_message: Some("No SASL authentication is in progress on this connection.".into()),
             ..Default::default()
         }),
         Err(_) => Outcome::Close,

@@ -30,6 +30,7 @@ impl Client {
             request: None,
             throttled_ms: 0,
             is_follower: false,
+            needs_admission: false,
         }
     }
 

@@ -19,11 +19,13 @@
 //! It knows no API beyond "is it a Produce". Bytes of an answer that is not next are kept until it is. A connection is
 //! forgotten when the loop has closed it and everything that was started on it has ended.
 
+pub mod auth;
 mod authorization;
 pub mod client;
 pub mod reply;
 
-use std::collections::VecDeque;
+use std::cmp::Reverse;
+use std::collections::{BinaryHeap, VecDeque};
 
 use bytes::BytesMut;
 use protocol::{Map, Mono};
@@ -52,6 +54,8 @@ const SPARE_COUNT_MAX: usize = 1024;
 /// One connection.
 struct Connection {
     client: Client,
+    /// Set while `client.needs_admission`.
+    auth: Option<Box<auth::Auth>>,
     state: State,
     gate: Gate,
     /// Until when the client is to wait, because its quotas say so; 0 where it is not.
@@ -75,6 +79,8 @@ enum State {
     Finished,
     /// This request closes it in its turn. Nothing starts any more.
     Failed { sequence: u32 },
+    /// Authentication has failed. Nothing is read or started; `auth.rs` closes it after a delay.
+    Rejected,
     /// The edge was told to close it. Nothing is owed.
     Closing,
     /// The edge has closed it. Nothing is owed; Produces still start.
@@ -113,6 +119,8 @@ pub struct Connections {
     connections: Map<ConnId, Connection>,
     /// Emptied buffers of answers that had to wait.
     spare: Vec<Vec<u8>>,
+    /// An entry counts if its connection still has that deadline.
+    auth_deadlines: BinaryHeap<Reverse<(Mono, ConnId)>>,
 }
 
 impl Connections {
@@ -120,6 +128,7 @@ impl Connections {
     pub fn open(&mut self, conn: ConnId, client: Client) {
         let connection = Connection {
             client,
+            auth: None,
             state: State::Open { is_read: true },
             gate: Gate::Open,
             muted_until: Mono(0),
@@ -385,7 +394,7 @@ impl Connection {
             State::Open { .. } | State::Finished => true,
             // Sequences go round.
             State::Failed { sequence } => (request.wrapping_sub(sequence) as i32) < 0,
-            State::Closing | State::Closed => false,
+            State::Rejected | State::Closing | State::Closed => false,
         }
     }
 
@@ -419,12 +428,32 @@ impl Connection {
         }
     }
 
+    fn reject(&mut self, conn: ConnId, effects: &mut Effects) {
+        self.waiting.clear();
+        self.pause(conn, effects);
+        if matches!(self.state, State::Open { .. } | State::Finished) {
+            self.state = State::Rejected;
+        }
+    }
+
+    /// Sends a last frame, unless it is empty, and closes the connection.
+    fn close_with(&mut self, conn: ConnId, frame: &[u8], effects: &mut Effects) {
+        self.waiting.clear();
+        if !matches!(self.state, State::Closing | State::Closed) {
+            let from = effects.bytes.len();
+            effects.bytes.extend_from_slice(frame);
+            self.send_since(conn, from, effects);
+            self.state = State::Closing;
+            effects.push(Effect::Close { conn });
+        }
+    }
+
     /// Has the connection closed if nothing is owed any more.
     fn maybe_close(&mut self, conn: ConnId, effects: &mut Effects) {
         let is_due = match self.state {
             State::Finished => self.started.is_empty() && self.waiting.is_empty(),
             State::Failed { .. } => !self.owes(self.first_sequence),
-            State::Open { .. } | State::Closing | State::Closed => false,
+            State::Open { .. } | State::Rejected | State::Closing | State::Closed => false,
         };
         if is_due {
             self.state = State::Closing;

@@ -30,4 +30,6 @@ pub struct Client {
     pub throttled_ms: i32,
     /// Its last Fetch was an authorized replica fetch, which client quotas do not apply to.
     pub is_follower: bool,
+    /// Its frames pass `Connections::admit`: it has yet to authenticate, or its session has an end.
+    pub needs_admission: bool,
 }

@@ -16,7 +16,7 @@ use super::ids::{ConnId, CoreId, Token};
 use super::job::{Job, JobQueue, JobResult};
 use super::log::{Level, LogLine};
 use super::mesh::Mesh;
-use super::peer::{Address, Peer, PeerError, PeerRequest};
+use super::peer::{Address, LinkKind, Peer, PeerError, PeerRequest};
 
 pub enum Effect {
     /// Connects to another node; completes with `Dialed`. The timeout excludes name resolution. A frame above `frame_size_max`
@@ -24,6 +24,7 @@ pub enum Effect {
     Dial {
         token: Token,
         address: Arc<Address>,
+        kind: LinkKind,
         timeout_ms: i64,
         frame_size_max: usize,
     },
@@ -54,6 +55,11 @@ pub enum Effect {
     SetReading {
         conn: ConnId,
         on: bool,
+    },
+    /// Sets or lifts the frame size limit of a client that has yet to authenticate. A larger frame closes the connection.
+    LimitFrames {
+        conn: ConnId,
+        size_max: Option<usize>,
     },
     /// Waits until the connection's send queue is nearly empty; completes with `Drained` or `Closed`.
     Drain {

@@ -18,6 +18,8 @@ pub enum Event {
     ListenerAdded { listener: ListenerId, name: Box<str> },
     /// The acceptor assigned a connection to this core. Nothing has been read from it yet.
     Accepted { conn: ConnId, listener: ListenerId, address: SocketAddr },
+    /// Follows `Accepted` at once if the client has authenticated with a TLS certificate.
+    Certified { conn: ConnId, user: String },
     /// Completes `Effect::Dial`. From here on the connection is like an accepted one.
     Dialed { token: Token, result: Result<ConnId, DialError> },
     /// A whole frame without its size prefix. It is not empty and, for a request, within `socket.request.max.bytes`.

@@ -34,6 +34,8 @@ pub enum JobQueue {
 
 /// The result of a job, with the context needed to route it.
 pub enum JobResult {
+    /// SCRAM's salted password for the link that authenticates on this connection.
+    SaltedPassword(super::ids::ConnId, security::secret::Secret),
     Validated(Box<ValidatedBatch>),
     /// An encoded response body.
     ResponseBody(RequestRef, Result<Box<[u8]>, EncodeError>),

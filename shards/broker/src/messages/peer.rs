@@ -27,11 +27,22 @@ pub struct Address {
     pub port: u16,
 }
 
+/// Which listener's security settings a connection to another node uses.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum LinkKind {
+    /// The inter-broker listener's.
+    Broker,
+    /// Those of the first of `controller.listener.names`.
+    Controller,
+    /// None: it only tests whether the port accepts connections.
+    Probe,
+}
+
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum DialError {
     /// ECONNREFUSED: the host is up and the process is not.
     Refused,
-    /// Any other failure: unknown host, no route, timeout.
+    /// Any other failure: unknown host, no route, timeout, TLS handshake.
     Unreachable,
 }
 

@@ -17,6 +17,10 @@ pub fn configure_edge(before: &Arc<Layers>, node: &Node, delta: &Delta, effects:
     let layers = &node.layers;
     let is_other = !Arc::ptr_eq(before, layers);
     if is_other {
+        if let Some(error) = &node.authentication.error {
+            let what = "the SASL settings in the metadata log cannot be used; rejecting all SASL clients";
+            effects.log(Level::Error, what, vec![("error", error.clone())]);
+        }
         tell_ignored(layers, effects);
     }
     if is_other || !delta.brokers.is_empty() || delta.quotas.iter().any(|entity| entity.get(IP).is_some()) {

@@ -38,6 +38,8 @@ pub struct Origin {
     pub shards: u16,
     /// Random.
     pub seed: u64,
+    /// Random and secret.
+    pub secret_seed: security::secret::Secret,
     /// What memory the process may have, page cache included.
     pub memory_bytes: u64,
 }
@@ -171,6 +173,7 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
             Listener {
                 name: listener.name.clone(),
                 kind: if is_controller { ListenerKind::Controller } else { ListenerKind::Broker },
+                protocol: listener.protocol,
                 advertised: told,
             }
         })
@@ -196,6 +199,7 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
         snapshot_interval_ms: snapshot.1,
         raft,
         controller,
+        secret_seed: origin.secret_seed,
         cluster: origin.cluster,
         takes_telemetry: origin.config.originals().get(TELEMETRY).is_some_and(|text| text.trim() == "true"),
         slices: super::Slices::DEFAULT,

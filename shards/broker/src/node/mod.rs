@@ -4,6 +4,7 @@
 //! at once (id, partition count, resolved config), changed only by deltas.
 
 pub mod audit;
+pub mod authentication;
 pub mod edge;
 pub mod found;
 pub mod identity;
@@ -21,6 +22,7 @@ pub use coordinator::settings::Slices;
 use metadata::authorizer::AclIndex;
 use metadata::config::Props;
 use metadata::config::dynamic::Layers;
+use metadata::config::listener::SecurityProtocol;
 use metadata::config::static_config::StaticConfig;
 use metadata::config::topic::TopicConfig;
 use metadata::controller;
@@ -40,6 +42,7 @@ use crate::messages::ids::{CoreId, Issuer, ListenerId, PartitionKey, Token};
 use crate::messages::mesh::{Mesh, MetadataUpdate};
 use crate::messages::timer::{Timer, Wheel};
 use crate::metrics::{Metrics, TopicPlace};
+use crate::node::authentication::Authentication;
 use crate::node::found::FoundPartitions;
 use crate::node::log_dirs::LogDirs;
 use crate::node::loggers::Loggers;
@@ -61,6 +64,7 @@ pub struct Listener {
     pub name: String,
     /// Whom it serves.
     pub kind: ListenerKind,
+    pub protocol: SecurityProtocol,
     /// What clients are told, host and port; nothing of one that is not advertised.
     pub advertised: Option<(String, u16)>,
 }
@@ -197,6 +201,8 @@ pub struct Identity {
     pub controller: controller::Settings,
     /// `corelog.client.telemetry`: clients are told that they may tell of themselves.
     pub takes_telemetry: bool,
+    /// Seeds the nonces of SASL.
+    pub secret_seed: security::secret::Secret,
     pub slices: Slices,
 }
 
@@ -300,6 +306,7 @@ pub struct Node {
     pub selects_by_rack: bool,
     /// What is logged.
     pub loggers: Loggers,
+    pub authentication: Authentication,
     /// What was said in the log and is not said again.
     pub said: Said,
     pub log_limiter: log_limiter::LogLimiter,
@@ -352,6 +359,7 @@ impl Node {
             rng,
             broker_epoch: BrokerEpoch::NONE,
             loggers: Loggers::default(),
+            authentication: Authentication::new(core, &identity),
             said: Said::default(),
             log_limiter: log_limiter::LogLimiter::default(),
             outbox: VecDeque::new(),
@@ -382,6 +390,7 @@ impl Node {
         let listener = of_file.cloned().unwrap_or_else(|| Listener {
             name: name.to_owned(),
             kind: ListenerKind::Broker,
+            protocol: SecurityProtocol::Plaintext,
             advertised: None,
         });
         let place = usize::from(id.0);
@@ -428,7 +437,7 @@ impl Node {
     /// Takes over newer metadata. Returns the topics that were there before and whose configs may have changed.
     pub fn publish(&mut self, published: &MetadataUpdate) -> Vec<Arc<TopicEntry>> {
         self.image = Arc::clone(&published.image);
-        self.metadata_offset = published.offset;
+        let is_first = std::mem::replace(&mut self.metadata_offset, published.offset) == Offset::NONE;
         // A shard gets no image that is older than this run. The quorum does, and decides for itself.
         self.are_acls_loaded |= self.core != self.identity.quorum();
         let delta = &published.delta;
@@ -453,6 +462,9 @@ impl Node {
             let broker = self.image.broker_config(self.identity.id).cloned().unwrap_or_default();
             self.layers = Arc::new(Layers::resolve(&self.identity.config, &cluster, &broker));
             self.plain_topic = Arc::new(TopicConfig::resolve(&self.layers, &Props::new()));
+            if is_first {
+                self.authentication.configure(&self.identity, &self.layers.originals);
+            }
         }
         for topic in &delta.topics {
             if topic.kind == TopicChange::Deleted {

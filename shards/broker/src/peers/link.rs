@@ -1,5 +1,5 @@
-//! One connection to another node: it is dialed when there is something to ask, learns the peer's versions, and carries one
-//! request at a time.
+//! One connection to another node: it is dialed when there is something to ask, learns the peer's versions, authenticates,
+//! and carries one request at a time.
 //!
 //! Invariants:
 //! - requests leave in the order in which they were asked;
@@ -11,18 +11,23 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use protocol::{ApiKey, BrokerId, Mono};
+use security::secret::Secret;
 
+use super::login::{LoginState, Next};
 use super::wire::{self, Sent, Versions};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{ConnId, CoreId, Issuer, Token};
+use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
-use crate::messages::peer::{Address, DialError, PeerError, PeerRequest};
+use crate::messages::peer::{Address, DialError, LinkKind, PeerError, PeerRequest};
 use crate::node::Node;
 
 /// Requests that may wait for their turn.
 const QUEUED_COUNT_MAX: usize = 4096;
 /// How long a peer is left alone after a failure.
 const RECONNECT_BACKOFF_MS: i64 = 50;
+/// The same after a failed authentication, which is costly for the peer and seldom transient.
+const AUTHENTICATION_BACKOFF_MS: i64 = 1_000;
 /// A link without a connection is forgotten when nobody has asked for so long.
 const UNUSED_MS: i64 = 60_000;
 
@@ -64,6 +69,13 @@ enum State {
         sent: Sent,
         deadline: Mono,
     },
+    /// A SASL request is in flight, or without `sent` a job derives the salted password.
+    Authenticating {
+        conn: ConnId,
+        sent: Option<Sent>,
+        deadline: Mono,
+        login: LoginState,
+    },
     Idle {
         conn: ConnId,
     },
@@ -78,6 +90,9 @@ enum State {
 /// See the module's comment.
 pub struct Link {
     address: Arc<Address>,
+    kind: LinkKind,
+    /// When the next request has to wait for an authentication.
+    authenticate_at: Mono,
     api: ApiKey,
     client_id: String,
     limits: Limits,
@@ -87,12 +102,16 @@ pub struct Link {
     correlation_id: i32,
     /// Since the last answer.
     failures_count: u32,
+    /// One of those failures was of the authentication.
+    is_rejected: bool,
 }
 
 impl Link {
-    pub fn new(node: BrokerId, address: Arc<Address>, api: ApiKey, limits: Limits) -> Self {
+    pub fn new(node: BrokerId, address: Arc<Address>, kind: LinkKind, api: ApiKey, limits: Limits) -> Self {
         Self {
             address,
+            kind,
+            authenticate_at: Mono::NEVER,
             api,
             client_id: format!("node-{node}"),
             limits,
@@ -101,12 +120,16 @@ impl Link {
             queue: VecDeque::new(),
             correlation_id: 0,
             failures_count: 0,
+            is_rejected: false,
         }
     }
 
     pub fn conn(&self) -> Option<ConnId> {
         match self.state {
-            State::Greeting { conn, .. } | State::Idle { conn } | State::InFlight { conn, .. } => Some(conn),
+            State::Greeting { conn, .. }
+            | State::Authenticating { conn, .. }
+            | State::Idle { conn }
+            | State::InFlight { conn, .. } => Some(conn),
             State::Down { .. } | State::Dialing { .. } => None,
         }
     }
@@ -141,6 +164,9 @@ impl Link {
                 State::Down { retry_at } if self.queue.is_empty() => break retry_at.after_ms(UNUSED_MS),
                 State::Down { retry_at } if now < retry_at => break retry_at,
                 State::Down { .. } => self.dial(node, effects),
+                State::Idle { conn } if self.authenticate_at <= now && !self.queue.is_empty() => {
+                    self.authenticate(now, node, conn, effects);
+                }
                 State::Idle { conn } => match self.queue.pop_front() {
                     Some(call) => self.send(now, conn, call, effects),
                     // It was a look at a node that somebody wants to make a voter.
@@ -149,7 +175,9 @@ impl Link {
                 },
                 // The edge keeps the time. A slow name server may take longer, and what it finds serves the next request.
                 State::Dialing { .. } => break Mono::NEVER,
-                State::Greeting { deadline, .. } | State::InFlight { deadline, .. } => {
+                State::Greeting { deadline, .. }
+                | State::Authenticating { deadline, .. }
+                | State::InFlight { deadline, .. } => {
                     if now < deadline {
                         break deadline;
                     }
@@ -174,11 +202,23 @@ impl Link {
         }
     }
 
-    pub fn on_frame(&mut self, now: Mono, frame: Bytes, effects: &mut Effects) {
+    pub fn on_frame(&mut self, now: Mono, node: &mut Node, frame: Bytes, effects: &mut Effects) {
         match self.state {
             State::Greeting { conn, sent, .. } if let Some(versions) = Versions::read(sent, &frame) => {
+                let config = &node.identity.config.node;
+                let protocol = if self.kind == LinkKind::Broker {
+                    config.inter_broker_protocol
+                } else {
+                    config.controller_protocol().1
+                };
+                self.authenticate_at = if protocol.has_sasl() { now } else { Mono::NEVER };
                 self.versions = versions;
                 self.state = State::Idle { conn };
+            }
+            State::Authenticating { conn, sent: Some(sent), .. } if let Some(body) = sent.body_of(&frame) => {
+                self.step_login(now, conn, effects, |login| {
+                    login.on_response(&body, &mut node.authentication)
+                });
             }
             State::InFlight { conn, sent, ref call, .. }
                 if let Some(result) = wire::read_response(sent, &call.request, &frame) =>
@@ -187,9 +227,15 @@ impl Link {
                 {
                     call.answer(result, effects);
                 }
-                self.failures_count = 0;
+                (self.failures_count, self.is_rejected) = (0, false);
             }
             _ => self.fail(now, "malformed response", effects),
+        }
+    }
+
+    pub fn on_salted_password(&mut self, now: Mono, node: &mut Node, salted: Secret, effects: &mut Effects) {
+        if let State::Authenticating { conn, sent: None, .. } = self.state {
+            self.step_login(now, conn, effects, |login| login.on_salted(salted, &mut node.authentication));
         }
     }
 
@@ -212,10 +258,63 @@ impl Link {
         effects.push(Effect::Dial {
             token,
             address: Arc::clone(&self.address),
+            kind: self.kind,
             timeout_ms,
             frame_size_max: self.limits.frame_size_max,
         });
         self.state = State::Dialing { token };
+    }
+
+    fn authenticate(&mut self, now: Mono, node: &Node, conn: ConnId, effects: &mut Effects) {
+        let config = &node.authentication.config;
+        let login = if self.kind == LinkKind::Broker { &config.inter_broker } else { &config.controller };
+        let login =
+            login.clone().ok_or_else(|| "this listener's JAAS entry has no username and password".to_owned());
+        self.on_login(now, conn, login.and_then(LoginState::start), effects);
+    }
+
+    fn step_login(
+        &mut self,
+        now: Mono,
+        conn: ConnId,
+        effects: &mut Effects,
+        step: impl FnOnce(LoginState) -> Result<Next, String>,
+    ) {
+        if let State::Authenticating { login, .. } = std::mem::replace(&mut self.state, State::Idle { conn })
+        {
+            self.on_login(now, conn, step(login), effects);
+        }
+    }
+
+    fn on_login(&mut self, now: Mono, conn: ConnId, next: Result<Next, String>, effects: &mut Effects) {
+        let deadline = now.after_ms(self.limits.setup_ms_max.max(1));
+        match next {
+            Ok(Next::Send(login, key, version, body)) => {
+                let from = effects.bytes.len();
+                let sent = wire::put_sasl(&mut effects.bytes, key, version, &self.client_id, &body);
+                effects.send_since(conn, from);
+                self.state = State::Authenticating { conn, sent, deadline, login };
+            }
+            Ok(Next::Derive(login, salting, password)) => {
+                effects.job(JobQueue::Compute, move |_| {
+                    JobResult::SaltedPassword(conn, salting.derive(&password))
+                });
+                self.state = State::Authenticating { conn, sent: None, deadline, login };
+            }
+            // Like Kafka's clients, it authenticates again at 85 % of the session's lifetime.
+            Ok(Next::Done(lifetime_ms @ 1..)) => {
+                self.authenticate_at = now.after_ms(lifetime_ms - lifetime_ms / 20 * 3)
+            }
+            Ok(Next::Done(_)) => self.authenticate_at = Mono::NEVER,
+            Err(cause) => {
+                // An earlier failure to connect must not hide this one.
+                if !std::mem::replace(&mut self.is_rejected, true) {
+                    self.failures_count = 0;
+                }
+                self.fail(now, &format!("SASL authentication failed: {cause}"), effects);
+                self.state = State::Down { retry_at: now.after_ms(AUTHENTICATION_BACKOFF_MS) };
+            }
+        }
     }
 
     fn send(&mut self, now: Mono, conn: ConnId, call: Call, effects: &mut Effects) {

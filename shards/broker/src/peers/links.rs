@@ -18,7 +18,8 @@ use super::link::{Call, Limits, Link};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::event::Event;
 use crate::messages::ids::{ConnId, CoreId, Issuer, Token};
-use crate::messages::peer::{Address, Peer, PeerError, PeerRequest};
+use crate::messages::job::JobResult;
+use crate::messages::peer::{Address, LinkKind, Peer, PeerError, PeerRequest};
 use crate::node::Node;
 
 /// Links of a core at most. Whoever reaches the controller's listener can name addresses.
@@ -87,7 +88,10 @@ impl Links {
     #[must_use]
     pub fn owns(&self, event: &Event) -> bool {
         match event {
-            Event::Frame { conn, .. } | Event::InputClosed { conn } | Event::Closed { conn } => {
+            Event::Frame { conn, .. }
+            | Event::InputClosed { conn }
+            | Event::Closed { conn }
+            | Event::Job(JobResult::SaltedPassword(conn, _)) => {
                 !self.routes.is_empty() && self.routes.contains_key(conn)
             }
             Event::Dialed { token, .. } => token.issuer() == Issuer::Links,
@@ -111,7 +115,12 @@ impl Links {
             }
             Event::Frame { conn, frame } => {
                 let Some(link) = self.link_of(conn) else { return };
-                link.on_frame(now, frame.freeze(), effects);
+                link.on_frame(now, node, frame.freeze(), effects);
+                link
+            }
+            Event::Job(JobResult::SaltedPassword(conn, salted)) => {
+                let Some(link) = self.link_of(conn) else { return };
+                link.on_salted_password(now, node, salted, effects);
                 link
             }
             Event::InputClosed { conn } => {
@@ -198,7 +207,15 @@ impl Links {
             return call.answer(Err(PeerError::Unreachable), effects);
         }
         let link = self.links.entry(route).or_insert_with_key(|route| {
-            Link::new(node.identity.id, Arc::clone(&route.address), api, limits(node, route.remote, api))
+            let kind =
+                if let Remote::Broker(..) = route.remote { LinkKind::Broker } else { LinkKind::Controller };
+            Link::new(
+                node.identity.id,
+                Arc::clone(&route.address),
+                kind,
+                api,
+                limits(node, route.remote, api),
+            )
         });
         link.push(call, node, effects);
         self.deadline = self.deadline.min(link.advance(now, node, effects));

@@ -6,6 +6,7 @@
 
 mod link;
 pub mod links;
+mod login;
 mod wire;
 
 use bytes::Bytes;

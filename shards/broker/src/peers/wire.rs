@@ -56,6 +56,12 @@ pub fn put_greeting(out: &mut Vec<u8>, client_id: &str) -> Sent {
     sent
 }
 
+/// Appends a request of the authentication, whose versions every node with KRaft serves.
+pub fn put_sasl(out: &mut Vec<u8>, key: ApiKey, version: i16, client_id: &str, body: &[u8]) -> Option<Sent> {
+    let sent = Sent { key, version, correlation_id: 0 };
+    sent.put_frame(out, client_id, body).map(|()| sent)
+}
+
 /// Appends a request. `None` where the peer cannot be asked that; what was appended is to be cut off then.
 pub fn put_request(
     out: &mut Vec<u8>,
@@ -110,7 +116,7 @@ impl Sent {
         Some(())
     }
 
-    fn body_of(self, frame: &Bytes) -> Option<Bytes> {
+    pub fn body_of(self, frame: &Bytes) -> Option<Bytes> {
         let mut reader = Reader::new(frame);
         let correlation_id = read_response_header(&mut reader, self.key, self.version).ok()?;
         (correlation_id == self.correlation_id).then(|| frame.slice(frame.len() - reader.remaining()..))

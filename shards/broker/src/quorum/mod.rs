@@ -527,8 +527,9 @@ impl Machine for Quorum {
             // Its own stay as they are.
             Event::ListenerAdded { .. } => {}
             Event::Accepted { conn, listener, address } => {
-                self.connections.open(conn, Client::new(listener, address));
+                self.connections.accept(now.mono, &self.node, (conn, listener, address), effects);
             }
+            Event::Certified { conn, user } => self.connections.certify(conn, &user),
             Event::Frame { conn, frame } => {
                 self.connections.arrived(conn, frame, effects);
                 self.ready.push_back(conn);
@@ -594,6 +595,7 @@ impl Machine for Quorum {
         self.pump(now, effects);
         self.check_stall(now, effects);
         self.forward(now, effects);
+        self.connections.expire_auth(now.mono, &mut self.node, effects);
         self.links.tick(now.mono, &mut self.node, effects);
         self.links.finish(now.mono, &mut self.node, effects);
         self.node.audit.flush(now.mono, effects);
@@ -610,7 +612,10 @@ impl Machine for Quorum {
     }
 
     fn deadline(&self) -> Mono {
-        self.own_deadline().min(self.links.deadline()).min(self.forwarding.deadline())
+        self.own_deadline()
+            .min(self.links.deadline())
+            .min(self.connections.auth_deadline())
+            .min(self.forwarding.deadline())
     }
 }
 

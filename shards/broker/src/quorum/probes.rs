@@ -160,7 +160,13 @@ impl Probes {
             listener.dial = Some(token);
             listener.next = listener.pauses_ms.split_off_first().map_or(Mono::NEVER, |ms| now.after_ms(*ms));
             let address = Arc::clone(&listener.address);
-            effects.push(Effect::Dial { token, address, timeout_ms: 1_000, frame_size_max: 0 });
+            effects.push(Effect::Dial {
+                kind: crate::messages::peer::LinkKind::Probe,
+                token,
+                address,
+                timeout_ms: 1_000,
+                frame_size_max: 0,
+            });
         }
     }
 }

@@ -78,6 +78,8 @@ impl Quorum {
         self.node.are_acls_loaded = self.node.are_acls_loaded
             || self.registration.is_in(&self.identity, &self.node.image)
             || (running.is_current && running.raft.high_watermark().is_some_and(|known| known <= end));
+        let has_credentials = self.node.image.metadata_version().has_scram();
+        self.node.authentication.uncommitted.take_if(|log| log.end <= end && has_credentials);
         running.control(now, controller::Event::Committed { end }, &mut self.controller_effects);
         if running.is_snapshot_due {
             self.snapshot(now, end, effects);

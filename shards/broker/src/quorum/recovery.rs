@@ -24,6 +24,7 @@ use crate::messages::io::io_result;
 use crate::messages::log::Level;
 use crate::messages::quorum::QuorumJobResult;
 use crate::node::Identity;
+use crate::node::authentication::Uncommitted;
 
 impl Quorum {
     pub(super) fn find(&mut self, now: Now, effects: &mut Effects) {
@@ -217,6 +218,10 @@ impl Quorum {
             );
         }
         let controller_rng = Rng::new(self.rng.next_u64());
+        if self.identity.raft.controller && self.node.authentication.has_scram() {
+            self.node.authentication.uncommitted =
+                Some(Box::new(uncommitted(&replay, &unapplied, &bootstrap, log.end())));
+        }
         let settings = controller::Settings { bootstrap, ..self.identity.controller.clone() };
         Ok(Box::new(Running {
             raft,
@@ -304,6 +309,27 @@ pub(super) fn image_of(id: SnapshotId, contents: &Contents<'_>) -> Result<Image,
         timestamp: contents.last_log_timestamp,
     });
     Ok(replay.image().clone())
+}
+
+/// The SCRAM credentials that the log has if all of it is committed, or those of the bootstrap records if it has no metadata yet.
+fn uncommitted(
+    applied: &Replay,
+    unapplied: &VecDeque<UnappliedBatch>,
+    bootstrap: &[Record],
+    end: Offset,
+) -> Uncommitted {
+    let (mut replay, mut timestamp) = (Replay::new(applied.image().clone()), Timestamp::NONE);
+    // A batch that does not apply stops the node when it is committed.
+    let _ = unapplied.iter().try_for_each(|batch| apply(&mut replay, &batch.bytes, &mut timestamp));
+    let mut image = replay.image().clone();
+    if !image.metadata_version().has_scram() {
+        for record in bootstrap {
+            if let Record::ScramCredential { key, credential } = record {
+                image.scram.insert(key.clone(), Arc::clone(credential));
+            }
+        }
+    }
+    Uncommitted { image, end }
 }
 
 pub(super) fn decode_all<'a>(values: impl Iterator<Item = &'a [u8]>) -> Result<Vec<Record>, String> {

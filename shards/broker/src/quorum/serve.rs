@@ -10,6 +10,7 @@ use super::{Origin, Quorum};
 use crate::api::table::{self, By};
 use crate::api::{self, NodeCx};
 use crate::connections::Reply;
+use crate::connections::auth::Admission;
 use crate::connections::reply::RequestHead;
 use crate::messages::client::{ANONYMOUS, Client};
 use crate::messages::effect::{Effect, Effects};
@@ -135,9 +136,16 @@ impl Quorum {
         while size < PUMPED_SIZE_MAX
             && let Some(conn) = self.ready.pop_front()
         {
-            if let Some((request, frame, _)) = self.connections.start_next(conn, effects) {
+            if let Some((request, frame, client)) = self.connections.start_next(conn, effects) {
                 size += frame.len().max(REQUEST_SIZE_MIN);
-                self.start(now, request, &frame, effects);
+                if client.needs_admission
+                    && self.connections.admit(now.mono, &mut self.node, request, &frame, effects)
+                        == Admission::Done
+                {
+                    self.ready.push_back(conn);
+                } else {
+                    self.start(now, request, &frame, effects);
+                }
             }
         }
     }

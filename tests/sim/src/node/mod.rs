@@ -464,6 +464,8 @@ impl RunningNode {
             Effect::Close { conn } => net.close_when_flushed(queue, conn_of(net, conn)),
             Effect::Drain { conn } if self.hold.drains => self.held_drains.push((core, conn)),
             Effect::Drain { conn } => self.drained(queue, core, conn),
+            // Simulated connections carry whole frames.
+            Effect::LimitFrames { .. } => {}
             Effect::SetReading { conn, on } => {
                 let number = conn_of(net, conn);
                 for event in net.set_reading(number, on) {

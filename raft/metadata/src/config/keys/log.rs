@@ -75,9 +75,12 @@ pub(super) const REPLICATION: &[Key] = &[
     long("leader.imbalance.check.interval.seconds", "300").at_least(1),
     long("unclean.leader.election.interval.ms", "300000").at_least(1).internal(),
     boolean("unclean.leader.election.enable", "false").cluster_wide(),
-    string("security.inter.broker.protocol", "PLAINTEXT")
-        .one_of(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"])
-        .refused("TLS and SASL are not built yet"),
+    string("security.inter.broker.protocol", "PLAINTEXT").one_of(&[
+        "PLAINTEXT",
+        "SSL",
+        "SASL_PLAINTEXT",
+        "SASL_SSL",
+    ]),
     string("inter.broker.listener.name", "").or_null(),
     string("replica.selector.class", "").or_null().refused_unless(
         &[

@@ -1,15 +1,15 @@
 //! Broker keys of TLS, SASL and delegation tokens.
 //!
-//! Data only, in the order in which Kafka defines them. A listener that would need them is refused by name, so alone they
-//! change nothing.
+//! Data only, in the order in which Kafka defines them. The crates `security` and `tls` read them, with their listener
+//! prefixes, and reject a value that they cannot honour.
 
 use crate::config::key::{
     Key, Listener, Rule, boolean, class, double, int, list, long, password, short, string,
 };
 
 pub(super) const SECURITY: &[Key] = &[
-    long("connections.max.reauth.ms", "0").listener(Listener::Mechanism).unbuilt(),
-    int("sasl.server.max.receive.size", "524288").listener(Listener::Static).unbuilt(),
+    long("connections.max.reauth.ms", "0").listener(Listener::Mechanism),
+    int("sasl.server.max.receive.size", "524288").listener(Listener::Static),
     string("security.providers", "")
         .or_null()
         .refused_unless(&[""], "security providers written in Java cannot be loaded"),
@@ -23,51 +23,44 @@ pub(super) const SECURITY: &[Key] = &[
     string("ssl.client.auth", "none")
         .one_of(&["required", "requested", "none"])
         .per_broker()
-        .listener(Listener::Dynamic)
-        .unbuilt(),
-    string("ssl.principal.mapping.rules", "DEFAULT").listener(Listener::Static).unbuilt(),
+        .listener(Listener::Dynamic),
+    string("ssl.principal.mapping.rules", "DEFAULT").listener(Listener::Static),
     boolean("ssl.allow.dn.changes", "false").listener(Listener::Static).unbuilt(),
     boolean("ssl.allow.san.changes", "false").listener(Listener::Static).unbuilt(),
-    string("ssl.protocol", "TLSv1.3").per_broker().listener(Listener::Dynamic).unbuilt(),
-    string("ssl.provider", "").or_null().per_broker().listener(Listener::Dynamic).unbuilt(),
-    list("ssl.enabled.protocols", "TLSv1.2,TLSv1.3").per_broker().listener(Listener::Dynamic).unbuilt(),
-    string("ssl.keystore.type", "JKS").per_broker().listener(Listener::Dynamic).unbuilt(),
-    string("ssl.keystore.location", "").or_null().per_broker().listener(Listener::Dynamic).unbuilt(),
-    password("ssl.keystore.password").per_broker().listener(Listener::Dynamic).unbuilt(),
-    password("ssl.key.password").per_broker().listener(Listener::Dynamic).unbuilt(),
-    password("ssl.keystore.key").per_broker().listener(Listener::Dynamic).unbuilt(),
-    password("ssl.keystore.certificate.chain").per_broker().listener(Listener::Dynamic).unbuilt(),
-    string("ssl.truststore.type", "JKS").per_broker().listener(Listener::Dynamic).unbuilt(),
-    string("ssl.truststore.location", "").or_null().per_broker().listener(Listener::Dynamic).unbuilt(),
-    password("ssl.truststore.password").per_broker().listener(Listener::Dynamic).unbuilt(),
-    password("ssl.truststore.certificates").per_broker().listener(Listener::Dynamic).unbuilt(),
-    string("ssl.keymanager.algorithm", "SunX509").per_broker().listener(Listener::Dynamic).unbuilt(),
-    string("ssl.trustmanager.algorithm", "PKIX").per_broker().listener(Listener::Dynamic).unbuilt(),
-    string("ssl.endpoint.identification.algorithm", "https")
-        .per_broker()
-        .listener(Listener::Dynamic)
-        .unbuilt(),
+    string("ssl.protocol", "TLSv1.3").per_broker().listener(Listener::Dynamic).tuning(),
+    string("ssl.provider", "").or_null().per_broker().listener(Listener::Dynamic).tuning(),
+    list("ssl.enabled.protocols", "TLSv1.2,TLSv1.3").per_broker().listener(Listener::Dynamic),
+    string("ssl.keystore.type", "JKS").per_broker().listener(Listener::Dynamic),
+    string("ssl.keystore.location", "").or_null().per_broker().listener(Listener::Dynamic),
+    password("ssl.keystore.password").per_broker().listener(Listener::Dynamic),
+    password("ssl.key.password").per_broker().listener(Listener::Dynamic),
+    password("ssl.keystore.key").per_broker().listener(Listener::Dynamic),
+    password("ssl.keystore.certificate.chain").per_broker().listener(Listener::Dynamic),
+    string("ssl.truststore.type", "JKS").per_broker().listener(Listener::Dynamic),
+    string("ssl.truststore.location", "").or_null().per_broker().listener(Listener::Dynamic),
+    password("ssl.truststore.password").per_broker().listener(Listener::Dynamic),
+    password("ssl.truststore.certificates").per_broker().listener(Listener::Dynamic),
+    string("ssl.keymanager.algorithm", "SunX509").per_broker().listener(Listener::Dynamic),
+    string("ssl.trustmanager.algorithm", "PKIX").per_broker().listener(Listener::Dynamic),
+    string("ssl.endpoint.identification.algorithm", "https").per_broker().listener(Listener::Dynamic),
     string("ssl.secure.random.implementation", "")
         .or_null()
         .per_broker()
         .listener(Listener::Dynamic)
-        .unbuilt(),
-    list("ssl.cipher.suites", "").per_broker().listener(Listener::Dynamic).unbuilt(),
-    class("ssl.engine.factory.class", "").or_null().per_broker().listener(Listener::Dynamic).unbuilt(),
-    string("sasl.mechanism.inter.broker.protocol", "GSSAPI")
-        .per_broker()
-        .listener(Listener::Dynamic)
-        .unbuilt(),
-    list("sasl.enabled.mechanisms", "GSSAPI").per_broker().listener(Listener::Dynamic).unbuilt(),
-    class("sasl.server.callback.handler.class", "").or_null().listener(Listener::Mechanism).unbuilt(),
+        .tuning(),
+    list("ssl.cipher.suites", "").per_broker().listener(Listener::Dynamic),
+    class("ssl.engine.factory.class", "").or_null().per_broker().listener(Listener::Dynamic),
+    string("sasl.mechanism.inter.broker.protocol", "GSSAPI").per_broker().listener(Listener::Dynamic),
+    list("sasl.enabled.mechanisms", "GSSAPI").per_broker().listener(Listener::Dynamic),
+    class("sasl.server.callback.handler.class", "").or_null().listener(Listener::Mechanism),
     list("sasl.kerberos.principal.to.local.rules", "DEFAULT")
         .per_broker()
         .listener(Listener::Dynamic)
         .unbuilt(),
-    password("sasl.jaas.config").per_broker().listener(Listener::Mechanism).unbuilt(),
-    class("sasl.client.callback.handler.class", "").or_null().listener(Listener::Static).unbuilt(),
-    class("sasl.login.class", "").or_null().listener(Listener::Mechanism).unbuilt(),
-    class("sasl.login.callback.handler.class", "").or_null().listener(Listener::Mechanism).unbuilt(),
+    password("sasl.jaas.config").per_broker().listener(Listener::Mechanism),
+    class("sasl.client.callback.handler.class", "").or_null().listener(Listener::Static),
+    class("sasl.login.class", "").or_null().listener(Listener::Mechanism),
+    class("sasl.login.callback.handler.class", "").or_null().listener(Listener::Mechanism),
     string("sasl.kerberos.service.name", "").or_null().per_broker().listener(Listener::Dynamic).unbuilt(),
     string("sasl.kerberos.kinit.cmd", "/usr/bin/kinit").per_broker().listener(Listener::Dynamic).unbuilt(),
     double("sasl.kerberos.ticket.renew.window.factor", "0.8")

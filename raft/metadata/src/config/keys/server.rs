@@ -49,7 +49,7 @@ pub(super) const KRAFT: &[Key] = &[
     int("broker.heartbeat.interval.ms", "2000"),
     int("broker.session.timeout.ms", "9000"),
     list("controller.listener.names", "").required().rule(FILLED_LIST),
-    string("sasl.mechanism.controller.protocol", "GSSAPI").unbuilt(),
+    string("sasl.mechanism.controller.protocol", "GSSAPI"),
     long("controller.performance.sample.period.ms", "60000").at_least(100).internal().tuning(),
     long("controller.performance.always.log.threshold.ms", "2000").at_least(0).internal().tuning(),
     long("server.max.startup.time.ms", "9223372036854775807").at_least(0).internal().tuning(),

@@ -1,0 +1,55 @@
+//! The SASL settings of a node: what each of its SASL listeners accepts, and how it authenticates to other nodes.
+//!
+//! The keys are read by `security::sasl::settings`; this file decides which listeners need them.
+
+use std::sync::Arc;
+
+use security::jaas;
+use security::sasl::client::Login;
+use security::sasl::settings::{Listener, Source};
+
+use super::Props;
+use super::listener::{SecurityProtocol, protocol_of};
+use super::relations::NodeConfig;
+
+/// The default accepts no client and has no credentials.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct SaslConfig {
+    /// By listener name.
+    pub listeners: Vec<(String, Arc<Listener>)>,
+    /// `None` if that listener has no SASL, or its JAAS entry no user.
+    pub inter_broker: Option<Arc<Login>>,
+    /// The same for the first of `controller.listener.names`, which a broker needs although it does not listen there.
+    pub controller: Option<Arc<Login>>,
+}
+
+impl SaslConfig {
+    /// The error names the key and the cause.
+    pub fn read(props: &Props, node: &NodeConfig, file: Option<&jaas::File>) -> Result<Self, String> {
+        let source = Source { get: &|key| props.get(key).map(String::as_str), file };
+        let mut config = Self::default();
+        for endpoint in node.listeners.iter().filter(|endpoint| endpoint.protocol.has_sasl()) {
+            config.listeners.push((endpoint.name.clone(), Arc::new(source.listener(&endpoint.name)?)));
+        }
+        if node.is_broker && node.inter_broker_protocol.has_sasl() {
+            let login =
+                source.node_login(&node.inter_broker_listener, "sasl.mechanism.inter.broker.protocol")?;
+            config.inter_broker = login.map(Arc::new);
+        }
+        if let (name, protocol) = node.controller_protocol()
+            && protocol.has_sasl()
+        {
+            config.controller = source.node_login(name, "sasl.mechanism.controller.protocol")?.map(Arc::new);
+        }
+        Ok(config)
+    }
+}
+
+impl NodeConfig {
+    /// The listener whose settings this node uses to connect to controllers.
+    #[must_use]
+    pub fn controller_protocol(&self) -> (&str, SecurityProtocol) {
+        let name = self.controller_listener_names.first().map_or("", String::as_str);
+        (name, protocol_of(&self.protocols, &name.to_uppercase()).unwrap_or(SecurityProtocol::Plaintext))
+    }
+}

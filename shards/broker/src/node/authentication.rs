@@ -1,0 +1,99 @@
+//! What a core needs to authenticate clients, and itself to other nodes: settings, SCRAM credentials and secret randomness.
+//!
+//! As in Kafka, SASL settings in the metadata log count from the next start on: they are read once, from the first image.
+//!
+//! Invariant: settings that cannot be read accept no client.
+
+use std::sync::Arc;
+
+use metadata::access::ScramKey;
+use metadata::config::Props;
+use metadata::config::sasl::SaslConfig;
+use metadata::image::Image;
+use security::sasl::client::Salting;
+use security::sasl::scram::{Credential, Hash};
+use security::sasl::settings::Listener;
+use security::secret::{Secret, SecretRng};
+
+use super::Identity;
+use crate::messages::ids::CoreId;
+
+/// A node has two logins, and a credential may be replaced while it runs.
+const SALTED_PASSWORDS_COUNT_MAX: usize = 4;
+
+pub struct Authentication {
+    pub config: SaslConfig,
+    /// Why `config` is empty.
+    pub error: Option<String>,
+    pub rng: SecretRng,
+    /// Only on a controller, until its committed metadata has caught up with it.
+    pub uncommitted: Option<Box<Uncommitted>>,
+    /// The password, what it was salted with, and the result; the newest last.
+    salted_passwords: Vec<(Secret, Salting, Secret)>,
+}
+
+/// A controller's own log at its start, uncommitted records included. Controllers authenticate each other by its credentials,
+/// since nothing can be committed before they have.
+pub struct Uncommitted {
+    pub image: Image,
+    pub end: protocol::Offset,
+}
+
+impl Authentication {
+    #[must_use]
+    pub fn new(core: CoreId, identity: &Identity) -> Self {
+        let mut this = Self {
+            config: SaslConfig::default(),
+            error: None,
+            rng: SecretRng::new(&identity.secret_seed, core.0),
+            uncommitted: None,
+            salted_passwords: Vec::new(),
+        };
+        this.configure(identity, identity.config.originals());
+        this
+    }
+
+    pub fn configure(&mut self, identity: &Identity, props: &Props) {
+        let config = SaslConfig::read(props, &identity.config.node, identity.config.jaas.as_deref());
+        self.error = config.as_ref().err().cloned();
+        self.config = config.unwrap_or_default();
+    }
+
+    #[must_use]
+    pub fn listener(&self, name: &str) -> Arc<Listener> {
+        let found = self.config.listeners.iter().find(|(known, _)| known == name);
+        found.map(|(_, listener)| Arc::clone(listener)).unwrap_or_default()
+    }
+
+    #[must_use]
+    pub fn has_scram(&self) -> bool {
+        let mut enabled = self.config.listeners.iter().flat_map(|(_, listener)| &listener.enabled);
+        enabled.any(|enabled| matches!(enabled.mechanism, security::sasl::Mechanism::Scram(_)))
+    }
+
+    #[must_use]
+    pub fn salted_password(&self, password: &Secret, salting: &Salting) -> Option<&Secret> {
+        let found = self.salted_passwords.iter().find(|known| known.1 == *salting && known.0 == *password);
+        found.map(|(.., salted)| salted)
+    }
+
+    pub fn cache_salted_password(&mut self, password: Secret, salting: Salting, salted: Secret) {
+        if self.salted_password(&password, &salting).is_none() {
+            if self.salted_passwords.len() == SALTED_PASSWORDS_COUNT_MAX {
+                self.salted_passwords.remove(0);
+            }
+            self.salted_passwords.push((password, salting, salted));
+        }
+    }
+}
+
+#[must_use]
+pub fn scram_credential(image: &Image, hash: Hash, user: &str) -> Option<Credential> {
+    let stored = image.scram.get(&ScramKey { mechanism: hash as i8, user: user.to_owned() })?;
+    Some(Credential {
+        salt: stored.salt.clone(),
+        iterations: stored.iterations,
+        stored_key: Secret::new(&*stored.stored_key),
+        server_key: Secret::new(&*stored.server_key),
+    })
+}

@@ -1,0 +1,126 @@
+//! A connection's socket, with or without TLS. The handshake is complete before a transport exists.
+//!
+//! Invariant: a receive that leaves decrypted bytes behind reports that there is more, since the socket will not.
+
+use std::cell::RefCell;
+use std::io::{self, IoSlice, Write};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+
+use bytes::BytesMut;
+use tls::Session;
+
+use crate::backend::Backend;
+
+/// The least that a TLS connection receives at once: a whole record, however little of it the caller has room for.
+const RECORD_SIZE_MAX: usize = 17 << 10;
+
+thread_local! {
+    /// Ciphertext on its way in, or plaintext on its way out; one for all connections of a loop.
+    static SCRATCH: RefCell<BytesMut> = RefCell::default();
+}
+
+pub struct Transport {
+    pub socket: OwnedFd,
+    pub tls: Option<Box<Session>>,
+}
+
+/// What a receive has appended.
+pub struct Arrived {
+    pub size: usize,
+    /// The socket filled all the room that it was given.
+    pub is_full: bool,
+    /// TLS has plaintext, or the end of the stream, for the next receive.
+    pub is_pending: bool,
+}
+
+impl Transport {
+    /// Appends at most `room` bytes. `None` at the end of the stream.
+    pub fn receive<B: Backend>(
+        &mut self,
+        backend: &mut B,
+        bytes: &mut BytesMut,
+        room: usize,
+    ) -> io::Result<Option<Arrived>> {
+        let Some(session) = &mut self.tls else {
+            let size = backend.recv(self.socket.as_fd(), bytes, room)?;
+            return Ok((size > 0).then_some(Arrived { size, is_full: size == room, is_pending: false }));
+        };
+        let (start, end) = (bytes.len(), bytes.len() + room);
+        let take = |plaintext: &[u8]| {
+            let size = plaintext.len().min(end - bytes.len());
+            bytes.extend_from_slice(&plaintext[..size]);
+            size
+        };
+        if session.has_plaintext() {
+            session.drain(take);
+            // The socket may have become readable meanwhile.
+            return Ok(Some(Arrived { size: bytes.len() - start, is_full: false, is_pending: true }));
+        }
+        if session.is_closed_by_peer() {
+            return Ok(None);
+        }
+        let wanted = room.max(RECORD_SIZE_MAX);
+        let received = with_scratch(wanted, |ciphertext| {
+            let size = backend.recv(self.socket.as_fd(), ciphertext, wanted)?;
+            session.decrypt(ciphertext, take).map(|()| size)
+        })?;
+        let is_pending = session.has_plaintext() || session.is_closed_by_peer();
+        Ok((received > 0).then_some(Arrived {
+            size: bytes.len() - start,
+            is_full: received == wanted,
+            is_pending,
+        }))
+    }
+
+    /// Whether encrypted bytes wait for the socket.
+    pub fn has_unsent(&self) -> bool {
+        self.tls.as_ref().is_some_and(|session| session.has_unsent())
+    }
+
+    /// Whether the handshake has left something to receive that the socket will not report.
+    pub fn has_pending(&self) -> bool {
+        self.tls.as_ref().is_some_and(|session| session.has_plaintext() || session.is_closed_by_peer())
+    }
+
+    /// Sends a pending alert or `close_notify` if the socket takes it, and closes the socket.
+    pub fn close<B: Backend>(self, backend: &mut B) {
+        if let Some(mut session) = self.tls {
+            session.close(&mut Sender { backend, socket: self.socket.as_fd() });
+        }
+    }
+}
+
+impl From<OwnedFd> for Transport {
+    fn from(socket: OwnedFd) -> Self {
+        Self { socket, tls: None }
+    }
+}
+
+/// Lends the loop's scratch buffer, empty and with at least this capacity.
+pub fn with_scratch<T>(capacity: usize, work: impl FnOnce(&mut BytesMut) -> T) -> T {
+    SCRATCH.with_borrow_mut(|scratch| {
+        scratch.clear();
+        scratch.reserve(capacity);
+        work(scratch)
+    })
+}
+
+/// A socket as TLS writes to it.
+pub struct Sender<'a, B> {
+    pub backend: &'a mut B,
+    pub socket: BorrowedFd<'a>,
+}
+
+impl<B: Backend> Write for Sender<'_, B> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.write_vectored(&[IoSlice::new(bytes)])
+    }
+
+    fn write_vectored(&mut self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+        self.backend.send(self.socket, slices, false)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
