@@ -17,6 +17,7 @@
 //!   compat transactions histories of transactions while the node is killed; `transactions kafka` tries it on Apache Kafka
 //!   compat programs programs that people run on Kafka, some while the node is killed; `programs kafka` tries them there
 //!   compat cluster  three brokers under real clients while nodes are killed; with `--full` mixed with Apache Kafka's, and taken over from them
+//!   compat secured  a node of Apache Kafka and one of ours with TLS, SCRAM and ACLs, under Java and librdkafka
 //!   compat node     start, stop, kill of one node by its folder, for scripts
 //!
 //! `--full` takes every cell. Needs what `peer/README.md` lists; the binary is `CORELOG_BIN`, or the one beside this program.
@@ -38,6 +39,7 @@ mod proxy;
 mod quotas;
 mod report;
 mod rounds;
+mod secured;
 mod smoke;
 mod suites;
 mod told;
@@ -70,6 +72,7 @@ fn main() -> ExitCode {
         ["exchange"] if is_full => {
             exchange::run() + books::run() + untouched::run() + rounds::run(&[], is_full)
         }
+        ["secured"] => secured::run(),
         ["untouched"] => untouched::run(),
         ["exchange"] => exchange::run() + books::run(),
         ["books"] => books::run(),
@@ -82,7 +85,7 @@ fn main() -> ExitCode {
         ["node", what, folder] => return detached::command(what, folder.as_ref()),
         _ => {
             eprintln!(
-                "compat cases|answers|clients|consoles|dashboards|quotas|smoke|suites|exchange|books|rounds|untouched|tools|transactions|programs|cluster|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
+                "compat cases|answers|clients|consoles|dashboards|quotas|smoke|suites|exchange|books|rounds|untouched|tools|transactions|programs|cluster|secured|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
             );
             return ExitCode::from(2);
         }
