@@ -25,11 +25,11 @@ use storage::jobs::dir::HeldDir;
 use crate::cpus::Layout;
 use crate::disk::RealDisk;
 use crate::event_loop::Notify;
+use crate::net::{limits, listeners};
 use crate::node::{Running, run};
 use crate::observer::Observer;
 use crate::setup::{Runtime, Seat, Setup, StartError};
 use crate::sys;
-use crate::{limits, listeners};
 
 /// What a node is made of.
 pub struct Parts {

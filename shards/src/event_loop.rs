@@ -29,10 +29,10 @@ use protocol::{Mono, Now};
 
 use crate::backend::{Backend, Ready, Wait};
 use crate::channels::Channels;
-use crate::dialer::Dialer;
 use crate::files::Files;
 use crate::inbox::{Command, Inbox};
 use crate::jobs::Jobs;
+use crate::net::dialer::Dialer;
 use crate::observer::Seen;
 use crate::sockets::Sockets;
 use crate::stats::{Snapshot, Stats};

@@ -18,7 +18,6 @@ use broker::messages::ids::CoreId;
 use broker::messages::log::{Level, LogLine};
 use metadata::config::static_config::QUEUED_REQUEST_BYTES_DEFAULT;
 
-use crate::acceptor::{Controls, Host, Load, TurnedAway};
 use crate::backend::epoll::Epoll;
 use crate::backend::pool::FilePools;
 use crate::backend::ring::{Reserve, Ring, RingSize};
@@ -29,6 +28,7 @@ use crate::event_loop::{Loop, Notify, Parts};
 use crate::files::Files;
 use crate::inbox::Inbox;
 use crate::jobs::{self, Jobs};
+use crate::net::acceptor::{Controls, Host, Load, TurnedAway};
 use crate::setup::{Notice, Runtime, Seat, Setup, StartError};
 use crate::sockets::{Releases, SocketLimits, Sockets};
 use crate::stats::Stats;

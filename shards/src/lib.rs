@@ -4,14 +4,12 @@
 //! [`Running`] to watch and to stop it by. Everything else is private, the backends included: whatever may differ
 //! between kernels ends at [`Runtime`].
 
-mod acceptor;
 pub mod assemble;
 mod backend;
 mod buffers;
 mod channels;
 mod clock;
 pub mod cpus;
-mod dialer;
 mod direct;
 mod disk;
 mod event_loop;
@@ -20,8 +18,6 @@ mod files;
 mod inbox;
 mod jobs;
 mod launch;
-mod limits;
-mod listeners;
 mod memory;
 mod names;
 mod net;
@@ -46,7 +42,7 @@ pub use broker::messages::log::{Level, LogLine};
 pub use broker::{metrics, report};
 pub use disk::RealDisk;
 pub use event_loop::Notify;
-pub use listeners::listen;
+pub use net::listeners::listen;
 pub use net::stores::Stores;
 pub use node::{Pulse, Running, StillRunning, Stopper, run};
 pub use observer::{Observer, Seen};

@@ -17,14 +17,14 @@ use broker::machine::Machine;
 use broker::messages::ids::CoreId;
 use broker::node::Identity;
 
-use crate::acceptor::{Acceptor, Controls};
 use crate::backend::ring::{Ring, RingRefused};
 use crate::cpus::SHARDS_MAX;
 use crate::inbox::{Command, Inbox};
 use crate::launch::{Ended, Plan, launch};
-use crate::limits;
-use crate::listeners::Listeners;
+use crate::net::acceptor::{Acceptor, Controls};
 use crate::net::handshakes::Handshakes;
+use crate::net::limits;
+use crate::net::listeners::Listeners;
 use crate::net::stores::{ListenerTls, Stores};
 use crate::observer::Observer;
 use crate::quotas::{ConnectionLimits, Quotas};

@@ -13,8 +13,8 @@ use broker::node::Identity;
 use broker::report::{self, Question, Report};
 use metadata::image::Image;
 
-use crate::acceptor::{Controls, TurnedAway};
 use crate::inbox::{Command, Inbox};
+use crate::net::acceptor::{Controls, TurnedAway};
 use crate::sockets::Traffic;
 use crate::stats::{Snapshot, Stats};
 

@@ -15,8 +15,8 @@ use broker::messages::peer::{Peer, PeerError, PeerRequest};
 use crate::backend::Backend;
 use crate::channels::Parcel;
 use crate::event_loop::Loop;
+use crate::net::{limits, listeners};
 use crate::setup::{Configured, Notice};
-use crate::{limits, listeners};
 
 impl<M: Machine, B: Backend> Loop<M, B> {
     /// Performs and forgets what the machine left in `effects`.

@@ -24,9 +24,9 @@ use bytes::Bytes;
 use protocol::Mono;
 use storage::FileRef;
 
-use crate::acceptor::Load;
 use crate::backend::{Backend, Bell, Readiness, WatchKey};
 use crate::buffers::Buffers;
+use crate::net::acceptor::Load;
 use crate::net::conn::{Conn, Ended};
 use crate::net::input::Received;
 use crate::net::output::{FileLoad, Flushed};

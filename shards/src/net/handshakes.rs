@@ -18,9 +18,9 @@ use tls::{Context, Session};
 
 use super::stores::ListenerTls;
 use super::transport::Transport;
-use crate::acceptor::Host;
 use crate::backend::Bell;
 use crate::inbox::Command;
+use crate::net::acceptor::Host;
 use crate::sockets::Releases;
 use crate::sys;
 

@@ -1,8 +1,12 @@
-//! Connections: their two sides, their transport, and TLS.
+//! Connections: accepting and opening them, their two sides, their transport, and TLS.
 
+pub mod acceptor;
 pub mod conn;
+pub mod dialer;
 pub mod handshakes;
 pub mod input;
+pub mod limits;
+pub mod listeners;
 pub mod output;
 pub mod stores;
 pub mod transport;

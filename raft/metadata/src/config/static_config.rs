@@ -70,7 +70,10 @@ impl StaticConfig {
         let policies = TopicPolicies::read(on_create, on_alter, &originals)?;
         let class = settings.text("authorizer.class.name").unwrap_or_default();
         let authorizer = Authorizer::read(&class, &originals)?;
-        Ok((StaticConfig { originals, settings, node, fixed, quotas, policies, authorizer, jaas: None }, notices))
+        Ok((
+            StaticConfig { originals, settings, node, fixed, quotas, policies, authorizer, jaas: None },
+            notices,
+        ))
     }
 
     /// The assignments as they stood in the file; `node.id` and `broker.id` stand for each other.
