@@ -56,8 +56,9 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
         }
         for (line, key, remark) in rows {
             let place = line.map_or("--override".to_owned(), |line| format!("line {line}:"));
+            let key = if remark.is_some() { key.clone() } else { settings.printable_key(key) };
             let remark = remark.map(|remark| format!(" ({remark})")).unwrap_or_default();
-            let _ = writeln!(report, "  {place} {}{remark}", console::visible(key));
+            let _ = writeln!(report, "  {place} {}{remark}", console::visible(&key));
         }
     };
     let (notices, warnings) = (&settings.notices, config_warnings::find(settings));
@@ -86,6 +87,9 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
 
 /// What may have been meant by an unknown key.
 pub fn hint(key: &str) -> Option<String> {
+    if key.starts_with("\u{ef}\u{bb}\u{bf}") || key.starts_with('\u{feff}') {
+        return Some("starts with a byte order mark; were two files concatenated?".to_owned());
+    }
     // Also finds a key that is spelled like a variable of Kafka's container image.
     let key = key.strip_prefix("KAFKA_").unwrap_or(key).to_ascii_lowercase().replace(['_', '-'], ".");
     if key.starts_with("zookeeper.") || GONE.contains(&key.as_str()) {
@@ -135,6 +139,20 @@ mod tests {
     #[test]
     fn a_file_that_is_followed_is_told_so() {
         assert_eq!(check("", &[]), ("A node would start with these 5 settings.\n".into(), 0));
+    }
+
+    #[test]
+    fn a_secret_that_is_wrapped_without_a_backslash_is_not_printed() {
+        let more = "ssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMIIEvQIBADANBgkq\nhkiG9w0B==\nlog.dir.s=/x\nstray\n";
+        let (report, _) = check(more, &[]);
+        assert!(!report.contains("MIIE") && !report.contains("hkiG"), "{report}");
+        assert!(report.contains("line 8: [hidden: may be part of ssl.keystore.key;"), "{report}");
+        assert!(report.contains("line 10: stray"), "{report}");
+    }
+
+    #[test]
+    fn a_byte_order_mark_in_the_middle_of_a_file_is_named() {
+        assert!(hint("\u{ef}\u{bb}\u{bf}num.partitions").unwrap().contains("byte order mark"));
     }
 
     #[test]

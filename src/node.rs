@@ -152,7 +152,7 @@ fn report_ineffective(settings: &Settings) {
     for key in settings.unknown_keys() {
         match config_check::hint(key) {
             Some(hint) => log::warn("unknown setting", &[("key", key), ("hint", &hint)]),
-            None => log::warn("unknown setting", &[("key", key)]),
+            None => log::warn("unknown setting", &[("key", &settings.printable_key(key))]),
         }
     }
     for warning in config_warnings::find(settings) {

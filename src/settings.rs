@@ -7,6 +7,7 @@
 use crate::console;
 use metadata::config::Props;
 use metadata::config::error::ConfigError;
+use metadata::config::keys;
 use metadata::config::properties::{self, Entry};
 use metadata::config::static_config::{Notices, StaticConfig};
 use protocol::{Rng, Timestamp};
@@ -91,6 +92,21 @@ impl Settings {
     /// Keys that nobody knows, in the order of the notices.
     pub fn unknown_keys(&self) -> impl Iterator<Item = &String> {
         self.notices.unknown.iter().filter(|key| !OWN_KEYS.iter().any(|own| own.name == *key))
+    }
+
+    /// An unknown key as it may be printed. A secret that is wrapped without `\` goes on as keys of its own, which stay hidden.
+    pub fn printable_key(&self, key: &str) -> String {
+        let is_secret = |entry: &Entry| {
+            let is_password = keys::broker_key(&entry.key).is_some_and(|known| known.is_secret());
+            is_password || entry.key.ends_with(".sasl.jaas.config")
+        };
+        let position = self.entries.iter().position(|entry| entry.key == key).unwrap_or_default();
+        // Every real key has a dot; base64 and the options of a JAAS entry have none.
+        let start = self.entries.iter().take(position + 1).rev().find(|entry| entry.key.contains('.'));
+        match start.filter(|start| start.key != key && is_secret(start)) {
+            Some(start) => format!("[hidden: may be part of {}; continue a value with \\]", start.key),
+            None => key.to_owned(),
+        }
     }
 
     /// How the directories of these settings are formatted, for people who have not done so.
