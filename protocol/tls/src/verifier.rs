@@ -23,6 +23,10 @@ use crate::stores::Certificate;
 
 /// The list of CA names in a handshake has a 16-bit length, and Java accepts no handshake message above 32 KiB.
 const SUBJECTS_SIZE_MAX: usize = 24 << 10;
+/// A chain with more certificates is rejected, as in Java (`jdk.tls.maxCertificateChainLength`).
+const CHAIN_COUNT_MAX: usize = 10;
+/// Path building tries every order of the intermediates that share a subject. Two allow for a cross-signed or renewed CA.
+const SAME_SUBJECT_COUNT_MAX: usize = 2;
 
 #[derive(Debug)]
 pub struct Verifier {
@@ -72,13 +76,14 @@ impl Verifier {
         now: UnixTime,
     ) -> Result<(), Error> {
         use webpki::Error as Webpki;
+        if chain.len() >= CHAIN_COUNT_MAX {
+            return Err(other(&format!("the peer's chain has more than {CHAIN_COUNT_MAX} certificates")));
+        }
         let own = parse(der)?;
         if self.trusted.contains(der) {
             return Ok(());
         }
-        // webpki does not look at an issuer's key usage.
-        let chain: Vec<_> =
-            chain.iter().filter(|der| parse(der).is_ok_and(|it| path::is_ca(&it))).cloned().collect();
+        let chain = intermediates(chain);
         let chain = &chain[..];
         let wanted = match usage {
             Usage::Server => webpki::KeyUsage::server_auth(),
@@ -238,4 +243,19 @@ pub fn parse(der: &[u8]) -> Result<X509Certificate<'_>, Error> {
 pub fn other(cause: &str) -> Error {
     let cause: Box<dyn std::error::Error + Send + Sync> = cause.into();
     CertificateError::Other(rustls::OtherError(cause.into())).into()
+}
+
+/// The certificates of a peer's chain that a path may use. webpki does not look at an issuer's key usage, so that is done here.
+fn intermediates<'a>(chain: &[CertificateDer<'a>]) -> Vec<CertificateDer<'a>> {
+    let mut subjects: Vec<Vec<u8>> = Vec::new();
+    let mut kept = Vec::new();
+    for der in chain {
+        let Some(certificate) = parse(der).ok().filter(path::is_ca) else { continue };
+        let subject = certificate.subject().as_raw().to_vec();
+        if subjects.iter().filter(|known| **known == subject).count() < SAME_SUBJECT_COUNT_MAX {
+            subjects.push(subject);
+            kept.push(der.clone());
+        }
+    }
+    kept
 }

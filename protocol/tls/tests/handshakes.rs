@@ -174,6 +174,24 @@ fn certificates_are_accepted_and_rejected_by_the_same_rules_on_both_paths() {
     }
 }
 
+/// Path building over many intermediates of one subject would hold up all handshakes of a listener.
+#[test]
+fn a_chain_is_bounded_in_length_and_in_intermediates_of_one_subject() {
+    let judge = format!("{SERVER} client.auth=required");
+    for (filler, count, expected) in [
+        ("+middle-expired.crt", 1, ""),
+        ("+middle-expired.crt", 2, "expired"),
+        ("+other-ca.crt", 8, ""),
+        ("+other-ca.crt", 9, "more than 10 certificates"),
+    ] {
+        for kind in ["ordinary", "odd"] {
+            let chain = format!("{kind}-below-middle.crt{}+middle.crt", filler.repeat(count));
+            let peer = format!("keystore.key=<client.key keystore.certificate.chain=<{chain} {CLIENT}");
+            check(connect(&judge, &peer, "localhost"), expected, &chain);
+        }
+    }
+}
+
 #[test]
 fn an_ip_address_never_matches_a_common_name_and_the_check_can_be_turned_off() {
     let by_common_name =
