@@ -17,6 +17,8 @@ use crate::verifier::{other, parse};
 
 /// Bounds the work that a peer can cause, and with it the length of a path.
 const ISSUERS_TRIED_MAX: usize = 16;
+const BAD_SIGNATURE: &str =
+    "the certificate's signature is wrong, or uses SHA-1 or an RSA key below 2048 bits";
 
 #[derive(Clone, Copy)]
 pub enum Usage {
@@ -83,11 +85,7 @@ impl Search<'_> {
                 (certificate.tbs_certificate.as_ref(), &certificate.signature_value.data);
             let path_len_max =
                 issuer.basic_constraints().ok().flatten().and_then(|it| it.value.path_len_constraint);
-            let verdict = if !is_signed(issuer.public_key().raw, message, signature, self.algorithms) {
-                Err(other(
-                    "the certificate's signature is wrong, or uses SHA-1 or an RSA key below 2048 bits",
-                ))
-            } else if has_name_constraints(issuer) {
+            let verdict = if has_name_constraints(issuer) {
                 Err(other("a CA with name constraints may only issue ordinary version 3 certificates"))
             } else if is_trusted {
                 Ok(())
@@ -96,8 +94,12 @@ impl Search<'_> {
             } else {
                 self.extend(issuer, depth + 1)
             };
+            // The signature comes last, so that the peer cannot make us compute with large keys of its own choice.
             match verdict {
-                Ok(()) => return Ok(()),
+                Ok(()) if is_signed(issuer.public_key().raw, message, signature, self.algorithms) => {
+                    return Ok(());
+                }
+                Ok(()) => error = error.or_else(|| Some(other(BAD_SIGNATURE))),
                 Err(cause) => error = error.or(Some(cause)),
             }
         }

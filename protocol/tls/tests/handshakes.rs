@@ -193,6 +193,18 @@ fn a_chain_is_bounded_in_length_and_in_intermediates_of_one_subject() {
 }
 
 #[test]
+fn no_signature_is_checked_with_a_key_that_is_not_trusted() {
+    // The signature of `odd-good.crt` is not by this `CN=ca`, and checking it would be reported.
+    let peer =
+        format!("keystore.key=<client.key keystore.certificate.chain=<odd-good.crt+forged-ca.crt {CLIENT}");
+    check(
+        connect(&peer, "truststore.location=@other-ca.crt", "localhost"),
+        "not issued by a CA",
+        "forged issuer",
+    );
+}
+
+#[test]
 fn an_ip_address_never_matches_a_common_name_and_the_check_can_be_turned_off() {
     let by_common_name =
         format!("keystore.key=<client.key keystore.certificate.chain=<odd-good.crt {CLIENT}");
