@@ -6,7 +6,7 @@ use rustls::SupportedProtocolVersion;
 use rustls::client::ResolvesClientCert;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::ServerName;
-use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::server::{ClientHello, NoServerSessionStorage, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls::version::{TLS12, TLS13};
 use rustls::{
@@ -67,6 +67,11 @@ impl Context {
         let mut server =
             server.map_err(no_suite)?.with_client_cert_verifier(verifier).with_cert_resolver(keys.clone());
         server.ignore_client_order = true;
+        if settings.client_auth != ClientAuth::None {
+            // A resumed handshake checks no certificate and can be resumed in turn, so an expired one would be accepted for ever.
+            server.session_storage = Arc::new(NoServerSessionStorage {});
+            server.send_tls13_tickets = 0;
+        }
         let rules = MappingRules::parse(&settings.mapping_rules);
         Ok(Self {
             server: (!keys.0.is_empty()).then(|| Arc::new(server)),

@@ -2,7 +2,13 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, ErrorKind, Read, Write};
+use std::sync::Arc;
 
+use rustls::crypto::aws_lc_rs;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::version::{TLS12, TLS13};
+use rustls::{ClientConfig, ClientConnection, HandshakeKind, RootCertStore};
 use tls::{Context, Session, Settings};
 
 const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data");
@@ -229,6 +235,39 @@ fn client_auth_decides_whether_there_is_a_user() {
     let rules = "client.auth=required principal.mapping.rules=RULE:^.*,C=";
     assert_eq!(user(&format!("{rules}(..).*$/$1/L"), &with_certificate), Ok(Some("de".to_owned())));
     check(user(&format!("{rules}x/x/"), &with_certificate), "no rule of", "rules");
+}
+
+/// A resumed handshake would not notice that the client's certificate has expired.
+#[test]
+fn a_session_is_resumed_only_without_client_auth() {
+    for (client_auth, second) in [("none", HandshakeKind::Resumed), ("requested", HandshakeKind::Full)] {
+        for version in [&TLS12, &TLS13] {
+            let context = load(&format!("{SERVER} client.auth={client_auth}")).unwrap();
+            let mut roots = RootCertStore::empty();
+            roots.add(CertificateDer::from_pem_file(format!("{DATA}/ca.crt")).unwrap()).unwrap();
+            let config = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()));
+            let config = config.with_protocol_versions(&[version]).unwrap();
+            let config = Arc::new(config.with_root_certificates(roots).with_no_client_auth());
+            for expected in [HandshakeKind::Full, second] {
+                let name = ServerName::try_from("localhost").unwrap();
+                let mut client = ClientConnection::new(Arc::clone(&config), name).unwrap();
+                let mut server = context.accept().unwrap();
+                let (mut up, mut down) = (VecDeque::<u8>::new(), VecDeque::<u8>::new());
+                for _ in 0..4 {
+                    while client.wants_write() {
+                        client.write_tls(&mut up).unwrap();
+                    }
+                    let _ = server.handshake(&mut Wire(&mut up, &mut down));
+                    while !down.is_empty() {
+                        client.read_tls(&mut down).unwrap();
+                        client.process_new_packets().unwrap();
+                    }
+                }
+                assert!(!client.is_handshaking());
+                assert_eq!(client.handshake_kind(), Some(expected), "{client_auth} {version:?}");
+            }
+        }
+    }
 }
 
 #[test]
