@@ -27,7 +27,7 @@ use crate::sys;
 const PENDING_COUNT_MAX: usize = 1024;
 /// Counted from the accept.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// While all slots are taken, a handshake that has had one for this long gives way to a new connection.
+/// While all slots are taken, a handshake that has waited this long for its client gives way to a new connection.
 const SLOT_TIME_MIN: Duration = Duration::from_secs(1);
 /// How often timeouts, and sockets that took no more, are looked at.
 const TICK_MS: i32 = 50;
@@ -52,6 +52,7 @@ struct Pending {
     accepted: Accepted,
     context: Arc<Context>,
     session: Box<Session>,
+    /// When it got its slot, and then when the client's first bytes were handled.
     since: Instant,
     /// A health check only connects, and is not worth a log message.
     has_sent: bool,
@@ -62,12 +63,15 @@ struct Worker {
     releases: Arc<Releases>,
     /// The oldest first.
     pending: VecDeque<Pending>,
+    /// Everything that clients had sent by then has been handled. Time spent on other handshakes since is not a client's delay.
+    polled_at: Instant,
 }
 
 impl Handshakes {
     pub fn start(tls: Arc<ListenerTls>, releases: Arc<Releases>) -> io::Result<Self> {
         let ((queue, accepted), bell) = (mpsc::channel(), Arc::new(Bell::new()?));
-        let (worker, own_bell) = (Worker { tls, releases, pending: VecDeque::new() }, Arc::clone(&bell));
+        let worker = Worker { tls, releases, pending: VecDeque::new(), polled_at: Instant::now() };
+        let own_bell = Arc::clone(&bell);
         std::thread::Builder::new()
             .name("tls-handshakes".into())
             .spawn(move || worker.run(&accepted, &own_bell))?;
@@ -100,6 +104,7 @@ impl Worker {
                 std::thread::sleep(Duration::from_millis(10));
                 continue;
             }
+            self.polled_at = Instant::now();
             sys::wait::lower(bell.event());
             for (pending, is_ready) in std::mem::take(&mut self.pending).into_iter().zip(&ready) {
                 if pending.accepted.at.elapsed() > TIMEOUT {
@@ -115,7 +120,8 @@ impl Worker {
 
     /// Takes new connections as far as there are slots. Returns false when the acceptor is gone.
     fn admit(&mut self, queue: &Receiver<Accepted>) -> bool {
-        while self.pending.len() < PENDING_COUNT_MAX || self.pending[0].since.elapsed() > SLOT_TIME_MIN {
+        while self.pending.len() < PENDING_COUNT_MAX || self.polled_at > self.pending[0].since + SLOT_TIME_MIN
+        {
             let accepted = match queue.try_recv() {
                 Ok(accepted) => accepted,
                 Err(error) => return error == TryRecvError::Empty,
@@ -143,7 +149,9 @@ impl Worker {
     }
 
     fn advance(&mut self, mut pending: Pending) {
-        pending.has_sent |= pending.accepted.socket.peek(&mut [0]).is_ok_and(|size| size > 0);
+        if !pending.has_sent && pending.accepted.socket.peek(&mut [0]).is_ok_and(|size| size > 0) {
+            (pending.has_sent, pending.since) = (true, Instant::now());
+        }
         let user = match pending.session.handshake(&mut pending.accepted.socket) {
             Err(error) if error.kind() == ErrorKind::WouldBlock => return self.pending.push_back(pending),
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
