@@ -165,7 +165,10 @@ impl Acceptor {
             while let Some(Configured { mut limits, listeners }) = names.take(|name| self.listeners.has(name))
             {
                 if let Some(listeners) = listeners {
-                    self.follow(&listeners);
+                    // A stop closes the clients' listeners, and they stay closed.
+                    if !self.controls.is_stopping.load(Ordering::Acquire) {
+                        self.follow(&listeners);
+                    }
                     limits.listeners = self.in_order(&listeners, &limits.listeners);
                 }
                 self.rates.set_limits(&limits.addresses, limits::resolved);

@@ -38,6 +38,7 @@ fn a_second_node_on_the_same_directory_refuses_to_start() {
     node.wait_until("it is ready", |node| node.times_logged("msg=ready") > 0);
     assert!(node.stop().success());
     assert!(!node.data().join(".lock").exists(), "a clean stop takes the lock file away");
+    assert_eq!(node.times_logged("opened listener"), 0, "a listener was reopened during shutdown");
 }
 
 #[test]
