@@ -70,23 +70,27 @@ fn connect(address: &Address, timeout: Duration) -> Result<(OwnedFd, SocketAddr)
     first_connection(found, |address| open(address, share))
 }
 
-/// A refusal counts even if other addresses of the name have no route, as its IPv6 address often has not. After a
-/// timeout it does not: the process may listen there and be slow.
+/// A refusal counts even if other addresses of the name have no route, as its IPv6 address often has not. After any
+/// other error it does not: the process may listen there, and be slow or behind a local firewall rule.
 fn first_connection<T>(
     addresses: impl Iterator<Item = SocketAddr>,
     open: impl Fn(SocketAddr) -> io::Result<T>,
 ) -> Result<(T, SocketAddr), DialError> {
-    let (mut is_refused, mut has_timed_out) = (false, false);
+    let (mut is_refused, mut is_in_doubt) = (false, false);
     for address in addresses {
         match open(address) {
             Ok(socket) => return Ok((socket, address)),
-            Err(why) => {
-                is_refused |= why.kind() == io::ErrorKind::ConnectionRefused;
-                has_timed_out |= why.kind() == io::ErrorKind::TimedOut;
-            }
+            Err(why) if why.kind() == io::ErrorKind::ConnectionRefused => is_refused = true,
+            Err(why) => is_in_doubt |= !has_no_route(address, &why),
         }
     }
-    Err(if is_refused && !has_timed_out { DialError::Refused } else { DialError::Unreachable })
+    Err(if is_refused && !is_in_doubt { DialError::Refused } else { DialError::Unreachable })
+}
+
+fn has_no_route(address: SocketAddr, error: &io::Error) -> bool {
+    let is_ipv6_disabled =
+        address.is_ipv6() && matches!(error.raw_os_error(), Some(libc::EADDRNOTAVAIL | libc::EAFNOSUPPORT));
+    is_ipv6_disabled || error.kind() == io::ErrorKind::NetworkUnreachable
 }
 
 /// Completes the TLS handshake. A failure never counts as a refused connection, which would fence the peer.
@@ -140,6 +144,9 @@ mod tests {
         };
         assert_eq!(dial([Some(NetworkUnreachable), Some(ConnectionRefused)]), Some(DialError::Refused));
         assert_eq!(dial([Some(ConnectionRefused), Some(TimedOut)]), Some(DialError::Unreachable));
+        for local in [io::ErrorKind::PermissionDenied, io::ErrorKind::AddrNotAvailable] {
+            assert_eq!(dial([Some(ConnectionRefused), Some(local)]), Some(DialError::Unreachable));
+        }
         assert_eq!(dial([Some(NetworkUnreachable); 2]), Some(DialError::Unreachable));
         assert_eq!(dial([Some(ConnectionRefused), None]), None);
     }
