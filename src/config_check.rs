@@ -62,13 +62,11 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
         }
     };
     let (notices, warnings) = (&settings.notices, config_warnings::find(settings));
-    let has_warning = |key: &String| warnings.iter().any(|warning| warning.key == *key);
     section("Rejected", notices.refused.iter().map(|one| (&one.key, Some(one.why.to_owned()))).collect());
     section("Unknown keys (ignored)", settings.unknown_keys().map(|key| (key, hint(key))).collect());
     section("Warnings", warnings.iter().map(|one| (&one.key, Some(one.reason.clone()))).collect());
     section("Not implemented (ignored)", notices.unbuilt.iter().map(|key| (key, None)).collect());
-    let tuning = notices.tuning.iter().filter(|key| !has_warning(key));
-    section("No effect in Corelog (ignored)", tuning.map(|key| (key, None)).collect());
+    section("No effect in Corelog (ignored)", notices.tuning.iter().map(|key| (key, None)).collect());
     let count = settings.entries.len();
     let insecure = settings.secured().err();
     if let Some(cause) = &insecure {
@@ -148,6 +146,12 @@ mod tests {
         assert!(!report.contains("MIIE") && !report.contains("hkiG"), "{report}");
         assert!(report.contains("line 8: [hidden: may be part of ssl.keystore.key;"), "{report}");
         assert!(report.contains("line 10: stray"), "{report}");
+    }
+
+    #[test]
+    fn a_repeated_key_is_still_listed_as_having_no_effect() {
+        let (report, _) = check("num.io.threads=4\nnum.io.threads=16\n", &[]);
+        assert!(report.contains("No effect in Corelog (ignored):\n  line 7: num.io.threads"), "{report}");
     }
 
     #[test]
