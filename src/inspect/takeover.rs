@@ -66,9 +66,7 @@ pub fn report(dirs: &[&Path]) -> (String, u8) {
         }
     }
     let end = match found.refusals.is_empty() {
-        true => {
-            "A node may start here. What its server.properties adds to that says `corelog config check FILE`.\n"
-        }
+        true => "A node may start here. Check its server.properties with `corelog config check FILE`.\n",
         false => "Nothing was changed.\n",
     };
     (text + end, u8::from(!found.refusals.is_empty()))
@@ -270,8 +268,8 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
         }
     }
     let how = match found.clean_shutdown {
-        Some(_) => "after a clean stop: only looked at; without --takeover every batch is read",
-        None => "after a kill: read again from their recovery points on",
+        Some(_) => "clean shutdown: batches not verified; omit --takeover to verify them",
+        None => "unclean shutdown: verified from the recovery points on",
     };
     if whole > 0 {
         out.changes.push(format!("{}: {whole} partitions keep every record ({how})", dir.display()));
