@@ -26,22 +26,46 @@ pub struct SaslConfig {
 impl SaslConfig {
     /// The error names the key and the cause.
     pub fn read(props: &Props, node: &NodeConfig, file: Option<&jaas::File>) -> Result<Self, String> {
-        let source = Source { get: &|key| props.get(key).map(String::as_str), file };
         let mut config = Self::default();
-        for endpoint in node.listeners.iter().filter(|endpoint| endpoint.protocol.has_sasl()) {
-            config.listeners.push((endpoint.name.clone(), Arc::new(source.listener(&endpoint.name)?)));
-        }
+        config.add_broker(props, node, file)?;
+        config.add_controller(props, node, file)?;
+        Ok(config)
+    }
+
+    /// Adds the broker's listeners and its inter-broker login, or nothing if that fails.
+    pub fn add_broker(
+        &mut self,
+        props: &Props,
+        node: &NodeConfig,
+        file: Option<&jaas::File>,
+    ) -> Result<(), String> {
+        let source = Source { get: &|key| props.get(key).map(String::as_str), file };
+        let listeners = read_listeners(source, node, false)?;
         if node.is_broker && node.inter_broker_protocol.has_sasl() {
             let login =
                 source.node_login(&node.inter_broker_listener, "sasl.mechanism.inter.broker.protocol")?;
-            config.inter_broker = login.map(Arc::new);
+            self.inter_broker = login.map(Arc::new);
         }
+        self.listeners.extend(listeners);
+        Ok(())
+    }
+
+    /// Adds the controller's listeners and the login to controllers, or nothing if that fails.
+    pub fn add_controller(
+        &mut self,
+        props: &Props,
+        node: &NodeConfig,
+        file: Option<&jaas::File>,
+    ) -> Result<(), String> {
+        let source = Source { get: &|key| props.get(key).map(String::as_str), file };
+        let listeners = read_listeners(source, node, true)?;
         if let (name, protocol) = node.controller_protocol()
             && protocol.has_sasl()
         {
-            config.controller = source.node_login(name, "sasl.mechanism.controller.protocol")?.map(Arc::new);
+            self.controller = source.node_login(name, "sasl.mechanism.controller.protocol")?.map(Arc::new);
         }
-        Ok(config)
+        self.listeners.extend(listeners);
+        Ok(())
     }
 }
 
@@ -52,4 +76,18 @@ impl NodeConfig {
         let name = self.controller_listener_names.first().map_or("", String::as_str);
         (name, protocol_of(&self.protocols, &name.to_uppercase()).unwrap_or(SecurityProtocol::Plaintext))
     }
+}
+
+fn read_listeners(
+    source: Source<'_>,
+    node: &NodeConfig,
+    of_controller: bool,
+) -> Result<Vec<(String, Arc<Listener>)>, String> {
+    let mut listeners = Vec::new();
+    for endpoint in &node.listeners {
+        if endpoint.protocol.has_sasl() && node.is_controller_listener(&endpoint.name) == of_controller {
+            listeners.push((endpoint.name.clone(), Arc::new(source.listener(&endpoint.name)?)));
+        }
+    }
+    Ok(listeners)
 }

@@ -2,7 +2,9 @@
 //!
 //! As in Kafka, SASL settings in the metadata log count from the next start on: they are read once, from the first image.
 //!
-//! Invariant: settings that cannot be read accept no client.
+//! Invariants:
+//! - settings that cannot be read accept no client;
+//! - the controller listeners and the login to controllers follow the file alone, so that the metadata log can always be repaired.
 
 use std::sync::Arc;
 
@@ -23,7 +25,7 @@ const SALTED_PASSWORDS_COUNT_MAX: usize = 4;
 
 pub struct Authentication {
     pub config: SaslConfig,
-    /// Why `config` is empty.
+    /// Why `config` is incomplete.
     pub error: Option<String>,
     pub rng: SecretRng,
     /// Only on a controller, until its committed metadata has caught up with it.
@@ -54,9 +56,11 @@ impl Authentication {
     }
 
     pub fn configure(&mut self, identity: &Identity, props: &Props) {
-        let config = SaslConfig::read(props, &identity.config.node, identity.config.jaas.as_deref());
-        self.error = config.as_ref().err().cloned();
-        self.config = config.unwrap_or_default();
+        let (file, jaas) = (&identity.config, identity.config.jaas.as_deref());
+        self.config = SaslConfig::default();
+        let controller = self.config.add_controller(file.originals(), &file.node, jaas);
+        let broker = self.config.add_broker(props, &file.node, jaas);
+        self.error = controller.and(broker).err();
     }
 
     #[must_use]

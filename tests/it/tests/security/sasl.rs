@@ -203,3 +203,36 @@ fn the_jaas_file_comes_from_kafka_opts_and_a_bad_one_stops_the_start() {
     assert_eq!(authenticate(&mut raw(&node), ALICE), (0, 0));
     assert!(node.stop().success() && !node.log().contains("-secret"));
 }
+
+#[test]
+fn a_bad_dynamic_setting_leaves_the_controller_listener_open_to_delete_it() {
+    let plain = format!("{PLAIN_MODULE} user_alice=\"alice-secret\";");
+    let settings = [
+        (
+            "listener.security.protocol.map",
+            "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,EXTERNAL:SASL_PLAINTEXT",
+        ),
+        ("sasl.enabled.mechanisms", "PLAIN"),
+        ("sasl.mechanism.controller.protocol", "PLAIN"),
+        ("listener.name.external.plain.sasl.jaas.config", plain.as_str()),
+        ("listener.name.controller.plain.sasl.jaas.config", plain.as_str()),
+    ];
+    let mut node = started(Node::format("security", &settings));
+    let properties = format!("security.protocol=SASL_PLAINTEXT\n{}", login("PLAIN", "alice", "alice-secret"));
+    let alter = "configs --alter --entity-type brokers --entity-name 1";
+
+    // The mechanism has no JAAS entry.
+    node.tool(&format!("{alter} --add-config sasl.enabled.mechanisms=SCRAM-SHA-256"));
+    assert!(node.stop().success());
+    node = started(node);
+    assert!(connect(&node, &properties).is_err());
+
+    let words = format!(
+        "{alter} --delete-config sasl.enabled.mechanisms --bootstrap-controller {}",
+        node.controller()
+    );
+    crate::tls::tool(node.folder(), &properties, &words, "");
+    assert!(node.stop().success());
+    node = started(node);
+    assert!(connect(&node, &properties).is_ok());
+}
