@@ -59,7 +59,8 @@ impl Authentication {
         let (file, jaas) = (&identity.config, identity.config.jaas.as_deref());
         self.config = SaslConfig::default();
         let controller = self.config.add_controller(file.originals(), &file.node, jaas);
-        let broker = self.config.add_broker(props, &file.node, jaas);
+        let broker = check_resolved(props, file.originals())
+            .and_then(|()| self.config.add_broker(props, &file.node, jaas));
         self.error = controller.and(broker).err();
     }
 
@@ -100,4 +101,33 @@ pub fn scram_credential(image: &Image, hash: Hash, user: &str) -> Option<Credent
         stored_key: Secret::new(&*stored.stored_key),
         server_key: Secret::new(&*stored.server_key),
     })
+}
+
+/// Config providers are not resolved in dynamic configs, and the text of a reference must not become a password.
+fn check_resolved(props: &Props, file: &Props) -> Result<(), String> {
+    let is_reference = |rest: &str| rest.split_once('}').is_some_and(|(name, _)| name.contains(':'));
+    for (key, value) in props {
+        let is_dynamic_entry = key.ends_with(".sasl.jaas.config") && file.get(key) != Some(value);
+        if is_dynamic_entry && value.split("${").skip(1).any(is_reference) {
+            return Err(format!("{key}: config providers are resolved only in server.properties"));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_config_provider_in_a_dynamic_jaas_entry_is_not_taken_for_the_password() {
+        let entry = |password: &str| {
+            let key = "listener.name.client.plain.sasl.jaas.config".to_owned();
+            Props::from([(key, format!("M required user_app=\"{password}\";"))])
+        };
+        let (reference, literal) = (entry("${file:/etc/users:app}"), entry("a:${b}"));
+        assert!(check_resolved(&reference, &literal).is_err());
+        assert!(check_resolved(&literal, &reference).is_ok());
+        assert!(check_resolved(&reference, &reference).is_ok(), "the file's values are resolved already");
+    }
 }
