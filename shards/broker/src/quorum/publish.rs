@@ -79,7 +79,12 @@ impl Quorum {
             || self.registration.is_in(&self.identity, &self.node.image)
             || (running.is_current && running.raft.high_watermark().is_some_and(|known| known <= end));
         let has_credentials = self.node.image.metadata_version().has_scram();
-        self.node.authentication.uncommitted.take_if(|log| log.end <= end && has_credentials);
+        // If the log's tail was truncated, the high watermark may stay below its old end long after the image has caught up.
+        let has_caught_up = self.node.are_acls_loaded;
+        self.node
+            .authentication
+            .uncommitted
+            .take_if(|log| has_credentials && (has_caught_up || log.end <= end));
         running.control(now, controller::Event::Committed { end }, &mut self.controller_effects);
         if running.is_snapshot_due {
             self.snapshot(now, end, effects);
