@@ -180,7 +180,7 @@ impl Lifecycle {
                     name: Cow::Borrowed(&listener.name),
                     host: Cow::Borrowed(host),
                     port: *port,
-                    security_protocol: 0,
+                    security_protocol: listener.protocol as i16,
                 })
                 .collect(),
             features: supported(identity.config.fixed.unstable_feature_versions_enable)

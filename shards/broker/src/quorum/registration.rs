@@ -116,7 +116,7 @@ fn make(identity: &Identity) -> wire::controller_registration::ControllerRegistr
                 name: listener.name.as_str().into(),
                 host: host.as_str().into(),
                 port: *port,
-                security_protocol: 0,
+                security_protocol: listener.protocol as i16,
             })
             .collect(),
         features: metadata::features::supported(identity.config.fixed.unstable_feature_versions_enable)

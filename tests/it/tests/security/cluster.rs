@@ -58,6 +58,14 @@ fn a_secured_cluster_forms_replicates_and_restarts_with_a_changed_password() {
         );
     }
 
+    let segment = cluster[1].data().join("__cluster_metadata-0/00000000000000000000.log");
+    let records =
+        corelog(&format!("dump-log --cluster-metadata-decoder --files {}", segment.display())).unwrap();
+    for kind in ["REGISTER_BROKER_RECORD", "REGISTER_CONTROLLER_RECORD"] {
+        let record = records.lines().find(|line| line.contains(kind)).expect(kind);
+        assert!(record.contains("\"securityProtocol\":3"), "{record}");
+    }
+
     // The new password is in no snapshot, and after the restart in no committed record.
     run(
         &cluster,
