@@ -1,7 +1,7 @@
 //! CreateDelegationToken and DescribeDelegationToken, versions 1 to 3, RenewDelegationToken and ExpireDelegationToken, versions 1
 //! and 2 (KIP-48).
 //!
-//! A token speaks for who has logged in. Nobody has on a plaintext listener, and there is no other.
+//! Delegation tokens are not implemented, so the responses are those of a Kafka without `delegation.token.secret.key`.
 
 use std::borrow::Cow;
 
@@ -19,15 +19,25 @@ use protocol::client::renew_delegation_token::{RenewDelegationTokenRequest, Rene
 use protocol::wire::Reader;
 
 use super::{NodeCx, Outcome};
+use crate::messages::client::ANONYMOUS;
 use crate::node::ListenerKind;
 
-const ERROR_CODE: i16 = ErrorCode::DelegationTokenRequestNotAllowed as i16;
+fn error_code(cx: &NodeCx<'_>) -> i16 {
+    let has_authenticated =
+        cx.node.listener(cx.client.listener).protocol.has_sasl() || cx.client.principal != ANONYMOUS;
+    if has_authenticated {
+        ErrorCode::DelegationTokenAuthDisabled.code()
+    } else {
+        ErrorCode::DelegationTokenRequestNotAllowed.code()
+    }
+}
 
 /// Answers a CreateDelegationToken.
 pub fn create(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let Ok(request) = CreateDelegationTokenRequest::decode(&mut Reader::new(body), cx.head.version) else {
         return Outcome::Close;
     };
+    let error_code = error_code(cx);
     let requester = cx.client.principal.clone();
     let requester = requester.split_once(':').unwrap_or(("User", &requester));
     // Whose it would be: who asks, unless the request names another.
@@ -37,7 +47,7 @@ pub fn create(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     // Only version 3 tells the two apart.
     let told = if cx.head.version >= 3 { requester } else { ("", "") };
     cx.answer(CreateDelegationTokenResponse {
-        error_code: ERROR_CODE,
+        error_code,
         principal_type: Cow::Borrowed(owner.0),
         principal_name: Cow::Borrowed(owner.1),
         token_requester_principal_type: Cow::Borrowed(told.0),
@@ -51,9 +61,10 @@ pub fn create(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
 
 /// Answers a RenewDelegationToken.
 pub fn renew(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
+    let error_code = error_code(cx);
     match RenewDelegationTokenRequest::decode(&mut Reader::new(body), cx.head.version) {
         Ok(_) => cx.answer(RenewDelegationTokenResponse {
-            error_code: ERROR_CODE,
+            error_code,
             expiry_timestamp_ms: -1,
             ..Default::default()
         }),
@@ -63,9 +74,10 @@ pub fn renew(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
 
 /// Answers an ExpireDelegationToken.
 pub fn expire(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
+    let error_code = error_code(cx);
     match ExpireDelegationTokenRequest::decode(&mut Reader::new(body), cx.head.version) {
         Ok(_) => cx.answer(ExpireDelegationTokenResponse {
-            error_code: ERROR_CODE,
+            error_code,
             expiry_timestamp_ms: -1,
             ..Default::default()
         }),
@@ -79,7 +91,7 @@ pub fn describe(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
         return Outcome::Close;
     }
     let error_code = match cx.node.listener(cx.client.listener).kind {
-        ListenerKind::Broker => ERROR_CODE,
+        ListenerKind::Broker => error_code(cx),
         ListenerKind::Controller => ErrorCode::UnknownServerError.code(),
     };
     cx.answer(DescribeDelegationTokenResponse { error_code, ..Default::default() })

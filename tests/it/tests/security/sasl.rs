@@ -6,6 +6,7 @@ use client::{Connection, Error};
 use it::node::Node;
 use protocol::client::api_versions::ApiVersionsRequest;
 use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
+use protocol::client::describe_delegation_token::DescribeDelegationTokenRequest;
 use protocol::client::metadata::MetadataRequest;
 use protocol::client::sasl_authenticate::SaslAuthenticateRequest;
 use protocol::client::sasl_handshake::SaslHandshakeRequest;
@@ -235,4 +236,14 @@ fn a_bad_dynamic_setting_leaves_the_controller_listener_open_to_delete_it() {
     assert!(node.stop().success());
     node = started(node);
     assert!(connect(&node, &properties).is_ok());
+}
+
+#[test]
+fn an_authenticated_client_is_told_that_delegation_tokens_are_disabled() {
+    let node = sasl_node(&[]);
+    let properties = format!("security.protocol=SASL_PLAINTEXT\n{}", login("PLAIN", "alice", "alice-secret"));
+    let request = DescribeDelegationTokenRequest::default();
+    assert_eq!(connect(&node, &properties).unwrap().call(&request, 3).unwrap().error_code, 61);
+    let mut anonymous = Connection::connect(node.address(), "raw", TIMEOUT).unwrap();
+    assert_eq!(anonymous.call(&request, 3).unwrap().error_code, 64);
 }
