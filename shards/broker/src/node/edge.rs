@@ -18,7 +18,8 @@ pub fn configure_edge(before: &Arc<Layers>, node: &Node, delta: &Delta, effects:
     let is_other = !Arc::ptr_eq(before, layers);
     if is_other {
         if let Some(error) = &node.authentication.error {
-            let what = "the SASL settings in the metadata log cannot be used; rejecting all SASL clients";
+            let what =
+                "the SASL settings in the metadata log cannot be used; broker listeners reject SASL clients";
             effects.log(Level::Error, what, vec![("error", error.clone())]);
         }
         tell_ignored(layers, effects);
