@@ -33,15 +33,29 @@ need() {
   [ -z "$missing" ] || { echo "missing:$missing" > "$REASON_FILE"; exit 77; }
 }
 
-# One build for the binary, for the program whose instructions are counted, and for the driver of the clients.
-build() { cargo build -q --release -p corelog -p benches --bin corelog --bin pattern && cargo build -q -p compat; }
+# Every cargo command of the default tier selects corelog too. Cargo then chooses the same features as for the whole
+# workspace, and compiles no crate twice. --examples adds those of the dev-dependencies; there are no examples.
+build_compat() { cargo build -q -p compat -p corelog --bin compat --examples; }
+# The driver of the clients, the binary, and the program whose instructions are counted.
+build() { build_compat && cargo build -q --release -p corelog -p benches --bin corelog --bin pattern; }
 compat() {
   # Cargo would wait for the lock that another part's build holds.
-  [ -n "${IS_BUILT:-}" ] || cargo build -q -p compat || return
+  [ -n "${IS_BUILT:-}" ] || build_compat || return
   CORELOG_BIN=$PWD/target/release/corelog target/debug/compat "$@"
 }
 cargo_test() { cargo ${CARGO_RUNNER:+--config "$CARGO_RUNNER"} test -q --no-fail-fast "$@"; }
-it() { CORELOG_BIN=$PWD/target/release/corelog cargo_test -p it "$@"; }
+# crate_test CRATE [ARGUMENT...]: all tests of tests/CRATE, unless the arguments begin with --test.
+crate_test() {
+  local crate=$1 path targets=()
+  shift
+  if [ "${1:-}" != --test ]; then
+    targets=(--lib)
+    for path in "tests/$crate"/tests/*.rs; do targets+=(--test "$(basename "$path" .rs)"); done
+    for path in "tests/$crate"/tests/*/main.rs; do targets+=(--test "$(basename "${path%/*}")"); done
+  fi
+  cargo_test -p "$crate" -p corelog "${targets[@]}" "$@"
+}
+it() { CORELOG_BIN=$PWD/target/release/corelog crate_test it "$@"; }
 lives() { cargo_test --profile lives -p sim --features bugs "$@"; }
 
 short_part() {
@@ -53,7 +67,7 @@ short_part() {
     sim)
       # SEEDS=commit: other cluster seeds with every commit. One that fails is printed.
       if [ "${SEEDS:-fixed}" = commit ]; then export ROUGH_FROM=$((16#$(git rev-parse --short=12 HEAD || echo 0))); fi
-      cargo_test -p sim;;
+      crate_test sim;;
     fuzz)
       local crate status=0
       # Nothing is linked, so the build script of libfuzzer-sys need not compile the fuzzer.
@@ -65,7 +79,7 @@ short_part() {
     build) build;;
     budgets)
       need valgrind
-      PATTERN_BIN=${IS_BUILT:+$PWD/target/release/pattern} cargo_test -p benches --test counts instructions;;
+      PATTERN_BIN=${IS_BUILT:+$PWD/target/release/pattern} cargo_test -p benches -p corelog --test counts instructions;;
     it) it;;
     cases | answers) need python3; compat "$1";;
     clients | smoke) need python3 node npm go java javac mvn; compat "$1";;
