@@ -94,7 +94,7 @@ fn layer(rows: &[Row], kind: &str, source: &str) -> Props {
         .filter(|row| row.kind == kind)
         .flat_map(|row| &row.synonyms)
         .filter(|(_, _, from)| from == source)
-        .map(|(name, value, _)| (name.clone(), value.clone().unwrap_or_else(|| "secret".to_string())))
+        .map(|(name, value, _)| (name.clone(), value.clone().unwrap_or_else(|| "User:secret".to_string())))
         .collect()
 }
 
