@@ -86,7 +86,7 @@ pub(super) const NETWORK: &[Key] = &[
     int("max.connections", "2147483647").at_least(0).cluster_wide().listener(Listener::Cluster),
     int("max.connection.creation.rate", "2147483647").at_least(0).cluster_wide().listener(Listener::Cluster),
     long("connections.max.idle.ms", "600000"),
-    int("connection.failed.authentication.delay.ms", "100").at_least(0).unbuilt(),
+    int("connection.failed.authentication.delay.ms", "100").at_least(0),
     int("queued.max.requests", "500").at_least(1).tuning(),
     long("queued.max.request.bytes", "-1"),
     int("num.network.threads", "3").at_least(1).cluster_wide().listener(Listener::Cluster).tuning(),
