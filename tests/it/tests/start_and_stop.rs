@@ -160,9 +160,9 @@ fn development_mode_touches_no_folder_of_others() {
 #[test]
 fn what_is_not_built_is_refused_by_name_before_anything_is_opened() {
     let node = Node::format("not-built", &[]);
-    for (overrides, key) in [
-        ("delegation.token.secret.key=a".to_string(), "delegation.token.secret.key"),
-        ("authorizer.class.name=com.example.CustomAuthorizer".to_string(), "authorizer.class.name"),
+    for (overrides, key, reason) in [
+        ("delegation.token.secret.key=a", "delegation.token.secret.key", "not built yet"),
+        ("authorizer.class.name=com.example.CustomAuthorizer", "authorizer.class.name", "Java plugins"),
     ] {
         let mut command = Command::new(binary());
         command.arg("start").arg(node.properties());
@@ -171,10 +171,7 @@ fn what_is_not_built_is_refused_by_name_before_anything_is_opened() {
         let said = String::from_utf8_lossy(&refused.stderr);
         assert_eq!(refused.status.code(), Some(1), "{overrides:?}: {said}");
         assert!(said.contains("unsupported settings: "), "{overrides:?}: {said}");
-        assert!(
-            said.contains(&format!("{key}: ")) && said.contains("not built yet"),
-            "{overrides:?}: {said}"
-        );
+        assert!(said.contains(&format!("{key}: ")) && said.contains(reason), "{overrides:?}: {said}");
         assert!(!node.data().join(".lock").exists());
     }
 }
@@ -196,7 +193,7 @@ fn what_is_set_without_effect_is_named_at_the_start() {
     let settings = [
         ("num.io.threads", "9"),
         ("group.share.max.size", "7"),
-        ("ssl.protocol", "TLSv1.2"),
+        ("sasl.kerberos.service.name", "kafka"),
         ("my.key", "1"),
     ];
     let mut node = Node::format("no-effect", &settings);
@@ -206,7 +203,7 @@ fn what_is_set_without_effect_is_named_at_the_start() {
     let log = node.log();
     for said in [
         "msg=\"settings have no effect in Corelog\" keys=num.io.threads",
-        "msg=\"settings have no effect: their feature is not implemented\" keys=group.share.max.size,ssl.protocol",
+        "msg=\"settings have no effect: their feature is not implemented\" keys=group.share.max.size,sasl.kerberos.service.name",
         "msg=\"unknown setting\" key=my.key",
     ] {
         assert!(log.contains(said), "{said}: {log}");

@@ -110,7 +110,7 @@ fn stores_are_renewed_by_file_and_by_config_and_a_bad_one_changes_nothing() {
     assert!(presents(&node, "renewed.crt").is_none());
 
     std::fs::write(&store, "half a file").unwrap();
-    wait_for_line(&mut node, &["ERROR", "failed to reload the TLS stores", &location]);
+    wait_for_line(&mut node, &["level=error", "failed to reload the TLS stores", &location]);
     assert!(presents(&node, "server.crt").is_some());
     std::fs::copy(data("renewed.pem"), &store).unwrap();
     eventually("the new file is used", || presents(&node, "renewed.crt"));
