@@ -23,7 +23,7 @@ pub(super) const SMALL_SIZE_MAX: usize = 16 << 10;
 pub enum Ended {
     /// The other side has finished.
     ByPeer,
-    /// A frame length that nobody may announce.
+    /// The frame length is invalid.
     BadLength,
     /// A send or receive failed.
     Broken,

@@ -22,7 +22,7 @@ use crate::sys;
 /// Attempts of a core at one time.
 const ATTEMPTS_COUNT_MAX: usize = 256;
 
-/// See the module's comment.
+/// Opens connections to other nodes off the event loop.
 pub struct Dialer {
     inbox: Arc<Inbox>,
     pub tls: Arc<Stores>,

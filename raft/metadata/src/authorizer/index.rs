@@ -25,7 +25,7 @@ const BUCKETS_COUNT: usize = 256;
 /// A client can send a name of 32 KiB for each of many partitions.
 const HASHED_SIZE_MAX: usize = 256;
 
-/// See the module's comment.
+/// ACLs by principal, pattern and host.
 #[derive(Clone, Default)]
 pub struct AclIndex {
     /// By principal, pattern and host.

@@ -489,7 +489,7 @@ impl Turn<'_> {
     }
 
     /// Where the log dir of before is gone, the replica leads again from this one. But not for having been the last leader: its log
-    /// has begun anew, and the other replicas would give up theirs. This does not apply to a replica that enters or leaves `LOST`:
+    /// is empty, and the other replicas would truncate theirs. This does not apply to a replica that enters or leaves `LOST`:
     /// its broker takes that back only when the replica may lead, and it must still be the last known leader then.
     fn place_replica(
         &self,

@@ -33,7 +33,7 @@ pub enum Logged {
     Neither,
 }
 
-/// See the module's comment.
+/// One core's pending audit lines and counts.
 #[derive(Default)]
 pub struct Audit {
     counts: Cell<AuthorizerCounts>,

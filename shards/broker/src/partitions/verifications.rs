@@ -19,7 +19,7 @@ use crate::messages::ids::{Issuer, Token};
 use crate::messages::partition::Transactional;
 use crate::node::Node;
 
-/// See the module's comment.
+/// The partitions of this pass that wait for a coordinator.
 #[derive(Default)]
 pub struct Verifications {
     /// By transactional id, producer id, producer epoch and `verify_only`.

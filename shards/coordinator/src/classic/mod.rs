@@ -231,7 +231,7 @@ pub(crate) fn loaded(
     });
 }
 
-/// The group's removal was rolled back. Its members were not served meanwhile, so their timeouts start anew.
+/// The group's removal was rolled back. Its members were not served meanwhile, so their timeouts restart.
 pub fn resume(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
     act(groups, world, name, out, |group, step| {
         group.hear_of_all(step);

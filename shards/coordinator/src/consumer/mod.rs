@@ -112,7 +112,7 @@ pub fn loaded(groups: &mut Groups, world: &World<'_>, name: &str) {
     group.rebalance_began = group.is_rebalancing().then(|| group.rebalance_began.unwrap_or(world.now.mono));
 }
 
-/// Records of the group were taken back, from that write on. What depends on them and is in no record is mended here.
+/// The group's records were rolled back, from that write on. Repairs the in-memory state that depended on them.
 pub fn taken_back(groups: &mut Groups, world: &World<'_>, name: &str, from: WriteId) {
     loaded(groups, world, name);
     let Some(groups::Group::Consumer(group)) = groups.group_mut(name) else { return };

@@ -7,7 +7,7 @@ use super::state::Transaction;
 use crate::ask::Client;
 use crate::log::LogEvent;
 
-/// InitProducerId has found `open` under way.
+/// InitProducerId found the transaction `open` in progress.
 pub fn fenced_by_init(id: &str, open: &Transaction, client: &Client) -> LogEvent {
     let event = about("fenced a producer on InitProducerId; aborting its open transaction", id, open);
     with_client(event.with("partitions", partitions_count(open)), client)
