@@ -7,6 +7,7 @@
 
 mod context;
 mod hostname;
+pub mod http;
 mod path;
 pub mod principal;
 mod session;

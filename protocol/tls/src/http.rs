@@ -1,0 +1,233 @@
+//! A blocking HTTP/1.1 client, with or without TLS, for identity providers and the Kubernetes API. It must not run on a shard.
+//!
+//! Each request has a connection of its own. Redirects are not followed, and no proxy is used.
+//!
+//! Invariants:
+//! - after the host name is resolved, a request takes at most `connect_timeout` for each address plus `timeout`;
+//! - an error names the host and the cause, and never the path, a header or a body.
+
+use std::error::Error;
+use std::io::{self, ErrorKind, Read, Write};
+use std::net::{TcpStream, ToSocketAddrs};
+use std::time::{Duration, Instant};
+
+use ureq_proto::BodyMode;
+use ureq_proto::client::state::RecvResponse;
+use ureq_proto::client::{Call, RecvResponseResult, SendRequestResult};
+use ureq_proto::http::{Method, Request, Uri};
+
+use crate::{Context, Session, Settings};
+
+const BUFFER_SIZE: usize = 16 << 10;
+/// The most that is received and not yet parsed: a response's head, or a chunk's.
+const UNPARSED_SIZE_MAX: usize = 64 << 10;
+const TRUNCATED: &str = "the connection was closed before the end of the response";
+
+#[derive(Debug)]
+pub struct Client {
+    context: Context,
+    pub connect_timeout: Duration,
+    /// For the TLS handshake, the request and the whole response together.
+    pub timeout: Duration,
+    pub body_size_max: usize,
+}
+
+/// Of any status.
+pub struct Response {
+    pub status: u16,
+    pub body: Vec<u8>,
+}
+
+type Outcome<T> = Result<T, Box<dyn Error>>;
+
+impl Client {
+    /// Loads the stores. Both timeouts are 10 s, and a body has at most 4 MiB.
+    pub fn new(settings: &Settings) -> Result<Self, String> {
+        let timeout = Duration::from_secs(10);
+        Ok(Self {
+            context: Context::load(settings)?,
+            connect_timeout: timeout,
+            timeout,
+            body_size_max: 4 << 20,
+        })
+    }
+
+    pub fn get(&self, url: &str, headers: &[(&str, &str)]) -> Result<Response, String> {
+        self.request(url, headers, None)
+    }
+
+    pub fn post(&self, url: &str, headers: &[(&str, &str)], body: &[u8]) -> Result<Response, String> {
+        self.request(url, headers, Some(body))
+    }
+
+    fn request(&self, url: &str, headers: &[(&str, &str)], body: Option<&[u8]>) -> Result<Response, String> {
+        let uri: Uri = url.parse().map_err(|_| "the URL is malformed")?;
+        let (host, has_tls) = match (uri.host(), uri.scheme_str()) {
+            (Some(host), Some(scheme @ ("http" | "https"))) => (host, scheme == "https"),
+            _ => return Err("the URL does not start with http:// or https://".into()),
+        };
+        let port = uri.port_u16().unwrap_or(if has_tls { 443 } else { 80 });
+        let exchange = || {
+            let (request, call) = encode(&uri, headers, body)?;
+            let mut stream = self.connect(host, port, has_tls)?;
+            stream.send(&request)?;
+            self.receive(call, &mut stream)
+        };
+        exchange().map_err(|cause| format!("{host}:{port}: {cause}"))
+    }
+
+    fn connect(&self, host: &str, port: u16, has_tls: bool) -> Outcome<Stream> {
+        let mut socket = Err(ErrorKind::AddrNotAvailable.into());
+        for address in (host.trim_matches(['[', ']']), port).to_socket_addrs()? {
+            socket = socket.or_else(|_| TcpStream::connect_timeout(&address, self.connect_timeout));
+        }
+        let mut socket = Socket { socket: socket?, began: Instant::now(), timeout: self.timeout };
+        let mut session = has_tls.then(|| self.context.connect(host)).transpose()?;
+        if let Some(session) = &mut session {
+            session.handshake(&mut socket)?;
+        }
+        Ok(Stream { socket, session, input: Vec::new() })
+    }
+
+    fn receive(&self, mut call: Call<RecvResponse>, stream: &mut Stream) -> Outcome<Response> {
+        let status = loop {
+            let (used, head) = call.try_response(&stream.input, false)?;
+            stream.input.drain(..used);
+            match head {
+                Some(head) if call.can_proceed() => break head.status().as_u16(),
+                _ if used == 0 && !stream.fill()? => return Err(TRUNCATED.into()),
+                _ => {}
+            }
+        };
+        let mut body = Vec::new();
+        if let Some(RecvResponseResult::RecvBody(mut call)) = call.proceed() {
+            let ends_at_close = matches!(call.body_mode(), BodyMode::CloseDelimited);
+            let mut buffer = [0; BUFFER_SIZE];
+            while ends_at_close || !call.can_proceed() {
+                let (used, size) = call.read(&stream.input, &mut buffer)?;
+                stream.input.drain(..used);
+                body.extend_from_slice(&buffer[..size]);
+                if body.len() > self.body_size_max {
+                    return Err(format!("the response is larger than {} bytes", self.body_size_max).into());
+                }
+                if used == 0 && !stream.fill()? {
+                    if ends_at_close {
+                        break;
+                    }
+                    return Err(TRUNCATED.into());
+                }
+            }
+        }
+        Ok(Response { status, body })
+    }
+}
+
+/// The request's bytes, and the parser of its response.
+fn encode(
+    uri: &Uri,
+    headers: &[(&str, &str)],
+    body: Option<&[u8]>,
+) -> Outcome<(Vec<u8>, Call<RecvResponse>)> {
+    const UNENCODABLE: &str = "the request cannot be encoded";
+    let mut request = Request::builder().uri(uri).header("connection", "close");
+    for (name, value) in headers {
+        request = request.header(*name, *value);
+    }
+    if let Some(body) = body {
+        request = request.method(Method::POST).header("content-length", body.len());
+    }
+    let mut call = Call::new(request.body(())?)?.proceed();
+    let (mut bytes, mut buffer) = (Vec::new(), vec![0; UNPARSED_SIZE_MAX]);
+    while !call.can_proceed() {
+        let size = call.write(&mut buffer)?;
+        bytes.extend_from_slice(&buffer[..size]);
+    }
+    let call = match (call.proceed()?, body) {
+        (Some(SendRequestResult::RecvResponse(call)), _) => call,
+        (Some(SendRequestResult::SendBody(mut call)), Some(body)) => {
+            call.consume_direct_write(body.len())?;
+            bytes.extend_from_slice(body);
+            call.proceed().ok_or(UNENCODABLE)?
+        }
+        _ => return Err(UNENCODABLE.into()),
+    };
+    Ok((bytes, call))
+}
+
+struct Stream {
+    socket: Socket,
+    session: Option<Session>,
+    /// Plaintext that is not yet parsed.
+    input: Vec<u8>,
+}
+
+impl Stream {
+    fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
+        match &mut self.session {
+            Some(session) => session.encrypt(bytes).and_then(|()| session.flush(&mut self.socket)),
+            None => self.socket.write_all(bytes),
+        }
+    }
+
+    /// Returns false at the end of the stream.
+    fn fill(&mut self) -> Outcome<bool> {
+        if self.input.len() > UNPARSED_SIZE_MAX {
+            return Err("the response's headers are too large".into());
+        }
+        if self.session.as_ref().is_some_and(Session::is_closed_by_peer) {
+            return Ok(false);
+        }
+        let mut buffer = [0; BUFFER_SIZE];
+        let size = match self.socket.read(&mut buffer) {
+            Err(error) if error.kind() == ErrorKind::Interrupted => return Ok(true),
+            size => size?,
+        };
+        let mut take = |bytes: &[u8]| {
+            self.input.extend_from_slice(bytes);
+            bytes.len()
+        };
+        match &mut self.session {
+            Some(session) => {
+                session.drain(&mut take);
+                session.decrypt(&buffer[..size], take)?;
+            }
+            None => _ = take(&buffer[..size]),
+        }
+        Ok(size > 0)
+    }
+}
+
+/// All its reads and writes share one timeout, so a server that sends a byte now and then cannot hold the thread.
+struct Socket {
+    socket: TcpStream,
+    began: Instant,
+    timeout: Duration,
+}
+
+impl Socket {
+    fn in_time<T>(&mut self, call: impl FnOnce(&mut TcpStream) -> io::Result<T>) -> io::Result<T> {
+        let left = self.timeout.checked_sub(self.began.elapsed()).filter(|left| !left.is_zero());
+        let left = left.ok_or(ErrorKind::TimedOut)?;
+        self.socket.set_read_timeout(Some(left))?;
+        self.socket.set_write_timeout(Some(left))?;
+        call(&mut self.socket).map_err(|error| {
+            if error.kind() == ErrorKind::WouldBlock { ErrorKind::TimedOut.into() } else { error }
+        })
+    }
+}
+
+impl Read for Socket {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.in_time(|socket| socket.read(buffer))
+    }
+}
+
+impl Write for Socket {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.in_time(|socket| socket.write(bytes))
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
