@@ -185,8 +185,8 @@ Create links that are named after Kafka's scripts
 
 Usage: corelog link-tools DIR
 
-Called through such a link, for example kafka-topics.sh, this executable acts as that script. Existing links
-are replaced. Other files are left alone and reported, with exit code 1.
+Called through such a link, for example kafka-topics.sh or kafka-topics, this executable acts as that script.
+Existing links are replaced. Other files are left alone and reported, with exit code 1.
 ";
 
 /// Every command of the binary itself, with its help.

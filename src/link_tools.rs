@@ -1,4 +1,5 @@
-//! Links with the names of Kafka's scripts, so that what calls those finds this binary.
+//! Links with the names of Kafka's scripts, so that what calls those finds this binary. Each script gets two: Apache's name, and
+//! the one without `.sh` that Confluent's packages use.
 //!
 //! Invariant: a file that is no link is never taken away.
 
@@ -22,7 +23,8 @@ pub fn run(dir: &str) -> u8 {
         return 1;
     }
     let (mut made, mut code) = (String::new(), 0);
-    for script in cli::SCRIPTS.into_iter().chain(tools::TOOLS.iter().map(|tool| tool.script)) {
+    let scripts = cli::SCRIPTS.into_iter().chain(tools::TOOLS.iter().map(|tool| tool.script));
+    for script in scripts.flat_map(|script| [script, script.trim_end_matches(".sh")]) {
         let link = Path::new(dir).join(script);
         match make(&target, &link) {
             Ok(()) => drop(writeln!(made, "{}", link.display())),
@@ -45,5 +47,27 @@ fn make(target: &Path, link: &Path) -> std::io::Result<()> {
             symlink(target, link)
         }
         made => made,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_script_is_linked_with_and_without_sh_and_both_names_act_alike() {
+        let dir = std::env::temp_dir().join(format!("corelog-link-tools-{}", std::process::id()));
+        let code = run(&dir.to_string_lossy());
+        let entries = std::fs::read_dir(&dir).unwrap();
+        let names: Vec<String> =
+            entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
+        std::fs::remove_dir_all(&dir).unwrap();
+        assert_eq!((code, names.len()), (0, 2 * (cli::SCRIPTS.len() + tools::TOOLS.len())));
+        let read = |name: &str| cli::parse(name, ["--help".to_owned()].into_iter());
+        for bare in names.iter().filter_map(|name| name.strip_suffix(".sh")) {
+            assert!(names.iter().any(|name| name == bare), "{bare}");
+            assert!(read(bare).is_ok(), "{bare}");
+            assert_eq!(read(bare), read(&format!("{bare}.sh")));
+        }
     }
 }
