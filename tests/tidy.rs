@@ -360,6 +360,14 @@ fn every_dependency_of_the_workspace_says_why_it_is_here() {
 }
 
 #[test]
+fn internal_crates_are_not_published() {
+    let mut manifests = files("Cargo.toml");
+    assert!(manifests.len() > 10);
+    manifests.retain(|(_, text)| !text.lines().any(|line| line == "publish = false"));
+    report("manifests without `publish = false`", manifests.into_iter().map(|(name, _)| name).collect());
+}
+
+#[test]
 fn sockets_and_clocks_stay_at_the_edge() {
     const WORDS: &[&str] = &[
         "TcpStream",
