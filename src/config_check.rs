@@ -44,29 +44,33 @@ pub fn run(file: &str, overrides: &[(String, String)]) -> u8 {
 
 fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
     let mut report = String::new();
-    let mut section = |title: &str, rows: Vec<(&String, Option<String>)>| {
-        let line = |key: &String| {
-            let entry = settings.entries.iter().rev().find(|entry| entry.key == *key);
+    // A row is the key, its printable form and a remark.
+    let mut section = |title: &str, rows: Vec<(&str, String, Option<String>)>| {
+        let line = |key: &str| {
+            let entry = settings.entries.iter().rev().find(|entry| entry.key == key);
             entry.map(|entry| entry.line).filter(|_| !overrides.iter().any(|(name, _)| name == key))
         };
-        let mut rows: Vec<_> = rows.into_iter().map(|(key, remark)| (line(key), key, remark)).collect();
+        let mut rows: Vec<_> =
+            rows.into_iter().map(|(key, shown, remark)| (line(key), shown, remark)).collect();
         rows.sort();
         if !rows.is_empty() {
             let _ = writeln!(report, "{title}:");
         }
         for (line, key, remark) in rows {
             let place = line.map_or("--override".to_owned(), |line| format!("line {line}:"));
-            let key = if remark.is_some() { key.clone() } else { settings.printable_key(key) };
             let remark = remark.map(|remark| format!(" ({remark})")).unwrap_or_default();
             let _ = writeln!(report, "  {place} {}{remark}", console::visible(&key));
         }
     };
     let (notices, warnings) = (&settings.notices, config_warnings::find(settings));
-    section("Rejected", notices.refused.iter().map(|one| (&one.key, Some(one.why.to_owned()))).collect());
-    section("Unknown keys (ignored)", settings.unknown_keys().map(|key| (key, hint(key))).collect());
-    section("Warnings", warnings.iter().map(|one| (&one.key, Some(one.reason.clone()))).collect());
-    section("Not implemented (ignored)", notices.unbuilt.iter().map(|key| (key, None)).collect());
-    section("No effect in Corelog (ignored)", notices.tuning.iter().map(|key| (key, None)).collect());
+    section("Rejected", notices.refused.iter().map(|one| row(&one.key, Some(one.why))).collect());
+    section(
+        "Unknown keys (ignored)",
+        settings.unknown_keys().map(|it| (it.key, it.printable, it.hint)).collect(),
+    );
+    section("Warnings", warnings.iter().map(|one| row(&one.key, Some(&one.reason))).collect());
+    section("Not implemented (ignored)", notices.unbuilt.iter().map(|key| row(key, None)).collect());
+    section("No effect in Corelog (ignored)", notices.tuning.iter().map(|key| row(key, None)).collect());
     let count = settings.entries.len();
     let insecure = settings.secured().err();
     if let Some(cause) = &insecure {
@@ -81,6 +85,10 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
             (true, None) => (format!("A node would start with these {count} settings."), 0),
         };
     (report + &verdict + "\n", code)
+}
+
+fn row<'a>(key: &'a str, remark: Option<&str>) -> (&'a str, String, Option<String>) {
+    (key, key.to_owned(), remark.map(str::to_owned))
 }
 
 /// What may have been meant by an unknown key.

@@ -6,9 +6,7 @@
 use crate::admin::{self, Life};
 use crate::log_dirs::LogDirs;
 use crate::settings::{self, Settings};
-use crate::{
-    config_check, config_warnings, console, development, environment, log, os, signal, start_script, systemd,
-};
+use crate::{config_warnings, console, development, environment, log, os, signal, start_script, systemd};
 use shards::assemble::{self, Parts};
 use shards::{Notice, Running};
 use std::sync::Arc;
@@ -55,6 +53,8 @@ fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
         cpus: settings.cpus.clone(),
         seed: rng.next_u64(),
         secret_seed: client::random_secret().map_err(|e| format!("/dev/urandom: {e}"))?,
+        admin_tls: settings.admin_tls.clone(),
+        resolve: tools::providers::resolve,
         notify: Arc::new(move |core, notice| on_notice(&events, core.0, notice)),
     };
     let (mut running, observer) = assemble::start(parts).map_err(|e| e.to_string())?;
@@ -149,10 +149,11 @@ fn forward(signals: Receiver<i32>, events: Sender<Seen>) {
 
 /// Logs every setting and environment variable that does not do what it seems to.
 fn report_ineffective(settings: &Settings) {
-    for key in settings.unknown_keys() {
-        match config_check::hint(key) {
-            Some(hint) => log::warn("unknown setting", &[("key", key), ("hint", &hint)]),
-            None => log::warn("unknown setting", &[("key", &settings.printable_key(key))]),
+    for unknown in settings.unknown_keys() {
+        let key = &unknown.printable;
+        match &unknown.hint {
+            Some(hint) => log::warn("unknown setting", &[("key", key), ("hint", hint)]),
+            None => log::warn("unknown setting", &[("key", key)]),
         }
     }
     for warning in config_warnings::find(settings) {

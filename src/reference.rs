@@ -91,7 +91,6 @@ fn treatment(key: &Key) -> String {
         Class::Honoured => "Honoured".to_owned(),
         Class::Tuning => "No effect".to_owned(),
         Class::Unbuilt => "Not implemented".to_owned(),
-        Class::OfFile(_) => "Honoured in the file; rejected as a dynamic change".to_owned(),
         Class::Refused { unless, why } => {
             let accepted = unless.iter().filter(|value| !value.is_empty());
             let accepted: String = accepted.map(|value| format!(" and `{value}`")).collect();

@@ -4,7 +4,8 @@
 //! Errors name the file, line and column where the fault stands. What a key means is decided in `metadata::config`; but
 //! for the keys that Kafka does not know, `corelog.*`.
 
-use crate::console;
+use crate::admin::Users;
+use crate::{config_check, console};
 use metadata::config::Props;
 use metadata::config::error::ConfigError;
 use metadata::config::keys;
@@ -33,6 +34,10 @@ pub struct Settings {
     pub cpus: Option<Vec<usize>>,
     /// `corelog.admin.listener`: where metrics and health are served, if anywhere.
     pub admin: Option<String>,
+    /// `corelog.admin.tls`: the listener name whose stores the admin listener uses.
+    pub admin_tls: Option<String>,
+    /// `corelog.admin.users`; empty without authentication.
+    pub admin_users: Users,
     /// Where they come from; `None` in development mode.
     pub file: Option<String>,
     /// The file's assignments, before overrides and providers.
@@ -45,12 +50,22 @@ const RUNTIME: &str = "corelog.runtime";
 const SHARDS: &str = "corelog.shards";
 const CPUS: &str = "corelog.cpus";
 const ADMIN: &str = "corelog.admin.listener";
+const ADMIN_TLS: &str = "corelog.admin.tls";
+const ADMIN_USERS: &str = "corelog.admin.users";
 /// The port of the JMX exporter, where scrapers look for Kafka's metrics.
 const ADMIN_DEFAULT: &str = "localhost:9404";
 /// Read where the node is made.
 const TELEMETRY: &str = "corelog.client.telemetry";
 /// Read where it is used.
 const PRODUCERS: &str = "corelog.producers.max";
+
+pub struct UnknownKey<'a> {
+    /// As written. It may be part of a secret, so only `printable` is shown.
+    pub key: &'a str,
+    pub printable: String,
+    /// What may have been meant.
+    pub hint: Option<String>,
+}
 
 /// A key that Kafka does not have.
 pub struct OwnKey {
@@ -60,7 +75,7 @@ pub struct OwnKey {
     pub doc: [&'static str; 2],
 }
 
-pub const OWN_KEYS: [OwnKey; 6] = [
+pub const OWN_KEYS: [OwnKey; 8] = [
     OwnKey {
         name: RUNTIME,
         doc: ["`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"],
@@ -70,6 +85,14 @@ pub const OWN_KEYS: [OwnKey; 6] = [
     OwnKey {
         name: ADMIN,
         doc: ["`localhost:9404`", "`HOST:PORT` for metrics and health checks; empty turns them off"],
+    },
+    OwnKey {
+        name: ADMIN_TLS,
+        doc: ["No TLS", "The listener name whose key store the admin listener serves HTTPS with"],
+    },
+    OwnKey {
+        name: ADMIN_USERS,
+        doc: ["No authentication", "`NAME:PASSWORD,...` for HTTP Basic authentication on the admin listener"],
     },
     OwnKey {
         name: TELEMETRY,
@@ -89,16 +112,22 @@ impl Settings {
         dirs
     }
 
-    /// Keys that nobody knows, in the order of the notices.
-    pub fn unknown_keys(&self) -> impl Iterator<Item = &String> {
-        self.notices.unknown.iter().filter(|key| !OWN_KEYS.iter().any(|own| own.name == *key))
+    /// The keys that neither Kafka nor Corelog has, in the order of the notices.
+    pub fn unknown_keys(&self) -> impl Iterator<Item = UnknownKey<'_>> {
+        let unknown = self.notices.unknown.iter().filter(|key| !OWN_KEYS.iter().any(|own| own.name == *key));
+        unknown.map(|key| {
+            let hint = config_check::hint(key);
+            // Text that resembles a real key is no part of a secret.
+            let printable = if hint.is_some() { key.clone() } else { self.printable_key(key) };
+            UnknownKey { key, printable, hint }
+        })
     }
 
     /// An unknown key as it may be printed. A secret that is wrapped without `\` goes on as keys of its own, which stay hidden.
-    pub fn printable_key(&self, key: &str) -> String {
+    fn printable_key(&self, key: &str) -> String {
         let is_secret = |entry: &Entry| {
             let is_password = keys::broker_key(&entry.key).is_some_and(|known| known.is_secret());
-            is_password || entry.key.ends_with(".sasl.jaas.config")
+            is_password || entry.key == ADMIN_USERS || entry.key.ends_with(".sasl.jaas.config")
         };
         let position = self.entries.iter().position(|entry| entry.key == key).unwrap_or_default();
         // Every real key has a dot; base64 and the options of a JAAS entry have none.
@@ -160,11 +189,13 @@ impl Settings {
     pub fn secured(&self) -> Result<StaticConfig, String> {
         let mut config = self.config.clone();
         let node = &self.config.node;
-        if node.listeners.iter().any(|it| it.protocol.has_sasl()) || node.controller_protocol().1.has_sasl() {
-            config.jaas = client::jaas_file()?.map(Into::into);
-        }
+        let has_sasl =
+            node.listeners.iter().any(|it| it.protocol.has_sasl()) || node.controller_protocol().1.has_sasl();
+        // A node without SASL starts whatever the file is like, and needs it only for a listener that is added later.
+        let jaas = client::jaas_file().or_else(|cause| if has_sasl { Err(cause) } else { Ok(None) });
+        config.jaas = jaas?.map(Into::into);
         metadata::config::sasl::SaslConfig::read(config.originals(), node, config.jaas.as_deref())?;
-        shards::Stores::check(&config)?;
+        shards::Stores::check(&config, self.admin_tls.as_deref())?;
         Ok(config)
     }
 
@@ -219,6 +250,14 @@ pub fn from_props(
         (is_address || text.is_empty()).then(|| text.to_owned())
     })?;
     let admin = Some(admin.unwrap_or_else(|| ADMIN_DEFAULT.to_owned())).filter(|address| !address.is_empty());
+    let admin_tls = own(&props, ADMIN_TLS, "Must be a listener name, whose key store is used", |text| {
+        let is_name = text.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
+        let is_switch = ["true", "false"].iter().any(|word| text.eq_ignore_ascii_case(word));
+        (is_name && !is_switch).then(|| text.to_owned())
+    })?;
+    let admin_tls = admin_tls.filter(|name| admin.is_some() && !name.is_empty());
+    let admin_users = Users::parse(props.get(ADMIN_USERS).map_or("", String::as_str))
+        .map_err(|why| ConfigError::invalid_value(ADMIN_USERS, "[hidden]", why))?;
     let (config, notices) = StaticConfig::load(props)?;
     Ok(Settings {
         config,
@@ -227,6 +266,8 @@ pub fn from_props(
         shards,
         cpus,
         admin,
+        admin_tls,
+        admin_users,
         file: file.map(str::to_string),
         entries: Vec::new(),
         references,

@@ -53,6 +53,10 @@ pub struct Parts {
     pub seed: u64,
     /// Random and secret.
     pub secret_seed: security::secret::Secret,
+    /// `corelog.admin.tls`
+    pub admin_tls: Option<String>,
+    /// For config providers in dynamic configs.
+    pub resolve: crate::Resolve,
     /// Who is told of logs and of the node's life.
     pub notify: Notify,
 }
@@ -154,7 +158,8 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
         .map_err(|cpu| AssembleError::Start(StartError::Cpu(cpu.0, usable.cpus)))?;
     let mut setup = setup(&parts, Arc::clone(&disk));
     setup.devices = devices;
-    let tls = Arc::new(crate::Stores::start(&parts.config, &parts.notify).map_err(AssembleError::Tls)?);
+    let tls = crate::Stores::start(&parts.config, parts.admin_tls.as_deref(), parts.resolve, &parts.notify);
+    let tls = Arc::new(tls.map_err(AssembleError::Tls)?);
     setup.tls = Arc::clone(&tls);
     let shards = layout.shards;
     (setup.shards, setup.pinned, setup.others) = (shards, layout.pinned, layout.others);
@@ -173,14 +178,14 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     let mut say = |line: LogLine| notify(CoreId(0), line.into());
     let identity = identity::read(origin, &*disk, &mut say);
     let identity = Arc::new(identity.map_err(AssembleError::Dirs)?);
-    let for_machines = Arc::clone(&identity);
+    let (for_machines, validator) = (Arc::clone(&identity), Arc::clone(&tls));
     let machine = move |seat: Seat| {
         let rng = Rng::new(seat.seed);
         let identity = Arc::clone(&for_machines);
         if Some(seat.core) == seat.quorum {
             Core::Quorum(Box::new(Quorum::new(identity, rng)))
         } else {
-            Core::Shard(Box::new(Shard::new(seat.core, identity, rng)))
+            Core::Shard(Box::new(Shard::new(seat.core, identity, rng).with_validator(validator.clone())))
         }
     };
     let running = run(setup, machine).map_err(AssembleError::Start)?;

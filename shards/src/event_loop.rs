@@ -233,6 +233,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                     self.sockets.begin(listener);
                     events.push(Event::ListenerAdded { listener, name: name.into() });
                 }
+                Command::Security(update) => events.push(Event::Security(update)),
                 Command::Leave { listener } => self.sockets.leave(listener),
                 Command::Evict { spared } => self.sockets.evict(spared, backend, events),
                 Command::JobDone(done) => {

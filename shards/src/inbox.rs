@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use broker::JobResult;
 use broker::messages::ids::{ListenerId, Token};
 use broker::messages::peer::DialError;
+use broker::messages::security::SecurityUpdate;
 
 use crate::backend::Bell;
 use crate::net::transport::Transport;
@@ -22,6 +23,8 @@ pub enum Command {
     Dialed { token: Token, frame_size_max: usize, result: Result<(Transport, SocketAddr), DialError> },
     /// The number of a listener belongs to that name from now on.
     Listens { listener: ListenerId, name: String },
+    /// Precedes the `Listens` of a listener that is opened at run time.
+    Security(SecurityUpdate),
     /// It listens there no more: close what came in by it.
     Leave { listener: ListenerId },
     /// Close the connection that was idle longest, of those that did not come in by that listener.

@@ -43,7 +43,7 @@ pub use broker::{metrics, report};
 pub use disk::RealDisk;
 pub use event_loop::Notify;
 pub use net::listeners::listen;
-pub use net::stores::Stores;
+pub use net::stores::{ListenerTls, Resolve, Stores};
 pub use node::{Pulse, Running, StillRunning, Stopper, run};
 pub use observer::{Observer, Seen};
 pub use quotas::{ConnectionLimits, ListenerLimits};

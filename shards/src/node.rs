@@ -21,11 +21,10 @@ use crate::backend::ring::{Ring, RingRefused};
 use crate::cpus::SHARDS_MAX;
 use crate::inbox::{Command, Inbox};
 use crate::launch::{Ended, Plan, launch};
-use crate::net::acceptor::{Acceptor, Controls};
-use crate::net::handshakes::Handshakes;
+use crate::net::acceptor::{Acceptor, Controls, Secured};
 use crate::net::limits;
 use crate::net::listeners::Listeners;
-use crate::net::stores::{ListenerTls, Stores};
+use crate::net::stores::Stores;
 use crate::observer::Observer;
 use crate::quotas::{ConnectionLimits, Quotas};
 use crate::rates::AddressRates;
@@ -197,6 +196,8 @@ where
     let (mut runtime, mut fallback) = choose(setup.runtime)?;
     let descriptors = sys::thread::raise_descriptor_limit();
     let (listeners, addresses) = Listeners::open(&setup)?;
+    // Taken before a shard can bring the dynamic config, so that these are the listeners that were just opened.
+    let initial = setup.tls.listeners().unwrap_or_default();
     let cpus_count = match setup.others.len() + setup.pinned.len() {
         0 => sys::thread::cpu_count(),
         _ if setup.pinned.is_empty() => sys::thread::cpu_count().min(setup.others.len()),
@@ -237,13 +238,11 @@ where
     let quotas = || Quotas::new(setup.connections.clone(), setup.listeners.len(), limits::resolve);
     let mut shards = launched.hosts;
     let quorum = shards.split_off(usize::from(setup.shards)).pop();
-    let start = |tls: &Arc<ListenerTls>| {
-        Ok((tls.name.clone(), Handshakes::start(Arc::clone(tls), launched.releases.clone())?))
-    };
-    let handshakes =
-        setup.tls.listening().map(start).collect::<Result<_, _>>().map_err(StartError::Thread)?;
+    let secure = |listener| Secured::start(listener, &launched.releases);
+    let secured = initial.into_iter().map(secure).collect::<Result<_, _>>().map_err(StartError::Thread)?;
     let acceptor = Acceptor {
-        handshakes,
+        secured,
+        stores: Arc::clone(&setup.tls),
         listeners,
         shards,
         quorum,

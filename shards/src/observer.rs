@@ -85,10 +85,16 @@ impl Observer {
     /// For each listener name with TLS: its failed handshakes, and when its certificate expires, in seconds since 1970.
     #[must_use]
     pub fn tls(&self) -> Vec<(String, u64, Option<i64>)> {
-        let listeners = self.tls.listeners().iter();
+        let listeners = self.tls.all().into_iter();
         listeners
             .map(|tls| (tls.name.clone(), tls.failures.load(Ordering::Relaxed), tls.context().expires_at_s))
             .collect()
+    }
+
+    /// The stores of the admin listener, if it has TLS.
+    #[must_use]
+    pub fn admin_tls(&self) -> Option<Arc<crate::ListenerTls>> {
+        self.tls.admin()
     }
 
     /// What each core has published.

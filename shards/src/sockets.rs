@@ -316,7 +316,7 @@ impl Sockets {
             let frames_before = events.len();
             let outcome = conn.receive(backend, &mut self.buffers, frames_max, events);
             conn.active_at = now;
-            moved += conn.input.moved;
+            moved += conn.input.moved.max(conn.input.cost);
             if let Some(listener) = conn.listener {
                 self.traffic[usize::from(listener.0)].received += conn.input.moved as u64;
             }

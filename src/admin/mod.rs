@@ -8,6 +8,7 @@
 //!
 //! Bounds: so many connections, one view at a time, bodies of a mebibyte.
 
+mod access;
 mod bean;
 mod clients;
 mod history;
@@ -22,6 +23,8 @@ mod server;
 mod socket;
 mod table;
 mod view;
+
+pub use access::Users;
 
 use crate::log;
 use crate::settings::Settings;
@@ -70,7 +73,7 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> Life {
         started: Instant::now(),
         started_ms: crate::settings::wall_clock().0,
     };
-    let plane = Plane::new(observer, facts, life.clone());
+    let plane = Plane::new(observer, facts, life.clone(), settings.admin_users.clone());
     // Several nodes of one host compete for the default port, which is no fault of their configs.
     let is_configured = settings.config.originals().contains_key("corelog.admin.listener");
     let log = if is_configured { log::error } else { log::warn };

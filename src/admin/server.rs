@@ -1,23 +1,26 @@
 //! HTTP for the admin plane: which path is answered by what.
 
+use crate::admin::access::{Access, Denial, Users};
 use crate::admin::history::History;
 use crate::admin::socket::Socket;
 use crate::admin::view::{Facts, Parts, Silent, State, View, all_answer};
 use crate::admin::{Life, jolokia, prometheus};
+use crate::log;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
-use hyper::header::{CONTENT_TYPE, HeaderValue};
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use serde_json::Value;
-use shards::Observer;
+use shards::{ListenerTls, Observer};
 use std::cell::Cell;
 use std::convert::Infallible;
+use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinHandle;
 
@@ -33,6 +36,8 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const SILENCE: Duration = Duration::from_millis(250);
 /// How long nobody is let in after that was not possible.
 const PAUSE: Duration = Duration::from_millis(100);
+/// At most one failed authentication is logged in this time.
+const FAILURE_LOG_INTERVAL: Duration = Duration::from_secs(1);
 
 const TEXT: &str = "text/plain; charset=utf-8";
 const JSON: &str = "application/json; charset=utf-8";
@@ -44,6 +49,9 @@ pub struct Plane {
     observer: Observer,
     facts: Arc<Facts>,
     life: Life,
+    tls: Option<Arc<ListenerTls>>,
+    users: Users,
+    failure_logged_at: Cell<Option<Instant>>,
     /// Held while the node is looked at, so that its cores are asked one thing at a time.
     history: Mutex<History>,
     /// For [`LARGE_ANSWERS_MAX`].
@@ -63,8 +71,11 @@ impl AsRef<[u8]> for Large {
 }
 
 impl Plane {
-    pub fn new(observer: Observer, facts: Facts, life: Life) -> Plane {
+    pub fn new(observer: Observer, facts: Facts, life: Life, users: Users) -> Plane {
         Plane {
+            tls: observer.admin_tls(),
+            users,
+            failure_logged_at: Cell::new(None),
             observer,
             facts: Arc::new(facts),
             life,
@@ -84,7 +95,7 @@ impl Plane {
         let (plane, room) = (Rc::new(self), Arc::new(Semaphore::new(CONNECTIONS_MAX)));
         let mut silent: Vec<(JoinHandle<()>, Rc<Cell<bool>>)> = Vec::new();
         loop {
-            let Ok((socket, _)) = listener.accept().await else {
+            let Ok((socket, client)) = listener.accept().await else {
                 tokio::time::sleep(PAUSE).await;
                 continue;
             };
@@ -101,21 +112,50 @@ impl Plane {
             let has_asked = Rc::new(Cell::new(false));
             let (plane, asks) = (plane.clone(), has_asked.clone());
             let task = tokio::task::spawn_local(async move {
-                let serve = service_fn(|request| {
-                    asks.set(true);
-                    let plane = plane.clone();
-                    async move { Ok::<_, Infallible>(plane.answer(request).await) }
-                });
-                let mut http = http1::Builder::new();
-                // One request each, so that none is cut off for what came before it.
-                http.timer(TokioTimer::new()).keep_alive(false);
-                let served = http.serve_connection(TokioIo::new(Socket(socket)), serve);
-                // Whoever goes in the middle of an answer does not want it.
-                let _ = tokio::time::timeout(PATIENCE, served).await;
+                let _ = tokio::time::timeout(PATIENCE, plane.serve(socket, client, &asks)).await;
                 drop(permit);
             });
             silent.push((task, has_asked));
         }
+    }
+
+    async fn serve(&self, stream: tokio::net::TcpStream, client: SocketAddr, has_asked: &Cell<bool>) {
+        let Ok(socket) = Socket::accept(stream, self.tls.as_deref()).await else { return };
+        let lacks_tls = self.tls.is_some() && !socket.has_tls();
+        let service = service_fn(|request: Request<Incoming>| async move {
+            has_asked.set(true);
+            let authorization = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes);
+            Ok::<_, Infallible>(
+                match Access::of(request.uri().path()).check(&self.users, lacks_tls, authorization) {
+                    Ok(()) => self.answer(request).await,
+                    Err(denial) => self.deny(&denial, client),
+                },
+            )
+        });
+        let mut http = http1::Builder::new();
+        // One request each, so that none is cut off for what came before it.
+        http.timer(TokioTimer::new()).keep_alive(false);
+        // A client that leaves in the middle of a response does not want it.
+        let _ = http.serve_connection(TokioIo::new(socket), service).await;
+    }
+
+    fn deny(&self, denial: &Denial, client: SocketAddr) -> Answer {
+        if *denial == Denial::NeedsTls {
+            return text(StatusCode::FORBIDDEN, "use HTTPS: only /live and /ready are served without TLS");
+        }
+        let is_due = self.failure_logged_at.get().is_none_or(|at| at.elapsed() > FAILURE_LOG_INTERVAL);
+        if *denial == Denial::WrongCredentials && is_due {
+            self.failure_logged_at.set(Some(Instant::now()));
+            let reason = "unknown user or wrong password";
+            log::info(
+                "HTTP authentication failed",
+                &[("listener", &"admin"), ("client", &client), ("reason", &reason)],
+            );
+        }
+        let mut response = text(StatusCode::UNAUTHORIZED, "a user of corelog.admin.users is required");
+        let challenge = HeaderValue::from_static("Basic realm=\"corelog\", charset=\"UTF-8\"");
+        response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
+        response
     }
 
     async fn answer(&self, request: Request<Incoming>) -> Answer {

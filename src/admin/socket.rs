@@ -1,32 +1,91 @@
-//! A socket of the admin plane, which sends in small writes.
+//! A connection of the admin listener, with or without TLS, which sends in small writes.
 //!
 //! A kernel that does not preempt itself copies all of a write before anybody else gets the CPU. For the megabytes of a scrape that
 //! is a millisecond, in which a core on the same CPU serves nobody.
 
-use std::io;
+use shards::ListenerTls;
+use std::io::{self, ErrorKind, Read, Write};
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
+use tls::Session;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
 const WRITE_SIZE_MAX: usize = 64 << 10;
+const READ_SIZE_MAX: usize = 4 << 10;
+/// The first byte of a ClientHello's record. No HTTP method starts with it.
+const TLS_HANDSHAKE: u8 = 22;
 
-/// See the module's comment.
-pub struct Socket(pub TcpStream);
+pub struct Socket {
+    stream: TcpStream,
+    session: Option<Box<Session>>,
+}
+
+/// The stream as TLS reads and writes it.
+struct NonBlocking<'a>(&'a TcpStream);
+
+impl Socket {
+    /// Completes the handshake if the listener has TLS and the client starts one. Health probes may use plain HTTP all the same.
+    pub async fn accept(stream: TcpStream, tls: Option<&ListenerTls>) -> io::Result<Self> {
+        let mut first = [0];
+        let Some(tls) = tls else { return Ok(Self { stream, session: None }) };
+        if stream.peek(&mut first).await? == 0 || first != [TLS_HANDSHAKE] {
+            return Ok(Self { stream, session: None });
+        }
+        let client = stream.peer_addr()?;
+        let mut session = tls.context().accept().map_err(io::Error::other)?;
+        loop {
+            match session.handshake(&mut NonBlocking(&stream)) {
+                Ok(()) => return Ok(Self { stream, session: Some(Box::new(session)) }),
+                Err(error) if error.kind() != ErrorKind::WouldBlock => {
+                    tls.on_failure(("client", client.to_string()), &error.to_string());
+                    return Err(error);
+                }
+                Err(_) if session.has_unsent() => stream.writable().await?,
+                Err(_) => stream.readable().await?,
+            }
+        }
+    }
+
+    pub fn has_tls(&self) -> bool {
+        self.session.is_some()
+    }
+}
 
 impl AsyncRead for Socket {
     fn poll_read(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(cx, buffer)
+        let Self { stream, session } = self.get_mut();
+        let Some(session) = session else { return Pin::new(stream).poll_read(cx, buffer) };
+        while !session.has_plaintext() && !session.is_closed_by_peer() {
+            let mut bytes = [0; READ_SIZE_MAX];
+            let mut ciphertext = ReadBuf::new(&mut bytes);
+            ready!(Pin::new(&mut *stream).poll_read(cx, &mut ciphertext))?;
+            if ciphertext.filled().is_empty() {
+                break;
+            }
+            session.decrypt(ciphertext.filled(), |_| 0)?;
+        }
+        session.drain(|plaintext| {
+            let size = plaintext.len().min(buffer.remaining());
+            buffer.put_slice(&plaintext[..size]);
+            size
+        });
+        Poll::Ready(Ok(()))
     }
 }
 
 impl AsyncWrite for Socket {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(cx, &bytes[..bytes.len().min(WRITE_SIZE_MAX)])
+        let bytes = &bytes[..bytes.len().min(WRITE_SIZE_MAX)];
+        ready!(self.as_mut().poll_flush(cx))?;
+        match &mut self.session {
+            Some(session) => Poll::Ready(session.encrypt(bytes).map(|()| bytes.len())),
+            None => Pin::new(&mut self.stream).poll_write(cx, bytes),
+        }
     }
 
     /// Or hyper would copy each answer, and give its room among the large ones back before it is sent.
@@ -34,11 +93,40 @@ impl AsyncWrite for Socket {
         true
     }
 
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(cx)
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let Self { stream, session } = self.get_mut();
+        while let Some(session) = session.as_mut().filter(|session| session.has_unsent()) {
+            ready!(stream.poll_write_ready(cx))?;
+            match session.flush(&mut NonBlocking(stream)) {
+                Err(error) if error.kind() != ErrorKind::WouldBlock => return Poll::Ready(Err(error)),
+                _ => {}
+            }
+        }
+        Poll::Ready(Ok(()))
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(cx)
+        ready!(self.as_mut().poll_flush(cx))?;
+        let Self { stream, session } = self.get_mut();
+        if let Some(session) = session {
+            session.close(&mut NonBlocking(stream));
+        }
+        Pin::new(stream).poll_shutdown(cx)
+    }
+}
+
+impl Read for NonBlocking<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.try_read(buffer)
+    }
+}
+
+impl Write for NonBlocking<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.try_write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }

@@ -1,8 +1,10 @@
 //! Values that stand outside the settings file: `${file:PATH:KEY}`, `${directory:PATH:FILE}` and `${env:NAME}` of the providers that
 //! `config.providers` names, as Kafka resolves them.
 //!
-//! Kafka's three providers are known by their class names; another class is refused, since there is no JVM. What a provider does not
+//! Kafka's three providers and Strimzi's two for Kubernetes are known by their class names; another class is refused, since there is no JVM. What a provider does not
 //! have stays as it is written, and so does text whose provider is not named.
+
+mod kubernetes;
 
 use crate::files;
 use metadata::config::Props;
@@ -19,6 +21,15 @@ enum Provider {
     Directory(AllowedPaths),
     /// The names that may be read; all without an expression.
     Env(Option<Regex>),
+    /// With `param.separator`, which joins the values that a pattern matches.
+    Kubernetes(kubernetes::Kind, String),
+}
+
+/// What one resolution has read, so that values of one file or object are consistent.
+#[derive(Default)]
+struct Cache {
+    files: HashMap<PathBuf, Props>,
+    kubernetes: kubernetes::Objects,
 }
 
 /// `param.allowed.paths`: nothing outside them is read. `None` allows everything.
@@ -30,10 +41,11 @@ pub fn resolve(props: &mut Props) -> Result<(), ConfigError> {
     if providers.is_empty() {
         return Ok(());
     }
-    let mut read = HashMap::new();
+    let mut read = Cache::default();
     for (key, value) in props.iter_mut().filter(|(_, value)| value.contains("${")) {
+        // The text around a variable may be a secret.
         *value = replace(value, &providers, &mut read)
-            .map_err(|why| ConfigError::invalid_value(key, value, &why))?;
+            .map_err(|(variable, why)| ConfigError::invalid_value(key, variable, &why))?;
     }
     Ok(())
 }
@@ -62,9 +74,12 @@ fn named(props: &Props) -> Result<HashMap<String, Provider>, ConfigError> {
                 None => None,
             }),
             _ => {
-                let why =
-                    "Only Kafka's own providers for files, directories and the environment are known here";
-                return Err(ConfigError::invalid_value(&key, class, why));
+                let why = "Only Kafka's providers for files, directories and the environment, and Strimzi's for \
+                           Kubernetes, are built in";
+                let kind = kubernetes::Kind::of_class(class)
+                    .ok_or_else(|| ConfigError::invalid_value(&key, class, why))?;
+                let separator = props.get(&format!("{PROVIDERS}.{name}.param.separator"));
+                Provider::Kubernetes(kind, separator.map_or("\n", String::as_str).to_owned())
             }
         };
         providers.insert(name.to_owned(), provider);
@@ -72,12 +87,12 @@ fn named(props: &Props) -> Result<HashMap<String, Provider>, ConfigError> {
     Ok(providers)
 }
 
-/// The text with what the providers have. A file is read once.
-fn replace(
-    text: &str,
+/// The text with its variables replaced, or the variable that failed and the cause.
+fn replace<'a>(
+    text: &'a str,
     providers: &HashMap<String, Provider>,
-    read: &mut HashMap<PathBuf, Props>,
-) -> Result<String, String> {
+    read: &mut Cache,
+) -> Result<String, (&'a str, String)> {
     let (mut out, mut rest) = (String::new(), text);
     while let Some(at) = rest.find("${") {
         let (before, variable) = rest.split_at(at);
@@ -86,7 +101,7 @@ fn replace(
         let name = &variable[2..end];
         let value = match name.split_once(':') {
             Some((provider, what)) => match providers.get(provider) {
-                Some(provider) => provider.get(what, read)?,
+                Some(provider) => provider.get(what, read).map_err(|why| (&variable[..=end], why))?,
                 None => None,
             },
             None => None,
@@ -102,9 +117,11 @@ fn replace(
 
 impl Provider {
     /// What stands behind `PATH:KEY`, or behind `KEY` alone.
-    fn get(&self, what: &str, read: &mut HashMap<PathBuf, Props>) -> Result<Option<String>, String> {
+    fn get(&self, what: &str, cache: &mut Cache) -> Result<Option<String>, String> {
         let (path, key) = what.split_once(':').unwrap_or(("", what));
+        let read = &mut cache.files;
         match self {
+            Self::Kubernetes(kind, separator) => cache.kubernetes.get(*kind, path, key, separator),
             Self::Env(_) if !path.is_empty() => {
                 Err(format!("A variable of the environment has no path, and this one has {path}"))
             }
@@ -223,7 +240,7 @@ mod tests {
 
     #[test]
     fn what_cannot_be_read_is_told_with_its_key() {
-        let missing = resolved(&CLASSES, "${file:/no/such:key}").expect_err("there is none");
+        let missing = resolved(&CLASSES, "password=secret ${file:/no/such:key}").expect_err("there is none");
         let words = "Invalid value ${file:/no/such:key} for configuration x: Could not read properties from file /no/such";
         assert!(missing.starts_with(words), "{missing}");
         let java = [(PROVIDERS, "v"), ("config.providers.v.class", "com.example.Vault")];

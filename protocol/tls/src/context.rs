@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rustls::SupportedProtocolVersion;
-use rustls::client::ResolvesClientCert;
+use rustls::client::{ResolvesClientCert, Resumption};
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::ServerName;
 use rustls::server::{ClientHello, NoServerSessionStorage, ResolvesServerCert};
@@ -14,6 +14,7 @@ use rustls::{
 };
 
 use crate::principal::{self, MappingRules};
+use crate::replacement::Identity;
 use crate::session::Session;
 use crate::settings::{ClientAuth, Settings};
 use crate::stores::{self, Certificate, KeyEntry};
@@ -25,7 +26,10 @@ pub struct Context {
     /// `None` without a key store.
     server: Option<Arc<ServerConfig>>,
     rules: MappingRules,
-    client_auth: ClientAuth,
+    verifier: Arc<Verifier>,
+    settings: Settings,
+    /// One for each key of the key store.
+    pub(crate) identities: Vec<Identity>,
     /// When the first of the key store's certificates expires, in seconds since 1970.
     pub expires_at_s: Option<i64>,
     /// Entries of `ssl.enabled.protocols` and `ssl.cipher.suites` that are not supported and are left out.
@@ -54,6 +58,7 @@ impl Context {
         let expiries =
             keys.iter().filter_map(|it| Some(parse(it.cert.first()?).ok()?.validity().not_after.timestamp()));
         let expires_at_s = expiries.min();
+        let identities = keys.iter().filter_map(|it| Identity::of(it.cert.first()?)).collect();
         let keys = Arc::new(Keys(keys));
         let verifier =
             Arc::new(Verifier::new(trusted(settings)?, settings, provider.signature_verification_algorithms));
@@ -63,9 +68,14 @@ impl Context {
         let client =
             ClientConfig::builder_with_provider(Arc::clone(&provider)).with_protocol_versions(&versions);
         let client = client.map_err(no_suite)?.dangerous().with_custom_certificate_verifier(verifier.clone());
+        let mut client = client.with_client_cert_resolver(keys.clone());
+        // A resumed handshake would not notice that the server's certificate has expired.
+        client.resumption = Resumption::disabled();
         let server = ServerConfig::builder_with_provider(provider).with_protocol_versions(&versions);
-        let mut server =
-            server.map_err(no_suite)?.with_client_cert_verifier(verifier).with_cert_resolver(keys.clone());
+        let mut server = server
+            .map_err(no_suite)?
+            .with_client_cert_verifier(verifier.clone())
+            .with_cert_resolver(keys.clone());
         server.ignore_client_order = true;
         if settings.client_auth != ClientAuth::None {
             // A resumed handshake checks no certificate and can be resumed in turn, so an expired one would be accepted for ever.
@@ -75,9 +85,11 @@ impl Context {
         let rules = MappingRules::parse(&settings.mapping_rules);
         Ok(Self {
             server: (!keys.0.is_empty()).then(|| Arc::new(server)),
-            client: Arc::new(client.with_client_cert_resolver(keys)),
+            client: Arc::new(client),
             rules: rules.map_err(|cause| format!("ssl.principal.mapping.rules: {cause}"))?,
-            client_auth: settings.client_auth,
+            verifier,
+            settings: settings.clone(),
+            identities,
             expires_at_s,
             ignored,
         })
@@ -98,9 +110,25 @@ impl Context {
         connection.map(|it| Session::new(it.into())).map_err(|error| error.to_string())
     }
 
+    /// The client's side of a connection whose server may have any name.
+    pub(crate) fn connect_to_any_host(&self) -> Result<Session, String> {
+        let mut config = ClientConfig::clone(&self.client);
+        config.dangerous().set_certificate_verifier(Arc::new(self.verifier.without_host_name_check()));
+        let name = ServerName::from(std::net::Ipv4Addr::LOCALHOST);
+        let connection = ClientConnection::new(Arc::new(config), name);
+        connection.map(|it| Session::new(it.into())).map_err(|error| error.to_string())
+    }
+
+    /// The settings that it was loaded from.
+    #[must_use]
+    pub fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
     /// The user name of an accepted session's client; `None` if it has sent no certificate.
     pub fn user(&self, session: &Session) -> Result<Option<String>, String> {
-        let Some(der) = session.peer_certificate().filter(|_| self.client_auth != ClientAuth::None) else {
+        let Some(der) = session.peer_certificate().filter(|_| self.settings.client_auth != ClientAuth::None)
+        else {
             return Ok(None);
         };
         let subject = principal::rfc2253(parse(der).map_err(|error| error.to_string())?.subject());

@@ -8,8 +8,10 @@
 mod context;
 mod hostname;
 pub mod http;
+pub mod issue;
 mod path;
 pub mod principal;
+mod replacement;
 mod session;
 mod settings;
 mod stores;

@@ -8,11 +8,17 @@ use std::io::{self, BufRead, ErrorKind, Read, Write};
 
 use rustls::{AlertDescription, CertificateError, Connection, Error};
 
+/// How much ciphertext may yield no plaintext in one [`Session::decrypt_bounded`]: an incomplete record, and the headers of many
+/// whole ones. A KeyUpdate has 27 bytes and costs as much as kilobytes of data.
+const OVERHEAD_SIZE_MAX: usize = 24 << 10;
+
 #[derive(Debug)]
 pub struct Session {
     connection: Connection,
     /// Has no capacity while it is empty.
     plaintext: VecDeque<u8>,
+    /// What `decrypt_bounded` has left for its next call.
+    deferred: Vec<u8>,
     is_closed_by_peer: bool,
 }
 
@@ -20,7 +26,7 @@ impl Session {
     pub(crate) fn new(mut connection: Connection) -> Self {
         // Callers bound what they encrypt at once.
         connection.set_buffer_limit(None);
-        Self { connection, plaintext: VecDeque::new(), is_closed_by_peer: false }
+        Self { connection, plaintext: VecDeque::new(), deferred: Vec::new(), is_closed_by_peer: false }
     }
 
     /// Drives the handshake to its end. After `WouldBlock` it can be called again; a failure of TLS itself is `InvalidData`.
@@ -51,6 +57,35 @@ impl Session {
             self.process(&mut take)?;
         }
         Ok(())
+    }
+
+    /// [`Self::decrypt`] for an event loop: it stops early at a flood of KeyUpdates or tiny records. While
+    /// [`Self::has_deferred`], the caller goes on with [`Self::decrypt_deferred`] in a later turn and receives nothing new.
+    pub fn decrypt_bounded(
+        &mut self,
+        mut ciphertext: &[u8],
+        mut take: impl FnMut(&[u8]) -> usize,
+    ) -> io::Result<()> {
+        let (size, mut plaintext_size) = (ciphertext.len(), 0);
+        while !ciphertext.is_empty() && !self.is_closed_by_peer {
+            if size - ciphertext.len() > plaintext_size + OVERHEAD_SIZE_MAX {
+                self.deferred = ciphertext.to_vec();
+                break;
+            }
+            self.connection.read_tls(&mut ciphertext)?;
+            plaintext_size += self.process(&mut take)?;
+        }
+        Ok(())
+    }
+
+    pub fn decrypt_deferred(&mut self, take: impl FnMut(&[u8]) -> usize) -> io::Result<()> {
+        let deferred = std::mem::take(&mut self.deferred);
+        self.decrypt_bounded(&deferred, take)
+    }
+
+    #[must_use]
+    pub fn has_deferred(&self) -> bool {
+        !self.deferred.is_empty()
     }
 
     /// Offers the plaintext that was kept.
@@ -105,7 +140,8 @@ impl Session {
         self.connection.peer_certificates()?.first().map(|der| &der[..])
     }
 
-    fn process(&mut self, take: &mut impl FnMut(&[u8]) -> usize) -> io::Result<()> {
+    /// Returns the size of the plaintext.
+    fn process(&mut self, take: &mut impl FnMut(&[u8]) -> usize) -> io::Result<usize> {
         let state = self.connection.process_new_packets();
         let state = state.map_err(|error| io::Error::new(ErrorKind::InvalidData, describe(&error)))?;
         self.is_closed_by_peer |= state.peer_has_closed();
@@ -116,7 +152,7 @@ impl Session {
             let len = chunk.len();
             reader.consume(len);
         }
-        Ok(())
+        Ok(state.plaintext_bytes_to_read())
     }
 }
 

@@ -25,6 +25,8 @@ pub struct Settings {
     /// Empty for all.
     pub(crate) cipher_suites: Vec<String>,
     pub(crate) mapping_rules: String,
+    pub(crate) allows_dn_changes: bool,
+    pub(crate) allows_san_changes: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -67,6 +69,18 @@ impl Settings {
         keys.read(client_auth)
     }
 
+    /// These settings with other stores, which are all that an open listener can change.
+    #[must_use]
+    pub fn with_stores_of(&self, new: Self) -> Self {
+        let Self { key_store, key_password, trust_store, .. } = new;
+        Self { key_store, key_password, trust_store, ..self.clone() }
+    }
+
+    #[must_use]
+    pub fn without_client_auth(self) -> Self {
+        Self { client_auth: ClientAuth::None, ..self }
+    }
+
     /// The files that the stores are read from.
     pub fn files(&self) -> impl Iterator<Item = &Path> {
         self.key_store.iter().chain(&self.trust_store).filter_map(|store| match &store.source {
@@ -94,6 +108,10 @@ impl<'a> Keys<'a> {
 
     fn secret(&self, key: &str) -> Option<Secret> {
         self.find(key).map(|(_, value)| Secret::new(value))
+    }
+
+    fn is_true(&self, key: &str) -> bool {
+        self.find(key).is_some_and(|(_, value)| value.eq_ignore_ascii_case("true"))
     }
 
     fn list(&self, key: &str) -> Vec<String> {
@@ -144,6 +162,8 @@ impl<'a> Keys<'a> {
                 .find("ssl.principal.mapping.rules")
                 .map_or("DEFAULT", |(_, rules)| rules)
                 .to_owned(),
+            allows_dn_changes: self.is_true("ssl.allow.dn.changes"),
+            allows_san_changes: self.is_true("ssl.allow.san.changes"),
         })
     }
 

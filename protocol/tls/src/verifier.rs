@@ -28,7 +28,7 @@ const CHAIN_COUNT_MAX: usize = 10;
 /// Path building tries every order of the intermediates that share a subject. Two allow for a cross-signed or renewed CA.
 const SAME_SUBJECT_COUNT_MAX: usize = 2;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Verifier {
     trusted: Vec<Certificate>,
     /// Those of `trusted` that may issue certificates.
@@ -48,6 +48,7 @@ impl Verifier {
         settings: &Settings,
         algorithms: WebPkiSupportedAlgorithms,
     ) -> Self {
+        // As in Java, a trust anchor of version 1 may issue certificates: it has no extensions that could say so.
         let may_issue = |der: &&Certificate| parse(der).is_ok_and(|it| it.version.0 == 0 || path::is_ca(&it));
         let issuers: Vec<Certificate> = trusted.iter().filter(may_issue).cloned().collect();
         let anchors =
@@ -66,6 +67,10 @@ impl Verifier {
             client_auth: settings.client_auth,
             checks_host_name: settings.checks_host_name,
         }
+    }
+
+    pub fn without_host_name_check(&self) -> Self {
+        Self { checks_host_name: false, ..self.clone() }
     }
 
     fn verify(

@@ -6,9 +6,13 @@ use std::sync::Arc;
 
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::{TLS12, TLS13};
-use rustls::{ClientConfig, ClientConnection, HandshakeKind, RootCertStore};
+use rustls::{
+    ClientConfig, ClientConnection, HandshakeKind, RootCertStore, ServerConfig, ServerConnection,
+    SupportedProtocolVersion,
+};
 use tls::{Context, Session, Settings};
 
 const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data");
@@ -155,11 +159,23 @@ fn certificates_are_accepted_and_rejected_by_the_same_rules_on_both_paths() {
         ("KIND-below-middle.crt", "middle.crt", "", ""),
         ("KIND-below-middle.crt+ca.crt", "ca.crt", "not issued by a CA", "not issued by a CA"),
         ("KIND-below-middle.crt", "middle-no-ca.crt", "not issued by a CA", "not issued by a CA"),
+        ("KIND-below-middle.crt", "middle-no-signing.crt", "not issued by a CA", "not issued by a CA"),
+        // As in JDK 17: version 1 is a CA in the trust store, and nowhere else.
+        ("KIND-below-middle.crt", "middle-v1.crt", "", ""),
         ("KIND-below-middle.crt+middle-v1.crt", "ca.crt", "not issued by a CA", "not issued by a CA"),
         ("KIND-below-middle.crt+middle-no-ca.crt", "ca.crt", "not issued by a CA", "not issued by a CA"),
         ("KIND-below-middle.crt+middle-no-signing.crt", "ca.crt", "not issued by a CA", "not issued by a CA"),
         ("KIND-below-middle.crt+middle-expired.crt", "ca.crt", "expired", "expired"),
         ("KIND-below-lower.crt+lower.crt+middle.crt", "ca.crt", "ath", "ath"),
+        ("KIND-weak.crt", "weak-ca.crt", "ignature", "ignature"),
+        ("KIND-below-branch.crt+branch.crt", "root.crt", "", ""),
+        ("KIND-below-branch.crt+branch-mail.crt", "root.crt", "extended key usage", "extended key usage"),
+        ("KIND-below-branch.crt+branch-critical.crt", "root.crt", "Critical", "Critical"),
+        ("KIND-below-branch.crt+branch-future.crt", "root.crt", "not valid yet", "not valid yet"),
+        ("ordinary-below-branch.crt+branch-constrained.crt", "root.crt", "not for this host name", ""),
+        ("odd-below-branch.crt+branch-constrained.crt", "root.crt", "name constraints", "name constraints"),
+        ("odd-malformed.crt", "root.crt", "BadEncoding", "BadEncoding"),
+        ("bad-name.crt", "root.crt", "not for this host name", ""),
         ("ordinary-constrained.crt", "constrained-ca.crt", "not for this host name", ""),
         ("odd-constrained.crt", "constrained-ca.crt", "name constraints", "name constraints"),
     ] {
@@ -302,5 +318,151 @@ fn plaintext_arrives_in_order_however_it_is_split_and_taken() {
             server.drain(&mut take);
         }
         assert!(received == sent && server.is_closed_by_peer());
+    }
+}
+
+/// A certificate with a key, which need not be its own.
+fn certified(certificate: CertificateDer<'static>, key: &str) -> Arc<SingleCertAndKey> {
+    let key = PrivateKeyDer::from_pem_file(format!("{DATA}/{key}")).unwrap();
+    let key = aws_lc_rs::default_provider().key_provider.load_private_key(key).unwrap();
+    Arc::new(CertifiedKey::new(vec![certificate], key).into())
+}
+
+fn certificate(name: &str) -> CertificateDer<'static> {
+    CertificateDer::from_pem_file(format!("{DATA}/{name}")).unwrap()
+}
+
+fn foreign_client(
+    version: &'static SupportedProtocolVersion,
+    own: Arc<SingleCertAndKey>,
+) -> rustls::Connection {
+    let mut roots = RootCertStore::empty();
+    roots.add(certificate("ca.crt")).unwrap();
+    let config = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()));
+    let config = config.with_protocol_versions(&[version]).unwrap().with_root_certificates(roots);
+    let name = ServerName::try_from("localhost").unwrap();
+    ClientConnection::new(Arc::new(config.with_client_cert_resolver(own)), name).unwrap().into()
+}
+
+fn foreign_server(
+    version: &'static SupportedProtocolVersion,
+    own: Arc<SingleCertAndKey>,
+) -> Arc<ServerConfig> {
+    let config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()));
+    Arc::new(config.with_protocol_versions(&[version]).unwrap().with_no_client_auth().with_cert_resolver(own))
+}
+
+/// Runs a handshake between our session and plain rustls, and delivers the tickets that follow it.
+fn handshake_with(ours: &mut Session, peer: &mut rustls::Connection) -> Result<(), String> {
+    let (mut up, mut down) = (VecDeque::<u8>::new(), VecDeque::<u8>::new());
+    for _ in 0..4 {
+        while peer.wants_write() {
+            peer.write_tls(&mut up).unwrap();
+        }
+        match ours.handshake(&mut Wire(&mut up, &mut down)) {
+            Err(error) if error.kind() != ErrorKind::WouldBlock => return Err(error.to_string()),
+            _ => {}
+        }
+        while !down.is_empty() {
+            peer.read_tls(&mut down).unwrap();
+            peer.process_new_packets().unwrap();
+        }
+    }
+    assert!(!peer.is_handshaking());
+    ours.decrypt(up.make_contiguous(), |_| 0).map_err(|error| error.to_string())
+}
+
+#[test]
+fn a_peer_must_hold_the_key_of_a_well_formed_certificate() {
+    let mut trailing = certificate("renewed.crt").to_vec();
+    trailing.push(0);
+    for (own, key, expected) in [
+        (certificate("renewed.crt"), "client.key", ""),
+        (certificate("renewed.crt"), "server.key", "ignature"),
+        (certificate("ca.crt"), "client.key", "BadSignature"),
+        (trailing.into(), "client.key", "BadEncoding"),
+    ] {
+        for version in [&TLS12, &TLS13] {
+            let mut server = load(&format!("{SERVER} client.auth=required")).unwrap().accept().unwrap();
+            let mut peer = foreign_client(version, certified(own.clone(), key));
+            check(handshake_with(&mut server, &mut peer), expected, &format!("a client with {key}"));
+            let client = load(&format!("{CLIENT} endpoint.identification.algorithm=")).unwrap();
+            let mut peer =
+                ServerConnection::new(foreign_server(version, certified(own.clone(), key))).unwrap().into();
+            check(handshake_with(&mut client.connect("localhost").unwrap(), &mut peer), expected, key);
+        }
+    }
+}
+
+/// A resumed handshake would not notice that the server's certificate has expired.
+#[test]
+fn our_client_never_resumes_a_session() {
+    for version in [&TLS12, &TLS13] {
+        let server = foreign_server(version, certified(certificate("server.crt"), "server.key"));
+        let context = load(CLIENT).unwrap();
+        for _ in 0..2 {
+            let mut peer = ServerConnection::new(Arc::clone(&server)).unwrap().into();
+            handshake_with(&mut context.connect("localhost").unwrap(), &mut peer).unwrap();
+            assert_eq!(peer.handshake_kind(), Some(HandshakeKind::Full));
+        }
+    }
+}
+
+#[test]
+fn a_flood_of_key_updates_is_decrypted_in_bounded_steps_and_data_is_not() {
+    let mut server = load(SERVER).unwrap().accept().unwrap();
+    let mut peer = foreign_client(&TLS13, certified(certificate("client.crt"), "client.key"));
+    handshake_with(&mut server, &mut peer).unwrap();
+    peer.set_buffer_limit(None);
+    let mut steps = |updates_count: usize, pieces: &[Vec<u8>]| {
+        let mut wire = Vec::new();
+        for piece in pieces {
+            (0..updates_count).for_each(|_| peer.refresh_traffic_keys().unwrap());
+            peer.writer().write_all(piece).unwrap();
+            while peer.wants_write() {
+                peer.write_tls(&mut wire).unwrap();
+            }
+        }
+        let (mut received, mut count) = (Vec::new(), 1);
+        server.decrypt_bounded(&wire, |bytes| received.write(bytes).unwrap()).unwrap();
+        while server.has_deferred() {
+            server.decrypt_deferred(|bytes| received.write(bytes).unwrap()).unwrap();
+            count += 1;
+        }
+        assert_eq!(received, pieces.concat());
+        (count, wire.len())
+    };
+    assert_eq!(steps(0, &[vec![7; 256 << 10]]).0, 1);
+    // rustls limits only the KeyUpdates in a row, so one byte of data renews the allowance.
+    let (count, size) = steps(30, &(0..200).map(|byte| vec![byte]).collect::<Vec<_>>());
+    assert!(count > 1 && size / count <= 29 << 10, "{size} bytes in {count} steps");
+}
+
+#[test]
+fn new_stores_keep_the_identity_and_can_connect_to_the_old_ones() {
+    let named = |name: &str| format!("keystore.key=<client.key keystore.certificate.chain=<{name} {CLIENT}");
+    let (dn, san) = (" allow.dn.changes=true", " allow.san.changes=true");
+    for (old, new, expected) in [
+        (SERVER.to_owned(), named("renewed.crt"), ""),
+        (SERVER.to_owned(), named("ordinary-good.crt"), "from CN=node to CN=localhost"),
+        (SERVER.to_owned(), named("ordinary-good.crt") + dn, "lacks the subject alternative name"),
+        (SERVER.to_owned(), named("ordinary-good.crt") + dn + san, ""),
+        (named("ordinary-good.crt"), named("ordinary-other-name.crt"), ""),
+        (CLIENT.to_owned(), SERVER.to_owned(), "changes from 0 to 1"),
+        ("keystore.location=@server.pem".to_owned(), SERVER.to_owned(), "a trust store cannot be added"),
+        (named("ordinary-good.crt"), named("ordinary-expired.crt"), "from old to new stores fails"),
+        (SERVER.to_owned(), SERVER.replace("@ca.crt", "@other-ca.crt"), "from new to old stores fails"),
+        (
+            named("ordinary-good.crt") + " client.auth=required",
+            named("ordinary-server-usage.crt"),
+            "extended key usage",
+        ),
+    ] {
+        let (before, after) = (load(&old).unwrap(), load(&new).unwrap());
+        check(
+            before.check_replacement(&after).and_then(|()| before.check_compatible(&after)),
+            expected,
+            &new,
+        );
     }
 }

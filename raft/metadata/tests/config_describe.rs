@@ -257,19 +257,10 @@ fn what_is_stored_but_cannot_hold_is_left_out() {
 fn what_kafka_left_behind_and_cannot_be_accepted_is_named() {
     let rows = rows(include_str!("data/describe-configs-broker.tsv"));
     let file = load(&rows);
-    let broker = Props::from([("config.providers".to_string(), "file".to_string())]);
-    let layers = Layers::resolve(&file, &Props::new(), &broker);
-    let refused: Vec<String> = layers.refused().into_iter().map(|refused| refused.key).collect();
-    assert_eq!(refused, ["config.providers"]);
-    // A listener that would have to be secured is not opened in plain text.
-    let listeners = format!("{},SSL://:9999", file.settings().text("listeners").unwrap());
-    let broker = Props::from([
-        ("listeners".to_string(), listeners),
-        (
-            "listener.security.protocol.map".to_string(),
-            "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL".to_string(),
-        ),
-    ]);
+    // A listener of the file keeps its protocol, and is closed rather than served with another one.
+    let map = file.settings().text("listener.security.protocol.map").unwrap();
+    let map = map.replace("PLAINTEXT:PLAINTEXT", "PLAINTEXT:SSL");
+    let broker = Props::from([("listener.security.protocol.map".to_string(), map)]);
     let layers = Layers::resolve(&file, &Props::new(), &broker);
     assert_eq!(layers.ignored, None);
     assert_eq!(layers.refused()[0].key, "listeners");

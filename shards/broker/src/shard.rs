@@ -23,6 +23,7 @@ use crate::messages::ids::{CoreId, Issuer, RequestRef, Requester, Token};
 use crate::messages::job::JobResult;
 use crate::messages::peer::PeerError;
 use crate::messages::quota::QuotaKind;
+use crate::messages::security::SecurityValidator;
 use crate::messages::timer::Timer;
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
@@ -71,6 +72,13 @@ impl Shard {
             answers: Vec::new(),
             fired: Vec::new(),
         }
+    }
+
+    /// Without a validator, changes of TLS and SASL settings are forwarded unchecked.
+    #[must_use]
+    pub fn with_validator(mut self, validator: Arc<dyn SecurityValidator>) -> Self {
+        self.node.validator = Some(validator);
+        self
     }
 
     /// Panics where something does not hold that must between two turns. The simulator looks after every one.
@@ -124,6 +132,9 @@ impl Shard {
         match done {
             JobResult::Validated(validated) => {
                 self.wake(now, validated.request, Wake::Validated(validated), effects);
+            }
+            JobResult::SecurityValidated(verdicts) => {
+                self.wake(now, verdicts.request, Wake::SecurityValidated(verdicts), effects);
             }
             JobResult::TelemetrySubscribed(found) => {
                 self.wake(now, found.request, Wake::Subscribed(found), effects)
@@ -207,6 +218,7 @@ impl Machine for Shard {
             event if self.links.owns(&event) => self.links.handle(now.mono, &mut self.node, event, effects),
             Event::Dialed { .. } => {}
             Event::ListenerAdded { listener, name } => self.node.listens(listener, &name),
+            Event::Security(update) => self.node.on_security_update(update, effects),
             Event::Accepted { conn, listener, address } => {
                 self.requests.connections().accept(now.mono, &self.node, (conn, listener, address), effects);
             }

@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 
 use broker::messages::ids::{CoreId, ListenerId};
 use broker::messages::log::{Level, LogLine};
+use broker::messages::security::SecurityUpdate;
 use protocol::Mono;
 
 use crate::backend::Bell;
@@ -28,9 +29,10 @@ use crate::names::{self, Names};
 use crate::net::handshakes::{Accepted, Handshakes};
 use crate::net::limits;
 use crate::net::listeners::Listeners;
+use crate::net::stores::{SecuredListener, Stores};
 use crate::quotas::{Gate, ListenerLimits, Quotas, Verdict};
 use crate::rates::AddressRates;
-use crate::setup::{Configured, ListenerSetup};
+use crate::setup::{Configured, ListenerSetup, StartError};
 use crate::sockets::Releases;
 use crate::sys;
 
@@ -103,12 +105,27 @@ impl Controls {
     }
 }
 
+/// The security of an open listener.
+pub struct Secured {
+    listener: Arc<SecuredListener>,
+    /// `None` without TLS.
+    handshakes: Option<Handshakes>,
+}
+
+impl Secured {
+    pub fn start(listener: Arc<SecuredListener>, releases: &Arc<Releases>) -> io::Result<Self> {
+        let handshakes = listener.tls.clone().map(|tls| Handshakes::start(tls, Arc::clone(releases)));
+        Ok(Self { handshakes: handshakes.transpose()?, listener })
+    }
+}
+
 /// The acceptor.
 pub struct Acceptor {
     /// The listeners.
     pub listeners: Listeners,
-    /// Those of the TLS listeners, by listener name.
-    pub handshakes: Vec<(String, Handshakes)>,
+    /// One for each open listener, unless `stores` follows no config.
+    pub secured: Vec<Secured>,
+    pub stores: Arc<Stores>,
     /// The shards.
     pub shards: Vec<Host>,
     /// The quorum's core.
@@ -151,6 +168,7 @@ impl Acceptor {
         let (mut anyone_full, mut is_ready) = (false, false);
         let mut names = Names::new(names::look_up, Arc::clone(&self.controls.bell));
         self.listeners_changed();
+        self.stores.subscribe(Arc::clone(&self.controls.bell));
         while !self.controls.is_stopped.load(Ordering::Acquire) {
             self.releases.take(anyone_full, &mut ended);
             for (listener, address) in ended.drain(..) {
@@ -162,7 +180,14 @@ impl Acceptor {
             if let Some(configured) = configured {
                 names.put(configured);
             }
-            while let Some(Configured { mut limits, listeners }) = names.take(|name| self.listeners.has(name))
+            // The stores get each config first, so no listener is opened, and no client let in, ahead of its TLS and SASL settings.
+            let are_stores_busy = self.stores.is_busy();
+            if let Some(props) = self.stores.take_resolved() {
+                self.tell_shards(&SecurityUpdate::Resolved(props));
+            }
+            while !are_stores_busy
+                && let Some(Configured { mut limits, listeners }) =
+                    names.take(|name| self.listeners.has(name))
             {
                 if let Some(listeners) = listeners {
                     // A stop closes the clients' listeners, and they stay closed.
@@ -179,7 +204,7 @@ impl Acceptor {
             if self.controls.is_stopping.load(Ordering::Acquire) {
                 self.listeners.close_for_clients();
             }
-            is_ready |= is_node_ready && !names.is_busy();
+            is_ready |= is_node_ready && !are_stores_busy && !names.is_busy();
             let now = clock::mono();
             let (open, next, is_full) = self.gates(now, paused_until, is_ready);
             let next = next.min(self.rates.close_due(now));
@@ -304,8 +329,9 @@ impl Acceptor {
         let Some(host) = host else { return };
         let (is_client, name) = (self.inter_broker != Some(listener), &self.listeners.get(listener).name);
         host.load.joined(is_client);
-        match self.handshakes.iter().find(|(known, _)| known == name) {
-            Some((_, handshakes)) => {
+        let secured = self.secured.iter().find(|secured| secured.listener.endpoint.name == *name);
+        match secured.and_then(|secured| secured.handshakes.as_ref()) {
+            Some(handshakes) => {
                 let (socket, host, at) = (socket.into(), host.clone(), Instant::now());
                 handshakes.push(Accepted { socket, listener, address, host, is_client, at });
             }
@@ -335,7 +361,16 @@ impl Acceptor {
     /// Opens and closes listeners until those are there that are wanted. One that cannot be opened is tried again with the next
     /// change of the config.
     fn follow(&mut self, wanted: &[ListenerSetup]) {
-        for listener in self.listeners.close_others(wanted) {
+        let usable = self.stores.listeners();
+        // A listener that was removed and added again is reopened, even if the config between the two was skipped.
+        self.secured.retain(|Secured { listener, .. }| {
+            usable.iter().flatten().any(|known| Arc::ptr_eq(known, listener))
+                && wanted.iter().any(|setup| setup.name == listener.endpoint.name)
+        });
+        let is_secured = |name: &str| self.secured.iter().any(|it| it.listener.endpoint.name == name);
+        let mut kept = wanted.to_vec();
+        kept.retain(|setup| usable.is_none() || is_secured(&setup.name));
+        for listener in self.listeners.close_others(&kept) {
             self.hosts().for_each(|host| host.inbox.put(Command::Leave { listener }));
             let name = self.listeners.get(listener).name.clone();
             self.say(Level::Info, "closed listener", vec![("listener", name)]);
@@ -344,10 +379,25 @@ impl Acceptor {
             if self.listeners.has(&setup.name) {
                 continue;
             }
+            let security = usable.iter().flatten().find(|known| known.endpoint.name == setup.name);
+            if usable.is_some() && security.is_none() {
+                // The renewal has logged the cause.
+                continue;
+            }
+            let secured = security.map(|listener| Secured::start(Arc::clone(listener), &self.releases));
             let (known, quotas) = (self.listeners.len(), &self.quotas);
-            let opened = self.listeners.open_new(setup, |id| quotas.is_idle(id));
+            let opened = (secured.transpose().map_err(StartError::Thread))
+                .and_then(|secured| Ok((secured, self.listeners.open_new(setup, |id| quotas.is_idle(id))?)));
             match opened {
-                Ok(new) => {
+                Ok((secured, new)) => {
+                    if let Some(secured) = secured {
+                        let SecuredListener { endpoint, props, .. } = &*secured.listener;
+                        self.tell_shards(&SecurityUpdate::ListenerOpening(
+                            endpoint.clone(),
+                            Arc::clone(props),
+                        ));
+                        self.secured.push(secured);
+                    }
                     if let Some(listener) = new {
                         // In front of the first connection.
                         let listens = || Command::Listens { listener, name: setup.name.clone() };
@@ -366,6 +416,10 @@ impl Acceptor {
             }
         }
         self.listeners_changed();
+    }
+
+    fn tell_shards(&self, update: &SecurityUpdate) {
+        self.shards.iter().for_each(|host| host.inbox.put(Command::Security(update.clone())));
     }
 
     fn hosts(&self) -> impl Iterator<Item = &Host> {

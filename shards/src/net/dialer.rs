@@ -1,7 +1,7 @@
-//! Connections to other nodes are made here.
+//! Opens outbound connections to other brokers and controllers, including the TLS handshake.
 //!
-//! Looking a name up may take any time, so each attempt has a short-lived thread, and a peer that is away holds up no other. The
-//! socket comes back through the core's inbox.
+//! A DNS lookup can block indefinitely, so each attempt runs on its own short-lived thread, and an unreachable node delays no other.
+//! The connected socket is returned through the core's inbox.
 //!
 //! Invariant: every attempt ends in exactly one `Command::Dialed`.
 
@@ -15,11 +15,12 @@ use broker::messages::ids::Token;
 use broker::messages::peer::{Address, DialError, LinkKind};
 
 use crate::inbox::{Command, Inbox};
+use crate::net::handshakes::interest;
 use crate::net::stores::{ListenerTls, Stores};
 use crate::net::transport::Transport;
 use crate::sys;
 
-/// Attempts of a core at one time.
+/// Connection attempts in flight per core.
 const ATTEMPTS_COUNT_MAX: usize = 256;
 
 /// Opens connections to other nodes off the event loop.
@@ -31,12 +32,11 @@ pub struct Dialer {
 }
 
 impl Dialer {
-    /// For the core that has this inbox.
     pub fn new(inbox: Arc<Inbox>, tls: Arc<Stores>) -> Self {
         Self { inbox, tls, attempts: Arc::default() }
     }
 
-    /// Begins an attempt.
+    /// Starts a connection attempt. Beyond `ATTEMPTS_COUNT_MAX` it fails at once as unreachable.
     pub fn dial(
         &self,
         token: Token,
@@ -62,7 +62,7 @@ impl Dialer {
     }
 }
 
-/// Tries the addresses of a host one after the other, each for its share of the time.
+/// Tries each resolved address in turn, splitting the timeout evenly among them.
 fn connect(address: &Address, timeout: Duration) -> Result<(OwnedFd, SocketAddr), DialError> {
     let found =
         (address.host.as_str(), address.port).to_socket_addrs().map_err(|_| DialError::Unreachable)?;
@@ -70,8 +70,8 @@ fn connect(address: &Address, timeout: Duration) -> Result<(OwnedFd, SocketAddr)
     first_connection(found, |address| open(address, share))
 }
 
-/// A refusal counts even if other addresses of the name have no route, as its IPv6 address often has not. After any
-/// other error it does not: the process may listen there, and be slow or behind a local firewall rule.
+/// Reports `Refused`, which can fence the broker, only if one address refused the connection and the others have no route, as is
+/// common for IPv6. After any other error the broker may be alive, but slow or behind a local firewall rule.
 fn first_connection<T>(
     addresses: impl Iterator<Item = SocketAddr>,
     open: impl Fn(SocketAddr) -> io::Result<T>,
@@ -107,7 +107,7 @@ fn secure(
                 Ok(()) => return Ok(Box::new(session)),
                 Err(error) if error.kind() != io::ErrorKind::WouldBlock => return Err(error.to_string()),
                 Err(_) if std::time::Instant::now() > deadline => return Err("timed out".to_owned()),
-                Err(_) => drop(sys::wait::poll_readable(&[stream.as_fd()], &mut Vec::new(), 20)),
+                Err(_) => drop(sys::wait::poll([(stream.as_fd(), interest(&session))], &mut Vec::new(), 20)),
             }
         }
     });
@@ -119,7 +119,7 @@ fn secure(
 
 fn open(address: SocketAddr, timeout: Duration) -> io::Result<OwnedFd> {
     let stream = TcpStream::connect_timeout(&address, timeout)?;
-    // Where nobody listens on a port of this machine, the kernel may give out that very port, and the socket meets itself.
+    // TCP self-connect: if a local port has no listener, the kernel may pick it as the source port.
     if stream.local_addr()? == address {
         return Err(io::ErrorKind::ConnectionRefused.into());
     }

@@ -29,7 +29,7 @@ const PENDING_COUNT_MAX: usize = 1024;
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// While all slots are taken, a handshake that has waited this long for its client gives way to a new connection.
 const SLOT_TIME_MIN: Duration = Duration::from_secs(1);
-/// How often timeouts, and sockets that took no more, are looked at.
+/// How often timeouts are checked.
 const TICK_MS: i32 = 50;
 
 /// An accepted connection that is already counted for its loop.
@@ -61,16 +61,22 @@ struct Pending {
 struct Worker {
     tls: Arc<ListenerTls>,
     releases: Arc<Releases>,
+    slots_count: usize,
     /// The oldest first.
     pending: VecDeque<Pending>,
     /// Everything that clients had sent by then has been handled. Time spent on other handshakes since is not a client's delay.
     polled_at: Instant,
 }
 
+/// What a handshake waits for. It reads nothing while it has bytes to send, so input must not wake it then.
+pub fn interest(session: &Session) -> u32 {
+    if session.has_unsent() { sys::wait::OUT } else { sys::wait::IN }
+}
+
 impl Handshakes {
     pub fn start(tls: Arc<ListenerTls>, releases: Arc<Releases>) -> io::Result<Self> {
         let ((queue, accepted), bell) = (mpsc::channel(), Arc::new(Bell::new()?));
-        let worker = Worker { tls, releases, pending: VecDeque::new(), polled_at: Instant::now() };
+        let worker = Worker::new(tls, releases, PENDING_COUNT_MAX);
         let own_bell = Arc::clone(&bell);
         std::thread::Builder::new()
             .name("tls-handshakes".into())
@@ -93,40 +99,53 @@ impl Drop for Handshakes {
 }
 
 impl Worker {
+    fn new(tls: Arc<ListenerTls>, releases: Arc<Releases>, slots_count: usize) -> Self {
+        Self { tls, releases, slots_count, pending: VecDeque::new(), polled_at: Instant::now() }
+    }
+
     fn run(mut self, queue: &Receiver<Accepted>, bell: &Bell) {
-        let mut ready = Vec::new();
         while self.admit(queue) {
-            let sockets = self.pending.iter().map(|pending| pending.accepted.socket.as_fd());
-            let fds: Vec<_> = sockets.chain([bell.event()]).collect();
-            if sys::wait::poll_readable(&fds, &mut ready, if self.pending.is_empty() { -1 } else { TICK_MS })
-                .is_err()
-            {
-                std::thread::sleep(Duration::from_millis(10));
-                continue;
-            }
-            self.polled_at = Instant::now();
-            sys::wait::lower(bell.event());
-            for (pending, is_ready) in std::mem::take(&mut self.pending).into_iter().zip(&ready) {
-                if pending.accepted.at.elapsed() > TIMEOUT {
-                    self.fail(pending.accepted, pending.has_sent.then_some("timed out"));
-                } else if *is_ready || pending.session.has_unsent() {
-                    self.advance(pending);
-                } else {
-                    self.pending.push_back(pending);
-                }
+            self.poll(bell, if self.pending.is_empty() { -1 } else { TICK_MS });
+        }
+        // The listener is closed.
+        for pending in std::mem::take(&mut self.pending) {
+            self.fail(pending.accepted, None);
+        }
+    }
+
+    /// Waits for the sockets, and advances the handshakes that are ready. Returns how many those were.
+    fn poll(&mut self, bell: &Bell, timeout_ms: i32) -> usize {
+        let sockets = self.pending.iter().map(|it| (it.accepted.socket.as_fd(), interest(&it.session)));
+        let mut ready = Vec::new();
+        if sys::wait::poll(sockets.chain([(bell.event(), sys::wait::IN)]), &mut ready, timeout_ms).is_err() {
+            std::thread::sleep(Duration::from_millis(10));
+            return 0;
+        }
+        self.polled_at = Instant::now();
+        sys::wait::lower(bell.event());
+        let mut count = 0;
+        for (pending, is_ready) in std::mem::take(&mut self.pending).into_iter().zip(ready) {
+            if pending.accepted.at.elapsed() > TIMEOUT {
+                self.fail(pending.accepted, pending.has_sent.then_some("timed out"));
+            } else if is_ready {
+                count += 1;
+                self.advance(pending);
+            } else {
+                self.pending.push_back(pending);
             }
         }
+        count
     }
 
     /// Takes new connections as far as there are slots. Returns false when the acceptor is gone.
     fn admit(&mut self, queue: &Receiver<Accepted>) -> bool {
-        while self.pending.len() < PENDING_COUNT_MAX || self.polled_at > self.pending[0].since + SLOT_TIME_MIN
+        while self.pending.len() < self.slots_count || self.polled_at > self.pending[0].since + SLOT_TIME_MIN
         {
             let accepted = match queue.try_recv() {
                 Ok(accepted) => accepted,
                 Err(error) => return error == TryRecvError::Empty,
             };
-            if self.pending.len() == PENDING_COUNT_MAX
+            if self.pending.len() == self.slots_count
                 && let Some(oldest) = self.pending.pop_front()
             {
                 self.fail(oldest.accepted, Some("too many handshakes are pending"));
@@ -176,5 +195,100 @@ impl Worker {
         }
         accepted.host.load.left(accepted.is_client);
         self.releases.put(accepted.listener, accepted.address.ip());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read, Write};
+    use std::net::TcpListener;
+    use std::sync::atomic::Ordering;
+
+    use super::*;
+    use crate::inbox::Inbox;
+
+    struct Rig {
+        worker: Worker,
+        bell: Arc<Bell>,
+        host: Host,
+        queue: (Sender<Accepted>, Receiver<Accepted>),
+    }
+
+    impl Rig {
+        fn new(slots_count: usize) -> Self {
+            let store = concat!(env!("CARGO_MANIFEST_DIR"), "/../protocol/tls/tests/data/server.pem");
+            let settings = tls::Settings::of_client(&|key| key.ends_with(".location").then_some(store));
+            let context = Context::load(&settings.unwrap()).unwrap();
+            let tls = Arc::new(ListenerTls::new("A", context, Arc::new(|_, _| {})));
+            let bell = Arc::new(Bell::new().unwrap());
+            let host = Host { inbox: Inbox::new(Arc::clone(&bell)), load: Arc::default() };
+            Self { worker: Worker::new(tls, Arc::default(), slots_count), bell, host, queue: mpsc::channel() }
+        }
+
+        /// Queues a new connection, and returns the client's end.
+        fn connect(&self) -> TcpStream {
+            let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+            let client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+            let (socket, address) = listener.accept().unwrap();
+            socket.set_nonblocking(true).unwrap();
+            let (listener, host, at) = (ListenerId(0), self.host.clone(), Instant::now());
+            self.queue.0.send(Accepted { socket, listener, address, host, is_client: true, at }).unwrap();
+            client
+        }
+
+        fn admitted(&mut self) -> Vec<SocketAddr> {
+            assert!(self.worker.admit(&self.queue.1));
+            self.worker.pending.iter().map(|pending| pending.accepted.address).collect()
+        }
+    }
+
+    fn released_count(releases: &Releases) -> usize {
+        let mut released = Vec::new();
+        releases.take(false, &mut released);
+        released.len()
+    }
+
+    #[test]
+    fn the_oldest_handshake_is_evicted_only_after_its_slot_time_and_only_for_a_new_connection() {
+        let mut rig = Rig::new(2);
+        let mut clients = [(); 3].map(|()| rig.connect());
+        let addresses = clients.each_ref().map(|client| client.local_addr().unwrap());
+        assert_eq!(rig.admitted(), addresses[..2]);
+        rig.worker.polled_at = rig.worker.pending[0].since + SLOT_TIME_MIN;
+        assert_eq!(rig.admitted(), addresses[..2]);
+        rig.worker.polled_at = Instant::now() + SLOT_TIME_MIN * 2;
+        assert_eq!(rig.admitted(), addresses[1..]);
+        assert_eq!(clients[0].read(&mut [0]).unwrap(), 0);
+        assert_eq!(rig.worker.tls.failures.load(Ordering::Relaxed), 1);
+        let Rig { worker, bell, queue: (sender, queue), .. } = rig;
+        let releases = Arc::clone(&worker.releases);
+        assert_eq!(released_count(&releases), 1);
+        drop(sender);
+        worker.run(&queue, &bell);
+        assert_eq!(released_count(&releases), 2, "a closed listener releases its pending connections");
+    }
+
+    #[test]
+    fn input_does_not_wake_a_handshake_whose_socket_takes_no_bytes() {
+        let mut rig = Rig::new(1);
+        let mut client = rig.connect();
+        rig.admitted();
+        let (mut session, mut hello) = (rig.worker.tls.context().connect("localhost").unwrap(), Vec::new());
+        session.flush(&mut hello).unwrap();
+        client.write_all(&hello).unwrap();
+        // The server has read the ClientHello and could send nothing of its response.
+        let Pending { accepted, session, .. } = &mut rig.worker.pending[0];
+        session.decrypt(&hello, |_| 0).unwrap();
+        assert!(session.has_unsent());
+        let mut is_writable = vec![true];
+        while is_writable[0] {
+            while accepted.socket.write(&[0; 1 << 16]).is_ok() {}
+            sys::wait::poll([(accepted.socket.as_fd(), sys::wait::OUT)], &mut is_writable, 300).unwrap();
+        }
+        assert_eq!(accepted.socket.peek(&mut [0]).unwrap(), 1);
+        assert_eq!(rig.worker.poll(&rig.bell, 0), 0);
+        drop(client);
+        assert_eq!(rig.worker.poll(&rig.bell, -1), 1);
+        assert_eq!(released_count(&rig.worker.releases), 1);
     }
 }

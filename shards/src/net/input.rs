@@ -1,8 +1,8 @@
 //! The input side of a connection: received bytes that are not yet split into frames.
 //!
 //! Invariants:
-//! - no buffer is sized by an announced length: it holds what has arrived, and room for as much again or for one
-//!   step of at most 1 MiB, which grows only with what was received before;
+//! - a frame's size prefix never sizes a buffer. A buffer grows by doubling, or by a step of at most 1 MiB that depends on the
+//!   frames received before;
 //! - an idle connection holds no buffer.
 
 use std::io;
@@ -16,59 +16,59 @@ use super::transport::{Arrived, Transport};
 use crate::backend::Backend;
 use crate::buffers::{Buffer, Buffers};
 
-/// A first receive has this much room.
+/// The initial receive buffer size.
 pub const RECEIVE_SIZE_MIN: usize = 16 << 10;
-/// Most that is received from one connection in one turn, so that none starves the others; most that is handed over but for
-/// the last frame.
+/// Bytes read from one connection per turn, so that it cannot starve the others. Also limits the frames delivered per turn, which
+/// only the last one may exceed.
 pub const RECEIVE_SIZE_MAX: usize = 256 << 10;
-/// Most room that is made at once for a frame of which little has arrived.
+/// The largest allocation for a frame of which little has been received.
 pub const FRAME_ROOM_MAX: usize = 1 << 20;
-/// Frames handed over in the first turn.
+/// The initial limit of frames delivered per turn.
 const FRAME_SHARE_MIN: usize = 16;
-/// Frames handed over in one turn at most.
 const FRAME_SHARE_MAX: usize = 256;
-/// Small receives in a row after which a connection's buffers shrink again.
+/// After this many consecutive small reads, the receive buffer size is halved.
 const SMALL_RECEIVES_MAX: u8 = 64;
 
-/// How a receive went.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Received {
-    /// Nothing more for now: the next change will be reported.
+    /// The socket is drained; wait for the next readiness event.
     Drained,
-    /// There may be more.
+    /// More input may be pending; read again without waiting.
     More,
-    /// The connection is over.
+    /// The connection is closed or has failed.
     Over(Ended),
 }
 
 pub struct Input {
-    /// A larger frame ends it.
+    /// A larger frame closes the connection.
     frame_size_max: usize,
     /// The smaller limit of a client that has yet to authenticate.
     pub unauthenticated_size_max: Option<usize>,
-    /// Something was, or may be, there to read.
+    /// The socket may have unread bytes.
     pub readable: bool,
-    /// The other side has finished: read until that is seen.
+    /// The peer has shut down its sending side: read until end of stream.
     pub hung_up: bool,
-    /// Whether its frame goes on although the budget has no room for it.
+    /// The current frame may exceed the memory budget.
     pub is_passing: bool,
-    /// The same by a place in the reserve.
+    /// The current frame uses a slot of the budget's reserve.
     pub is_reserved: bool,
-    /// Bytes that were received or handed over when it was last read from, whichever were more.
+    /// Bytes received or delivered by the last read, whichever is larger.
     pub moved: usize,
+    /// See `Arrived::cost`; of the last receive.
+    pub cost: usize,
     buffer: Option<Buffer>,
     receive_size: usize,
-    /// Room for a frame of the size this connection was seen to send, for frames larger than one receive.
+    /// The allocation for a frame that spans several reads, sized by this connection's earlier frames.
     frame_room: usize,
     small_receives: u8,
-    /// Bytes of the frame at the front of the buffer, its length included; 0 while the length is not known.
+    /// The size of the first buffered frame, including its prefix; 0 until the prefix is complete.
     needed: usize,
-    /// Whether the buffer holds a whole frame that was not handed over yet.
+    /// The buffer holds a complete frame that has not been delivered.
     has_frame: bool,
-    /// Whether no frame was split off the buffer.
+    /// No frame shares the buffer's allocation, so it can grow in place.
     is_whole: bool,
-    /// Frames handed over in one turn. Answers can be much larger than requests, so it grows only while they are taken
-    /// as fast as they come.
+    /// The limit of frames delivered per turn. Responses can be much larger than requests, so it grows only while the client
+    /// keeps up with them.
     frame_share: usize,
 }
 
@@ -82,6 +82,7 @@ impl Input {
             is_passing: false,
             is_reserved: false,
             moved: 0,
+            cost: 0,
             buffer: None,
             receive_size: RECEIVE_SIZE_MIN,
             frame_room: RECEIVE_SIZE_MIN,
@@ -103,34 +104,33 @@ impl Input {
         }
     }
 
-    /// Whether it holds a part of a frame, and no whole one.
+    /// Whether only a partial frame is buffered.
     pub fn is_mid_frame(&self) -> bool {
         self.buffer.is_some() && !self.has_frame
     }
 
-    /// The API key of the frame under way, once that has arrived.
+    /// The API key of the partial request, once its header has been received.
     pub fn api_key(&self) -> Option<i16> {
         Some(i16::from_be_bytes(*self.buffer.as_ref()?.bytes.get(4..)?.first_chunk()?))
     }
 
-    /// The memory of what has arrived and was not handed over.
+    /// The memory held by undelivered input, in bytes.
     pub fn size(&self) -> usize {
         self.buffer.as_ref().map_or(0, Buffer::size)
     }
 
-    /// Whether it is likely to bring more than a small request.
+    /// Whether the next read is likely to cost more than a small request.
     pub fn brings_much(&self) -> bool {
-        self.receive_size.max(self.needed) > SMALL_SIZE_MAX
+        self.receive_size.max(self.needed).max(self.cost) > SMALL_SIZE_MAX
     }
 
-    /// Memory is short: the next buffer is the smallest there is.
+    /// Under memory pressure: resets the next buffer to the minimum size.
     pub fn be_modest(&mut self) {
         self.receive_size = RECEIVE_SIZE_MIN;
         self.frame_room = RECEIVE_SIZE_MIN;
     }
 
-    /// Hands over the whole frames that are there, `frames_max` at most, after receiving once unless there are some
-    /// already.
+    /// Delivers up to `frames_max` complete frames. Reads from the socket once, unless a complete frame is already buffered.
     pub fn receive<B: Backend>(
         &mut self,
         id: ConnId,
@@ -140,7 +140,7 @@ impl Input {
         frames_max: usize,
         events: &mut Vec<Event>,
     ) -> Received {
-        self.moved = 0;
+        (self.moved, self.cost) = (0, 0);
         if !self.has_frame {
             match self.receive_once(id, transport, backend, buffers) {
                 Received::Over(ended) => return Received::Over(ended),
@@ -172,15 +172,15 @@ impl Input {
         let mut room = (buffer.bytes.capacity() - buffer.bytes.len()).min(RECEIVE_SIZE_MAX);
         let is_beyond_budget = self.is_passing || self.is_reserved;
         if (self.needed > RECEIVE_SIZE_MAX || is_beyond_budget) && self.needed > buffer.bytes.len() {
-            // The first bytes of the next frame would keep a large one's buffer with the connection.
+            // Stop at the frame's end, or the start of the next frame would pin this large buffer.
             room = room.min(self.needed - buffer.bytes.len());
         }
         match transport.receive(backend, &mut buffer.bytes, room) {
             Ok(None) => Received::Over(Ended::ByPeer),
-            Ok(Some(Arrived { size, is_full, is_pending })) => {
-                self.moved = size;
+            Ok(Some(Arrived { size, is_full, is_pending, cost })) => {
+                (self.moved, self.cost) = (size, cost);
                 self.adapt(size, is_full);
-                // Fewer bytes than there was room for are all there were, unless the end comes behind them.
+                // A short read has drained the socket, unless the end of the stream follows.
                 if is_full || is_pending || self.hung_up { Received::More } else { Received::Drained }
             }
             Err(error) => match error.kind() {
@@ -191,9 +191,8 @@ impl Input {
         }
     }
 
-    /// The size of the buffer that the next receive takes, where the one that is there will not do: for as much as the frame
-    /// under way needs, but never more than what has arrived of it once again, or one `receive_size`. So what has arrived is
-    /// copied no more often than the buffer doubles.
+    /// The buffer size for the next read, if the current buffer is too small. It covers the partial frame, but at most twice the
+    /// bytes received or one step, so received bytes are copied only when the buffer doubles.
     fn next_buffer(&self) -> Option<usize> {
         let (have, capacity) = self.buffer.as_ref().map_or((0, 0), |b| (b.bytes.len(), b.bytes.capacity()));
         let missing = self.needed.max(4).saturating_sub(have).max(1);
@@ -206,14 +205,14 @@ impl Input {
         (size > capacity && (size >= self.needed || room < self.receive_size)).then_some(size)
     }
 
-    /// How much more memory the frame under way takes until it is whole, if the next receive takes some. Several large frames
-    /// that each got a part of theirs would leave no room for any of them.
+    /// The additional memory needed to complete the partial frame, if the next read allocates. It is requested in full: several
+    /// large requests that each held a part could exhaust the budget and never complete.
     pub fn memory_wanted(&self) -> usize {
         let capacity = self.buffer.as_ref().map_or(0, |buffer| buffer.bytes.capacity());
         self.next_buffer().map_or(0, |size| size.max(self.needed) - capacity)
     }
 
-    /// Makes room for at least one byte more.
+    /// Ensures capacity for at least one more byte.
     fn make_room(&mut self, id: ConnId, buffers: &mut Buffers) {
         if let Some(size) = self.next_buffer() {
             match &mut self.buffer {
@@ -265,7 +264,7 @@ impl Input {
                 return Err(Ended::BadLength);
             }
             if self.unauthenticated_size_max.is_some_and(|max| len > max) {
-                // The frames in front of it may complete the authentication, so it is looked at again in the next turn.
+                // The preceding frames may complete the authentication, so the size is checked again in the next turn.
                 self.has_frame = handed > 0;
                 return if self.has_frame { Ok(()) } else { Err(Ended::BadLength) };
             }
@@ -289,7 +288,7 @@ impl Input {
         }
     }
 
-    /// After a flush: whether answers are taken as fast as they come.
+    /// Adjusts `frame_share` after a flush, by whether all responses were sent.
     pub fn adapt_share(&mut self, is_flushed: bool) {
         self.frame_share = if is_flushed {
             (self.frame_share * 2).min(FRAME_SHARE_MAX)

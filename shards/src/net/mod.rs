@@ -8,5 +8,6 @@ pub mod input;
 pub mod limits;
 pub mod listeners;
 pub mod output;
+mod renewal;
 pub mod stores;
 pub mod transport;

@@ -1,40 +1,69 @@
-//! The key stores and trust stores of a node's TLS listeners, and their renewal.
+//! The key stores and trust stores of a node's TLS listeners, as the acceptor, the dialers and the admin server use them.
 //!
-//! A thread reloads a listener's stores when its dynamic config or one of its files changes. Open connections keep their session.
+//! [`super::renewal`] loads and replaces them on a thread of its own. Open connections keep their session.
 //!
-//! Invariant: a listener always has stores that loaded; new ones that do not load are logged and leave the old ones in use.
+//! Invariant: no lock of this file is held while a file is read.
 
-use std::os::unix::fs::MetadataExt;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::mpsc::{self, Sender};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use broker::messages::ids::CoreId;
 use broker::messages::log::{Level, LogLine};
 use broker::messages::peer::LinkKind;
+use broker::messages::security::{SecurityChange, SecurityValidator};
 use metadata::config::Props;
 use metadata::config::dynamic::Layers;
-use metadata::config::listener::SecurityProtocol;
+use metadata::config::error::ConfigError;
+use metadata::config::listener::Endpoint;
 use metadata::config::static_config::StaticConfig;
-use tls::{Context, Settings};
+use tls::Context;
 
+use super::renewal::{self, Renewal};
+use crate::backend::Bell;
 use crate::event_loop::Notify;
 
-/// How often the files are checked.
-const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// A listener logs so many failed handshakes in `LOG_WINDOW`; the next message has the number of those left out.
 const LOGGED_COUNT_MAX: u64 = 10;
 const LOG_WINDOW: Duration = Duration::from_secs(10);
+/// The admin listener in logs and metrics. The names of Kafka's listeners are in upper case.
+pub(super) const ADMIN: &str = "admin";
 
-/// The default has no TLS listener.
+/// Replaces the variables of config providers. It may block on files and on the network.
+pub type Resolve = fn(&mut Props) -> Result<(), ConfigError>;
+
+/// The default has no TLS listener and follows no config.
 #[derive(Default)]
 pub struct Stores {
-    listeners: Vec<Arc<ListenerTls>>,
     inter_broker: Option<Arc<ListenerTls>>,
     controller: Option<Arc<ListenerTls>>,
-    /// To the thread, which ends when this is dropped.
-    configs: Option<Sender<Arc<Layers>>>,
+    published: Arc<Published>,
+    /// The thread ends when the sender is dropped.
+    renewal: Option<(Arc<Mutex<Renewal>>, Sender<Arc<Layers>>)>,
+    /// The last config that was sent to the thread.
+    layers: Mutex<Option<Arc<Layers>>>,
+}
+
+/// What the renewal has made of the newest config.
+#[derive(Default)]
+pub(super) struct Published {
+    pub tls: Mutex<Vec<Arc<ListenerTls>>>,
+    pub listeners: Mutex<Vec<Arc<SecuredListener>>>,
+    /// See `SecurityUpdate::Resolved`.
+    pub resolved: Mutex<Option<Arc<Props>>>,
+    /// Configs that were sent to the thread and are not applied yet.
+    pub pending_count: AtomicUsize,
+    /// The acceptor's.
+    pub bell: OnceLock<Arc<Bell>>,
+}
+
+/// A listener that may be open. A listener that is removed and added again gets a new one.
+pub struct SecuredListener {
+    pub endpoint: Endpoint,
+    pub tls: Option<Arc<ListenerTls>>,
+    /// The resolved config when it was added.
+    pub props: Arc<Props>,
 }
 
 /// The TLS of one listener name: for accepting, for connecting to other nodes, or for both.
@@ -42,8 +71,6 @@ pub struct ListenerTls {
     pub name: String,
     /// Handshakes that have failed, accepted and dialed.
     pub failures: AtomicU64,
-    has_sasl: bool,
-    is_listening: bool,
     context: Mutex<Arc<Context>>,
     log_window: Mutex<LogWindow>,
     notify: Notify,
@@ -56,35 +83,39 @@ struct LogWindow {
     suppressed: u64,
 }
 
-/// What a context is loaded from: the settings, and each file's identity, size and times, through symbolic links.
-type Version = Result<(Settings, Vec<Option<[i64; 6]>>), String>;
-
 impl Stores {
     /// Fails, with the listener, the key and the cause, if a store of this config cannot be used.
-    pub fn check(config: &StaticConfig) -> Result<(), String> {
-        Self::load(config, &(Arc::new(|_, _| {}) as Notify)).map(drop)
+    pub fn check(config: &StaticConfig, admin: Option<&str>) -> Result<(), String> {
+        Renewal::load(config, admin, |_| Ok(()), Arc::new(|_, _| {}), Arc::default()).map(drop)
     }
 
-    /// Loads the stores, and starts the thread that renews them.
-    pub fn start(config: &StaticConfig, notify: &Notify) -> Result<Self, String> {
-        let (mut stores, versions) = Self::load(config, notify)?;
-        if !stores.listeners.is_empty() {
-            let ((sender, configs), props) = (mpsc::channel(), config.originals().clone());
-            let listeners = stores.listeners.iter().cloned().zip(versions).collect();
-            let thread = std::thread::Builder::new().name("tls-stores".into());
-            thread.spawn(move || renew(listeners, props, &configs)).map_err(|error| error.to_string())?;
-            stores.configs = Some(sender);
-        }
+    /// Loads the stores, and starts the thread that renews them. The admin listener uses those of the listener name `admin`.
+    pub fn start(
+        config: &StaticConfig,
+        admin: Option<&str>,
+        resolve: Resolve,
+        notify: &Notify,
+    ) -> Result<Self, String> {
+        let mut stores = Self::default();
+        let renewal =
+            Renewal::load(config, admin, resolve, Arc::clone(notify), Arc::clone(&stores.published))?;
+        let node = &config.node;
+        stores.inter_broker = stores.find(&node.inter_broker_listener).filter(|_| node.is_broker);
+        stores.controller = stores.find(&node.controller_protocol().0.to_uppercase());
+        let (renewal, (sender, configs)) = (Arc::new(Mutex::new(renewal)), mpsc::channel());
+        stores.renewal = Some((Arc::clone(&renewal), sender));
+        let thread = std::thread::Builder::new().name("tls-stores".into());
+        thread.spawn(move || renewal::run(&renewal, &configs)).map_err(|error| error.to_string())?;
         Ok(stores)
     }
 
-    pub fn listeners(&self) -> &[Arc<ListenerTls>] {
-        &self.listeners
+    pub fn all(&self) -> Vec<Arc<ListenerTls>> {
+        lock(&self.published.tls).clone()
     }
 
-    /// Those of the listeners that this node opens.
-    pub fn listening(&self) -> impl Iterator<Item = &Arc<ListenerTls>> {
-        self.listeners.iter().filter(|tls| tls.is_listening)
+    /// `None` if the admin listener has no TLS.
+    pub fn admin(&self) -> Option<Arc<ListenerTls>> {
+        self.find(ADMIN)
     }
 
     /// `None` if such a link has no TLS.
@@ -96,51 +127,57 @@ impl Stores {
         }
     }
 
+    /// Hands a config to the thread. [`Self::is_busy`] holds until it is applied.
     pub fn reconfigure(&self, layers: &Arc<Layers>) {
-        if let Some(configs) = &self.configs {
+        let Some((_, configs)) = &self.renewal else { return };
+        if lock(&self.layers).replace(Arc::clone(layers)).is_none_or(|last| !Arc::ptr_eq(&last, layers)) {
+            self.published.pending_count.fetch_add(1, Ordering::SeqCst);
             let _ = configs.send(Arc::clone(layers));
         }
     }
 
-    fn load(config: &StaticConfig, notify: &Notify) -> Result<(Self, Vec<Version>), String> {
-        let (node, mut stores, mut versions) = (&config.node, Self::default(), Vec::new());
-        let mut add = |name: &str, protocol: SecurityProtocol| -> Result<Option<Arc<ListenerTls>>, String> {
-            let name = name.to_uppercase();
-            let known = stores.listeners.iter().find(|tls| tls.name == name).cloned();
-            if known.is_some() || !protocol.has_tls() {
-                return Ok(known);
-            }
-            let is_listening = node.listeners.iter().any(|listener| listener.name == name);
-            let version = version(config.originals(), &name, protocol.has_sasl());
-            let context =
-                load(&version, is_listening).map_err(|cause| format!("TLS of listener {name}: {cause}"))?;
-            let tls = Arc::new(ListenerTls {
-                name,
-                failures: AtomicU64::new(0),
-                has_sasl: protocol.has_sasl(),
-                is_listening,
-                context: Mutex::new(Arc::new(context)),
-                log_window: Mutex::default(),
-                notify: Arc::clone(notify),
-            });
-            tls.warn_of_ignored();
-            versions.push(version);
-            stores.listeners.push(Arc::clone(&tls));
-            Ok(Some(tls))
-        };
-        for listener in &node.listeners {
-            add(&listener.name, listener.protocol)?;
-        }
-        let inter_broker =
-            if node.is_broker { add(&node.inter_broker_listener, node.inter_broker_protocol)? } else { None };
-        let (name, protocol) = node.controller_protocol();
-        let controller = add(name, protocol)?;
-        (stores.inter_broker, stores.controller) = (inter_broker, controller);
-        Ok((stores, versions))
+    pub(crate) fn is_busy(&self) -> bool {
+        self.published.pending_count.load(Ordering::SeqCst) > 0
+    }
+
+    /// Has the bell raised whenever a config is applied.
+    pub(crate) fn subscribe(&self, bell: Arc<Bell>) {
+        let _ = self.published.bell.set(bell);
+    }
+
+    /// The listeners whose security settings have loaded; `None` if no config is followed.
+    pub(crate) fn listeners(&self) -> Option<Vec<Arc<SecuredListener>>> {
+        self.renewal.as_ref().map(|_| lock(&self.published.listeners).clone())
+    }
+
+    pub(crate) fn take_resolved(&self) -> Option<Arc<Props>> {
+        lock(&self.published.resolved).take()
+    }
+
+    fn find(&self, name: &str) -> Option<Arc<ListenerTls>> {
+        self.all().into_iter().find(|tls| tls.name == name)
+    }
+}
+
+impl SecurityValidator for Stores {
+    fn validate(&self, change: &SecurityChange) -> Result<(), String> {
+        self.renewal.as_ref().map_or(Ok(()), |(renewal, _)| lock(renewal).validate(change))
     }
 }
 
 impl ListenerTls {
+    pub(super) fn new(name: &str, context: Context, notify: Notify) -> Self {
+        let tls = Self {
+            name: name.to_owned(),
+            failures: AtomicU64::new(0),
+            context: Mutex::new(Arc::new(context)),
+            log_window: Mutex::default(),
+            notify,
+        };
+        tls.warn_of_ignored();
+        tls
+    }
+
     pub fn context(&self) -> Arc<Context> {
         Arc::clone(&lock(&self.context))
     }
@@ -164,6 +201,17 @@ impl ListenerTls {
         self.log(Level::Info, "TLS handshake failed; closing the connection", fields);
     }
 
+    pub(super) fn replace(&self, context: Context) {
+        *lock(&self.context) = Arc::new(context);
+        self.log(Level::Info, "reloaded the TLS stores", Vec::new());
+        self.warn_of_ignored();
+    }
+
+    pub(super) fn log(&self, level: Level, message: &'static str, mut fields: Vec<(&'static str, String)>) {
+        fields.insert(0, ("listener", self.name.clone()));
+        (self.notify)(CoreId(0), LogLine::new(level, message, fields).into());
+    }
+
     fn warn_of_ignored(&self) {
         let ignored = self.context().ignored.join(",");
         if !ignored.is_empty() {
@@ -174,70 +222,8 @@ impl ListenerTls {
             );
         }
     }
-
-    fn log(&self, level: Level, message: &'static str, mut fields: Vec<(&'static str, String)>) {
-        fields.insert(0, ("listener", self.name.clone()));
-        (self.notify)(CoreId(0), LogLine::new(level, message, fields).into());
-    }
 }
 
-fn renew(mut listeners: Vec<(Arc<ListenerTls>, Version)>, mut props: Props, configs: &Receiver<Arc<Layers>>) {
-    loop {
-        match configs.recv_timeout(CHECK_INTERVAL) {
-            Ok(layers) => props = layers.originals.clone(),
-            Err(RecvTimeoutError::Timeout) => {}
-            Err(RecvTimeoutError::Disconnected) => return,
-        }
-        for (tls, tried) in &mut listeners {
-            // Taken before the files are read, so that a write during the load leads to another one.
-            let current = version(&props, &tls.name, tls.has_sasl);
-            if current == *tried {
-                continue;
-            }
-            *tried = current;
-            match load(tried, tls.is_listening) {
-                Ok(context) => {
-                    *lock(&tls.context) = Arc::new(context);
-                    tls.log(Level::Info, "reloaded the TLS stores", Vec::new());
-                    tls.warn_of_ignored();
-                }
-                Err(cause) => {
-                    tls.log(
-                        Level::Error,
-                        "failed to reload the TLS stores; keeping the old ones",
-                        vec![("error", cause)],
-                    );
-                }
-            }
-        }
-    }
-}
-
-fn version(props: &Props, listener: &str, has_sasl: bool) -> Version {
-    let settings = Settings::of_listener(&|key| props.get(key).map(String::as_str), listener, has_sasl)?;
-    let stamps = settings.files().map(|path| {
-        let file = std::fs::metadata(path).ok()?;
-        Some([
-            file.ino() as i64,
-            file.size() as i64,
-            file.mtime(),
-            file.mtime_nsec(),
-            file.ctime(),
-            file.ctime_nsec(),
-        ])
-    });
-    let stamps = stamps.collect();
-    Ok((settings, stamps))
-}
-
-fn load(version: &Version, is_listening: bool) -> Result<Context, String> {
-    let context = Context::load(&version.as_ref()?.0)?;
-    if is_listening {
-        context.accept()?;
-    }
-    Ok(context)
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -9,10 +9,13 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use bytes::BytesMut;
 use tls::Session;
 
+use super::input::RECEIVE_SIZE_MAX;
 use crate::backend::Backend;
 
 /// The least that a TLS connection receives at once: a whole record, however little of it the caller has room for.
 const RECORD_SIZE_MAX: usize = 17 << 10;
+/// The charge for a receive that TLS has cut short at a flood of KeyUpdates: that of the largest receive.
+const DEFERRED_COST: usize = RECEIVE_SIZE_MAX;
 
 thread_local! {
     /// Ciphertext on its way in, or plaintext on its way out; one for all connections of a loop.
@@ -29,8 +32,10 @@ pub struct Arrived {
     pub size: usize,
     /// The socket filled all the room that it was given.
     pub is_full: bool,
-    /// TLS has plaintext, or the end of the stream, for the next receive.
+    /// TLS has input, or the end of the stream, for the next receive.
     pub is_pending: bool,
+    /// What is charged to the turn's read budget. With TLS that is the ciphertext, whether or not it holds plaintext.
+    pub cost: usize,
 }
 
 impl Transport {
@@ -43,7 +48,12 @@ impl Transport {
     ) -> io::Result<Option<Arrived>> {
         let Some(session) = &mut self.tls else {
             let size = backend.recv(self.socket.as_fd(), bytes, room)?;
-            return Ok((size > 0).then_some(Arrived { size, is_full: size == room, is_pending: false }));
+            return Ok((size > 0).then_some(Arrived {
+                size,
+                is_full: size == room,
+                is_pending: false,
+                cost: size,
+            }));
         };
         let (start, end) = (bytes.len(), bytes.len() + room);
         let take = |plaintext: &[u8]| {
@@ -51,10 +61,16 @@ impl Transport {
             bytes.extend_from_slice(&plaintext[..size]);
             size
         };
-        if session.has_plaintext() {
-            session.drain(take);
+        if session.has_plaintext() || session.has_deferred() {
+            let cost = if session.has_plaintext() {
+                session.drain(take);
+                0
+            } else {
+                session.decrypt_deferred(take)?;
+                DEFERRED_COST
+            };
             // The socket may have become readable meanwhile.
-            return Ok(Some(Arrived { size: bytes.len() - start, is_full: false, is_pending: true }));
+            return Ok(Some(Arrived { size: bytes.len() - start, is_full: false, is_pending: true, cost }));
         }
         if session.is_closed_by_peer() {
             return Ok(None);
@@ -62,13 +78,14 @@ impl Transport {
         let wanted = room.max(RECORD_SIZE_MAX);
         let received = with_scratch(wanted, |ciphertext| {
             let size = backend.recv(self.socket.as_fd(), ciphertext, wanted)?;
-            session.decrypt(ciphertext, take).map(|()| size)
+            session.decrypt_bounded(ciphertext, take).map(|()| size)
         })?;
-        let is_pending = session.has_plaintext() || session.is_closed_by_peer();
+        let is_pending = session.has_plaintext() || session.has_deferred() || session.is_closed_by_peer();
         Ok((received > 0).then_some(Arrived {
             size: bytes.len() - start,
             is_full: received == wanted,
             is_pending,
+            cost: if session.has_deferred() { DEFERRED_COST } else { received },
         }))
     }
 

@@ -87,8 +87,21 @@ impl EpollEvents {
 
 /// Waits until one of the descriptors is readable; says of each whether it is. `timeout_ms` of -1 waits for ever.
 pub fn poll_readable(fds: &[BorrowedFd<'_>], ready: &mut Vec<bool>, timeout_ms: i32) -> io::Result<()> {
-    let mut polled: Vec<libc::pollfd> =
-        fds.iter().map(|fd| libc::pollfd { fd: fd.as_raw_fd(), events: libc::POLLIN, revents: 0 }).collect();
+    poll(fds.iter().map(|fd| (*fd, IN)), ready, timeout_ms)
+}
+
+/// The same with [`IN`] or [`OUT`] for each descriptor. A broken connection is always ready.
+pub fn poll<'a>(
+    fds: impl IntoIterator<Item = (BorrowedFd<'a>, u32)>,
+    ready: &mut Vec<bool>,
+    timeout_ms: i32,
+) -> io::Result<()> {
+    let entry = |(fd, events): (BorrowedFd<'_>, u32)| libc::pollfd {
+        fd: fd.as_raw_fd(),
+        events: events as i16,
+        revents: 0,
+    };
+    let mut polled: Vec<libc::pollfd> = fds.into_iter().map(entry).collect();
     // SAFETY: the pointer and length describe `polled`.
     let result =
         check(unsafe { libc::poll(polled.as_mut_ptr(), polled.len() as libc::nfds_t, timeout_ms) as isize });

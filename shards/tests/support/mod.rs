@@ -322,7 +322,7 @@ impl Machine for TestMachine {
             Event::InputClosed { conn } => effects.push(Effect::Close { conn }),
             Event::Closed { conn } => assert!(self.open.remove(&conn), "closed without being open"),
             Event::Stop if self.ignores_stop => {}
-            Event::ListenerAdded { .. } | Event::Certified { .. } => {}
+            Event::ListenerAdded { .. } | Event::Security(_) | Event::Certified { .. } => {}
             Event::Stop => effects.push(Effect::Stopped),
         }
     }

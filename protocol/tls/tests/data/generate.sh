@@ -63,6 +63,23 @@ for kind in ordinary odd; do
   FROM=2200-01-01 peer future ca
 done
 
+# Issuers that each break one rule. They have the key "server", but for the weak one.
+openssl genpkey -quiet -algorithm RSA -pkeyopt rsa_keygen_bits:1024 -out weak.key
+issue weak-ca weak self /CN=weak "$CA"
+issue root server self /CN=root "$CA"
+ISSUER_KEY=server issue branch server root /CN=branch "$CA"
+ISSUER_KEY=server issue branch-mail server root /CN=branch "$CA" extendedKeyUsage=emailProtection
+ISSUER_KEY=server issue branch-critical server root /CN=branch "$CA" 1.2.3.4=critical,DER:05:00
+ISSUER_KEY=server issue branch-constrained server root /CN=branch "$CA" 'nameConstraints=critical,permitted;DNS:.example'
+ISSUER_KEY=server FROM=2200-01-01 issue branch-future server root /CN=branch "$CA"
+ISSUER_KEY=weak issue ordinary-weak client weak-ca /CN=localhost basicConstraints=CA:FALSE
+ISSUER_KEY=weak issue odd-weak client weak-ca /CN=localhost
+ISSUER_KEY=server issue ordinary-below-branch client branch /CN=localhost basicConstraints=CA:FALSE
+ISSUER_KEY=server issue odd-below-branch client branch /CN=localhost
+ISSUER_KEY=server issue odd-malformed client root /CN=localhost "$CA" 2.5.29.32=DER:05:00
+ISSUER_KEY=server issue bad-name client root /CN=localhost basicConstraints=CA:FALSE 2.5.29.17=DER:30:03:82:01:ff
+rm weak.key
+
 password=(-passout pass:secret)
 openssl pkcs12 -export -inkey server.key -in server.crt -certfile ca.crt "${password[@]}" -out server.p12
 openssl pkcs12 -export -legacy -inkey server.key -in server.crt "${password[@]}" -out legacy.p12

@@ -278,7 +278,7 @@ fn refuse_unbuilt(new: &Props, node: &NodeConfig, file: &NodeConfig) -> Result<(
     }
     match new.get("listeners") {
         Some(text) if !node.listeners.iter().all(|listener| file.can_open(listener)) => {
-            Err(ConfigError::invalid_value("listeners", text, super::relations::SECURED_AT_RUN_TIME))
+            Err(ConfigError::invalid_value("listeners", text, super::relations::PROTOCOL_OF_FILE))
         }
         _ => Ok(()),
     }
@@ -384,7 +384,9 @@ fn java_split(text: &str) -> Vec<&str> {
     parts
 }
 
-fn after(existing: &Props, writes: &Writes) -> Props {
+/// What a resource holds after the writes.
+#[must_use]
+pub fn after(existing: &Props, writes: &Writes) -> Props {
     let mut after = existing.clone();
     for (key, value) in writes {
         match value {

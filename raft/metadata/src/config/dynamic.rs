@@ -70,6 +70,18 @@ impl Layers {
 }
 
 impl Layers {
+    /// The TLS and SASL settings that were set at run time and may refer to a config provider.
+    pub fn variables(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.broker.iter().filter(|(name, value)| {
+            is_security_key(name) && value.contains("${") && self.originals.get(*name) == Some(value)
+        })
+    }
+
+    #[must_use]
+    pub fn has_variables(&self) -> bool {
+        self.variables().next().is_some()
+    }
+
     /// What was set at run time, by a Kafka that ran here before, and cannot be accepted: the caller must say so.
     pub fn refused(&self) -> Vec<Refused> {
         let mut refused = Vec::new();
@@ -85,8 +97,7 @@ impl Layers {
             }
         }
         if self.listeners.len() < self.node.listeners.len() {
-            refused
-                .push(Refused { key: "listeners".to_string(), why: super::relations::SECURED_AT_RUN_TIME });
+            refused.push(Refused { key: "listeners".to_string(), why: super::relations::PROTOCOL_OF_FILE });
         }
         refused
     }
@@ -157,12 +168,19 @@ pub enum Scope {
     Cluster,
 }
 
+/// Whether the key is a TLS or SASL setting, with or without the prefixes of a listener and a mechanism.
+#[must_use]
+pub fn is_security_key(name: &str) -> bool {
+    name.split('.').any(|word| word == "ssl" || word == "sasl")
+}
+
 /// Whether the key is one that only a restart changes.
 pub(super) fn needs_restart(name: &str) -> bool {
     keys::BROKER.get(name).is_some_and(|key| key.update == Update::ReadOnly)
 }
 
-pub(super) fn needs_listener_form(name: &str) -> bool {
+/// Whether the key names a key store or trust store, or a password of one.
+pub fn needs_listener_form(name: &str) -> bool {
     LISTENER_FORM_ONLY.contains(&name)
 }
 

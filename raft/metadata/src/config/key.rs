@@ -113,8 +113,6 @@ pub enum Class {
     /// Belongs to what is not built yet. Validated, described, alterable; named at the start where it is set. Nothing reads it:
     /// whoever builds that makes the key honoured.
     Unbuilt,
-    /// Does what it does in Kafka where it stands in the file. At run time it is refused.
-    OfFile(&'static str),
     /// A value other than the default, or than one of `unless`, is not accepted, because ignoring it would change data,
     /// durability, security or an answer.
     Refused { unless: &'static [&'static str], why: &'static str },
@@ -211,11 +209,6 @@ impl Key {
 
     pub const fn unbuilt(mut self) -> Key {
         self.class = Class::Unbuilt;
-        self
-    }
-
-    pub const fn of_file(mut self, why: &'static str) -> Key {
-        self.class = Class::OfFile(why);
         self
     }
 

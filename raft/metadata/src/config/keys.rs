@@ -133,7 +133,6 @@ pub fn is_of_missing_plugin(name: &str) -> bool {
 pub fn refusal(key: &Key, text: &str) -> Option<&'static str> {
     let (unless, why): (&[&str], _) = match key.class {
         Class::Refused { unless, why } => (unless, why),
-        Class::OfFile(why) => (&[], why),
         _ => return None,
     };
     let is_preset = match key.preset {

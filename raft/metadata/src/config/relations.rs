@@ -44,16 +44,15 @@ impl NodeConfig {
     }
 
     /// Whether a node that was started with this config can open a listener at run time. A listener name keeps the security
-    /// protocol that it has in the file, and a new name must be PLAINTEXT.
+    /// protocol that it has in the file.
     pub fn can_open(&self, listener: &Endpoint) -> bool {
         let of_file = self.listeners.iter().find(|known| known.name == listener.name);
-        of_file.map_or(listener.protocol.is_plain(), |known| known.protocol == listener.protocol)
+        of_file.is_none_or(|known| known.protocol == listener.protocol)
     }
 }
 
 /// Why [`NodeConfig::can_open`] says no.
-pub const SECURED_AT_RUN_TIME: &str =
-    "a listener with TLS or SASL must be in server.properties, and keeps its security protocol";
+pub const PROTOCOL_OF_FILE: &str = "a listener of server.properties keeps its security protocol";
 
 fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), ConfigError> {
     if holds {

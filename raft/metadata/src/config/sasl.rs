@@ -9,8 +9,9 @@ use security::sasl::client::Login;
 use security::sasl::settings::{Listener, Source};
 
 use super::Props;
-use super::listener::{SecurityProtocol, protocol_of};
+use super::listener::{Endpoint, SecurityProtocol, protocol_of};
 use super::relations::NodeConfig;
+use super::static_config::StaticConfig;
 
 /// The default accepts no client and has no credentials.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -50,6 +51,25 @@ impl SaslConfig {
         Ok(())
     }
 
+    /// Replaces the settings of a broker listener that is opened at run time. After a failure it accepts no client.
+    pub fn open_listener(
+        &mut self,
+        props: &Props,
+        file: &StaticConfig,
+        endpoint: &Endpoint,
+    ) -> Result<(), String> {
+        self.listeners.retain(|(name, _)| *name != endpoint.name);
+        if endpoint.protocol.has_sasl() {
+            check_resolved(
+                props,
+                file.originals(),
+                &format!("listener.name.{}.", endpoint.name.to_lowercase()),
+            )?;
+        }
+        let node = NodeConfig { listeners: vec![endpoint.clone()], is_broker: false, ..file.node.clone() };
+        self.add_broker(props, &node, file.jaas.as_deref())
+    }
+
     /// Adds the controller's listeners and the login to controllers, or nothing if that fails.
     pub fn add_controller(
         &mut self,
@@ -76,6 +96,18 @@ impl NodeConfig {
         let name = self.controller_listener_names.first().map_or("", String::as_str);
         (name, protocol_of(&self.protocols, &name.to_uppercase()).unwrap_or(SecurityProtocol::Plaintext))
     }
+}
+
+/// Fails if a dynamic JAAS entry under this prefix still has a provider's variable, whose text must not become a password.
+pub fn check_resolved(props: &Props, file: &Props, prefix: &str) -> Result<(), String> {
+    let is_variable = |rest: &str| rest.split_once('}').is_some_and(|(name, _)| name.contains(':'));
+    for (key, value) in props.iter().filter(|(key, _)| key.starts_with(prefix)) {
+        let is_dynamic_entry = key.ends_with(".sasl.jaas.config") && file.get(key) != Some(value);
+        if is_dynamic_entry && value.split("${").skip(1).any(is_variable) {
+            return Err(format!("{key}: no config provider has a value for a variable in it"));
+        }
+    }
+    Ok(())
 }
 
 fn read_listeners(

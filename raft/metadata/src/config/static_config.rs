@@ -129,7 +129,7 @@ fn notices(originals: &Props) -> Notices {
                 let refused = keys::refusal(key, &text).map(|why| Refused { key: name.clone(), why });
                 notices.refused.extend(refused);
             }
-            Class::Honoured | Class::OfFile(_) | Class::Tuning | Class::Unbuilt => {}
+            Class::Honoured | Class::Tuning | Class::Unbuilt => {}
         }
     }
     notices

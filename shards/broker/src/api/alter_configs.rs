@@ -3,6 +3,8 @@
 //! A broker looks first: at resources that are named twice, at nulls and repeated keys, at its own config, which no
 //! other node knows, and at its loggers, whose levels it sets itself. What passes goes to the controller; the answer has
 //! all resources in the order of the request. Another broker's config is refused. AlterConfigs knows no loggers.
+//! A change of its TLS or SASL settings or listeners is authorized, then validated by a job that loads the stores, and only then
+//! forwarded.
 //!
 //! Versions: IncrementalAlterConfigs 0 (KIP-339), 1 flexible; AlterConfigs 1 throttling, 2 flexible.
 //! Whether a resource may be altered is the controller's affair, but for brokers and loggers.
@@ -12,16 +14,19 @@ use std::borrow::Cow;
 use bytes::{Bytes, BytesMut};
 use metadata::config::Props;
 use metadata::config::alter::{self, Change, Changes, Op};
-use metadata::config::dynamic::Scope;
+use metadata::config::dynamic::{Layers, Scope, is_security_key};
 use metadata::records::{Resource, ResourceKind};
 use protocol::client::{alter_configs as whole, incremental_alter_configs as incremental};
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
 use protocol::{ApiKey, ErrorCode, Map};
 
+use super::waiting::Wait;
 use super::{Cx, Outcome, forward};
 use crate::messages::client::Client;
 use crate::messages::effect::Effects;
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::security::{SecurityChange, SecurityVerdicts};
 use crate::node::{Node, loggers};
 
 /// A resource of a request, with what the broker has to say of it; `None` leaves it to the controller.
@@ -29,6 +34,12 @@ pub struct Row {
     kind: i8,
     name: String,
     verdict: Option<Verdict>,
+}
+
+/// A request between the broker's checks and its forwarding.
+pub struct Alteration {
+    rows: Vec<Row>,
+    body: Bytes,
 }
 
 struct Verdict {
@@ -41,13 +52,13 @@ type Refused = (ErrorCode, String);
 /// Starts an IncrementalAlterConfigs.
 pub fn start_incremental(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
-    let Ok(mut request) =
-        incremental::IncrementalAlterConfigsRequest::decode(&mut Reader::new(&body), version)
+    let Ok(request) = incremental::IncrementalAlterConfigsRequest::decode(&mut Reader::new(&body), version)
     else {
         return Outcome::Close;
     };
     let mut rows = rows(request.resources.iter().map(|r| (r.resource_type, &*r.resource_name)));
-    for (row, resource) in rows.iter_mut().zip(&request.resources) {
+    let mut security = Vec::new();
+    for (index, (row, resource)) in rows.iter_mut().zip(&request.resources).enumerate() {
         if row.verdict.is_some() {
             continue;
         }
@@ -59,18 +70,13 @@ pub fn start_incremental(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 false => Err((ErrorCode::ClusterAuthorizationFailed, String::new())),
             }))
         } else {
-            check(cx.node, cx.client, ResourceKind(row.kind), &row.name, Changes::Incremental(&changes))
+            check(cx.node, cx.client, row, Changes::Incremental(&changes), request.validate_only)
+                .map(|change| security.extend(change.map(|change| (index, change))))
                 .err()
                 .map(Verdict::from)
         };
     }
-    let mut passes = rows.iter().map(|row| row.verdict.is_none());
-    request.resources.retain(|_| passes.next().unwrap_or(false));
-    let mut passed = Vec::new();
-    if request.encode(&mut passed, version).is_err() {
-        return Outcome::Close;
-    }
-    go_on(cx, rows, passed, request.resources.is_empty())
+    validate_security(cx, Alteration { rows, body: body.freeze() }, security)
 }
 
 /// On a controller's listener: the answer to an IncrementalAlterConfigs that is about loggers alone. They are each node's own, so it
@@ -119,35 +125,73 @@ fn changes_of<'a>(resource: &'a incremental::AlterConfigsResource<'_>) -> Vec<Ch
 /// Starts an AlterConfigs.
 pub fn start_whole(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let version = cx.head.version;
-    let Ok(mut request) = whole::AlterConfigsRequest::decode(&mut Reader::new(&body), version) else {
+    let Ok(request) = whole::AlterConfigsRequest::decode(&mut Reader::new(&body), version) else {
         return Outcome::Close;
     };
     let mut rows = rows(request.resources.iter().map(|r| (r.resource_type, &*r.resource_name)));
-    for (row, resource) in rows.iter_mut().zip(&request.resources) {
+    let mut security = Vec::new();
+    for (index, (row, resource)) in rows.iter_mut().zip(&request.resources).enumerate() {
         if row.verdict.is_some() {
             continue;
         }
         let values: Vec<(&str, Option<&str>)> =
             resource.configs.iter().map(|config| (&*config.name, config.value.as_deref())).collect();
-        row.verdict = check(cx.node, cx.client, ResourceKind(row.kind), &row.name, Changes::Replace(&values))
+        row.verdict = check(cx.node, cx.client, row, Changes::Replace(&values), request.validate_only)
+            .map(|change| security.extend(change.map(|change| (index, change))))
             .err()
             .map(Verdict::from);
     }
-    let mut passes = rows.iter().map(|row| row.verdict.is_none());
-    request.resources.retain(|_| passes.next().unwrap_or(false));
-    let mut passed = Vec::new();
-    if request.encode(&mut passed, version).is_err() {
-        return Outcome::Close;
-    }
-    go_on(cx, rows, passed, request.resources.is_empty())
+    validate_security(cx, Alteration { rows, body: body.freeze() }, security)
 }
 
-/// Passes on what passes, or answers at once where nothing does.
-fn go_on(cx: &mut Cx<'_>, rows: Vec<Row>, body: Vec<u8>, is_done: bool) -> Outcome {
-    if is_done {
+/// `changes` has the index of each resource in the request.
+fn validate_security(
+    cx: &mut Cx<'_>,
+    alteration: Alteration,
+    changes: Vec<(usize, SecurityChange)>,
+) -> Outcome {
+    let Some(validator) = cx.node.validator.clone().filter(|_| !changes.is_empty()) else {
+        return forward_accepted(cx, alteration);
+    };
+    let request = cx.request;
+    // A config provider may wait for the network, which must not delay the file work of partitions.
+    cx.effects.job(JobQueue::Long, move |_| {
+        let errors =
+            changes.iter().filter_map(|(index, change)| Some((*index, validator.validate(change).err()?)));
+        JobResult::SecurityValidated(Box::new(SecurityVerdicts { request, errors: errors.collect() }))
+    });
+    cx.wait(Wait::Alteration(cx.head, Box::new(alteration)))
+}
+
+pub fn on_validated(cx: &mut Cx<'_>, mut alteration: Alteration, verdicts: SecurityVerdicts) -> Outcome {
+    for (index, cause) in verdicts.errors {
+        alteration.rows[index].verdict = Some((ErrorCode::InvalidRequest, cause).into());
+    }
+    forward_accepted(cx, alteration)
+}
+
+/// Forwards the resources without a verdict, or responds at once if there are none.
+fn forward_accepted(cx: &mut Cx<'_>, Alteration { rows, body }: Alteration) -> Outcome {
+    if rows.iter().all(|row| row.verdict.is_some()) {
         return answer(cx, rows, &Map::default());
     }
-    forward::pass_on(cx, Bytes::from(body), Some(rows))
+    let (mut reader, version, mut accepted) = (Reader::new(&body), cx.head.version, Vec::new());
+    let mut verdicts = rows.iter().map(|row| row.verdict.is_none());
+    let encoded = if cx.head.key == ApiKey::IncrementalAlterConfigs {
+        incremental::IncrementalAlterConfigsRequest::decode(&mut reader, version).map(|mut request| {
+            request.resources.retain(|_| verdicts.next().unwrap_or(false));
+            request.encode(&mut accepted, version)
+        })
+    } else {
+        whole::AlterConfigsRequest::decode(&mut reader, version).map(|mut request| {
+            request.resources.retain(|_| verdicts.next().unwrap_or(false));
+            request.encode(&mut accepted, version)
+        })
+    };
+    match encoded {
+        Ok(Ok(())) => forward::pass_on(cx, Bytes::from(accepted), Some(rows)),
+        _ => Outcome::Close,
+    }
 }
 
 /// The resources of a request; those that are named twice are refused.
@@ -169,21 +213,22 @@ fn rows<'a>(resources: impl Iterator<Item = (i8, &'a str)>) -> Vec<Row> {
     rows
 }
 
-/// What a broker finds wrong with a change.
+/// The checks that need no I/O. Returns what a job has yet to validate.
 fn check(
     node: &Node,
     client: &Client,
-    kind: ResourceKind,
-    name: &str,
+    row: &Row,
     changes: Changes<'_>,
-) -> Result<(), Refused> {
+    validate_only: bool,
+) -> Result<Option<SecurityChange>, Refused> {
+    let (kind, name) = (ResourceKind(row.kind), row.name.as_str());
     // Validation reveals the broker's config and may open files, so it is not left to the controller to authorize this.
     if kind == ResourceKind::BROKER && !client.allows_cluster(node, AclOperation::AlterConfigs) {
         return Err((ErrorCode::ClusterAuthorizationFailed, String::new()));
     }
     changes.check_form().map_err(refusal)?;
     match kind {
-        ResourceKind::TOPIC | ResourceKind::CLIENT_METRICS | ResourceKind::GROUP => Ok(()),
+        ResourceKind::TOPIC | ResourceKind::CLIENT_METRICS | ResourceKind::GROUP => Ok(None),
         ResourceKind::BROKER => {
             let scope = if name.is_empty() { Scope::Cluster } else { Scope::Broker };
             if scope == Scope::Broker {
@@ -203,12 +248,27 @@ fn check(
             let none = Props::new();
             let existing = node.image.config(&Resource { kind, name: name.to_owned() }).unwrap_or(&none);
             let elr = node.image.features.elr_enabled();
-            alter::alter_broker(&node.identity.config, &node.layers, elr, scope, existing, changes)
-                .map(drop)
-                .map_err(refusal)
+            let (file, layers) = (&node.identity.config, &node.layers);
+            let writes = alter::alter_broker(file, layers, elr, scope, existing, changes).map_err(refusal)?;
+            if !writes.iter().any(|(key, _)| affects_security(key)) {
+                return Ok(None);
+            }
+            let after = alter::after(existing, &writes);
+            let proposed = match scope {
+                Scope::Broker => Layers::resolve(file, &layers.cluster, &after),
+                Scope::Cluster => Layers::resolve(file, &after, &layers.broker),
+            };
+            let keys = writes.into_iter().map(|(key, _)| key).collect();
+            Ok(Some(SecurityChange { proposed, keys, validate_only }))
         }
         ResourceKind(number) => Err((ErrorCode::InvalidRequest, format!("Unknown resource type {number}"))),
     }
+}
+
+fn affects_security(key: &str) -> bool {
+    is_security_key(key)
+        || key.starts_with("config.providers")
+        || ["listeners", "listener.security.protocol.map"].contains(&key)
 }
 
 fn not_an_id(name: &str) -> Refused {

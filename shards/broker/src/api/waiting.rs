@@ -6,6 +6,7 @@ use bytes::{Bytes, BytesMut};
 use metadata::config::static_config::QUEUED_REQUEST_BYTES_DEFAULT;
 use protocol::{EncodeError, ErrorCode, Map, Mono};
 
+use crate::api::alter_configs::{self, Alteration};
 use crate::api::fetch::stream::{self, ColdMemory, Stream};
 use crate::api::fetch::wait::FetchWait;
 use crate::api::forward::Forward;
@@ -22,6 +23,7 @@ use crate::messages::io::IoResult;
 use crate::messages::job::ValidatedBatch;
 use crate::messages::partition::ShardResponse;
 use crate::messages::peer::PeerError;
+use crate::messages::security::SecurityVerdicts;
 use crate::messages::telemetry::{NewSubscription, PushedMetrics};
 use crate::messages::timer::{Timer, Wheel};
 
@@ -39,6 +41,8 @@ pub enum Wait {
     Session(RequestHead, BytesMut),
     /// The controller's answer, which is passed on as it comes.
     Forward(Box<Forward>),
+    /// The job that validates the security settings of an AlterConfigs or IncrementalAlterConfigs.
+    Alteration(RequestHead, Box<Alteration>),
     /// A block of producer ids.
     ProducerId(RequestHead),
     /// The body of its answer, which a job writes.
@@ -63,6 +67,7 @@ pub enum Wake {
     Validated(Box<ValidatedBatch>),
     /// A job has decoded a request about groups.
     Groups(Option<Box<DecodedGroups>>),
+    SecurityValidated(Box<SecurityVerdicts>),
     /// Cold bytes are read.
     Read(Token, IoResult<Bytes>),
     /// The client has taken what it was sent.
@@ -95,7 +100,7 @@ impl Wait {
             Self::Fetch(fetch) => fetch.head,
             Self::Stream(stream) => stream.head,
             Self::Forward(forward) => forward.head,
-            Self::Session(head, _) | Self::Subscription(head, _) => *head,
+            Self::Session(head, _) | Self::Subscription(head, _) | Self::Alteration(head, _) => *head,
             Self::ProducerId(head) | Self::Body(head) | Self::Pushed(head) => *head,
         }
     }
@@ -110,7 +115,7 @@ impl Wait {
             Self::Stream(stream) => stream.since,
             Self::Forward(forward) => forward.since,
             Self::Session(..) | Self::ProducerId(_) | Self::Body(_) => Mono::NEVER,
-            Self::Subscription(..) | Self::Pushed(_) => Mono::NEVER,
+            Self::Subscription(..) | Self::Pushed(_) | Self::Alteration(..) => Mono::NEVER,
         }
     }
 
@@ -169,6 +174,9 @@ impl Wait {
             }
             (Self::Forward(forward), Wake::Peer(result)) => forward::answered(cx, forward, result),
             (Self::Forward(forward), Wake::Due) => forward::send(cx, forward),
+            (Self::Alteration(_, alteration), Wake::SecurityValidated(verdicts)) => {
+                alter_configs::on_validated(cx, *alteration, *verdicts)
+            }
             (Self::ProducerId(_), Wake::ProducerIds) => init_producer_id::resume(cx),
             (Self::Body(head), Wake::Body(body)) => encode(&mut cx.effects.bytes, head, |out, _| {
                 out.extend_from_slice(&body?);

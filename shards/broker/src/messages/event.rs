@@ -12,10 +12,13 @@ use super::io::IoResult;
 use super::job::JobResult;
 use super::mesh::Mesh;
 use super::peer::{DialError, PeerError, PeerRequest};
+use super::security::SecurityUpdate;
 
 pub enum Event {
     /// Binds a listener id to its name. Precedes the listener's first connection.
     ListenerAdded { listener: ListenerId, name: Box<str> },
+    /// Security settings that the I/O layer has resolved.
+    Security(SecurityUpdate),
     /// The acceptor assigned a connection to this core. Nothing has been read from it yet.
     Accepted { conn: ConnId, listener: ListenerId, address: SocketAddr },
     /// Follows `Accepted` at once if the client has authenticated with a TLS certificate.

@@ -16,6 +16,7 @@ use super::coordinator::{ComputedWork, DecodedGroups, LoadedChunk};
 use super::ids::{PartitionKey, RequestRef, Token};
 use super::io::IoResult;
 use super::quorum::QuorumJobResult;
+use super::security::SecurityVerdicts;
 use super::telemetry::{NewSubscription, PushedMetrics};
 
 /// Blocking work that owns its inputs and completes with one event.
@@ -41,6 +42,7 @@ pub enum JobResult {
     ResponseBody(RequestRef, Result<Box<[u8]>, EncodeError>),
     /// A large request about groups was decoded; none if it is invalid.
     GroupsDecoded(RequestRef, Option<Box<DecodedGroups>>),
+    SecurityValidated(Box<SecurityVerdicts>),
     TelemetrySubscribed(Box<NewSubscription>),
     TelemetryPushed(Box<PushedMetrics>),
     /// A segment roll, deletion or other operation on the files of a partition.

@@ -22,6 +22,7 @@ pub mod partition;
 pub mod peer;
 pub mod quorum;
 pub mod quota;
+pub mod security;
 pub mod series;
 pub mod telemetry;
 pub mod timer;

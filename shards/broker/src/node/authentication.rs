@@ -1,6 +1,7 @@
 //! What a core needs to authenticate clients, and itself to other nodes: settings, SCRAM credentials and secret randomness.
 //!
-//! As in Kafka, SASL settings in the metadata log count from the next start on: they are read once, from the first image.
+//! As in Kafka, SASL settings in the metadata log count from the next start on: they are read from the first image, and
+//! when a listener is opened.
 //!
 //! Invariants:
 //! - settings that cannot be read accept no client;
@@ -10,7 +11,7 @@ use std::sync::Arc;
 
 use metadata::access::ScramKey;
 use metadata::config::Props;
-use metadata::config::sasl::SaslConfig;
+use metadata::config::sasl::{SaslConfig, check_resolved};
 use metadata::image::Image;
 use security::sasl::client::Salting;
 use security::sasl::scram::{Credential, Hash};
@@ -27,6 +28,8 @@ pub struct Authentication {
     pub config: SaslConfig,
     /// Why `config` is incomplete.
     pub error: Option<String>,
+    /// `config` is from settings whose config providers the I/O layer has resolved.
+    pub is_resolved: bool,
     pub rng: SecretRng,
     /// Only on a controller, until its committed metadata has caught up with it.
     pub uncommitted: Option<Box<Uncommitted>>,
@@ -47,6 +50,7 @@ impl Authentication {
         let mut this = Self {
             config: SaslConfig::default(),
             error: None,
+            is_resolved: false,
             rng: SecretRng::new(&identity.secret_seed, core.0),
             uncommitted: None,
             salted_passwords: Vec::new(),
@@ -59,7 +63,7 @@ impl Authentication {
         let (file, jaas) = (&identity.config, identity.config.jaas.as_deref());
         self.config = SaslConfig::default();
         let controller = self.config.add_controller(file.originals(), &file.node, jaas);
-        let broker = check_resolved(props, file.originals())
+        let broker = check_resolved(props, file.originals(), "")
             .and_then(|()| self.config.add_broker(props, &file.node, jaas));
         self.error = controller.and(broker).err();
     }
@@ -103,18 +107,6 @@ pub fn scram_credential(image: &Image, hash: Hash, user: &str) -> Option<Credent
     })
 }
 
-/// Config providers are not resolved in dynamic configs, and the text of a reference must not become a password.
-fn check_resolved(props: &Props, file: &Props) -> Result<(), String> {
-    let is_reference = |rest: &str| rest.split_once('}').is_some_and(|(name, _)| name.contains(':'));
-    for (key, value) in props {
-        let is_dynamic_entry = key.ends_with(".sasl.jaas.config") && file.get(key) != Some(value);
-        if is_dynamic_entry && value.split("${").skip(1).any(is_reference) {
-            return Err(format!("{key}: config providers are resolved only in server.properties"));
-        }
-    }
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -126,8 +118,8 @@ mod tests {
             Props::from([(key, format!("M required user_app=\"{password}\";"))])
         };
         let (reference, literal) = (entry("${file:/etc/users:app}"), entry("a:${b}"));
-        assert!(check_resolved(&reference, &literal).is_err());
-        assert!(check_resolved(&literal, &reference).is_ok());
-        assert!(check_resolved(&reference, &reference).is_ok(), "the file's values are resolved already");
+        assert!(check_resolved(&reference, &literal, "").is_err());
+        assert!(check_resolved(&literal, &reference, "").is_ok());
+        assert!(check_resolved(&reference, &reference, "").is_ok(), "the file's values are resolved already");
     }
 }

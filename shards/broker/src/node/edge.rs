@@ -4,10 +4,12 @@ use std::sync::Arc;
 
 use metadata::config::dynamic::Layers;
 use metadata::delta::Delta;
+use protocol::Offset;
 
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::log::Level;
-use crate::node::Node;
+use crate::messages::security::SecurityUpdate;
+use crate::node::{Listener, Node};
 
 /// The type of a quota's entity that is an address.
 const IP: &str = "ip";
@@ -17,11 +19,7 @@ pub fn configure_edge(before: &Arc<Layers>, node: &Node, delta: &Delta, effects:
     let layers = &node.layers;
     let is_other = !Arc::ptr_eq(before, layers);
     if is_other {
-        if let Some(error) = &node.authentication.error {
-            let what =
-                "the SASL settings in the metadata log cannot be used; broker listeners reject SASL clients";
-            effects.log(Level::Error, what, vec![("error", error.clone())]);
-        }
+        log_sasl_error(node.authentication.error.as_ref(), effects);
         tell_ignored(layers, effects);
     }
     if is_other || !delta.brokers.is_empty() || delta.quotas.iter().any(|entity| entity.get(IP).is_some()) {
@@ -34,6 +32,44 @@ pub fn configure_edge(before: &Arc<Layers>, node: &Node, delta: &Delta, effects:
         let peers = others
             .filter_map(|broker| Some(broker.endpoint(&layers.node.inter_broker_listener)?.host.clone()));
         effects.push(Effect::Reconfigure(Arc::clone(layers), rates.collect(), peers.collect()));
+    }
+}
+
+impl Node {
+    pub fn on_security_update(&mut self, update: SecurityUpdate, effects: &mut Effects) {
+        let error = match update {
+            SecurityUpdate::Resolved(props) => {
+                self.authentication.configure(&self.identity, &props);
+                self.authentication.is_resolved = true;
+                self.authentication.error.clone()
+            }
+            SecurityUpdate::ListenerOpening(endpoint, props) => {
+                // The first image may still be on its way to this shard, and must not undo the listener's settings.
+                if self.metadata_offset == Offset::NONE && !self.authentication.is_resolved {
+                    self.on_security_update(SecurityUpdate::Resolved(Arc::clone(&props)), effects);
+                }
+                // A name that was open before keeps its id, and may come back with another protocol.
+                for listener in self.listeners.iter_mut().filter(|listener| listener.name == endpoint.name) {
+                    *listener =
+                        Arc::new(Listener { protocol: endpoint.protocol, ..Listener::clone(listener) });
+                }
+                let opened =
+                    self.authentication.config.open_listener(&props, &self.identity.config, &endpoint);
+                self.opening = Some(endpoint);
+                opened.err()
+            }
+        };
+        if self.core.0 == 0 {
+            log_sasl_error(error.as_ref(), effects);
+        }
+    }
+}
+
+fn log_sasl_error(error: Option<&String>, effects: &mut Effects) {
+    if let Some(error) = error {
+        let what =
+            "the SASL settings in the metadata log cannot be used; broker listeners reject SASL clients";
+        effects.log(Level::Error, what, vec![("error", error.clone())]);
     }
 }
 

@@ -22,7 +22,7 @@ pub use coordinator::settings::Slices;
 use metadata::authorizer::AclIndex;
 use metadata::config::Props;
 use metadata::config::dynamic::Layers;
-use metadata::config::listener::SecurityProtocol;
+use metadata::config::listener::{Endpoint, SecurityProtocol};
 use metadata::config::static_config::StaticConfig;
 use metadata::config::topic::TopicConfig;
 use metadata::controller;
@@ -40,6 +40,7 @@ use storage::names::DirKind;
 
 use crate::messages::ids::{CoreId, Issuer, ListenerId, PartitionKey, Token};
 use crate::messages::mesh::{Mesh, MetadataUpdate};
+use crate::messages::security::SecurityValidator;
 use crate::messages::timer::{Timer, Wheel};
 use crate::metrics::{Metrics, TopicPlace};
 use crate::node::authentication::Authentication;
@@ -307,6 +308,10 @@ pub struct Node {
     /// What is logged.
     pub loggers: Loggers,
     pub authentication: Authentication,
+    /// `None` on the quorum's core and in the simulator.
+    pub validator: Option<Arc<dyn SecurityValidator>>,
+    /// The last listener that the I/O layer has begun to open.
+    opening: Option<Endpoint>,
     /// What was said in the log and is not said again.
     pub said: Said,
     pub log_limiter: log_limiter::LogLimiter,
@@ -360,6 +365,8 @@ impl Node {
             broker_epoch: BrokerEpoch::NONE,
             loggers: Loggers::default(),
             authentication: Authentication::new(core, &identity),
+            validator: None,
+            opening: None,
             said: Said::default(),
             log_limiter: log_limiter::LogLimiter::default(),
             outbox: VecDeque::new(),
@@ -387,10 +394,11 @@ impl Node {
     /// unless the file has it.
     pub fn listens(&mut self, id: ListenerId, name: &str) {
         let of_file = self.identity.listeners.iter().find(|listener| listener.name == name);
+        let opening = self.opening.as_ref().filter(|endpoint| endpoint.name == name);
         let listener = of_file.cloned().unwrap_or_else(|| Listener {
             name: name.to_owned(),
             kind: ListenerKind::Broker,
-            protocol: SecurityProtocol::Plaintext,
+            protocol: opening.map_or(SecurityProtocol::Plaintext, |endpoint| endpoint.protocol),
             advertised: None,
         });
         let place = usize::from(id.0);
@@ -462,8 +470,10 @@ impl Node {
             let broker = self.image.broker_config(self.identity.id).cloned().unwrap_or_default();
             self.layers = Arc::new(Layers::resolve(&self.identity.config, &cluster, &broker));
             self.plain_topic = Arc::new(TopicConfig::resolve(&self.layers, &Props::new()));
-            if is_first {
+            if is_first && !self.authentication.is_resolved {
                 self.authentication.configure(&self.identity, &self.layers.originals);
+                // Whether settings with variables are usable shows once the I/O layer has resolved them.
+                self.authentication.error.take_if(|_| self.layers.has_variables());
             }
         }
         for topic in &delta.topics {

@@ -525,7 +525,7 @@ impl Machine for Quorum {
             Event::Dialed { token, result } => self.probed(now, token, result, effects),
             Event::PeerResponse { token, result } => self.answered(now, token, result, effects),
             // Its own stay as they are.
-            Event::ListenerAdded { .. } => {}
+            Event::ListenerAdded { .. } | Event::Security(_) => {}
             Event::Accepted { conn, listener, address } => {
                 self.connections.accept(now.mono, &self.node, (conn, listener, address), effects);
             }

@@ -1,6 +1,9 @@
 //! TLS and SASL on the built binary. The certificates are those of `protocol/tls/tests/data`.
 
+mod admin;
 mod cluster;
+mod dynamic;
+mod providers;
 mod sasl;
 mod tls;
 

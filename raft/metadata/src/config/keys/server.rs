@@ -15,9 +15,7 @@ pub(super) const SERVER: &[Key] = &[
     int("request.timeout.ms", "30000"),
     long("socket.connection.setup.timeout.ms", "10000"),
     long("socket.connection.setup.timeout.max.ms", "30000"),
-    list("config.providers", "")
-        .cluster_wide()
-        .of_file("values from outside are read at the start, for the settings file alone"),
+    list("config.providers", "").cluster_wide(),
     string("authorizer.class.name", "").refused_unless(
         &[crate::authorizer::CLASS],
         "Java plugins cannot be loaded; only the standard authorizer is built in",

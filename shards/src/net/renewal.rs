@@ -1,0 +1,413 @@
+//! Follows the security settings of a running node: resolves config providers, reloads stores when their config or files change,
+//! prepares listeners that are added, and validates a change before it is forwarded to the controller.
+//!
+//! As in Kafka, an open listener follows only its stores. Its other `ssl.*` settings are those that it was opened with.
+//!
+//! Invariants:
+//! - a listener always has stores that loaded; new ones that do not load are logged and leave the old ones in use;
+//! - a listener whose TLS or SASL settings cannot be used is not opened;
+//! - no response quotes a value that came from a config provider.
+
+use std::os::unix::fs::MetadataExt;
+use std::sync::atomic::Ordering;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use broker::messages::ids::CoreId;
+use broker::messages::log::{Level, LogLine};
+use broker::messages::security::SecurityChange;
+use metadata::config::Props;
+use metadata::config::dynamic::{Layers, needs_listener_form};
+use metadata::config::listener::{Endpoint, SecurityProtocol};
+use metadata::config::sasl::SaslConfig;
+use metadata::config::static_config::StaticConfig;
+use tls::{Context, Settings};
+
+use super::stores::{ADMIN, ListenerTls, Published, Resolve, SecuredListener, lock};
+use crate::event_loop::Notify;
+
+/// How often the files are checked, and a config provider that has failed is retried.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+const PROVIDERS: &str = "config.providers";
+
+pub struct Renewal {
+    file: StaticConfig,
+    resolve: Resolve,
+    notify: Notify,
+    published: Arc<Published>,
+    /// `None` until the metadata log has been read.
+    layers: Option<Arc<Layers>>,
+    /// The newest config whose providers were resolved.
+    props: Arc<Props>,
+    /// Whether `props` has ever come from `layers`.
+    is_dynamic: bool,
+    provider_error: Option<String>,
+    tracked: Vec<Tracked>,
+    listeners: Vec<Arc<SecuredListener>>,
+}
+
+/// The stores of one listener name.
+struct Tracked {
+    tls: Arc<ListenerTls>,
+    usage: Usage,
+    /// `None` until the dynamic config has loaded: at the start it overrides every setting of the file.
+    opened_with: Option<Settings>,
+    tried: Version,
+}
+
+struct Usage {
+    /// Under which `listener.name.NAME.` the settings are.
+    listener: String,
+    has_sasl: bool,
+    role: Role,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Role {
+    Listener,
+    /// The node only connects to this listener of other nodes.
+    Link,
+    Admin,
+}
+
+/// What a context is loaded from: the settings, and each file's identity, size and times, through symbolic links.
+type Version = Result<(Settings, Vec<Option<[i64; 6]>>), String>;
+
+pub fn run(renewal: &Mutex<Renewal>, configs: &Receiver<Arc<Layers>>) {
+    loop {
+        let is_idle = lock(renewal).is_idle();
+        let received =
+            if is_idle { configs.recv().map_err(Into::into) } else { configs.recv_timeout(CHECK_INTERVAL) };
+        let mut renewal = lock(renewal);
+        match received {
+            Ok(layers) => {
+                renewal.layers = Some(layers);
+                renewal.refresh();
+                renewal.published.pending_count.fetch_sub(1, Ordering::SeqCst);
+            }
+            Err(RecvTimeoutError::Timeout) if renewal.is_stale() => renewal.refresh(),
+            Err(RecvTimeoutError::Timeout) => continue,
+            Err(RecvTimeoutError::Disconnected) => return,
+        }
+        if let Some(bell) = renewal.published.bell.get() {
+            bell.raise();
+        }
+    }
+}
+
+impl Renewal {
+    /// Loads the stores of `server.properties`.
+    pub(super) fn load(
+        file: &StaticConfig,
+        admin: Option<&str>,
+        resolve: Resolve,
+        notify: Notify,
+        published: Arc<Published>,
+    ) -> Result<Self, String> {
+        let mut this = Self {
+            file: file.clone(),
+            resolve,
+            notify,
+            published,
+            layers: None,
+            props: Arc::new(file.originals().clone()),
+            is_dynamic: false,
+            provider_error: None,
+            tracked: Vec::new(),
+            listeners: Vec::new(),
+        };
+        let node = &file.node;
+        for endpoint in &node.listeners {
+            this.add_listener(endpoint)?;
+        }
+        let inter_broker = (node.inter_broker_listener.as_str(), node.inter_broker_protocol);
+        for (name, protocol) in
+            node.is_broker.then_some(inter_broker).into_iter().chain([node.controller_protocol()])
+        {
+            if protocol.has_tls() {
+                this.track(Usage::new(name, protocol, Role::Link))?;
+            }
+        }
+        if let Some(name) = admin {
+            this.track(Usage::new(name, SecurityProtocol::Ssl, Role::Admin))?;
+        }
+        this.publish();
+        Ok(this)
+    }
+
+    /// Checks that the stores and added listeners of a change can be used. Stores that it names again are reloaded.
+    pub fn validate(&mut self, change: &SecurityChange) -> Result<(), String> {
+        let props = self.resolved(&change.proposed)?;
+        if let Err(cause) = self.check(change, &props) {
+            if !change.proposed.has_variables() {
+                return Err(cause);
+            }
+            self.log(Level::Info, "rejected a change of security settings", &change.proposed, &props, cause);
+            return Err(
+                "the security settings cannot be used; the cause is in the broker's log, since it may quote \
+                        a value of a config provider"
+                    .into(),
+            );
+        }
+        if !change.validate_only {
+            // The same values again change no image, so no config will follow.
+            for tracked in self.tracked.iter_mut().filter(|tracked| tracked.usage.is_named_by(change)) {
+                if tracked.settings(&props) == tracked.settings(&self.props) {
+                    tracked.tried = Err(String::new());
+                }
+            }
+            self.refresh();
+        }
+        Ok(())
+    }
+
+    fn check(&self, change: &SecurityChange, props: &Props) -> Result<(), String> {
+        let proposed = &change.proposed;
+        for tracked in self.tracked.iter().filter(|tracked| self.is_needed(&tracked.usage, proposed)) {
+            let settings = tracked.settings(props);
+            if settings == tracked.settings(&self.props) && !tracked.usage.is_named_by(change) {
+                continue;
+            }
+            let check = || {
+                let (settings, old) = (settings?, tracked.tls.context());
+                let new = tracked.usage.load(&settings)?;
+                old.check_replacement(&new)?;
+                let node = &self.file.node;
+                let is_inter_broker = node.is_broker && tracked.tls.name == node.inter_broker_listener;
+                if is_inter_broker { old.check_compatible(&new) } else { Ok(()) }
+            };
+            check().map_err(|cause| tracked.usage.describe(&cause))?;
+        }
+        for endpoint in proposed.listeners.iter().filter(|endpoint| !self.has_listener(endpoint)) {
+            self.check_sasl(endpoint, props)?;
+            if endpoint.protocol.has_tls() {
+                let usage = Usage::new(&endpoint.name, endpoint.protocol, Role::Listener);
+                let context = usage.settings(props).and_then(|settings| usage.load(&settings));
+                context.map_err(|cause| usage.describe(&cause))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn check_sasl(&self, endpoint: &Endpoint, props: &Props) -> Result<(), String> {
+        SaslConfig::default().open_listener(props, &self.file, endpoint)
+    }
+
+    fn is_idle(&self) -> bool {
+        self.tracked.is_empty() && self.provider_error.is_none()
+    }
+
+    fn is_stale(&self) -> bool {
+        self.provider_error.is_some()
+            || self.tracked.iter().any(|it| version(it.settings(&self.props)) != it.tried)
+    }
+
+    /// Applies the newest config, provider values and files.
+    fn refresh(&mut self) {
+        if let Some(layers) = self.layers.clone() {
+            self.resolve_providers(&layers);
+            self.follow_listeners(&layers);
+        }
+        let mut all = std::mem::take(&mut self.tracked);
+        for tracked in &mut all {
+            let Err(cause) = tracked.maybe_reload(&self.props, self.is_dynamic) else { continue };
+            let cause = self.layers.iter().fold(cause, |cause, layers| redact(cause, layers, &self.props));
+            let message = "failed to reload the TLS stores; keeping the old ones";
+            tracked.tls.log(Level::Error, message, vec![("error", cause)]);
+        }
+        self.tracked = all;
+        self.publish();
+    }
+
+    fn resolve_providers(&mut self, layers: &Layers) {
+        let resolved = self.resolved(layers);
+        let error_before = std::mem::replace(&mut self.provider_error, resolved.as_ref().err().cloned());
+        match resolved {
+            Ok(props) => {
+                self.props = Arc::new(props);
+                let is_first = !std::mem::replace(&mut self.is_dynamic, true);
+                if is_first && (layers.has_variables() || error_before.is_some()) {
+                    *lock(&self.published.resolved) = Some(Arc::clone(&self.props));
+                }
+            }
+            Err(_) if error_before == self.provider_error => {}
+            Err(cause) => {
+                let message = "failed to resolve a config provider in the dynamic config; retrying";
+                self.log(Level::Error, message, layers, &self.props, cause);
+            }
+        }
+    }
+
+    fn follow_listeners(&mut self, layers: &Layers) {
+        self.listeners.retain(|known| layers.listeners.iter().any(|it| is_same(it, &known.endpoint)));
+        let mut tracked = std::mem::take(&mut self.tracked);
+        tracked.retain(|tracked| self.is_needed(&tracked.usage, layers));
+        self.tracked = tracked;
+        for endpoint in &layers.listeners {
+            if self.has_listener(endpoint) || (self.provider_error.is_some() && !endpoint.protocol.is_plain())
+            {
+                continue;
+            }
+            if let Err(cause) =
+                self.check_sasl(endpoint, &self.props).and_then(|()| self.add_listener(endpoint))
+            {
+                self.log(Level::Error, "failed to open listener", layers, &self.props, cause);
+            }
+        }
+    }
+
+    fn has_listener(&self, endpoint: &Endpoint) -> bool {
+        self.listeners.iter().any(|known| is_same(&known.endpoint, endpoint))
+    }
+
+    fn is_needed(&self, usage: &Usage, layers: &Layers) -> bool {
+        let node = &self.file.node;
+        let is_it =
+            |it: &Endpoint| it.name == usage.listener && it.protocol.has_tls() && self.has_listener(it);
+        usage.role != Role::Listener
+            || usage.listener == node.inter_broker_listener
+            || node.is_controller_listener(&usage.listener)
+            || layers.listeners.iter().any(is_it)
+    }
+
+    fn add_listener(&mut self, endpoint: &Endpoint) -> Result<(), String> {
+        let usage = Usage::new(&endpoint.name, endpoint.protocol, Role::Listener);
+        let tls = endpoint.protocol.has_tls().then(|| self.track(usage)).transpose()?;
+        let (endpoint, props) = (endpoint.clone(), Arc::clone(&self.props));
+        self.listeners.push(Arc::new(SecuredListener { endpoint, tls, props }));
+        Ok(())
+    }
+
+    fn track(&mut self, usage: Usage) -> Result<Arc<ListenerTls>, String> {
+        if let Some(known) = self.tracked.iter().find(|known| known.tls.name == usage.name()) {
+            return Ok(Arc::clone(&known.tls));
+        }
+        let settings = usage.settings(&self.props).map_err(|cause| usage.describe(&cause))?;
+        let tried = version(Ok(settings.clone()));
+        let context = usage.load(&settings).map_err(|cause| usage.describe(&cause))?;
+        let tls = Arc::new(ListenerTls::new(usage.name(), context, Arc::clone(&self.notify)));
+        let opened_with = self.is_dynamic.then_some(settings);
+        self.tracked.push(Tracked { tls: Arc::clone(&tls), usage, opened_with, tried });
+        Ok(tls)
+    }
+
+    fn publish(&self) {
+        *lock(&self.published.tls) = self.tracked.iter().map(|tracked| Arc::clone(&tracked.tls)).collect();
+        lock(&self.published.listeners).clone_from(&self.listeners);
+    }
+
+    /// The config with the variables of its dynamic security settings replaced. Those of the file were replaced at the start. A
+    /// provider of the file keeps its class and its limits, whatever the dynamic config says about that name.
+    fn resolved(&self, layers: &Layers) -> Result<Props, String> {
+        let (mut props, file) = (layers.originals.clone(), self.file.originals());
+        if !layers.has_variables() {
+            return Ok(props);
+        }
+        let mut dynamic: Props =
+            layers.variables().map(|(key, value)| (key.clone(), value.clone())).collect();
+        let of_providers = |(key, _): &(&String, &String)| key.starts_with(PROVIDERS);
+        let definitions = props.iter().filter(of_providers).chain(file.iter().filter(of_providers));
+        dynamic.extend(definitions.map(|(key, value)| (key.clone(), value.clone())));
+        let names = [file, &props].map(|props| props.get(PROVIDERS).map_or("", String::as_str));
+        dynamic.insert(PROVIDERS.to_owned(), names.join(","));
+        (self.resolve)(&mut dynamic).map_err(|error| error.message)?;
+        props.extend(dynamic.into_iter().filter(|(key, _)| !key.starts_with(PROVIDERS)));
+        Ok(props)
+    }
+
+    fn log(&self, level: Level, message: &'static str, layers: &Layers, props: &Props, cause: String) {
+        let fields = vec![("error", redact(cause, layers, props))];
+        (self.notify)(CoreId(0), LogLine::new(level, message, fields).into());
+    }
+}
+
+impl Tracked {
+    fn settings(&self, props: &Props) -> Result<Settings, String> {
+        let settings = self.usage.settings(props)?;
+        Ok(match &self.opened_with {
+            Some(opened_with) => opened_with.with_stores_of(settings),
+            None => settings,
+        })
+    }
+
+    fn maybe_reload(&mut self, props: &Props, is_dynamic: bool) -> Result<(), String> {
+        // Taken before the files are read, so that a write during the load leads to another one.
+        let current = version(self.settings(props));
+        if current != self.tried {
+            self.tried = current;
+            let (settings, _) = self.tried.as_ref()?;
+            self.tls.replace(self.usage.load(settings)?);
+        }
+        if let Ok((settings, _)) = &self.tried
+            && is_dynamic
+            && self.tls.context().settings() == settings
+        {
+            self.opened_with.get_or_insert_with(|| settings.clone());
+        }
+        Ok(())
+    }
+}
+
+impl Usage {
+    fn new(listener: &str, protocol: SecurityProtocol, role: Role) -> Self {
+        Self { listener: listener.to_uppercase(), has_sasl: protocol.has_sasl(), role }
+    }
+
+    fn name(&self) -> &str {
+        if self.role == Role::Admin { ADMIN } else { &self.listener }
+    }
+
+    fn settings(&self, props: &Props) -> Result<Settings, String> {
+        let get = |key: &str| props.get(key).map(String::as_str);
+        let settings = Settings::of_listener(&get, &self.listener, self.has_sasl)?;
+        // Health probes have no certificate.
+        Ok(if self.role == Role::Admin { settings.without_client_auth() } else { settings })
+    }
+
+    fn load(&self, settings: &Settings) -> Result<Context, String> {
+        let context = Context::load(settings)?;
+        if self.role != Role::Link {
+            context.accept()?;
+        }
+        Ok(context)
+    }
+
+    /// Whether the change sets or deletes one of this listener's store keys.
+    fn is_named_by(&self, change: &SecurityChange) -> bool {
+        let prefix = format!("listener.name.{}.", self.listener.to_lowercase());
+        change.keys.iter().filter_map(|key| key.strip_prefix(&prefix)).any(needs_listener_form)
+    }
+
+    fn describe(&self, cause: &str) -> String {
+        format!("TLS of listener {}: {cause}", self.name())
+    }
+}
+
+fn is_same(one: &Endpoint, other: &Endpoint) -> bool {
+    one.name == other.name && one.protocol == other.protocol
+}
+
+/// Puts the variables back in the place of values that came from config providers.
+fn redact(cause: String, layers: &Layers, props: &Props) -> String {
+    let values = layers.variables().filter_map(|(key, written)| Some((props.get(key)?.trim(), written)));
+    let quotable = values.filter(|(value, _)| !value.is_empty());
+    quotable.fold(cause, |cause, (value, written)| cause.replace(value, written))
+}
+
+fn version(settings: Result<Settings, String>) -> Version {
+    let settings = settings?;
+    let stamps = settings.files().map(|path| {
+        let file = std::fs::metadata(path).ok()?;
+        Some([
+            file.ino() as i64,
+            file.size() as i64,
+            file.mtime(),
+            file.mtime_nsec(),
+            file.ctime(),
+            file.ctime_nsec(),
+        ])
+    });
+    let stamps = stamps.collect();
+    Ok((settings, stamps))
+}

@@ -1,0 +1,99 @@
+//! Which requests the admin listener serves: HTTP Basic authentication, and what needs TLS.
+//!
+//! Each route has an [`Access`]. One that signs its users in itself gets a variant of its own.
+//!
+//! Invariant: health probes need neither TLS nor credentials, and tell nothing but the node's state.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use security::secret::Secret;
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub enum Access {
+    Probe,
+    Monitoring,
+}
+
+#[derive(PartialEq, Debug)]
+pub enum Denial {
+    NeedsTls,
+    NoCredentials,
+    WrongCredentials,
+}
+
+/// `corelog.admin.users`: each is `NAME:PASSWORD`, as in the header.
+#[derive(Clone, Debug, Default)]
+pub struct Users(Vec<Secret>);
+
+impl Access {
+    pub fn of(path: &str) -> Self {
+        match path.trim_end_matches('/') {
+            "/live" | "/ready" => Self::Probe,
+            _ => Self::Monitoring,
+        }
+    }
+
+    /// `lacks_tls` if the listener has TLS and the connection has not; `authorization` is the request's header.
+    pub fn check(self, users: &Users, lacks_tls: bool, authorization: Option<&[u8]>) -> Result<(), Denial> {
+        match self {
+            Self::Probe => Ok(()),
+            Self::Monitoring if lacks_tls => Err(Denial::NeedsTls),
+            Self::Monitoring if users.0.is_empty() => Ok(()),
+            Self::Monitoring => {
+                let header = authorization.ok_or(Denial::NoCredentials)?;
+                if users.has(header) { Ok(()) } else { Err(Denial::WrongCredentials) }
+            }
+        }
+    }
+}
+
+impl Users {
+    /// The error quotes nothing of the text.
+    pub fn parse(text: &str) -> Result<Self, &'static str> {
+        if text.trim().is_empty() {
+            return Ok(Self::default());
+        }
+        let users = text.split(',').map(|user| match user.trim().split_once(':') {
+            _ if user.contains("${") => Err("No config provider has a value for a variable in it"),
+            Some((name, password)) if !name.is_empty() && !password.is_empty() => {
+                Ok(Secret::new(user.trim()))
+            }
+            _ => Err("Must be NAME:PASSWORD pairs, separated by commas"),
+        });
+        users.collect::<Result<_, _>>().map(Self)
+    }
+
+    /// Takes the same time whichever user matches.
+    fn has(&self, header: &[u8]) -> bool {
+        let Some((scheme, token)) = header.split_at_checked("Basic ".len()) else { return false };
+        let Ok(credentials) = STANDARD.decode(token.trim_ascii()).map(Secret::new) else { return false };
+        scheme.eq_ignore_ascii_case(b"Basic ")
+            & (self.0.iter().filter(|user| **user == credentials).count() > 0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_listed_user_with_its_own_password_is_let_in() {
+        let users = Users::parse("a:one, b:t:wo").unwrap();
+        let check = |header: &str| Access::of("/metrics").check(&users, false, Some(header.as_bytes()));
+        let basic = |credentials: &str| format!("basic {}", STANDARD.encode(credentials));
+        assert_eq!((check(&basic("a:one")), check(&basic("b:t:wo"))), (Ok(()), Ok(())));
+        let bearer = basic("a:one").replace("basic", "Token");
+        for wrong in [&basic("a:t:wo"), &basic("a:"), &basic("a:one "), &basic(""), &bearer, "Basic !", ""] {
+            assert_eq!(check(wrong), Err(Denial::WrongCredentials), "{wrong}");
+        }
+        assert_eq!(Access::of("/live/../metrics").check(&users, false, None), Err(Denial::NoCredentials));
+        assert_eq!(Access::of("/ready/").check(&users, true, None), Ok(()));
+    }
+
+    #[test]
+    fn a_malformed_list_or_an_unresolved_variable_is_rejected() {
+        for text in ["a", "a:", ":p", "a:p,", "a:${env:PASSWORD}", "${env:USERS}"] {
+            assert!(Users::parse(text).is_err(), "{text}");
+        }
+    }
+}
