@@ -159,6 +159,7 @@ Options:
   -n NODES              Number of nodes, 1 to 32. Default: 3, or as many as DIR holds
   --dir DIR             Holds each node's server.properties, data and server.log. Default: ./cluster
   --port PORT           The first node's client port. Default: 9092
+  --secure              Create the cluster with TLS, SCRAM and ACLs. Writes DIR/admin.properties for clients
   --override KEY=VALUE  Override a setting on all nodes, for this run; repeatable
 
 Default ports:

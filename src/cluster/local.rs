@@ -4,13 +4,15 @@
 //!
 //! Invariants: a folder that holds anything else is never touched, and no node outlives this process.
 
+use super::secure::{self, CLIENT_FILE, Secrets};
 use crate::cli::FormatArgs;
 use crate::format::Plan;
 use crate::{console, os, settings, signal};
-use client::Connection;
+use client::{Connection, Security};
 use protocol::Uuid;
 use std::fmt::Write as _;
 use std::net::{Ipv4Addr, TcpListener};
+use std::os::unix::fs::DirBuilderExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -29,6 +31,7 @@ pub struct Shape {
     pub count: Option<u16>,
     pub dir: String,
     pub port: Option<u16>,
+    pub is_secure: bool,
     pub overrides: Vec<(String, String)>,
 }
 
@@ -46,14 +49,16 @@ pub fn run(shape: &Shape) -> Result<u8, String> {
     let (signal, signals) = channel();
     std::thread::spawn(move || signal.send(os::wait_for_end_signal()));
     let folders = prepare(shape)?.into_iter();
+    let client_file = Some(Path::new(&shape.dir).join(CLIENT_FILE)).filter(|file| file.exists());
+    let security = client_file.as_deref().map(secure::load_client).transpose()?.unwrap_or_default();
     let mut nodes = folders.map(|folder| Node::start(folder, shape)).collect::<Result<Vec<_>, _>>()?;
     let (count, mut is_ready, mut is_well) = (nodes.len(), false, true);
     while is_well && signals.recv_timeout(Duration::from_millis(100)).is_err() {
         nodes.retain_mut(Node::is_running);
         is_well = if is_ready { !nodes.is_empty() } else { nodes.len() == count };
-        if !is_ready && is_well && nodes.iter().all(|node| node.brokers_count() == Some(count)) {
+        if !is_ready && is_well && nodes.iter().all(|node| node.brokers_count(&security) == Some(count)) {
             is_ready = true;
-            let _ = console::answer(&welcome(&nodes), 0);
+            let _ = console::answer(&welcome(&nodes, client_file.as_deref()), 0);
         }
     }
     // Brokers first, while there is a controller to let them go.
@@ -75,6 +80,12 @@ fn prepare(shape: &Shape) -> Result<Vec<PathBuf>, String> {
     let folders = |count: u16| (1..=count).map(|id| dir.join(format!("node-{id}")));
     let found: Vec<PathBuf> = folders(NODES_MAX).take_while(|folder| folder.join(FILE).exists()).collect();
     if !found.is_empty() && shape.count.is_none_or(|count| usize::from(count) == found.len()) {
+        if shape.is_secure && !dir.join(CLIENT_FILE).exists() {
+            return Err(format!(
+                "the cluster in {} was created without --secure; nothing was touched. Pass another --dir",
+                shape.dir
+            ));
+        }
         let first = settings::load(&found[0].join(FILE).to_string_lossy(), &[])?;
         let has =
             |port: u16| first.config.node.listeners.iter().any(|at| i32::from(at.port) == i32::from(port));
@@ -104,17 +115,29 @@ fn prepare(shape: &Shape) -> Result<Vec<PathBuf>, String> {
         }
     }
     let mut rng = settings::rng();
-    let args = FormatArgs { cluster_id: Uuid::random(&mut rng).to_string(), ..FormatArgs::default() };
+    std::fs::create_dir_all(&dir).map_err(failed)?;
+    let secrets = shape.is_secure.then(|| Secrets::create(&dir)).transpose()?;
+    let (cluster_id, add_scram) =
+        (Uuid::random(&mut rng).to_string(), secrets.iter().flat_map(Secrets::users).collect());
+    let args = FormatArgs { cluster_id, add_scram, ..FormatArgs::default() };
     for (id, folder) in (1..).zip(folders(count)) {
-        std::fs::create_dir_all(&folder).map_err(failed)?;
-        std::fs::write(folder.join(FILE), properties(id, count, port, &folder)).map_err(failed)?;
+        if let Some(secrets) = &secrets {
+            // The metadata log has the SCRAM credentials.
+            std::fs::DirBuilder::new().mode(0o700).create(&folder).map_err(failed)?;
+            let text = properties(id, count, port, &folder, "SASL_SSL") + &secrets.add_node(&dir, &folder)?;
+            secure::write_private(&folder.join(FILE), text.as_bytes())?;
+        } else {
+            std::fs::create_dir_all(&folder).map_err(failed)?;
+            std::fs::write(folder.join(FILE), properties(id, count, port, &folder, "PLAINTEXT"))
+                .map_err(failed)?;
+        }
         let settings = settings::load(&folder.join(FILE).to_string_lossy(), &[])?;
         Plan::new(&args, &settings, &mut rng)?.run(&mut rng, settings::wall_clock(), &mut std::io::sink())?;
     }
     Ok(folders(count).collect())
 }
 
-fn properties(id: u16, count: u16, first_port: u16, folder: &Path) -> String {
+fn properties(id: u16, count: u16, first_port: u16, folder: &Path, protocol: &str) -> String {
     let address = |id: u16, place: u16| format!("127.0.0.1:{}", first_port + 10 * (id - 1) + place);
     let voters: Vec<String> =
         (1..=count.min(CONTROLLERS_MAX)).map(|id| format!("{id}@{}", address(id, 1))).collect();
@@ -123,18 +146,13 @@ fn properties(id: u16, count: u16, first_port: u16, folder: &Path) -> String {
         false => ("", String::new()),
     };
     let (factor, min_isr) = (count.min(3), if count >= 3 { 2 } else { 1 });
-    // A properties file is read as Latin-1.
-    let escaped = |unit: u16| match u8::try_from(unit) {
-        Ok(byte @ b' '..=b'~') if byte != b'\\' => char::from(byte).to_string(),
-        _ => format!("\\u{unit:04x}"),
-    };
-    let data: String = folder.join("data").to_string_lossy().encode_utf16().map(escaped).collect();
+    let data = escaped(&folder.join("data"));
     format!(
         "node.id={id}\n\
          process.roles=broker{role}\n\
          controller.quorum.voters={}\n\
          controller.listener.names=CONTROLLER\n\
-         listeners=PLAINTEXT://{}{listener}\n\
+         listeners={protocol}://{}{listener}\n\
          log.dirs={data}\n\
          default.replication.factor={factor}\n\
          min.insync.replicas={min_isr}\n\
@@ -148,6 +166,15 @@ fn properties(id: u16, count: u16, first_port: u16, folder: &Path) -> String {
         address(id, 0),
         address(id, 2),
     )
+}
+
+/// A path as the value of a properties file, which is read as Latin-1.
+pub(super) fn escaped(path: &Path) -> String {
+    let escaped = |unit: u16| match u8::try_from(unit) {
+        Ok(byte @ b' '..=b'~') if byte != b'\\' => char::from(byte).to_string(),
+        _ => format!("\\u{unit:04x}"),
+    };
+    path.to_string_lossy().encode_utf16().map(escaped).collect()
 }
 
 impl Node {
@@ -189,19 +216,27 @@ impl Node {
         false
     }
 
-    fn brokers_count(&self) -> Option<usize> {
-        let mut connection = Connection::connect(&self.address, "corelog", Duration::from_secs(1)).ok()?;
+    fn brokers_count(&self, security: &Security) -> Option<usize> {
+        let mut connection =
+            Connection::connect_with(&self.address, "corelog", Duration::from_secs(1), security).ok()?;
         connection.metadata(Some(&[])).ok().map(|answer| answer.brokers.len())
     }
 }
 
-fn welcome(nodes: &[Node]) -> String {
+fn welcome(nodes: &[Node], client_file: Option<&Path>) -> String {
     let plural = if nodes.len() == 1 { "" } else { "s" };
     let mut text = format!("A cluster of {} node{plural} is ready.\n\n", nodes.len());
     for node in nodes {
         let _ = writeln!(text, "  {}   pid {}   {}", node.address, node.process.id(), node.folder.display());
     }
-    let (corelog, near) = (console::program(), &nodes[0].address);
+    let (corelog, mut near) = (console::program(), nodes[0].address.clone());
+    if let Some(file) = client_file.map(|file| console::shell_word(&file.to_string_lossy()).to_string()) {
+        let _ = writeln!(
+            text,
+            "\nIt uses TLS, SCRAM and ACLs. The super user admin and its password are in {file}."
+        );
+        let _ = write!(near, " --command-config {file}");
+    }
     text + &format!(
         "\nTry:\n  \
          {corelog} topics --bootstrap-server {near} --create --topic greetings --partitions 6\n  \

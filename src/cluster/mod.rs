@@ -4,6 +4,7 @@
 
 mod local;
 mod recover;
+mod secure;
 
 use crate::cli::{self, Args, StartOptions, start_option};
 use crate::{console, help};
@@ -69,7 +70,13 @@ pub fn run(command: &Command) -> u8 {
 }
 
 fn start(mut args: Args) -> Result<Command, String> {
-    let mut shape = local::Shape { count: None, dir: "cluster".into(), port: None, overrides: Vec::new() };
+    let mut shape = local::Shape {
+        count: None,
+        dir: "cluster".into(),
+        port: None,
+        is_secure: false,
+        overrides: Vec::new(),
+    };
     let mut options = StartOptions::default();
     while let Some(arg) = args.next() {
         let (option, attached) =
@@ -85,6 +92,7 @@ fn start(mut args: Args) -> Result<Command, String> {
             "-n" => shape.count = Some(number(value()?, local::NODES_MAX)?),
             "--dir" => shape.dir = value()?,
             "--port" => shape.port = Some(number(value()?, 65_000)?),
+            "--secure" if attached.is_none() => shape.is_secure = true,
             "--override" => _ = start_option(&arg, &mut args, &mut options)?,
             _ => return Err(help::unexpected("cluster start", &arg)),
         }

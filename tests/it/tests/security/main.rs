@@ -3,6 +3,7 @@
 mod admin;
 mod cluster;
 mod dynamic;
+mod local;
 mod providers;
 mod sasl;
 mod tls;

@@ -1,0 +1,73 @@
+//! `corelog cluster start --secure`.
+
+use std::io::{BufRead, BufReader};
+use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt;
+use std::process::{Command, Stdio};
+
+use it::cluster::{corelog, eventually};
+use it::folder::Folder;
+use it::process::Process;
+
+use crate::admin::https;
+
+#[test]
+fn a_secure_local_cluster_prints_commands_that_work_and_keeps_its_secrets_in_private_files() {
+    let folder = Folder::new("secure");
+    let dir = folder.join("my cluster");
+    // Between the ports of the plaintext local cluster and those of all other tests.
+    let is_free =
+        |first: &u16| (*first..first + 20).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok());
+    let port = (19_040 + (std::process::id() % 40) as u16 * 20..19_980).step_by(20).find(is_free).unwrap();
+    // The second start finds a secured cluster, and its topic.
+    for (options, expected) in [("--secure -n 2", "Created topic greetings"), ("", "already exists")] {
+        let mut command = Command::new(it::binary());
+        command.args(format!("cluster start --port {port} {options} --dir").split_whitespace()).arg(&dir);
+        let mut process = Process::start(command.stdout(Stdio::piped()));
+        let lines = BufReader::new(process.stdout.take().unwrap()).lines().map(Result::unwrap);
+        let lines: Vec<String> = lines.take_while(|line| !line.starts_with("Ctrl-C")).collect();
+        let commands: Vec<&String> =
+            lines.iter().filter(|line| line.contains("--bootstrap-server")).collect();
+        assert_eq!(commands.len(), 2, "{lines:?}");
+        for (command, expected) in commands.into_iter().zip([expected, "LeaderId"]) {
+            let done = Command::new("sh").args(["-c", command]).output().unwrap();
+            assert!(String::from_utf8_lossy(&done.stdout).contains(expected), "{command}: {done:?}");
+        }
+
+        let client = std::fs::read_to_string(dir.join("admin.properties")).unwrap();
+        let password = client.rsplit('"').nth(1).unwrap();
+        assert!(password.len() == 32 && !lines.concat().contains(password));
+        for line in lines.iter().filter(|line| line.contains(" pid ")) {
+            let pid = line.split_whitespace().nth(2).unwrap();
+            let arguments = std::fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap();
+            assert!(arguments.ends_with("/server.properties\0") && !arguments.contains(password));
+        }
+        let (ca, url) =
+            (dir.join("ca.pem").display().to_string(), format!("https://localhost:{}/metrics", port + 2));
+        assert_eq!(https(&ca, &url, Some(&format!("admin:{password}")), None).unwrap().0, 200);
+        assert_eq!(https(&ca, &url, None, None).unwrap().0, 401);
+        assert!(
+            client::Connection::connect(("127.0.0.1", port), "test", crate::TIMEOUT)
+                .unwrap()
+                .metadata(None)
+                .is_err()
+        );
+        assert!(Command::new("kill").arg(process.id().to_string()).status().unwrap().success());
+        assert!(eventually("it ends", || process.try_wait().unwrap()).success());
+    }
+    let mode = |name: &str| std::fs::metadata(dir.join(name)).unwrap().permissions().mode() & 0o777;
+    assert_eq!(
+        ["admin.properties", "ca.pem", "node-1/node.pem", "node-2/server.properties"].map(mode),
+        [0o600; 4]
+    );
+    assert_eq!(mode("node-1"), 0o700);
+}
+
+#[test]
+fn a_plaintext_local_cluster_is_not_started_as_a_secure_one() {
+    let folder = Folder::new("plaintext");
+    std::fs::create_dir(folder.join("node-1")).unwrap();
+    folder.file("node-1/server.properties", "");
+    let error = corelog(&format!("cluster start --secure --dir {}", folder.path().display())).unwrap_err();
+    assert!(error.contains("was created without --secure"), "{error}");
+}
