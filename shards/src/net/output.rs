@@ -1,8 +1,8 @@
 //! The output side of a connection: bytes and file ranges that wait to be sent.
 //!
-//! Without TLS a file range goes out by `sendfile`. With TLS it is read and encrypted a piece at a time, as the socket takes it.
+//! Without TLS a file range goes out by `sendfile`. With TLS it is read and encrypted in chunks, as the send buffer drains.
 //!
-//! Invariant: what is queued leaves in the order in which it was queued.
+//! Invariant: bytes are sent in the order in which they were queued.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -19,32 +19,32 @@ use crate::backend::Backend;
 use crate::volume::Access;
 use crate::{disk, sys};
 
-/// What is sent in one call at most, from memory or from a file.
+/// Bytes per `sendmsg` or `sendfile` call.
 const SENT_SIZE_MAX: usize = 256 << 10;
-/// What is read at once in place of a `sendfile`. A client that does not take its response keeps this much memory.
+/// Bytes per read that replaces a `sendfile`. A stalled client pins this much memory.
 const LOAD_SIZE_MAX: usize = 128 << 10;
-/// Slices in one gathered send.
+/// Slices per vectored send.
 const SEND_SLICES_MAX: usize = 64;
-/// What is encrypted at once: four records. A client that does not take its response keeps this much memory.
+/// Bytes encrypted at once: four TLS records. A stalled client pins this much memory.
 const ENCRYPTED_SIZE_MAX: usize = 64 << 10;
-/// Sent bytes that may stand in front of those not sent.
+/// The buffer is compacted once this many bytes at its start have been sent.
 const SENT_KEPT_MAX: usize = 1 << 20;
-/// Byte lists of this size are kept for the next answer.
+/// Empty buffers up to this capacity are pooled for later responses.
 const SPARE_SIZE_MAX: usize = 64 << 10;
-/// So many of them.
+/// Pooled buffers per core.
 const SPARE_COUNT_MAX: usize = 256;
 
-/// Something queued to be sent.
+/// One part of a queued response.
 enum Piece {
-    /// The next so many bytes of `Output::bytes`.
+    /// This many bytes of `Output::bytes`.
     Copied(usize),
-    /// Bytes shared with somebody.
+    /// A reference-counted buffer, sent without a copy.
     Shared(Bytes),
     /// A range of a file, which the reference keeps open.
     File { file: FileRef, fd: i32, position: u64, len: usize },
 }
 
-/// What is to be sent.
+/// A connection's send queue.
 #[derive(Default)]
 pub struct Output {
     bytes: Vec<u8>,
@@ -67,30 +67,29 @@ pub struct FileLoad {
     pub len: usize,
 }
 
-/// How a flush went.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Flushed {
-    /// Nothing is left.
+    /// The queue is empty.
     All,
-    /// The socket takes no more for now: the next change will be reported.
+    /// The send buffer is full; wait for the next readiness event.
     Blocked,
     /// A [`FileLoad`] is in flight.
     Loading,
-    /// `sendfile` would wait for a write that holds the file's lock: go on with [`Output::begin_load`].
+    /// `sendfile` would wait for a write that holds the file's lock: continue with [`Output::begin_load`].
     Locked,
-    /// What may be sent in this turn is used up.
+    /// This turn's send budget is spent.
     More,
-    /// The connection is over.
+    /// The connection is closed or has failed.
     Over(Ended),
 }
 
 impl Output {
-    /// The memory that answers were copied into. It is free again when all are sent.
+    /// The size of the buffer of copied responses, which is released when the queue is empty.
     pub fn size(&self) -> usize {
         self.bytes.len()
     }
 
-    /// Whether more than a small answer waits to be sent.
+    /// Whether more than a small response is queued.
     pub fn is_owed_much(&self) -> bool {
         self.queued + self.in_files > SMALL_SIZE_MAX
     }
@@ -101,7 +100,7 @@ impl Output {
             return;
         }
         if self.sent > SENT_KEPT_MAX {
-            // A reader that never quite catches up would make the list grow for ever.
+            // The buffer would grow without bound for a client that never fully catches up.
             self.bytes.drain(..self.sent);
             self.sent = 0;
         }
@@ -113,7 +112,7 @@ impl Output {
         }
     }
 
-    /// Queues bytes that are held by others too.
+    /// Queues a buffer without copying it.
     pub fn queue_shared(&mut self, bytes: Bytes) {
         if !bytes.is_empty() {
             self.queued += bytes.len();
@@ -129,7 +128,7 @@ impl Output {
         }
     }
 
-    /// Bytes in memory that wait to be sent, and pieces of any kind.
+    /// The unsent bytes in memory, and the number of queued pieces.
     pub fn backlog(&self) -> (usize, usize) {
         (self.queued, self.pieces.len())
     }
@@ -248,7 +247,7 @@ impl Output {
             };
             match step {
                 Ok(true) => {}
-                // Fewer bytes were taken than given, so the socket is full and will report when it no longer is.
+                // A short write means that the send buffer is full; a readiness event will follow.
                 Ok(false) => return Flushed::Blocked,
                 Err(error) => match error.kind() {
                     io::ErrorKind::WouldBlock => return Flushed::Blocked,
@@ -260,7 +259,7 @@ impl Output {
         Flushed::All
     }
 
-    /// After [`Flushed::Locked`]: the read that brings the next bytes. Nothing is sent until [`Output::end_load`].
+    /// After [`Flushed::Locked`]: the read of the next bytes. Nothing is sent until [`Output::end_load`].
     pub fn begin_load(&mut self, conn: ConnId) -> FileLoad {
         let Some(Piece::File { file, position, len, .. }) = self.pieces.front() else {
             unreachable!("only a file range can be locked")
@@ -269,7 +268,7 @@ impl Output {
         FileLoad { conn, file: file.clone(), position: *position, len: LOAD_SIZE_MAX.min(*len) }
     }
 
-    /// Puts the bytes of a [`FileLoad`] in the place of the start of their range; `None` if the read failed.
+    /// Replaces the start of the file range with the bytes of a [`FileLoad`]; `None` if the read failed.
     pub fn end_load(&mut self, bytes: Option<Bytes>) -> Result<(), Ended> {
         self.is_loading = false;
         let bytes = bytes.ok_or(Ended::Broken)?;
@@ -282,7 +281,7 @@ impl Output {
         Ok(())
     }
 
-    /// Gives the connection a byte list to copy into, when it has none.
+    /// Takes a buffer from the pool if the connection has none.
     pub fn lend(&mut self, spare: &mut Vec<Vec<u8>>) {
         if self.bytes.capacity() == 0
             && let Some(bytes) = spare.pop()
@@ -291,8 +290,8 @@ impl Output {
         }
     }
 
-    /// One gathered send of the pieces in memory at the front, of `most` bytes at most; how much was sent, and whether the
-    /// socket took all it was given.
+    /// One vectored send of up to `most` bytes from the in-memory pieces at the front. Returns the bytes sent, and whether the
+    /// write was complete.
     fn send_memory<B: Backend>(
         &mut self,
         socket: BorrowedFd<'_>,
