@@ -13,6 +13,7 @@ pub mod cluster;
 pub mod cluster_tool;
 pub mod configs;
 pub mod consumer_groups;
+pub mod delegation_tokens;
 pub mod delete_records;
 pub mod failure;
 pub mod features;
@@ -154,6 +155,7 @@ pub static TOOLS: &[&Tool] = &[
     &topics::TOOL,
     &configs::TOOL,
     &acls::TOOL,
+    &delegation_tokens::TOOL,
     &consumer_groups::TOOL,
     &groups::TOOL,
     &get_offsets::TOOL,

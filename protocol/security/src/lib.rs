@@ -9,3 +9,4 @@
 pub mod jaas;
 pub mod sasl;
 pub mod secret;
+pub mod token;

@@ -155,6 +155,18 @@ pub struct DelegationToken {
     pub id: String,
 }
 
+impl DelegationToken {
+    #[must_use]
+    pub fn is_expired(&self, now: Timestamp) -> bool {
+        self.expires.min(self.max) < now
+    }
+
+    /// The owner, the requester and the renewers.
+    pub fn principals(&self) -> impl Iterator<Item = &str> {
+        [&self.owner, &self.requester].into_iter().chain(&self.renewers).map(String::as_str)
+    }
+}
+
 /// A client quota entity: entity types with their names, `None` for the default, sorted by type.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct QuotaEntity(Vec<(String, Option<String>)>);

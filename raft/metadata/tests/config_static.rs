@@ -130,7 +130,6 @@ fn what_is_not_built_is_refused_by_name() {
     for (changes, key) in [
         ("authorizer.class.name=com.example.CustomAuthorizer", "authorizer.class.name"),
         ("remote.log.storage.system.enable=true", "remote.log.storage.system.enable"),
-        ("delegation.token.secret.key=abc", "delegation.token.secret.key"),
         ("create.topic.policy.class.name=x", "create.topic.policy.class.name"),
     ] {
         let (_, notices) = StaticConfig::load(with(changes)).unwrap();

@@ -136,6 +136,11 @@ impl Shard {
             JobResult::SecurityValidated(verdicts) => {
                 self.wake(now, verdicts.request, Wake::SecurityValidated(verdicts), effects);
             }
+            JobResult::TokenCredential(derived) => {
+                for conn in self.node.on_token_credential(*derived) {
+                    self.tell_requests(now, effects, conn, Requests::resume_login);
+                }
+            }
             JobResult::TelemetrySubscribed(found) => {
                 self.wake(now, found.request, Wake::Subscribed(found), effects)
             }

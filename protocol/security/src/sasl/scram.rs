@@ -84,7 +84,7 @@ pub(super) fn xor(left: &Secret, right: &Secret) -> Option<Secret> {
         .then(|| Secret::new(left.iter().zip(right).map(|(a, b)| a ^ b).collect::<Vec<_>>()))
 }
 
-pub(super) fn encode(bytes: &[u8]) -> String {
+pub(crate) fn encode(bytes: &[u8]) -> String {
     STANDARD.encode(bytes)
 }
 

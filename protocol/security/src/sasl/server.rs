@@ -22,6 +22,7 @@ pub enum Exchange {
 #[derive(Debug)]
 pub struct Challenge {
     user: String,
+    is_token: bool,
     client_nonce_len: usize,
     /// The client's nonce followed by the server's.
     nonce: String,
@@ -47,10 +48,21 @@ pub struct Failure {
     pub user: Option<String>,
 }
 
-/// Finds a user's SCRAM credential.
-pub type Credentials<'a> = &'a dyn Fn(Hash, &str) -> Option<Credential>;
+/// Finds the SCRAM credential of a user or, if the flag is set, of a delegation token.
+pub type Credentials<'a> = &'a dyn Fn(Hash, &str, bool) -> Option<Credential>;
 
 impl Exchange {
+    /// The id of the delegation token that a SCRAM exchange is about, given its next message. [`Step::Authenticated`] then
+    /// names that id, not a user.
+    #[must_use]
+    pub fn delegation_token(&self, message: &[u8]) -> Option<String> {
+        if let Self::Challenged(challenge) = self {
+            return challenge.is_token.then(|| challenge.user.clone());
+        }
+        let text = str::from_utf8(message).ok().filter(|text| text.len() <= SCRAM_MESSAGE_SIZE_MAX)?;
+        ClientFirst::parse(text).filter(|first| first.is_token).map(|first| first.user)
+    }
+
     /// Takes the client's next token. After a verdict the exchange is at its start again.
     pub fn step(
         &mut self,
@@ -74,11 +86,12 @@ impl Exchange {
         match exchange {
             Self::Start => {
                 let first = ClientFirst::parse(text).ok_or_else(|| fail(MALFORMED, None))?;
-                if first.is_token {
-                    return Err(fail("delegation tokens are not supported", None));
-                }
-                let Some(credential) = credentials(hash, &first.user) else {
-                    return Err(fail("the user has no credential for this mechanism", Some(first.user)));
+                let Some(credential) = credentials(hash, &first.user, first.is_token) else {
+                    let cause = match first.is_token {
+                        true => "unknown delegation token",
+                        false => "the user has no credential for this mechanism",
+                    };
+                    return Err(fail(cause, Some(first.user)));
                 };
                 if first.authorization_id.is_some_and(|id| id != first.user) {
                     return Err(other_authorization_id(first.user));
@@ -89,6 +102,7 @@ impl Exchange {
                 let (client_nonce_len, transcript) = (first.nonce.len(), format!("{},{reply}", first.bare));
                 *self = Self::Challenged(Box::new(Challenge {
                     user: first.user,
+                    is_token: first.is_token,
                     client_nonce_len,
                     nonce,
                     transcript,
@@ -97,7 +111,7 @@ impl Exchange {
             }
             // The credential is looked up again: one that was deleted or changed meanwhile no longer counts.
             Self::Challenged(challenge) => {
-                match challenge.verify(hash, credentials(hash, &challenge.user), text) {
+                match challenge.verify(hash, credentials(hash, &challenge.user, challenge.is_token), text) {
                     Ok(token) => Ok(Step::Authenticated { token, user: challenge.user }),
                     Err(cause) => Err(fail(cause, Some(challenge.user))),
                 }

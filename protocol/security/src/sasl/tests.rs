@@ -21,8 +21,8 @@ fn rng() -> SecretRng {
 /// A server that knows `USER`, whose salted password stands in for PBKDF2.
 fn serve(exchange: &mut Exchange, mechanism: Mechanism, token: &[u8]) -> Result<Step, Failure> {
     let passwords = BTreeMap::from([(USER.to_owned(), Secret::new("pässword"))]);
-    let credentials = |hash: Hash, user: &str| -> Option<Credential> {
-        (user == USER).then(|| hash.credential(&Secret::new("pässword"), b"salt", 4096))
+    let credentials = |hash: Hash, user: &str, is_token: bool| -> Option<Credential> {
+        (user == USER && !is_token).then(|| hash.credential(&Secret::new("pässword"), b"salt", 4096))
     };
     exchange.step(&Enabled { mechanism, passwords, session_ms_max: 0 }, &credentials, &mut rng(), token)
 }

@@ -3,6 +3,8 @@
 //! What is not known is kept and reported, as Kafka keeps it; what has no effect is reported; what cannot be ignored is
 //! handed back by name, and the caller must not start. Text like `${file:...}` was resolved before, as far as it is.
 
+use security::token::TokenKey;
+
 use super::Props;
 use super::error::ConfigError;
 use super::key::{Class, Preset};
@@ -30,6 +32,8 @@ pub struct StaticConfig {
     pub policies: TopicPolicies,
     /// `None` allows everything.
     pub authorizer: Option<Authorizer>,
+    /// `None` disables delegation tokens.
+    pub token_key: Option<TokenKey>,
     /// The JAAS file that `KAFKA_OPTS` names. The caller reads it, where the node has SASL.
     pub jaas: Option<std::sync::Arc<security::jaas::File>>,
 }
@@ -70,8 +74,20 @@ impl StaticConfig {
         let policies = TopicPolicies::read(on_create, on_alter, &originals)?;
         let class = settings.text("authorizer.class.name").unwrap_or_default();
         let authorizer = Authorizer::read(&class, &originals)?;
+        let token_key =
+            originals.get("delegation.token.secret.key").and_then(|key| TokenKey::new(key.trim()));
         Ok((
-            StaticConfig { originals, settings, node, fixed, quotas, policies, authorizer, jaas: None },
+            StaticConfig {
+                originals,
+                settings,
+                node,
+                fixed,
+                quotas,
+                policies,
+                authorizer,
+                token_key,
+                jaas: None,
+            },
             notices,
         ))
     }
@@ -158,6 +174,9 @@ typed_settings! {
         controller_quorum_retry_backoff_ms: i32 = "controller.quorum.retry.backoff.ms",
         controller_socket_timeout_ms: i32 = "controller.socket.timeout.ms",
         default_replication_factor: i32 = "default.replication.factor",
+        delegation_token_expiry_check_interval_ms: i64 = "delegation.token.expiry.check.interval.ms",
+        delegation_token_expiry_time_ms: i64 = "delegation.token.expiry.time.ms",
+        delegation_token_max_lifetime_ms: i64 = "delegation.token.max.lifetime.ms",
         delete_topic_enable: bool = "delete.topic.enable",
         fetch_max_bytes: i32 = "fetch.max.bytes",
         group_coordinator_rebalance_protocols: Vec<String> = "group.coordinator.rebalance.protocols",

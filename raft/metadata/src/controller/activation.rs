@@ -46,6 +46,8 @@ impl Controller {
             uncommitted_size: 0,
             buckets: BTreeMap::new(),
             deleted: super::undelete::Deleted::default(),
+            tokens: super::tokens::Tokens::new(settings, &state, now.mono),
+            acl_deletions: VecDeque::new(),
             event_log: super::EventLog::default(),
             moved_at: now.mono,
             extended_at: now.mono,

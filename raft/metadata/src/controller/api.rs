@@ -24,6 +24,8 @@ pub struct Caller<'a> {
     pub is_own: bool,
     /// Whether it comes through a broker, which has looked at it.
     pub is_forwarded: bool,
+    /// Whether it has authenticated, and not with a delegation token.
+    pub may_request_tokens: bool,
     /// Whether the authorizer lets the caller do this to the resource of that name.
     pub allows: &'a dyn Fn(AclOperation, ResourceType, &str) -> bool,
 }
@@ -154,6 +156,9 @@ apis! {
     CreateAcls: create_acls CreateAclsRequest<'a>, CreateAclsResponse<'static>, ALTER;
     DeleteAcls: delete_acls DeleteAclsRequest<'a>, DeleteAclsResponse<'static>, ALTER;
     AlterUserScramCredentials: alter_user_scram_credentials AlterUserScramCredentialsRequest<'a>, AlterUserScramCredentialsResponse<'static>, ALTER;
+    CreateDelegationToken: create_delegation_token CreateDelegationTokenRequest<'a>, CreateDelegationTokenResponse<'static>, None;
+    RenewDelegationToken: renew_delegation_token RenewDelegationTokenRequest<'a>, RenewDelegationTokenResponse, None;
+    ExpireDelegationToken: expire_delegation_token ExpireDelegationTokenRequest<'a>, ExpireDelegationTokenResponse, None;
 }
 
 impl Turn<'_> {
@@ -162,7 +167,8 @@ impl Turn<'_> {
         if let Some(operation) = request.needs()
             && !caller.allows_cluster(operation)
         {
-            return Outcome::read(request.refuse(&Refusal::bare(ErrorCode::ClusterAuthorizationFailed)));
+            let text = format!("The request needs the operation {} on the cluster.", operation.name());
+            return Outcome::read(request.refuse(&Refusal::new(ErrorCode::ClusterAuthorizationFailed, text)));
         }
         // The broker beside this controller asks through the process. Whoever else takes its name could keep it out, fence it
         // or send it away.
@@ -191,6 +197,9 @@ impl Turn<'_> {
             Request::CreateAcls(r) => self.create_acls(r),
             Request::DeleteAcls(r) => self.delete_acls(r),
             Request::AlterUserScramCredentials(r) => self.alter_scram(r),
+            Request::CreateDelegationToken(r) => Ok(self.create_token(caller, r)),
+            Request::RenewDelegationToken(r) => Ok(self.renew_token(caller, r)),
+            Request::ExpireDelegationToken(r) => Ok(self.expire_token(caller, r)),
         };
         let mut outcome = done.unwrap_or_else(|refusal| Outcome::read(request.refuse(&refusal)));
         outcome.response.set_throttle_time_ms(self.throttle_ms.max(caller.throttle_ms));
@@ -414,6 +423,19 @@ impl Request<'_> {
                     ..Default::default()
                 })
             }
+            Self::CreateDelegationToken(_) => Response::CreateDelegationToken(failed_creation(refusal)),
+            Self::RenewDelegationToken(_) => {
+                Response::RenewDelegationToken(wire::renew_delegation_token::RenewDelegationTokenResponse {
+                    error_code,
+                    ..Default::default()
+                })
+            }
+            Self::ExpireDelegationToken(_) => Response::ExpireDelegationToken(
+                wire::expire_delegation_token::ExpireDelegationTokenResponse {
+                    error_code,
+                    ..Default::default()
+                },
+            ),
             Self::CreateAcls(r) => {
                 use wire::create_acls as m;
                 let row = m::AclCreationResult { error_code, error_message };
@@ -530,6 +552,9 @@ impl Response {
                 (r.error_code, r.error_message) = (code, text);
                 r.results.clear();
             }
+            Self::CreateDelegationToken(r) => *r = failed_creation(refusal),
+            Self::RenewDelegationToken(r) => (r.error_code, r.expiry_timestamp_ms) = (code, 0),
+            Self::ExpireDelegationToken(r) => (r.error_code, r.expiry_timestamp_ms) = (code, 0),
             Self::CreateAcls(r) => {
                 for result in &mut r.results {
                     (result.error_code, result.error_message) = (code, text.clone());
@@ -553,6 +578,13 @@ impl Response {
             }
         }
     }
+}
+
+/// As in Kafka, it names no real principal.
+fn failed_creation(
+    refusal: &Refusal,
+) -> wire::create_delegation_token::CreateDelegationTokenResponse<'static> {
+    super::tokens::rejected_creation(&Default::default(), 1, "User:ANONYMOUS", refusal.code)
 }
 
 /// The sentence of a refusal as a field of an answer.

@@ -150,7 +150,11 @@ impl Turn<'_> {
         let invalid = |text: &'static str| Refusal::new(ErrorCode::InvalidRequest, text);
         let allowed = |resource_type, name: &str, code| {
             let may = (caller.allows)(AclOperation::AlterConfigs, resource_type, name);
-            if may { Ok(()) } else { Err(Refusal::bare(code)) }
+            if may {
+                Ok(())
+            } else {
+                Err(Refusal::new(code, "The request needs the operation ALTER_CONFIGS on this resource."))
+            }
         };
         let none = ConfigMap::new();
         let existing = self.state().config(resource).unwrap_or(&none);

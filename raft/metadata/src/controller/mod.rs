@@ -19,10 +19,12 @@
 //! - `topics`, `partitions`, `reassignment`: create, delete, grow, ISR changes, elections, log dirs, moves.
 //! - `configs`, `features`: dynamic configs; levels.
 //! - `principals`, `security`: producer ids, quotas; access control entries, SCRAM credentials.
+//! - `acl_deletion`, `tokens`: DeleteAcls; delegation tokens.
 //! - `election`, `placement`: who leads and where replicas go.
 //! - `batches`: records to the batches of the log.
 //! - `event_log`: records to log messages.
 
+mod acl_deletion;
 mod activation;
 mod api;
 mod batches;
@@ -37,6 +39,7 @@ pub mod placement;
 mod principals;
 mod reassignment;
 mod security;
+pub mod tokens;
 mod topics;
 pub mod undelete;
 
@@ -250,6 +253,9 @@ struct Active {
     /// What clients may still change of topics.
     buckets: Buckets,
     deleted: undelete::Deleted,
+    tokens: tokens::Tokens,
+    /// Oldest first.
+    acl_deletions: VecDeque<(Token, acl_deletion::AclDeletion)>,
     event_log: EventLog,
     /// When something was last committed, or began to wait for that.
     moved_at: Mono,
@@ -341,12 +347,16 @@ impl Controller {
     #[must_use]
     pub fn next_timer(&self) -> Mono {
         let Some(active) = &self.active else { return Mono::NEVER };
+        if !active.acl_deletions.is_empty() {
+            return Mono(0);
+        }
         let session = active.next_session_end(self.settings.session_timeout_ms);
         active
             .idle_at
             .min(active.balance_at)
             .min(active.unclean_at)
             .min(session)
+            .min(active.tokens.sweep_at)
             .min(active.event_log.deadline())
     }
 
@@ -381,6 +391,10 @@ impl Controller {
                 let mut turn = Turn::new(&self.settings, &mut self.rng, active, now);
                 let outcome = turn.request(&caller, request);
                 let raises_quorum = turn.raises_quorum;
+                if let Some(mut deletion) = turn.acl_deletion {
+                    deletion.throttle_ms = caller.throttle_ms;
+                    return active.acl_deletions.push_back((token, deletion));
+                }
                 let cause = Some((now.mono, Cause::of_request(request, &caller, &active.state)));
                 let response = match active.propose(&self.settings, outcome.records, cause, effects) {
                     Ok(()) => {
@@ -438,6 +452,7 @@ impl Controller {
 
     fn resign(&mut self, effects: &mut Vec<Effect>) {
         let Some(active) = self.active.take() else { return };
+        active.abort_acl_deletions(effects);
         active.event_log.on_resigned(effects);
         for (_, token, mut response) in active.waiting {
             response.fail(&Refusal::bare(ErrorCode::NotController));
@@ -458,6 +473,8 @@ impl Controller {
                 effects,
             );
         }
+        active.maybe_sweep_tokens(&self.settings, now, effects);
+        active.advance_acl_deletion(&self.settings, now.mono, effects);
         if active.idle_at <= now.mono {
             active.idle_at = now.mono.after_ms(self.settings.idle_interval_ms);
             active.propose_own(&self.settings, vec![Record::NoOp], None, effects);
@@ -521,6 +538,8 @@ impl Active {
                 Record::UnregisterBroker { id, .. } => {
                     self.registered_at.remove(id);
                 }
+                Record::DelegationToken(token) => self.tokens.insert(settings, &token.id),
+                Record::RemoveDelegationToken { id } => self.tokens.remove(settings, id),
                 _ => {}
             }
             self.next = self.next.plus(1);
@@ -607,11 +626,13 @@ struct Turn<'a> {
     throttle_ms: i32,
     /// `kraft.version` is to be raised.
     raises_quorum: bool,
+    /// The request continues in later turns.
+    acl_deletion: Option<acl_deletion::AclDeletion>,
 }
 
 impl<'a> Turn<'a> {
     fn new(settings: &'a Settings, rng: &'a mut Rng, active: &'a mut Active, now: Now) -> Self {
-        Self { settings, rng, active, now, throttle_ms: 0, raises_quorum: false }
+        Self { settings, rng, active, now, throttle_ms: 0, raises_quorum: false, acl_deletion: None }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Access control entries (CreateAcls and DeleteAcls, versions 1 to 3) and SCRAM credentials
+//! Access control entries (CreateAcls, versions 1 to 3) and SCRAM credentials
 //! (AlterUserScramCredentials, version 0) as records.
 //!
 //! Who is let in by them is decided elsewhere. Numbers that mean nothing in an access control entry never come here: Kafka
@@ -7,14 +7,11 @@
 use super::api::{Response, Texts, own};
 use super::topics::too_large;
 use super::{Outcome, RECORDS_PER_REQUEST_MAX, Refusal, Turn};
-use crate::access::{Acl, AclFilter, ScramCredential, ScramKey};
+use crate::access::{Acl, ScramCredential, ScramKey};
 use crate::authorizer::Host;
 use crate::records::Record;
 use protocol::client::alter_user_scram_credentials as scram;
 use protocol::client::create_acls::{AclCreation, AclCreationResult, CreateAclsRequest, CreateAclsResponse};
-use protocol::client::delete_acls::{
-    DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsRequest, DeleteAclsResponse,
-};
 use protocol::enums::{AclOperation, AclPermissionType, PatternType, ResourceType};
 use protocol::{ErrorCode, Uuid};
 use security::sasl::scram::{Hash, ITERATIONS};
@@ -25,7 +22,7 @@ use std::sync::Arc;
 impl Turn<'_> {
     // Access control entries.
 
-    fn check_authorizer(&self) -> Result<(), Refusal> {
+    pub(super) fn check_authorizer(&self) -> Result<(), Refusal> {
         if self.settings.authorizer {
             return Ok(());
         }
@@ -75,45 +72,6 @@ impl Turn<'_> {
         }
         let response = CreateAclsResponse { results, ..Default::default() };
         Ok(Outcome { records, response: Response::CreateAcls(response) })
-    }
-
-    pub(super) fn delete_acls(&mut self, request: &DeleteAclsRequest<'_>) -> Result<Outcome, Refusal> {
-        self.check_authorizer()?;
-        let mut gone = BTreeSet::new();
-        let results = request.filters.iter().map(|f| {
-            let filter = AclFilter {
-                resource_type: f.resource_type_filter,
-                resource_name: f.resource_name_filter.as_deref(),
-                pattern_type: f.pattern_type_filter,
-                principal: f.principal_filter.as_deref(),
-                host: f.host_filter.as_deref(),
-                operation: f.operation,
-                permission: f.permission_type,
-            };
-            let matching =
-                self.active.state.acls.iter().filter(|(_, acl)| filter.matches(acl)).map(|(id, acl)| {
-                    gone.insert(*id);
-                    DeleteAclsMatchingAcl {
-                        error_code: 0,
-                        error_message: None,
-                        resource_type: acl.resource_type,
-                        resource_name: own(&acl.resource_name),
-                        pattern_type: acl.pattern_type,
-                        principal: own(&acl.principal),
-                        host: own(&acl.host),
-                        operation: acl.operation,
-                        permission_type: acl.permission,
-                    }
-                });
-            DeleteAclsFilterResult { error_code: 0, error_message: None, matching_acls: matching.collect() }
-        });
-        let filter_results = results.collect();
-        if gone.len() > RECORDS_PER_REQUEST_MAX {
-            return Err(too_large());
-        }
-        let records = gone.into_iter().map(|id| Record::RemoveAcl { id }).collect();
-        let response = DeleteAclsResponse { filter_results, ..Default::default() };
-        Ok(Outcome { records, response: Response::DeleteAcls(response) })
     }
 
     // SCRAM credentials.

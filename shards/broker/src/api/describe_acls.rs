@@ -1,33 +1,62 @@
 //! DescribeAcls, versions 1 to 3, on both kinds of listeners.
 //!
 //! Without an authorizer the ACLs in the metadata are not shown. A filter for what is unknown by its number
-//! closes the connection, as with Kafka.
+//! closes the connection, as with Kafka. A job scans the ACLs if there are many.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bytes::BytesMut;
 use metadata::access::{self, AclFilter};
-use protocol::ErrorCode;
+use metadata::image::Image;
 use protocol::client::describe_acls::{
     AclDescription, DescribeAclsRequest, DescribeAclsResource, DescribeAclsResponse,
 };
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
+use protocol::{EncodeError, ErrorCode};
 
-use super::{NodeCx, Outcome};
+use super::{Cx, NodeCx, Outcome};
+use crate::messages::client::Client;
+use crate::messages::job::JobQueue;
+use crate::node::Node;
+
+/// So many ACLs are scanned, sorted and encoded within a turn.
+const INLINE_COUNT_MAX: usize = 512;
+
+/// Starts a request on a shard.
+pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
+    match job(cx.node, cx.client, cx.head.version, &body) {
+        Some(write) => cx.answer_by_job(JobQueue::Long, move |_, out, _| write(out)),
+        None => serve(&mut cx.node_cx(), &body),
+    }
+}
+
+/// Writes the response's body in a job; `None` if [`serve`] needs little time for the request.
+pub fn job(
+    node: &Node,
+    client: &Client,
+    version: i16,
+    body: &[u8],
+) -> Option<impl FnOnce(&mut Vec<u8>) -> Result<(), EncodeError> + Send + use<>> {
+    if node.image.acls.len() <= INLINE_COUNT_MAX || node.identity.config.authorizer.is_none() {
+        return None;
+    }
+    let request = decode(body, version)?.into_owned();
+    let (image, throttle_time_ms) = (Arc::clone(&node.image), client.throttle_ms());
+    client.allows_cluster_quietly(node, AclOperation::Describe).then_some(move |out: &mut Vec<u8>| {
+        DescribeAclsResponse { throttle_time_ms, ..describe(&image, &request) }.encode(out, version)
+    })
+}
 
 /// Answers a request.
 pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
-    let Ok(request) = DescribeAclsRequest::decode(&mut Reader::new(body), cx.head.version) else {
-        return Outcome::Close;
-    };
-    let DescribeAclsRequest { resource_type_filter, pattern_type_filter, operation, permission_type, .. } =
-        request;
-    if !access::are_known([resource_type_filter, pattern_type_filter, operation, permission_type]) {
-        return Outcome::Close;
-    }
+    let Some(request) = decode(body, cx.head.version) else { return Outcome::Close };
     let (code, message) = match cx.client.allows_cluster(cx.node, AclOperation::Describe) {
-        true if cx.node.identity.config.authorizer.is_some() => return describe(cx, &request),
+        true if cx.node.identity.config.authorizer.is_some() => {
+            let image = Arc::clone(&cx.node.image);
+            return cx.answer(describe(&image, &request));
+        }
         false if cx.client.is_too_early(cx.node) => {
             (ErrorCode::UnknownServerError, "The authorizer is not ready.")
         }
@@ -41,7 +70,13 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     })
 }
 
-fn describe(cx: &mut NodeCx<'_>, request: &DescribeAclsRequest<'_>) -> Outcome {
+fn decode(body: &[u8], version: i16) -> Option<DescribeAclsRequest<'_>> {
+    DescribeAclsRequest::decode(&mut Reader::new(body), version).ok().filter(|it| {
+        access::are_known([it.resource_type_filter, it.pattern_type_filter, it.operation, it.permission_type])
+    })
+}
+
+fn describe<'a>(image: &'a Image, request: &DescribeAclsRequest<'_>) -> DescribeAclsResponse<'a> {
     let filter = AclFilter {
         resource_type: request.resource_type_filter,
         resource_name: request.resource_name_filter.as_deref(),
@@ -51,7 +86,6 @@ fn describe(cx: &mut NodeCx<'_>, request: &DescribeAclsRequest<'_>) -> Outcome {
         operation: request.operation,
         permission: request.permission_type,
     };
-    let image = Arc::clone(&cx.node.image);
     let mut by_pattern: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for acl in image.acls.values().filter(|acl| filter.matches(acl)) {
         by_pattern.entry((acl.resource_type, &*acl.resource_name, acl.pattern_type)).or_default().push(
@@ -66,5 +100,5 @@ fn describe(cx: &mut NodeCx<'_>, request: &DescribeAclsRequest<'_>) -> Outcome {
     let resources = by_pattern.into_iter().map(|((resource_type, name, pattern_type), acls)| {
         DescribeAclsResource { resource_type, resource_name: name.into(), pattern_type, acls }
     });
-    cx.answer(DescribeAclsResponse { resources: resources.collect(), ..Default::default() })
+    DescribeAclsResponse { resources: resources.collect(), ..Default::default() }
 }

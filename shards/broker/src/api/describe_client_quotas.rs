@@ -28,7 +28,13 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::Close;
     };
     if !cx.client.allows_cluster(cx.node, AclOperation::DescribeConfigs) {
-        return refuse(cx, ErrorCode::ClusterAuthorizationFailed, "Cluster authorization failed.".into());
+        let error_code = ErrorCode::ClusterAuthorizationFailed.code();
+        return cx.answer(DescribeClientQuotasResponse {
+            error_code,
+            error_message: None,
+            entries: None,
+            ..Default::default()
+        });
     }
     let filter = match Filter::new(&request) {
         Ok(filter) => filter,

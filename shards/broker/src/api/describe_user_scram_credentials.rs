@@ -29,9 +29,14 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
         return Outcome::Close;
     };
     if !cx.client.allows_cluster(cx.node, AclOperation::Describe) {
+        // Kafka repeats the error for each user, without the name.
+        let error_code = ErrorCode::ClusterAuthorizationFailed.code();
+        let row =
+            DescribeUserScramCredentialsResult { error_code, error_message: None, ..Default::default() };
         return cx.answer(DescribeUserScramCredentialsResponse {
-            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            error_message: Some("Cluster authorization failed.".into()),
+            error_code,
+            error_message: None,
+            results: vec![row; request.users.map_or(0, |users| users.len())],
             ..Default::default()
         });
     }

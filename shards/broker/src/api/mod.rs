@@ -10,7 +10,7 @@ pub mod api_versions;
 pub mod config_docs;
 mod delegation_tokens;
 mod delete_records;
-mod describe_acls;
+pub mod describe_acls;
 mod describe_client_quotas;
 mod describe_cluster;
 pub mod describe_configs;

@@ -29,6 +29,7 @@ use storage::batch::BatchInfo;
 use super::{Cx, Outcome};
 use crate::api::gather::{Gather, Row};
 use crate::api::leaders::Leaders;
+use crate::messages::client::Client;
 use crate::messages::ids::PartitionKey;
 use crate::messages::job::{JobQueue, JobResult, ValidatedBatch};
 use crate::messages::partition::{PartitionRequest, ShardResponse, Transactional};
@@ -74,10 +75,11 @@ fn plan(
 ) -> Result<(), DecodeError> {
     let request = ProduceRequestView::decode(&mut Reader::new(body), cx.head.version)?;
     (gather.acks, gather.timeout_ms) = (request.acks, request.timeout_ms);
-    let (client, node) = (&*cx.client, &*cx.node);
-    let writes = |resource, name: &str| client.allows(node, AclOperation::Write, resource, name);
+    let (client, node) = (&mut *cx.client, &*cx.node);
+    let writes =
+        |client: &Client, resource, name: &str| client.allows(node, AclOperation::Write, resource, name);
     let id = request.transactional_id;
-    let may_transact = id.is_some_and(|id| writes(ResourceType::TransactionalId, &id.to_lossy()));
+    let may_transact = id.is_some_and(|id| writes(client, ResourceType::TransactionalId, &id.to_lossy()));
     let mut is_refused = false;
     let admin = client.id == ADMIN_CLIENT;
     for topic in request.topic_data {
@@ -89,8 +91,8 @@ fn plan(
         let name = topic.name.to_lossy();
         gather.topic(&name, topic.topic_id);
         let denied = match entry {
-            Some(entry) => !writes(ResourceType::Topic, &entry.name),
-            None => cx.head.version < 13 && !writes(ResourceType::Topic, &name),
+            Some(entry) => !client.allows_write(node, entry),
+            None => cx.head.version < 13 && !writes(client, ResourceType::Topic, &name),
         };
         for partition in topic.partition_data {
             let row = gather.row(partition.index);

@@ -303,11 +303,17 @@ impl Requests {
         self.pump(turn, conn);
     }
 
+    /// The credential that a connection's authentication has waited for is derived.
+    pub fn resume_login(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
+        self.connections.validated(conn);
+        self.pump(turn, conn);
+    }
+
     /// Starts what may start on a connection.
     fn pump(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
         while let Some((request, mut frame, mut client)) = self.connections.start_next(conn, turn.effects) {
             if client.needs_admission {
-                if self.connections.admit(turn.now.mono, turn.node, request, &frame, turn.effects)
+                if self.connections.admit(turn.now, turn.node, request, &frame, turn.effects)
                     == Admission::Done
                 {
                     continue;

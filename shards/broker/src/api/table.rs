@@ -84,7 +84,7 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     EndTxn:                                Shard(ending::start),                         Nobody;
     WriteTxnMarkers:                       Shard(write_txn_markers::start),              Nobody;
     TxnOffsetCommit:                       Shard(transactions::offsets::commit),         Nobody;
-    DescribeAcls:                          Node(describe_acls::serve),                   Node(describe_acls::serve);
+    DescribeAcls:                          Shard(describe_acls::start),                  Node(describe_acls::serve);
     CreateAcls:                            Controller,                                   Controller;
     DeleteAcls:                            Controller,                                   Controller;
     DescribeConfigs:                       Node(describe_configs::serve),                Node(describe_configs::serve);
@@ -93,10 +93,10 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     DescribeLogDirs:                       Shard(describe_log_dirs::start),              Nobody;
     SaslAuthenticate:                      Node(sasl::authenticate),                     Node(sasl::authenticate);
     CreatePartitions:                      Controller,                                   Controller;
-    CreateDelegationToken:                 Node(delegation_tokens::create),              Node(delegation_tokens::create);
-    RenewDelegationToken:                  Node(delegation_tokens::renew),               Node(delegation_tokens::renew);
-    ExpireDelegationToken:                 Node(delegation_tokens::expire),              Node(delegation_tokens::expire);
-    DescribeDelegationToken:               Node(delegation_tokens::describe),            Node(delegation_tokens::describe);
+    CreateDelegationToken:                 Shard(delegation_tokens::create),             Controller;
+    RenewDelegationToken:                  Shard(delegation_tokens::renew),              Controller;
+    ExpireDelegationToken:                 Shard(delegation_tokens::expire),             Controller;
+    DescribeDelegationToken:               Shard(delegation_tokens::describe),           Node(delegation_tokens::reject_describe);
     DeleteGroups:                          Shard(administration::delete),               Nobody;
     ElectLeaders:                          Controller,                                   Controller;
     IncrementalAlterConfigs:               Shard(alter_configs::start_incremental),      Controller;

@@ -14,8 +14,9 @@ use std::net::SocketAddr;
 use protocol::client::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use protocol::client::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use protocol::header::RequestHeader;
-use protocol::{ApiKey, ErrorCode, Message, Mono, Reader};
+use protocol::{ApiKey, ErrorCode, Message, Mono, Now, Reader};
 use security::sasl::Mechanism;
+use security::sasl::scram::Hash;
 use security::sasl::server::{Exchange, Step};
 
 use super::reply::{self, RequestHead};
@@ -26,6 +27,7 @@ use crate::messages::ids::{ConnId, ListenerId, RequestRef};
 use crate::messages::log::Level;
 use crate::node::Node;
 use crate::node::authentication::scram_credential;
+use crate::node::token_credentials::token_login;
 
 /// How long a new connection may take to authenticate. Kafka waits for `connections.max.idle.ms`.
 pub const TIMEOUT_MS: i64 = 60_000;
@@ -67,7 +69,7 @@ enum State {
 pub enum Admission {
     /// The frame is an ordinary request.
     Serve,
-    /// The frame was part of the authentication or was rejected, and its request is complete.
+    /// The frame was part of the authentication or was rejected: its request is complete, or starts again later.
     Done,
 }
 
@@ -82,6 +84,8 @@ enum Verdict {
         user: Option<String>,
     },
     Expired,
+    /// The frame is taken again when a job has derived this delegation token's credential.
+    DeriveToken(Hash, String),
 }
 
 impl Connections {
@@ -115,20 +119,25 @@ impl Connections {
     /// Decides whether a request that has started may be served.
     pub fn admit(
         &mut self,
-        now: Mono,
+        clocks: Now,
         node: &mut Node,
         request: RequestRef,
         frame: &[u8],
         effects: &mut Effects,
     ) -> Admission {
-        let (conn, from) = (request.conn, effects.bytes.len());
+        let (now, conn, from) = (clocks.mono, request.conn, effects.bytes.len());
         let Some(connection) = self.connections.get_mut(&conn) else { return Admission::Done };
         let (Some(auth), client) = (&mut connection.auth, &mut connection.client) else {
             return Admission::Serve;
         };
         let was_authenticated = auth.mechanism.is_some();
-        let reply = match auth.step(now, node, client, frame) {
+        let reply = match auth.step(clocks, node, client, frame) {
             Verdict::Serve => return Admission::Serve,
+            Verdict::DeriveToken(hash, id) => {
+                node.derive_token_credential(conn, hash, id, effects);
+                connection.defer(conn, frame, effects);
+                return Admission::Done;
+            }
             Verdict::Respond(response) => {
                 effects.bytes.extend_from_slice(&response);
                 if !was_authenticated && auth.mechanism.is_some() {
@@ -195,10 +204,11 @@ impl Connections {
 }
 
 impl Auth {
-    fn step(&mut self, now: Mono, node: &mut Node, client: &mut Client, frame: &[u8]) -> Verdict {
+    fn step(&mut self, clocks: Now, node: &mut Node, client: &mut Client, frame: &[u8]) -> Verdict {
+        let now = clocks.mono;
         let reject = |cause| Verdict::Fail { response: Vec::new(), cause, user: None };
         if let State::Exchange { is_bare: true, .. } = self.state {
-            return self.on_token(now, node, client, None, frame);
+            return self.on_token(clocks, node, client, None, frame);
         }
         let key = frame.first_chunk().and_then(|key| ApiKey::try_from(i16::from_be_bytes(*key)).ok());
         if let State::Session { end } = self.state {
@@ -229,7 +239,7 @@ impl Auth {
             }
             (State::Exchange { .. }, ApiKey::SaslAuthenticate) if is_supported => {
                 match SaslAuthenticateRequest::decode(&mut reader, head.version) {
-                    Ok(request) => self.on_token(now, node, client, Some(head), &request.auth_bytes),
+                    Ok(request) => self.on_token(clocks, node, client, Some(head), &request.auth_bytes),
                     Err(_) => reject("malformed request"),
                 }
             }
@@ -259,7 +269,7 @@ impl Auth {
     /// `head` is that of SaslAuthenticate, and `None` for a bare token.
     fn on_token(
         &mut self,
-        now: Mono,
+        Now { mono: now, wall }: Now,
         node: &mut Node,
         client: &mut Client,
         head: Option<RequestHead>,
@@ -279,13 +289,26 @@ impl Auth {
         let Some(enabled) = listener.enabled.iter().find(|enabled| enabled.mechanism == *mechanism) else {
             return fail("Authentication failed".into(), "the mechanism is no longer enabled", None);
         };
+        let mut delegated = None;
+        if let Mechanism::Scram(hash) = *mechanism
+            && let Some(id) = exchange.delegation_token(token)
+        {
+            if node.lacks_token_credential(hash, &id) {
+                return Verdict::DeriveToken(hash, id);
+            }
+            delegated = token_login(&node.image, &id);
+        }
         let image = node.authentication.uncommitted.as_ref().map_or(&*node.image, |log| &log.image);
-        let credentials = |hash, user: &str| scram_credential(image, hash, user);
+        let credentials = |hash, name: &str, is_token: bool| match is_token {
+            true => delegated.and(node.authentication.tokens.get(hash, name)),
+            false => scram_credential(image, hash, name),
+        };
         let (token, session_lifetime_ms) =
             match exchange.step(enabled, &credentials, &mut node.authentication.rng, token) {
                 Err(failure) => return fail(failure.message, failure.cause, failure.user),
                 Ok(Step::Continue(token)) => (token, 0),
                 Ok(Step::Authenticated { token, user }) => {
+                    let user = delegated.map_or(user, |(owner, _)| owner.to_owned());
                     let principal = format!("User:{user}");
                     if self.mechanism.is_some() && principal != client.principal {
                         let before = client.principal.replacen(':', ".", 1);
@@ -300,11 +323,14 @@ impl Auth {
                     } else {
                         &mut counts.authenticated
                     } += 1;
-                    let lifetime_ms = enabled.session_ms_max;
-                    let end = if lifetime_ms > 0 { now.after_ms(lifetime_ms) } else { Mono::NEVER };
+                    let left_ms = delegated.map(|(_, expires)| expires.0.saturating_sub(wall.0).max(0));
+                    let lifetime_ms =
+                        Some(enabled.session_ms_max).filter(|ms| *ms > 0).into_iter().chain(left_ms).min();
+                    let end = lifetime_ms.map_or(Mono::NEVER, |ms| now.after_ms(ms));
+                    client.is_token_authenticated = delegated.is_some();
                     (client.principal, self.mechanism) = (principal.into(), Some(*mechanism));
                     (self.state, self.deadline) = (State::Session { end }, Mono::NEVER);
-                    (token, lifetime_ms)
+                    (token, lifetime_ms.unwrap_or(0))
                 }
             };
         Verdict::Respond(match head {

@@ -1,6 +1,7 @@
 //! What a client may do. Every API asks here; `metadata::authorizer` decides, and `node::audit` logs and counts.
 //!
-//! Invariant: nothing is cached, so a changed ACL applies to the next check on this core.
+//! Invariant: a changed ACL applies to the next check on this core. Only a connection's grants to write to topics are cached,
+//! and only for one `Node::acl_generation`.
 
 use std::sync::Arc;
 
@@ -8,12 +9,14 @@ use coordinator::topics::TopicFilter;
 use metadata::authorizer::{Action, Authorizer, Decision};
 use protocol::enums::{AclOperation, ResourceType};
 
-use crate::messages::client::Client;
-use crate::node::Node;
+use crate::messages::client::{ANONYMOUS, Client};
 use crate::node::audit::Logged;
+use crate::node::{Node, TopicEntry};
 
 /// The name of the one resource of its type.
 const CLUSTER: &str = "kafka-cluster";
+/// A connection caches so many topics; further ones are checked each time.
+const WRITABLE_TOPICS_COUNT_MAX: usize = 896;
 
 impl Client {
     /// Whether it may do this to the resource of that name.
@@ -47,6 +50,20 @@ impl Client {
         self.allows_quietly(node, operation, ResourceType::Cluster, CLUSTER)
     }
 
+    /// Whether it may write to a topic that exists.
+    #[must_use]
+    #[inline]
+    pub fn allows_write(&mut self, node: &Node, topic: &TopicEntry) -> bool {
+        node.identity.config.authorizer.is_none() || self.decide_write(node, topic)
+    }
+
+    /// Whether it may send requests about delegation tokens: it has authenticated, and not with a token.
+    #[must_use]
+    pub fn may_request_tokens(&self, node: &Node) -> bool {
+        !self.is_token_authenticated
+            && (self.principal != ANONYMOUS || node.listener(self.listener).protocol.has_sasl())
+    }
+
     /// Whether it may write to at least one topic.
     #[must_use]
     pub fn allows_any_topic_write(&self, node: &Node) -> bool {
@@ -68,17 +85,25 @@ impl Client {
     #[must_use]
     pub fn describable_topics(&self, node: &Node) -> Option<TopicFilter> {
         node.identity.config.authorizer.as_ref()?;
+        let allows = self.detached_authorizer(node);
+        Some(TopicFilter::new(move |name| allows(AclOperation::Describe, ResourceType::Topic, name)))
+    }
+
+    /// What it may do now, for a job to ask later. These checks are neither logged nor counted.
+    pub fn detached_authorizer(
+        &self,
+        node: &Node,
+    ) -> impl Fn(AclOperation, ResourceType, &str) -> bool + Send + Sync + use<> {
         let (identity, acls) = (Arc::clone(&node.identity), node.acls().cloned());
         let (principal, address) = (self.principal.to_string(), self.address.ip());
-        Some(TopicFilter::new(move |name| {
-            let (operation, resource) = (AclOperation::Describe, ResourceType::Topic);
+        move |operation, resource, name: &str| {
             let action = Action { principal: &principal, address, operation, resource, name };
             identity
                 .config
                 .authorizer
                 .as_ref()
-                .is_some_and(|it| it.decide(acls.as_ref(), &action).is_allowed())
-        }))
+                .is_none_or(|it| it.decide(acls.as_ref(), &action).is_allowed())
+        }
     }
 
     /// What it may do to the cluster, one bit per operation; nothing for who may not describe it.
@@ -96,6 +121,22 @@ impl Client {
         let all = metadata::access::operations_of(resource).iter();
         let allowed = all.filter(|operation| self.check(node, **operation, resource, name, Logged::Neither));
         allowed.fold(0, |bits, operation| bits | 1 << operation.code())
+    }
+
+    #[inline(never)]
+    fn decide_write(&mut self, node: &Node, topic: &TopicEntry) -> bool {
+        if self.writable_generation != node.acl_generation {
+            self.writable_topics.clear();
+            self.writable_generation = node.acl_generation;
+        } else if self.writable_topics.contains(&topic.id) && !node.loggers.logs_grants() {
+            node.audit.count(true);
+            return true;
+        }
+        let is_allowed = self.allows(node, AclOperation::Write, ResourceType::Topic, &topic.name);
+        if is_allowed && self.writable_topics.len() < WRITABLE_TOPICS_COUNT_MAX {
+            self.writable_topics.insert(topic.id);
+        }
+        is_allowed
     }
 
     #[inline]

@@ -31,6 +31,9 @@ impl Client {
             throttled_ms: 0,
             is_follower: false,
             needs_admission: false,
+            is_token_authenticated: false,
+            writable_topics: protocol::Set::default(),
+            writable_generation: 0,
         }
     }
 

@@ -91,7 +91,8 @@ enum State {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Gate {
     Open,
-    /// So many batches of the last Produce are validated by jobs: what comes later must not overtake them.
+    /// So many batches of the last Produce are validated by jobs: what comes later must not overtake them. A login whose
+    /// credential a job derives counts as one.
     Validating(u32),
     /// Much of what was answered is unsent, and the edge was asked to say when it is not.
     Draining,
@@ -426,6 +427,14 @@ impl Connection {
         if self.owes(sequence) {
             self.state = State::Failed { sequence };
         }
+    }
+
+    /// Puts back the request that has just started. It starts again after [`Connections::validated`].
+    fn defer(&mut self, conn: ConnId, frame: &[u8], effects: &mut Effects) {
+        self.started.pop_back();
+        self.waiting.push_front(frame.into());
+        self.gate = Gate::Validating(1);
+        self.pause(conn, effects);
     }
 
     fn reject(&mut self, conn: ConnId, effects: &mut Effects) {

@@ -32,4 +32,9 @@ pub struct Client {
     pub is_follower: bool,
     /// Its frames pass `Connections::admit`: it has yet to authenticate, or its session has an end.
     pub needs_admission: bool,
+    /// It has authenticated with a delegation token, and `principal` is the token's owner.
+    pub is_token_authenticated: bool,
+    /// Topics that the authorizer has let it write to, at `Node::acl_generation` `writable_generation`.
+    pub writable_topics: protocol::Set<protocol::Uuid>,
+    pub writable_generation: u64,
 }

@@ -37,6 +37,7 @@ pub enum JobQueue {
 pub enum JobResult {
     /// SCRAM's salted password for the link that authenticates on this connection.
     SaltedPassword(super::ids::ConnId, security::secret::Secret),
+    TokenCredential(Box<TokenCredential>),
     Validated(Box<ValidatedBatch>),
     /// An encoded response body.
     ResponseBody(RequestRef, Result<Box<[u8]>, EncodeError>),
@@ -77,6 +78,13 @@ pub enum JobResult {
 }
 
 const _: () = assert!(size_of::<JobResult>() <= 48);
+
+/// The SCRAM credential of a delegation token.
+pub struct TokenCredential {
+    pub(crate) id: String,
+    pub(crate) hash: security::sasl::scram::Hash,
+    pub(crate) credential: security::sasl::scram::Credential,
+}
 
 /// A batch of a Produce request that was validated on a worker thread.
 pub struct ValidatedBatch {

@@ -1,4 +1,4 @@
-//! The results of the jobs that work on the metadata log's directory.
+//! The results of the quorum's jobs, most of which work on the metadata log's directory.
 
 use bytes::Bytes;
 use metadata::image::Image;
@@ -32,6 +32,8 @@ pub enum QuorumJobResult {
     MarkersRemoved(Vec<(u16, IoResult<()>)>),
     /// The last file work before a fatal error is done; the error.
     Failed(String),
+    /// The encoded response body for the pending request of this number.
+    ResponseBody(u64, Result<Vec<u8>, protocol::EncodeError>),
     /// The log was closed.
     Closed,
 }

@@ -19,6 +19,7 @@ use security::sasl::settings::Listener;
 use security::secret::{Secret, SecretRng};
 
 use super::Identity;
+use super::token_credentials::TokenCredentials;
 use crate::messages::ids::CoreId;
 
 /// A node has two logins, and a credential may be replaced while it runs.
@@ -31,6 +32,7 @@ pub struct Authentication {
     /// `config` is from settings whose config providers the I/O layer has resolved.
     pub is_resolved: bool,
     pub rng: SecretRng,
+    pub tokens: TokenCredentials,
     /// Only on a controller, until its committed metadata has caught up with it.
     pub uncommitted: Option<Box<Uncommitted>>,
     /// The password, what it was salted with, and the result; the newest last.
@@ -52,6 +54,7 @@ impl Authentication {
             error: None,
             is_resolved: false,
             rng: SecretRng::new(&identity.secret_seed, core.0),
+            tokens: TokenCredentials::default(),
             uncommitted: None,
             salted_passwords: Vec::new(),
         };

@@ -13,6 +13,7 @@ pub mod log_limiter;
 mod logger_names;
 pub mod loggers;
 pub mod quotas;
+pub mod token_credentials;
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
@@ -290,6 +291,8 @@ pub struct Node {
     pub image: Arc<Image>,
     /// The image has every ACL that was committed before this run began. Until then only super users are authorized.
     pub are_acls_loaded: bool,
+    /// Grows whenever ACLs or topics change, which voids cached grants.
+    pub acl_generation: u64,
     pub audit: audit::Audit,
     /// The last offset of the metadata log in `image`.
     pub metadata_offset: Offset,
@@ -355,6 +358,7 @@ impl Node {
             metrics: Metrics::default(),
             image: Arc::new(Image::empty()),
             are_acls_loaded: false,
+            acl_generation: 0,
             audit: audit::Audit::default(),
             metadata_offset: Offset::NONE,
             features_offset: Offset::NONE,
@@ -449,6 +453,8 @@ impl Node {
         // A shard gets no image that is older than this run. The quorum does, and decides for itself.
         self.are_acls_loaded |= self.core != self.identity.quorum();
         let delta = &published.delta;
+        self.acl_generation += u64::from(!delta.acls.is_empty() || !delta.topics.is_empty());
+        self.authentication.tokens.publish(&self.image, delta);
         if delta.features {
             self.features_offset = published.offset;
         }

@@ -128,7 +128,11 @@ fn wrap(inner: Sent, client: &Client, body: &[u8]) -> Option<Bytes> {
     let mut data = Vec::new();
     inner.put(&mut data, &client.id, body)?;
     let (kind, name) = client.principal.split_once(':')?;
-    let who = DefaultPrincipalData { type_: kind.into(), name: name.into(), token_authenticated: false };
+    let who = DefaultPrincipalData {
+        type_: kind.into(),
+        name: name.into(),
+        token_authenticated: client.is_token_authenticated,
+    };
     let mut principal = 0_i16.to_be_bytes().to_vec();
     who.encode(&mut principal, 0).ok()?;
     let envelope = EnvelopeRequest {

@@ -112,6 +112,7 @@ fn client(envelope: &EnvelopeRequest<'_>, listener: ListenerId) -> Result<Client
     };
     Ok(Client {
         principal: format!("{}:{}", principal.type_, principal.name).into(),
+        is_token_authenticated: principal.token_authenticated,
         ..Client::new(listener, SocketAddr::new(address, 0))
     })
 }

@@ -509,6 +509,11 @@ impl Quorum {
             QuorumJobResult::ReadSnapshot(reading, result) => self.read_done(reading, result, effects),
             QuorumJobResult::FileWork(work, result) => self.work_done(now, work, result.is_ok()),
             QuorumJobResult::MarkersRemoved(results) => self.on_markers_removed(now, &results, effects),
+            QuorumJobResult::ResponseBody(number, body) => {
+                if let Some((origin, _)) = self.pending_requests.remove(&number) {
+                    self.reply(origin, body, effects);
+                }
+            }
             QuorumJobResult::Failed(why) => effects.push(Effect::Fatal(why.into())),
             QuorumJobResult::Closed => {
                 self.running = None;
@@ -550,6 +555,12 @@ impl Machine for Quorum {
             Event::Synced { token, result } => {
                 if let Some(Operation::Sync(sync, plan)) = self.operations.remove(&token) {
                     self.synced(now, sync, Some(plan), result, effects);
+                }
+            }
+            Event::Job(JobResult::TokenCredential(derived)) => {
+                for conn in self.node.on_token_credential(*derived) {
+                    self.connections.validated(conn);
+                    self.ready.push_back(conn);
                 }
             }
             Event::Job(JobResult::Quorum(done)) => self.job_done(now, *done, effects),

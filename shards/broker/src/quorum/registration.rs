@@ -84,6 +84,7 @@ impl Quorum {
                 throttle_ms: 0,
                 is_own: true,
                 is_forwarded: false,
+                may_request_tokens: false,
                 allows: &|_, _, _| true,
             };
             let request = Request::ControllerRegistration(&make(identity));

@@ -6,8 +6,9 @@
 
 use bytes::Bytes;
 use metadata::controller;
+use protocol::client::fetch::{FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData};
 use protocol::enums::AclOperation;
-use protocol::{ApiKey, Now};
+use protocol::{ApiKey, Now, Reader};
 use raft::message::{ReadLog, Records, Request, Response, SnapshotBytes, code};
 use raft::wire::{Inbound, decode_request, encode_response};
 use raft::{RaftEvent, RequestToken, SnapshotId};
@@ -39,6 +40,24 @@ pub(super) struct RaftRequest {
     version: i16,
 }
 
+/// Before version 13 a Fetch response repeats the error for each partition.
+fn rejected_fetch(body: &[u8], version: i16, error_code: i16) -> FetchResponse<'_> {
+    let request = FetchRequest::decode(&mut Reader::new(body), version).unwrap_or_default();
+    let responses = request.topics.into_iter().map(|topic| {
+        let partitions = topic.partitions.iter().map(|row| PartitionData {
+            partition_index: row.partition,
+            error_code,
+            high_watermark: -1,
+            aborted_transactions: Some(Vec::new()),
+            records: Some(Vec::new().into()),
+            ..Default::default()
+        });
+        FetchableTopicResponse { topic: topic.topic, partitions: partitions.collect(), ..Default::default() }
+    });
+    let error_code = if version >= 7 { error_code } else { 0 };
+    FetchResponse { error_code, responses: responses.collect(), ..Default::default() }
+}
+
 impl Quorum {
     /// Hands a request to raft. Gives the origin back if the body cannot be read.
     pub(super) fn start_raft_request(
@@ -55,13 +74,18 @@ impl Quorum {
         if let Some(Ok(_)) = decoded
             && let Some(client) = origin.client(&self.connections).filter(|client| !may(client))
         {
-            let refused = Response::Refused(match client.is_too_early(&self.node) {
+            let error = match client.is_too_early(&self.node) {
                 true => protocol::ErrorCode::UnknownServerError.code(),
                 false => code::CLUSTER_AUTHORIZATION_FAILED,
-            });
-            let mut body = Vec::new();
-            let written = encode_response(&mut body, key, version, &refused, "");
-            self.reply(origin, written.map(|()| body), effects);
+            };
+            let mut out = Vec::new();
+            let written = match key {
+                ApiKey::Fetch if version < 13 => {
+                    rejected_fetch(body, version, error).encode(&mut out, version)
+                }
+                _ => encode_response(&mut out, key, version, &Response::Refused(error), ""),
+            };
+            self.reply(origin, written.map(|()| out), effects);
             return Ok(());
         }
         match decoded {

@@ -15,7 +15,9 @@ use crate::connections::reply::RequestHead;
 use crate::messages::client::{ANONYMOUS, Client};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::RequestRef;
+use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::peer::PeerError;
+use crate::messages::quorum::QuorumJobResult;
 use crate::node::ListenerKind;
 
 /// Bytes of requests that start in one pass, and what the smallest counts for.
@@ -92,13 +94,19 @@ impl Quorum {
             {
                 self.probes.on_contact(BrokerId(heartbeat.broker_id), Contact::Heartbeat, request.conn);
             }
+            let is_forwarded = !matches!(origin, Origin::Conn { .. });
             let caller = controller::Caller {
                 version,
                 principal,
                 client_id: client.map_or("", |client| &client.id),
                 throttle_ms: client.map_or(0, Client::throttle_ms),
                 is_own: client.is_none(),
-                is_forwarded: !matches!(origin, Origin::Conn { .. }),
+                is_forwarded,
+                // The forwarding broker has checked how the client connected.
+                may_request_tokens: client.is_some_and(|client| match is_forwarded {
+                    true => !client.is_token_authenticated,
+                    false => client.may_request_tokens(node),
+                }),
                 allows: &allows,
             };
             let event = controller::Event::Request { token: controller::Token(token), caller, request };
@@ -139,7 +147,7 @@ impl Quorum {
             if let Some((request, frame, client)) = self.connections.start_next(conn, effects) {
                 size += frame.len().max(REQUEST_SIZE_MIN);
                 if client.needs_admission
-                    && self.connections.admit(now.mono, &mut self.node, request, &frame, effects)
+                    && self.connections.admit(now, &mut self.node, request, &frame, effects)
                         == Admission::Done
                 {
                     self.ready.push_back(conn);
@@ -194,6 +202,24 @@ impl Quorum {
                     response.encode(out, version)
                 }));
             }
+        }
+        if head.key == ApiKey::DescribeAcls
+            && let Some(write) = api::describe_acls::job(
+                &self.node,
+                self.connections.client(request.conn)?,
+                head.version,
+                body,
+            )
+        {
+            self.next_request += 1;
+            let number = self.next_request;
+            self.pending_requests.insert(number, (Origin::Conn { request, head }, head.version));
+            effects.job(JobQueue::Long, move |_| {
+                let mut body = Vec::new();
+                let body = write(&mut body).map(|()| body);
+                JobResult::Quorum(Box::new(QuorumJobResult::ResponseBody(number, body)))
+            });
+            return None;
         }
         match table::by(head.key, ListenerKind::Controller) {
             By::Node(serve) => {

@@ -7,6 +7,7 @@ mod local;
 mod providers;
 mod sasl;
 mod tls;
+mod tokens;
 
 use std::time::Duration;
 

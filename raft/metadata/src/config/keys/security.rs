@@ -130,8 +130,8 @@ pub(super) const SECURITY: &[Key] = &[
 ];
 
 pub(super) const DELEGATION_TOKEN: &[Key] = &[
-    password("delegation.token.secret.key").refused_unless(&[""], "delegation tokens are not built yet"),
-    long("delegation.token.max.lifetime.ms", "604800000").at_least(1).unbuilt(),
-    long("delegation.token.expiry.time.ms", "86400000").at_least(1).unbuilt(),
-    long("delegation.token.expiry.check.interval.ms", "3600000").at_least(1).unbuilt(),
+    password("delegation.token.secret.key"),
+    long("delegation.token.max.lifetime.ms", "604800000").at_least(1),
+    long("delegation.token.expiry.time.ms", "86400000").at_least(1),
+    long("delegation.token.expiry.check.interval.ms", "3600000").at_least(1),
 ];

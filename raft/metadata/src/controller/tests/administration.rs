@@ -61,7 +61,7 @@ fn configs_are_changed_by_resource() {
           Config BROKER "1" num.io.threads=9
           Config CLIENT_METRICS "m" interval.ms=1000
           Config GROUP "g" consumer.session.timeout.ms=50000
-        answer 4 2 "t" ok; 2 "nope" 3 The topic 'nope' does not exist.; 2 "secret" 29 -; 2 "" 42 Default topic resources are not allowed.; 2 "a b" 17 Topic name is invalid: 'a b' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'; 4 "" ok; 4 "1" ok; 4 "x" 42 Unable to parse broker name as a base 10 number.; 4 "-1" 42 Invalid negative broker ID.; 4 "7" 102 No node with id 7 found.; 4 "01" 102 No node with id 01 found.; 16 "m" ok; 32 "g" ok; 99 "what" 35 Unknown resource type 99.; 8 "1" 42 Unexpected resource type BROKER_LOGGER.; 2 "twice" 42 Duplicate resource.
+        answer 4 2 "t" ok; 2 "nope" 3 The topic 'nope' does not exist.; 2 "secret" 29 The request needs the operation ALTER_CONFIGS on this resource.; 2 "" 42 Default topic resources are not allowed.; 2 "a b" 17 Topic name is invalid: 'a b' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'; 4 "" ok; 4 "1" ok; 4 "x" 42 Unable to parse broker name as a base 10 number.; 4 "-1" 42 Invalid negative broker ID.; 4 "7" 102 No node with id 7 found.; 4 "01" 102 No node with id 01 found.; 16 "m" ok; 32 "g" ok; 99 "what" 35 Unknown resource type 99.; 8 "1" 42 Unexpected resource type BROKER_LOGGER.; 2 "twice" 42 Duplicate resource.
     "#]]);
     s.alter(vec![changes(
         2,

@@ -466,6 +466,7 @@ fn what_waits_to_be_committed_has_a_bound() {
             throttle_ms: 0,
             is_own,
             is_forwarded: true,
+            may_request_tokens: false,
             allows: &|_, _, _| true,
         };
         s.effects.clear();

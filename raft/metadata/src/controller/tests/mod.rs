@@ -148,6 +148,7 @@ impl Script {
             throttle_ms: 0,
             is_own: self.is_own,
             is_forwarded: true,
+            may_request_tokens: true,
             allows: &allows,
         };
         self.event(Event::Request { token: Token(self.tokens), caller, request });
