@@ -10,7 +10,39 @@ use std::process::Command;
 const NODE: [(&str, &str); 2] = [("num.partitions", "2"), ("socket.request.max.bytes", "104857600")];
 
 /// The lists, each sent to a fresh node.
-const LISTS: [&str; 2] = ["requests", "transactions"];
+const LISTS: [&str; 3] = ["requests", "transactions", "authorization"];
+
+/// Hands over the settings of the node for a list.
+fn with_settings<T>(list: &str, more: &[(&str, &str)], run: impl FnOnce(&[(&str, &str)]) -> T) -> T {
+    let named = ["node", "none", "describer", "owner", "renewer", "requester", "auditor"].map(String::from);
+    let users = named.into_iter().chain((0..64).map(|number| format!("user{number}")));
+    let users: Vec<String> = users.map(|user| format!("user_{user}={user}")).collect();
+    let plain = format!(
+        "org.apache.kafka.common.security.plain.PlainLoginModule required username=node password=node {};",
+        users.join(" ")
+    );
+    let secure = [
+        (
+            "listener.security.protocol.map",
+            "PLAINTEXT:PLAINTEXT,EXTERNAL:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+        ),
+        ("sasl.enabled.mechanisms", "PLAIN"),
+        ("sasl.mechanism.controller.protocol", "PLAIN"),
+        ("listener.name.controller.plain.sasl.jaas.config", &plain),
+        ("listener.name.external.sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256"),
+        ("listener.name.external.plain.sasl.jaas.config", &plain),
+        (
+            "listener.name.external.scram-sha-256.sasl.jaas.config",
+            "org.apache.kafka.common.security.scram.ScramLoginModule required;",
+        ),
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("super.users", "User:ANONYMOUS;User:node"),
+        ("delegation.token.secret.key", "answers"),
+        ("offsets.topic.num.partitions", "4"),
+        ("transaction.state.log.num.partitions", "4"),
+    ];
+    run(&[&NODE[..], if list == "authorization" { &secure } else { &[] }, more].concat())
+}
 
 /// Compares, or with `record` writes the tables anew; the name of a list takes that one alone, another word is the beginning
 /// of labels. Returns how many runs failed.
@@ -22,6 +54,7 @@ pub fn run(words: &[&str]) -> u32 {
         let mut command = Command::new(python()?);
         command.arg(here().join("answers/run")).arg(node.address().to_string());
         command.args(["--controller", &node.controller().port().to_string()]);
+        command.args(["--secure", &node.external().port().to_string()]);
         command.args(["--list", list]).args(more);
         match command.status().map_err(|e| e.to_string())? {
             status if status.success() => Ok(String::new()),
@@ -30,9 +63,12 @@ pub fn run(words: &[&str]) -> u32 {
     };
     if words == ["record"] {
         for list in lists {
-            peer::with_kafka(&mut report, &NODE, |report, node| {
-                report
-                    .check(&format!("the answers to {list} are recorded"), || ask(node, list, &["--record"]));
+            with_settings(list, &[], |settings| {
+                peer::with_kafka(&mut report, settings, |report, node| {
+                    report.check(&format!("the answers to {list} are recorded"), || {
+                        ask(node, list, &["--record"])
+                    });
+                })
             });
         }
         return report.close();
@@ -43,10 +79,10 @@ pub fn run(words: &[&str]) -> u32 {
         &[("1", "ring")]
     };
     for (shards, backend) in ways {
-        let settings = [&NODE[..], &[("corelog.shards", *shards), ("corelog.runtime", *backend)]].concat();
+        let settings = [("corelog.shards", *shards), ("corelog.runtime", *backend)];
         let only = words.first().map(|w| vec!["--only", *w]).unwrap_or_default();
         for list in &lists {
-            let node = Node::up("answers", &settings);
+            let node = with_settings(list, &settings, |settings| Node::up("answers", settings));
             report.check(&format!("{list}, {shards} shards {backend}"), || ask(&node, list, &only));
         }
     }
