@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use broker::machine::Machine;
+use broker::messages::client::ANONYMOUS;
 use broker::messages::effect::Effect;
 use broker::messages::ids::PartitionKey;
 use broker::messages::mesh::{Mesh, MetadataUpdate};
@@ -17,6 +18,7 @@ use broker::node::{Identity, Listener, ListenerKind, LogDir};
 use broker::report::{Question, Report};
 use broker::{ConnId, CoreId, Effects, Event, ListenerId, Shard, turn};
 use bytes::BytesMut;
+use metadata::access::Acl;
 use metadata::cluster::{Broker, Endpoint};
 use metadata::config::Props;
 use metadata::config::static_config::StaticConfig;
@@ -27,6 +29,7 @@ use metadata::replay::Replay;
 use metadata::topics::{LeaderRecovery, Partition};
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use protocol::enums::{AclOperation, AclPermissionType, PatternType, ResourceType};
 use protocol::header::put_request_header;
 use protocol::records::BatchBuilder;
 use protocol::{
@@ -75,13 +78,19 @@ impl Stand {
     /// One topic of so many partitions, led here, and so many connections.
     #[must_use]
     pub fn new(partitions: i32, connections: u64) -> Self {
+        Self::with_acls(partitions, connections, 0)
+    }
+
+    /// The same with the authorizer, unless `acls_count` is 0. One of the ACLs lets the clients write to the topic.
+    #[must_use]
+    pub fn with_acls(partitions: i32, connections: u64, acls_count: u32) -> Self {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
         let dir = std::env::temp_dir().join(format!("corelog-bench-{}-{number}", std::process::id()));
         std::fs::create_dir_all(&dir).expect("the temporary folder can be written");
         let now = Now { mono: Mono(1_000_000_000), wall: Timestamp(1_700_000_000_000) };
         let mut stand = Self {
-            shard: Shard::new(CoreId(0), Arc::new(identity(&dir)), Rng::new(1)),
+            shard: Shard::new(CoreId(0), Arc::new(identity(&dir, acls_count > 0)), Rng::new(1)),
             now,
             events: Vec::with_capacity(1024),
             effects: Effects::default(),
@@ -89,7 +98,7 @@ impl Stand {
             seen: Seen::default(),
             dir,
         };
-        stand.publish(partitions);
+        stand.publish(partitions, acls_count);
         let address = SocketAddr::from(([127, 0, 0, 1], 50_000));
         for connection in 0..connections {
             stand.push(Event::Accepted { conn: ConnId(connection), listener: ListenerId(0), address });
@@ -98,7 +107,7 @@ impl Stand {
         stand
     }
 
-    fn publish(&mut self, partitions: i32) {
+    fn publish(&mut self, partitions: i32, acls_count: u32) {
         let mut records = vec![
             Record::FeatureLevel { name: "metadata.version".to_owned(), level: 32 },
             Record::RegisterBroker(Arc::new(broker())),
@@ -109,6 +118,7 @@ impl Stand {
             index: PartitionIndex(index),
             partition: Arc::new(partition()),
         }));
+        records.extend((0..acls_count).map(acl));
         let mut replay = Replay::new(Image::empty());
         for record in &records {
             replay.apply(record).expect("the records fit one another");
@@ -281,7 +291,25 @@ fn partition() -> Partition {
     }
 }
 
-fn identity(dir: &Path) -> Identity {
+/// Literal and prefixed ACLs of a thousand users, every tenth of them for the clients' own principal.
+fn acl(number: u32) -> Record {
+    let acl = Acl {
+        resource_type: ResourceType::Topic.code(),
+        resource_name: if number == 0 { "bench".to_owned() } else { format!("topic-{number}") },
+        pattern_type: if number % 3 == 1 { PatternType::Prefixed } else { PatternType::Literal }.code(),
+        principal: if number.is_multiple_of(10) {
+            ANONYMOUS.to_owned()
+        } else {
+            format!("User:{}", number % 1_000)
+        },
+        host: "*".to_owned(),
+        operation: AclOperation::Write.code(),
+        permission: AclPermissionType::Allow.code(),
+    };
+    Record::Acl { id: Uuid(u128::from(number).to_be_bytes()), acl: Arc::new(acl) }
+}
+
+fn identity(dir: &Path, has_authorizer: bool) -> Identity {
     let mut props: Props = [
         ("node.id", "1"),
         ("process.roles", "broker,controller"),
@@ -293,6 +321,9 @@ fn identity(dir: &Path) -> Identity {
     .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
     .collect();
     props.insert("log.dirs".to_owned(), dir.display().to_string());
+    if has_authorizer {
+        props.insert("authorizer.class.name".to_owned(), metadata::authorizer::CLASS.to_owned());
+    }
     let (config, _) = StaticConfig::load(props).expect("the settings hold");
     let listener = |name: &str, kind, port| Listener {
         protocol: metadata::config::listener::SecurityProtocol::Plaintext,

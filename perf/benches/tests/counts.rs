@@ -25,6 +25,9 @@ const LOOK_INSTRUCTIONS_MAX: u64 = 250_000;
 /// What counting for metrics may take of a request's instructions.
 const METRICS_PERCENT_MAX: f64 = 2.0;
 
+/// What the authorizer with 100,000 ACLs may add to a Produce.
+const ACLS_PERCENT_MAX: f64 = 3.0;
+
 /// Requests until everything that grows once has grown.
 const WARM_COUNT: usize = 20_000;
 const COUNTED: usize = 6_400;
@@ -122,6 +125,28 @@ fn a_request_keeps_to_its_budget_of_instructions() {
     let each = (instructions(&program, "look", 300) - instructions(&program, "look", 100)) / 200;
     println!("look: {each} instructions a slice, at most {LOOK_INSTRUCTIONS_MAX}");
     assert!(each <= LOOK_INSTRUCTIONS_MAX, "{each} instructions a slice");
+}
+
+#[test]
+fn a_hundred_thousand_acls_add_few_instructions_to_a_produce() {
+    if is_missing("valgrind") {
+        return;
+    }
+    let program = release_build();
+    let [plain, authorized] = ["produce", "produce-acls"]
+        .map(|work| (instructions(&program, work, 9_600) - instructions(&program, work, 3_200)) / 6_400);
+    let percent = 100.0 * (authorized as f64 / plain as f64 - 1.0);
+    println!("produce: {authorized} instructions with ACLs, {plain} without, {percent:.2} % more");
+    assert!(authorized > plain, "the authorizer is not asked");
+    assert!(percent <= ACLS_PERCENT_MAX, "{percent:.2} %");
+}
+
+#[test]
+fn an_authorized_produce_allocates_nothing_either() {
+    let mut stand = Stand::with_acls(1, 8, 1_000);
+    let allocated = allocations_of(&mut stand, &stand::produce(0, &stand::batch(1, 100)), 8);
+    assert!(allocated <= 4, "{allocated} in {COUNTED} requests");
+    assert!(stand.seen.buffers >= COUNTED as u64, "the requests are appended");
 }
 
 #[test]

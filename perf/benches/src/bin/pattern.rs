@@ -2,7 +2,7 @@
 //!
 //! Without arguments: nanoseconds and allocations a request, for turns of different sizes, the checksum's share apart.
 //! `pattern produce N` and `pattern fetch N`: just N such requests, for whoever counts instructions. `pattern look N`: N slices of what
-//! a core tells of its partitions.
+//! a core tells of its partitions. `pattern produce-acls N`: as `produce`, with the authorizer and 100,000 ACLs.
 
 use std::time::Instant;
 
@@ -26,6 +26,11 @@ fn main() {
         Some("produce") => {
             let batch = stand::batch(1, 100);
             produce(&mut Stand::new(PARTITIONS, CONNECTIONS), &batch, 8, count);
+        }
+        Some("produce-acls") => {
+            let mut stand = Stand::with_acls(PARTITIONS, CONNECTIONS, 100_000);
+            produce(&mut stand, &stand::batch(1, 100), 8, count);
+            assert!(stand.seen.buffers >= count as u64, "every Produce is authorized");
         }
         Some("fetch") => {
             fetch(&mut filled(), 1, count);
