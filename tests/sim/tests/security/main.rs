@@ -1,0 +1,30 @@
+//! SASL, sessions, delegation tokens and ACLs on a whole simulated node: seeded runs against a model (`life`), and scripts.
+
+mod life;
+mod requests;
+mod scripts;
+mod truncation;
+
+use std::collections::BTreeSet;
+
+/// What the default seeds must reach, or they show too little.
+const MARKS: [&str; 9] = [
+    "served",
+    "denied",
+    "unauthenticated",
+    "session expired",
+    "login",
+    "login rejected",
+    "re-authentication",
+    "token login",
+    "removed token",
+];
+
+#[test]
+fn nothing_is_served_unauthenticated_or_unauthorized() {
+    let outcome = sim::seeds::live("SECURITY", 6, life::run);
+    assert!(outcome.failed.is_empty(), "seeds that fail: {:?}", outcome.failed);
+    if outcome.reports.len() >= 6 {
+        assert_eq!(outcome.reports.into_iter().flatten().collect::<BTreeSet<_>>(), BTreeSet::from(MARKS));
+    }
+}
