@@ -207,6 +207,8 @@ fn class_of(code: ErrorCode) -> String {
         ErrorCode::KafkaStorageError => "KafkaStorageException",
         ErrorCode::SaslAuthenticationFailed => "SaslAuthenticationException",
         ErrorCode::DelegationTokenAuthDisabled => "DelegationTokenDisabledException",
+        ErrorCode::DelegationTokenRequestNotAllowed => "UnsupportedByAuthenticationException",
+        ErrorCode::DelegationTokenAuthorizationFailed => "DelegationTokenAuthorizationException",
         ErrorCode::NonEmptyGroup => "GroupNotEmptyException",
         ErrorCode::FeatureUpdateFailed => "FeatureUpdateFailedException",
         _ => return format!("{code:?}Exception"),
@@ -277,6 +279,17 @@ fn text_of(code: ErrorCode) -> &'static str {
         ErrorCode::KafkaStorageError => "Disk error when trying to access log file on the disk.",
         ErrorCode::LogDirNotFound => "The user-specified log directory is not found in the broker config.",
         ErrorCode::ReassignmentInProgress => "A partition reassignment is in progress.",
+        ErrorCode::DelegationTokenAuthDisabled => "The cluster has no delegation.token.secret.key.",
+        ErrorCode::DelegationTokenNotFound => "No delegation token has this HMAC.",
+        ErrorCode::DelegationTokenOwnerMismatch => "Only the token's owner and renewers may change it.",
+        ErrorCode::DelegationTokenRequestNotAllowed => {
+            "Token requests need a client that has authenticated, and not with a delegation token."
+        }
+        ErrorCode::DelegationTokenAuthorizationFailed => {
+            "A token for another user needs CreateTokens on that user."
+        }
+        ErrorCode::DelegationTokenExpired => "The delegation token has expired.",
+        ErrorCode::InvalidPrincipalType => "A renewer must be of the type User.",
         ErrorCode::NonEmptyGroup => "The group is not empty.",
         ErrorCode::GroupIdNotFound => "The group id does not exist.",
         ErrorCode::TopicDeletionDisabled => "Topic deletion is disabled.",

@@ -4,14 +4,29 @@ everything, from one with exactly the rights that it needs, and from users who e
 The node has the authorizer. Its first listener is PLAINTEXT and ANONYMOUS a super user; the secure one and the controller's take
 PLAIN, with each user's name as the password. Authorized requests change as little as they can.
 """
-import base64, hashlib, hmac, time, uuid
+import base64
+import hashlib
+import hmac
+import time
+import uuid
 from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
 from caselib.codec import TABLE, ZERO_ID, encode_request
 from caselib.wire import Closed
-from requests import BUILT, List, alter, create, describe, fetch, offsets, produce, records, topic
+from requests import (
+    BUILT,
+    List,
+    alter,
+    create,
+    describe,
+    fetch,
+    offsets,
+    produce,
+    records,
+    topic,
+)
 
 Body = dict[str, Any]
 # Resource type, name, operation.

@@ -329,6 +329,9 @@ fn answer(response: &Response) -> String {
         code => format!("{code} {}", message.unwrap_or("-")),
     };
     let rows: Vec<String> = match response {
+        Response::CreateDelegationToken(r) => vec![r.error_code.to_string()],
+        Response::RenewDelegationToken(r) => vec![r.error_code.to_string()],
+        Response::ExpireDelegationToken(r) => vec![r.error_code.to_string()],
         Response::BrokerRegistration(r) => {
             vec![format!("{} epoch {}", error(r.error_code, None), r.broker_epoch)]
         }
