@@ -127,7 +127,7 @@ fn many_acls_are_described_by_a_job_and_deleted_in_slices() {
     let turns = rig.running().turns;
     let filters = acls[..400].iter().map(filter_of).collect();
     let deleted = rig.ask_and_wait(3, &DeleteAclsRequest { filters }).filter_results;
-    assert!(rig.running().turns - turns > 90, "400,000 comparisons take many turns");
+    assert!(rig.running().turns - turns > 12, "a hundred slices, at most eight in a turn");
     let names = deleted.iter().flat_map(|result| &result.matching_acls).map(|acl| &*acl.resource_name);
     assert!(names.eq(acls[..400].iter().map(|acl| &*acl.resource_name)));
 

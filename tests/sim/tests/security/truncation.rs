@@ -33,9 +33,7 @@ fn scram_credentials_of_a_truncated_log_tail_do_not_stay_valid() {
     for _ in 0..5 {
         rig.ask_controller(0, &set_password("node", "truncated"));
     }
-    rig.shape
-        .props
-        .push(("controller.quorum.voters", "1@127.0.0.1:9093,2@127.0.0.2:9093,3@127.0.0.3:9093".into()));
+    rig.shape.props.push(("controller.quorum.voters", "1@127.0.0.1:9093,2@127.0.0.2:9093".into()));
     rig.restart();
     assert_eq!(valid_passwords(&mut rig), ["truncated"]);
 
