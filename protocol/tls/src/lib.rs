@@ -11,6 +11,8 @@ pub mod http;
 pub mod issue;
 mod path;
 pub mod principal;
+#[cfg(test)]
+mod properties;
 mod replacement;
 mod session;
 mod settings;

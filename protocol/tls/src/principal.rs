@@ -82,7 +82,7 @@ impl Rule {
             && let Some(captures) = self.pattern.captures_from_pos(subject, from).ok()?
         {
             let found = captures.get(0)?;
-            name += &subject[copied..found.start()];
+            name += subject.get(copied..found.start())?;
             self.expand(&captures, &mut name)?;
             copied = found.end();
             let next_len = subject[copied..].chars().next().map_or(1, char::len_utf8);

@@ -3,7 +3,7 @@
 //! A file's first bytes decide its format, not `ssl.keystore.type`: keytool writes PKCS12 into files named `.jks`, and Java
 //! loads either under either type.
 
-mod jks;
+pub(crate) mod jks;
 mod pem;
 mod pkcs12;
 

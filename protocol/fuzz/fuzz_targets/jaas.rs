@@ -1,0 +1,8 @@
+//! A JAAS entry or file.
+#![no_main]
+
+#[allow(dead_code, reason = "each target uses one check")]
+#[path = "../../security/tests/properties/checks.rs"]
+mod checks;
+
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| checks::jaas(bytes));

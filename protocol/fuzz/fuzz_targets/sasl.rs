@@ -1,0 +1,8 @@
+//! PLAIN and SCRAM messages, for both ends.
+#![no_main]
+
+#[allow(dead_code, reason = "each target uses one check")]
+#[path = "../../security/tests/properties/checks.rs"]
+mod checks;
+
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| checks::sasl(bytes));

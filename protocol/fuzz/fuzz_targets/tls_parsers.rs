@@ -1,0 +1,16 @@
+//! The parsers of the crate `tls`, included as source: depending on the crate would compile AWS-LC for every check of these targets.
+#![allow(dead_code, reason = "each target uses one check")]
+
+#[path = "../../tls/src/properties/checks.rs"]
+pub mod checks;
+#[path = "../../tls/src/stores/jks.rs"]
+mod jks;
+#[path = "../../tls/src/principal.rs"]
+mod principal;
+
+type Certificate = rustls::pki_types::CertificateDer<'static>;
+
+pub struct KeyEntry {
+    key: rustls::pki_types::PrivateKeyDer<'static>,
+    chain: Vec<Certificate>,
+}
