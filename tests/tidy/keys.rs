@@ -24,6 +24,7 @@ const TOGETHER: &[(&str, &str)] = &[
     ("controller.listener.names", "is_controller_listener"),
     ("controller.quorum.bootstrap.servers", "bootstrap_servers"),
     ("controller.quorum.voters", "voters"),
+    ("delegation.token.secret.key", "token_key"),
     ("group.consumer.assignment.interval.ms", "consumer_assignment_interval_ms"),
     ("group.consumer.heartbeat.interval.ms", "consumer_heartbeat_interval_ms"),
     ("group.consumer.max.assignment.interval.ms", "consumer_assignment_interval_ms"),
