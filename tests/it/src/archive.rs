@@ -26,7 +26,8 @@ pub fn unpack(archive: &Path, folder: &Folder, options: &[&str]) {
     assert!(child.wait().expect("it was started here").success());
 }
 
-/// Unpacks an archive into a folder of its own and makes a node of it.
+/// Unpacks an archive into a folder of its own and makes a node of it, with the `server.properties` that Kafka ran with. Only its
+/// ports and paths are changed, and the session timeout where the node has to wait for the killed broker's session to end.
 pub fn unpacked(name: &str) -> Node {
     let folder = Folder::new(name);
     // These share one archive, and run with the settings of another.
@@ -51,6 +52,9 @@ pub fn unpacked(name: &str) -> Node {
             let value = match key {
                 "controller.quorum.voters" => format!("1@127.0.0.1:{controller}"),
                 "controller.quorum.bootstrap.servers" => format!("127.0.0.1:{controller}"),
+                "broker.session.timeout.ms" if name.contains("killed") => {
+                    "4000\nbroker.heartbeat.interval.ms=500".into()
+                }
                 "listeners" => listen,
                 "advertised.listeners" => format!("PLAINTEXT://127.0.0.1:{client}"),
                 "log.dirs" => {
