@@ -54,7 +54,7 @@ fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
         seed: rng.next_u64(),
         secret_seed: client::random_secret().map_err(|e| format!("/dev/urandom: {e}"))?,
         admin_tls: settings.admin_tls.clone(),
-        resolve: tools::providers::resolve,
+        resolve: tools::providers::resolve_dynamic,
         notify: Arc::new(move |core, notice| on_notice(&events, core.0, notice)),
     };
     let (mut running, observer) = assemble::start(parts).map_err(|e| e.to_string())?;

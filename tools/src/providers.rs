@@ -14,6 +14,7 @@ use std::collections::HashMap;
 use std::path::{Component, Path, PathBuf};
 
 const PROVIDERS: &str = "config.providers";
+const DYNAMIC_FILE_SIZE_MAX: u64 = 1 << 20;
 const PACKAGE: &str = "org.apache.kafka.common.config.provider.";
 
 enum Provider {
@@ -28,6 +29,8 @@ enum Provider {
 /// What one resolution has read, so that values of one file or object are consistent.
 #[derive(Default)]
 struct Cache {
+    /// The paths come from a request, and not from the operator.
+    is_dynamic: bool,
     files: HashMap<PathBuf, Props>,
     kubernetes: kubernetes::Objects,
 }
@@ -37,11 +40,20 @@ struct AllowedPaths(Option<Vec<PathBuf>>);
 
 /// Puts the values of all providers in place.
 pub fn resolve(props: &mut Props) -> Result<(), ConfigError> {
+    resolve_with(props, Cache::default())
+}
+
+/// The same for a broker's dynamic config. It reads only regular files of a bounded size, since a FIFO would block the broker's
+/// renewal of stores, and a device could exhaust its memory.
+pub fn resolve_dynamic(props: &mut Props) -> Result<(), ConfigError> {
+    resolve_with(props, Cache { is_dynamic: true, ..Cache::default() })
+}
+
+fn resolve_with(props: &mut Props, mut read: Cache) -> Result<(), ConfigError> {
     let providers = named(props)?;
     if providers.is_empty() {
         return Ok(());
     }
-    let mut read = Cache::default();
     for (key, value) in props.iter_mut().filter(|(_, value)| value.contains("${")) {
         // The text around a variable may be a secret.
         *value = replace(value, &providers, &mut read)
@@ -119,6 +131,12 @@ impl Provider {
     /// What stands behind `PATH:KEY`, or behind `KEY` alone.
     fn get(&self, what: &str, cache: &mut Cache) -> Result<Option<String>, String> {
         let (path, key) = what.split_once(':').unwrap_or(("", what));
+        let check = |path: &Path| match path.metadata() {
+            Ok(file) if cache.is_dynamic && (!file.is_file() || file.len() > DYNAMIC_FILE_SIZE_MAX) => {
+                Err(format!("{} is not a regular file of at most 1 MiB", path.display()))
+            }
+            _ => Ok(()),
+        };
         let read = &mut cache.files;
         match self {
             Self::Kubernetes(kind, separator) => cache.kubernetes.get(*kind, path, key, separator),
@@ -135,6 +153,7 @@ impl Provider {
                     return Ok(None);
                 }
                 if !read.contains_key(path) {
+                    check(path)?;
                     let props = files::unicode_props(&path.to_string_lossy()).map_err(|error| {
                         format!("Could not read properties from file {}: {error}", path.display())
                     })?;
@@ -149,6 +168,7 @@ impl Provider {
                     return Ok(None);
                 }
                 let file = folder.join(key);
+                check(&file)?;
                 std::fs::read_to_string(&file)
                     .map(Some)
                     .map_err(|error| format!("Could not read file {}: {error}", file.display()))

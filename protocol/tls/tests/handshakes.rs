@@ -215,6 +215,15 @@ fn a_chain_is_bounded_in_length_and_in_intermediates_of_one_subject() {
 }
 
 #[test]
+fn our_own_path_check_tries_a_bounded_number_of_issuers() {
+    let peer = format!("keystore.key=<client.key keystore.certificate.chain=<odd-good.crt {CLIENT}");
+    for (count, expected) in [(15, ""), (16, "signature is wrong")] {
+        let judge = format!("truststore.certificates=<{}ca.crt", "forged-ca.crt+".repeat(count));
+        check(connect(&peer, &judge, "localhost"), expected, &judge);
+    }
+}
+
+#[test]
 fn no_signature_is_checked_with_a_key_that_is_not_trusted() {
     // The signature of `odd-good.crt` is not by this `CN=ca`, and checking it would be reported.
     let peer =

@@ -258,8 +258,7 @@ fn what_kafka_left_behind_and_cannot_be_accepted_is_named() {
     let rows = rows(include_str!("data/describe-configs-broker.tsv"));
     let file = load(&rows);
     // A listener of the file keeps its protocol, and is closed rather than served with another one.
-    let map = file.settings().text("listener.security.protocol.map").unwrap();
-    let map = map.replace("PLAINTEXT:PLAINTEXT", "PLAINTEXT:SSL");
+    let map = "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT".to_string();
     let broker = Props::from([("listener.security.protocol.map".to_string(), map)]);
     let layers = Layers::resolve(&file, &Props::new(), &broker);
     assert_eq!(layers.ignored, None);

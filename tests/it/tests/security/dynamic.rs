@@ -132,6 +132,10 @@ fn an_open_listener_follows_only_its_stores_and_providers_are_resolved() {
     };
     let provider = [("config.providers", "file"), ("config.providers.file.class", FILE_PROVIDER)];
     reject(&node, &[&provider[..], &[(KEY_STORE, "${file:/no/such:key}")]].concat(), "Could not read");
+    for path in [folder.path().to_owned(), folder.file("large", &"#".repeat(2 << 20))] {
+        let variable = format!("${{file:{}:key}}", path.display());
+        reject(&node, &[&provider[..], &[(KEY_STORE, &variable)]].concat(), "not a regular file of at most");
+    }
     reject(&node, &[&provider[..], &[(KEY_STORE, &variable("other"))]].concat(), "the broker's log");
     wait_for_line(&mut node, &["rejected a change of security settings", ":other}", "No such file"]);
 

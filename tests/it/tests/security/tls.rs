@@ -1,6 +1,6 @@
 //! TLS on one node: records on every runtime, client certificates, failures, and new stores while it runs.
 
-use std::io::Write;
+use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::process::Command;
 
@@ -129,4 +129,36 @@ fn stores_are_renewed_by_file_and_by_config_and_a_bad_one_changes_nothing() {
     let now_days = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs_f64() / 86_400.0;
     assert!((now_days + value("corelog_network_tls_certificate_expiry_days") - 54_762.0).abs() < 2.0);
     assert!(value("corelog_network_tls_failed_handshakes_total") >= 1.0);
+}
+
+/// Like KeyUpdates, such records are mostly overhead, so the shard decrypts them over several turns.
+#[test]
+fn requests_in_records_of_one_byte_are_all_served() {
+    const COUNT: usize = 2_000;
+    let (store, ca) = (data("server.pem"), data("ca.crt"));
+    let node = started(crate::node("SSL", &[("ssl.keystore.location", &store)]));
+    let settings =
+        ::tls::Settings::of_client(&|key| (key == "ssl.truststore.location").then_some(ca.as_str()));
+    let mut session = ::tls::Context::load(&settings.unwrap()).unwrap().connect("localhost").unwrap();
+    let mut socket = TcpStream::connect(node.external()).unwrap();
+    socket.set_read_timeout(Some(crate::TIMEOUT)).unwrap();
+    session.handshake(&mut socket).unwrap();
+    let mut wire = Vec::new();
+    for id in 0..COUNT as i32 {
+        let api_versions = [&[0, 0, 0, 10, 0, 18, 0, 0][..], &id.to_be_bytes(), &[0, 0]].concat();
+        api_versions.iter().for_each(|byte| session.encrypt(&[*byte]).unwrap());
+    }
+    session.flush(&mut wire).unwrap();
+    let mut sender = socket.try_clone().unwrap();
+    let sending = std::thread::spawn(move || sender.write_all(&wire));
+    let (mut received, mut buffer) = (Vec::new(), vec![0; 1 << 16]);
+    let response_size = |bytes: &[u8]| bytes.first_chunk().map(|size| 4 + u32::from_be_bytes(*size) as usize);
+    while response_size(&received).is_none_or(|size| received.len() < size * COUNT) {
+        let size = socket.read(&mut buffer).unwrap();
+        assert!(size > 0, "closed after {} bytes", received.len());
+        session.decrypt(&buffer[..size], |bytes| received.write(bytes).unwrap()).unwrap();
+    }
+    let ids = received.chunks(response_size(&received).unwrap()).map(|response| response[4..8].to_vec());
+    assert!(ids.eq((0..COUNT as i32).map(|id| id.to_be_bytes().to_vec())));
+    sending.join().unwrap().unwrap();
 }

@@ -25,8 +25,8 @@ pub(super) const SECURITY: &[Key] = &[
         .per_broker()
         .listener(Listener::Dynamic),
     string("ssl.principal.mapping.rules", "DEFAULT").listener(Listener::Static),
-    boolean("ssl.allow.dn.changes", "false").listener(Listener::Static).unbuilt(),
-    boolean("ssl.allow.san.changes", "false").listener(Listener::Static).unbuilt(),
+    boolean("ssl.allow.dn.changes", "false").listener(Listener::Static),
+    boolean("ssl.allow.san.changes", "false").listener(Listener::Static),
     string("ssl.protocol", "TLSv1.3").per_broker().listener(Listener::Dynamic).tuning(),
     string("ssl.provider", "").or_null().per_broker().listener(Listener::Dynamic).tuning(),
     list("ssl.enabled.protocols", "TLSv1.2,TLSv1.3").per_broker().listener(Listener::Dynamic),
