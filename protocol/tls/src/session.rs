@@ -22,6 +22,15 @@ pub struct Session {
     is_closed_by_peer: bool,
 }
 
+/// A reader that has no bytes and has not ended.
+struct NoInput;
+
+impl Read for NoInput {
+    fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+        Err(ErrorKind::WouldBlock.into())
+    }
+}
+
 impl Session {
     pub(crate) fn new(mut connection: Connection) -> Self {
         // Callers bound what they encrypt at once.
@@ -56,6 +65,9 @@ impl Session {
             self.connection.read_tls(&mut ciphertext)?;
             self.process(&mut take)?;
         }
+        // A full record grows rustls's receive buffer to 32 KiB, and only the start of a read shrinks it again. Without this one,
+        // an idle connection would keep all of it.
+        let _ = self.connection.read_tls(&mut NoInput);
         Ok(())
     }
 
