@@ -27,6 +27,8 @@ const LOAD_SIZE_MAX: usize = 128 << 10;
 const SEND_SLICES_MAX: usize = 64;
 /// Bytes encrypted at once: four TLS records. A stalled client pins this much memory.
 const ENCRYPTED_SIZE_MAX: usize = 64 << 10;
+/// One record more where that empties the queue, so that a short tail costs no read and no send of its own.
+const ENCRYPTED_LAST_SIZE_MAX: usize = 80 << 10;
 /// The buffer is compacted once this many bytes at its start have been sent.
 const SENT_KEPT_MAX: usize = 1 << 20;
 /// Empty buffers up to this capacity are pooled for later responses.
@@ -169,7 +171,8 @@ impl Output {
                 Err(_) => return Flushed::Over(Ended::Broken),
                 Ok(()) => {}
             }
-            let want = ENCRYPTED_SIZE_MAX.min(*share);
+            let is_last = self.queued + self.in_files <= ENCRYPTED_LAST_SIZE_MAX;
+            let want = if is_last { ENCRYPTED_LAST_SIZE_MAX } else { ENCRYPTED_SIZE_MAX }.min(*share);
             let encrypted = with_scratch(want, |plaintext| match self.gather(plaintext, want) {
                 stop if plaintext.is_empty() || matches!(stop, Flushed::Over(_)) => Err(stop),
                 _ => session
