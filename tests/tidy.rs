@@ -40,7 +40,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("history", &[]),
     ("it", &["protocol", "tls", "client", "bodies", "history"]),
     ("compat", &["protocol", "client", "it", "history"]),
-    ("perf", &["protocol", "client", "storage"]),
+    ("perf", &["protocol", "tls", "client", "storage", "metadata", "tools"]),
     ("benches", &["protocol", "security", "storage", "raft", "metadata", "broker"]),
 ];
 

@@ -4,11 +4,11 @@
 //! One thread plays both sides without sleeping, so that no wake-up of its own is measured.
 
 use std::io;
-use std::net::SocketAddr;
 
 use protocol::records::Batches;
 
 use crate::clock::{self, SECOND};
+use crate::endpoint::Endpoint;
 use crate::fetch;
 use crate::outcome::Outcome;
 use crate::pipe::{Frame, Pipe};
@@ -20,7 +20,7 @@ use crate::template::{self, Batch, Patch, ProduceFrame, Topic};
 #[derive(Clone, Debug)]
 pub struct EndToEnd {
     /// Where.
-    pub at: SocketAddr,
+    pub at: Endpoint,
     /// Through what; request `i` goes to partition `i` modulo their count.
     pub topic: Topic,
     /// A batch of one record.
@@ -54,11 +54,11 @@ pub fn run_between(load: &EndToEnd, edge: &mut dyn FnMut(bool)) -> io::Result<Ou
     let mut producers = (0..partitions)
         .map(|partition| {
             let frame = ProduceFrame::new(&load.topic, partition, &load.batch);
-            Pipe::connect(load.at, &epoll, partition as usize, vec![frame; IN_FLIGHT])
+            Pipe::connect(&load.at, &epoll, partition as usize, vec![frame; IN_FLIGHT])
         })
         .collect::<io::Result<Vec<_>>>()?;
     let consumer_token = producers.len();
-    let mut consumer = Pipe::connect(load.at, &epoll, consumer_token, vec![Vec::new()])?;
+    let mut consumer = Pipe::connect(&load.at, &epoll, consumer_token, vec![Vec::new()])?;
     let mut offsets: Vec<(i32, i64)> = (0..partitions).map(|partition| (partition, 0)).collect();
     let mut ids = 0;
     ask(&mut consumer, &epoll, load, &offsets, &mut ids)?;

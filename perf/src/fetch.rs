@@ -4,7 +4,6 @@
 //! answer needs to be unpacked: its records field is measured and its first batch's offset compared.
 
 use std::io;
-use std::net::SocketAddr;
 
 use protocol::client::fetch::FetchResponse;
 use protocol::header::read_response_header;
@@ -12,6 +11,7 @@ use protocol::records::peek_header;
 use protocol::{ApiKey, Reader};
 
 use crate::clock;
+use crate::endpoint::Endpoint;
 use crate::outcome::Outcome;
 use crate::pipe::{Frame, Pipe};
 use crate::produce::Until;
@@ -22,7 +22,7 @@ use crate::template::{self, FETCH_VERSION, FetchFrame, Topic};
 #[derive(Clone, Debug)]
 pub struct Fetching {
     /// Where.
-    pub at: SocketAddr,
+    pub at: Endpoint,
     /// From what; connection `i` reads partition `i` modulo their count.
     pub topic: Topic,
     /// How many connections.
@@ -72,7 +72,7 @@ pub fn run_between(load: &Fetching, edge: &mut dyn FnMut(bool)) -> io::Result<Ou
         .map(|number| {
             let partition = number as i32 % load.topic.partitions;
             let frame = FetchFrame::new(&load.topic, partition, load.max_bytes);
-            let pipe = Pipe::connect(load.at, &epoll, number, vec![frame; load.in_flight])?;
+            let pipe = Pipe::connect(&load.at, &epoll, number, vec![frame; load.in_flight])?;
             Ok(Lane { pipe, next: 0 })
         })
         .collect::<io::Result<Vec<_>>>()?;

@@ -6,11 +6,13 @@
 
 pub mod absence;
 pub mod bare;
+pub mod baseline;
 pub mod beside;
 pub mod clock;
 pub mod cluster;
 pub mod compaction;
 pub mod end_to_end;
+pub mod endpoint;
 pub mod fetch;
 pub mod groups;
 pub mod growth;
@@ -25,6 +27,7 @@ pub mod report;
 pub mod rig;
 pub mod runtimes;
 pub mod scrape;
+pub mod security;
 pub mod servers;
 pub mod side_by_side;
 pub mod sys;

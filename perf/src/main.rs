@@ -4,9 +4,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use perf::baseline::Baseline;
 use perf::beside::{self, Pace, Run};
 use perf::cluster::{controllers, failover, replicated};
 use perf::compaction;
+use perf::endpoint::Endpoint;
 use perf::groups;
 use perf::many;
 use perf::report::Report;
@@ -15,13 +17,19 @@ use perf::servers::{self, Server};
 use perf::sys::Cpus;
 use perf::transactions;
 use perf::work::{self, Shape, Work};
-use perf::{growth, idle, recovery, runtimes, scrape};
+use perf::{growth, idle, recovery, runtimes, scrape, security};
 
 const HELP: &str = "\
 perf side-by-side [--quick] [--rounds N] [--seconds S] [--servers bare,corelog,kafka] [--works LIST]
-                  [--binary FILE] [--dir DIR] [--no-preheat] [--no-save] [--note TEXT]
+                  [--warm-seconds S] [--no-tuning] [--binary FILE] [--dir DIR] [--no-preheat] [--no-save] [--note TEXT]
         Corelog and Apache Kafka on the same work with the bare server beside them, server on CPU 0 and generator
-        on CPU 1; writes a table to perf/results
+        on CPU 1; writes a table to perf/results. Kafka is warmed until its JIT compiler is idle, or for --warm-seconds
+        at most; --no-tuning leaves the thread pools and socket buffers at Kafka's defaults
+perf security [--quick] [--servers corelog,kafka] [--rounds N] [--seconds S] [--warm-seconds S] [--no-tuning]
+                  [--handshake-rate N] [--idle-connections N] [--binary FILE] [--dir DIR] [--no-preheat] [--no-save]
+                  [--note TEXT]
+        TLS: produce and fetch throughput per core against a warmed Kafka, latency during a handshake storm, and the
+        memory of an idle connection; needs openssl
 perf beside [--quick] [--cases 1,3] [--rounds N] [--seconds S] [--cold-mib N] [--servers corelog,kafka] [--read-rate MB]
                   [--fill-rate MB] [--binary FILE] [--dir DIR] [--no-preheat] [--no-save] [--note TEXT]
         what small produces feel of readers of cold segments, of segments that roll, and of clients that do not take
@@ -61,8 +69,9 @@ perf failover [--servers corelog,kafka] [--kills N] [--kafka-kills N] [--freezes
 perf controllers [--servers corelog,kafka] [--topics N] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
         three controllers with 100,000 partitions and played brokers: fail-over, a start, the loss of a broker
 perf load WORK --at HOST:PORT [--seconds S] [--cpu N] [--connections N] [--in-flight N] [--partitions N]
-                  [--records N] [--value-size N] [--rate N] [--idempotent]
-        one piece of work (large, small, single, fetch, end-to-end) against whoever listens there
+                  [--records N] [--value-size N] [--rate N] [--idempotent] [--command-config FILE]
+        one piece of work (large, small, single, fetch, end-to-end) against whoever listens there; FILE has Kafka's
+        client properties for TLS and SASL
 perf bare --port N --dir DIR [--cpu N]
         the bare server: the roofline, not a product
 ";
@@ -81,6 +90,7 @@ fn main() -> ExitCode {
             "runtimes" => {
                 comparison(&options).and_then(|run| options.conclude(&run.setup, runtimes::compare(&run)))
             }
+            "security" => security(&options),
             "recovery" => recovery(&options),
             "scrape" => scrape(&options),
             "replicated" => replicated(&options),
@@ -174,6 +184,20 @@ impl<'a> Options<'a> {
         Ok(())
     }
 
+    fn positive<T: std::str::FromStr + Default + PartialOrd>(&self, name: &str, default: T) -> io::Result<T> {
+        let number = self.number(name)?.unwrap_or(default);
+        if number > T::default() {
+            Ok(number)
+        } else {
+            Err(io::Error::other(format!("{name} must be above 0")))
+        }
+    }
+
+    fn baseline(&self, warm_seconds_max: f64) -> io::Result<Baseline> {
+        let warm_seconds_max = self.positive("--warm-seconds", warm_seconds_max)?;
+        Ok(Baseline { warm_seconds_max, is_tuned: !self.has("--no-tuning") })
+    }
+
     fn required<T: std::str::FromStr>(&self, name: &str) -> io::Result<T> {
         self.number(name)?.ok_or_else(|| io::Error::other(format!("{name} is missing\n\n{HELP}")))
     }
@@ -218,6 +242,22 @@ fn beside(options: &Options<'_>) -> io::Result<()> {
         cold_mib: options.number("--cold-mib")?.unwrap_or(if is_quick { 4096 } else { 12_288 }),
     };
     options.conclude(&run.setup, beside::compare(&run))
+}
+
+fn security(options: &Options<'_>) -> io::Result<()> {
+    let is_quick = options.has("--quick");
+    let run = security::Run {
+        setup: options.setup()?,
+        baseline: options.baseline(if is_quick { 5.0 } else { 160.0 })?,
+        rounds: options.positive("--rounds", if is_quick { 1 } else { 3 })?,
+        seconds: options.positive("--seconds", if is_quick { 1.0 } else { 3.0 })?,
+        handshake_rate: options.positive("--handshake-rate", 500.0)?,
+        idle_count: options.positive("--idle-connections", if is_quick { 200 } else { 1000 })?,
+    };
+    if run.setup.brokers().next().is_none() {
+        return Err(io::Error::other("the bare server has no TLS: --servers needs corelog or kafka"));
+    }
+    options.conclude(&run.setup, security::measure(&run))
 }
 
 fn many(options: &Options<'_>) -> io::Result<()> {
@@ -343,7 +383,12 @@ fn load(options: &Options<'_>) -> io::Result<()> {
         idempotent: options.has("--idempotent"),
     };
     let seconds = options.number("--seconds")?.unwrap_or(5.0);
-    let outcome = work.run(options.required("--at")?, seconds, &shape, &mut |_| {})?;
+    let address: String = options.required("--at")?;
+    let at = match options.has("--command-config") {
+        true => Endpoint::from_file(&address, &options.required::<PathBuf>("--command-config")?)?,
+        false => Endpoint::new(&address, &Default::default())?,
+    };
+    let outcome = work.run(at, seconds, &shape, &mut |_| {})?;
     println!("{:<12}{}", work.name(), outcome.line());
     Ok(())
 }
@@ -364,6 +409,6 @@ fn comparison(options: &Options<'_>) -> io::Result<Comparison> {
         works,
         rounds: options.number("--rounds")?.unwrap_or(if is_quick { 1 } else { 3 }),
         seconds: options.number("--seconds")?.unwrap_or(if is_quick { 2.0 } else { 8.0 }),
-        warm_seconds: 20.0,
+        baseline: options.baseline(if is_quick { 20.0 } else { 300.0 })?,
     })
 }

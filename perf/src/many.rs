@@ -144,7 +144,7 @@ impl Run {
 fn steady(run: &Run, running: &Running, topic: Topic) -> io::Result<Outcome> {
     let counted = (run.seconds * SECOND as f64) as u64;
     produce::run(&Producing {
-        at: running.at,
+        at: running.at.into(),
         topic,
         batch: Batch::new(1, 100),
         connections: 4,

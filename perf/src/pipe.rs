@@ -4,10 +4,9 @@
 //!
 //! Invariants: slots are queued, written and answered in ring order; a slot is free once its answer was taken.
 
-use std::io::{self, IoSlice, Read, Write};
-use std::net::{SocketAddr, TcpStream};
-use std::time::Duration;
+use std::io::{self, IoSlice};
 
+use crate::endpoint::{Endpoint, Socket};
 use crate::sys::Epoll;
 
 /// A frame that can be put on the wire.
@@ -30,7 +29,7 @@ pub struct Slot<F> {
 /// See the module's comment.
 #[derive(Debug)]
 pub struct Pipe<F> {
-    stream: TcpStream,
+    socket: Socket,
     token: usize,
     slots: Vec<Slot<F>>,
     /// The slot whose answer comes next.
@@ -53,14 +52,12 @@ const INPUT_SIZE: usize = 256 * 1024;
 
 impl<F: Frame> Pipe<F> {
     /// Connects and is watched from then on.
-    pub fn connect(at: SocketAddr, epoll: &Epoll, token: usize, frames: Vec<F>) -> io::Result<Self> {
-        let stream = TcpStream::connect_timeout(&at, Duration::from_secs(5))?;
-        stream.set_nodelay(true)?;
-        stream.set_nonblocking(true)?;
-        epoll.add(&stream, token)?;
+    pub fn connect(at: impl Into<Endpoint>, epoll: &Epoll, token: usize, frames: Vec<F>) -> io::Result<Self> {
+        let socket = Socket::connect(&at.into())?;
+        epoll.add(&socket.stream, token)?;
         let slots = frames.into_iter().map(|frame| Slot { frame, since: 0, mark: 0 }).collect();
         Ok(Self {
-            stream,
+            socket,
             token,
             slots,
             oldest: 0,
@@ -104,7 +101,7 @@ impl<F: Frame> Pipe<F> {
                 let skipped = if number == 0 { self.partly } else { 0 };
                 *buffer = IoSlice::new(&self.slots[at].frame.bytes()[skipped..]);
             }
-            let sent = match (&self.stream).write_vectored(&buffers[..count]) {
+            let sent = match self.socket.write(&buffers[..count]) {
                 Ok(sent) => sent,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                     return self.wait_for_room(epoll, true);
@@ -114,7 +111,10 @@ impl<F: Frame> Pipe<F> {
             };
             self.account(sent);
         }
-        self.wait_for_room(epoll, false)
+        match self.socket.flush() {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.wait_for_room(epoll, true),
+            flushed => flushed.and_then(|()| self.wait_for_room(epoll, false)),
+        }
     }
 
     fn account(&mut self, sent: usize) {
@@ -133,7 +133,7 @@ impl<F: Frame> Pipe<F> {
     fn wait_for_room(&mut self, epoll: &Epoll, room: bool) -> io::Result<()> {
         if self.waits_for_room != room {
             self.waits_for_room = room;
-            epoll.watch_room(&self.stream, self.token, room)?;
+            epoll.watch_room(&self.socket.stream, self.token, room)?;
         }
         Ok(())
     }
@@ -143,10 +143,7 @@ impl<F: Frame> Pipe<F> {
         &mut self,
         mut answered: impl FnMut(&mut Slot<F>, &[u8]) -> io::Result<()>,
     ) -> io::Result<()> {
-        let read = match (&self.stream).read(&mut self.input[self.filled..]) {
-            Ok(0) => {
-                return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the broker closed the connection"));
-            }
+        let read = match self.socket.read(&mut self.input, self.filled) {
             Ok(read) => read,
             Err(error) if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted) => {
                 return Ok(());

@@ -9,6 +9,7 @@ use std::io;
 use std::net::SocketAddr;
 
 use crate::clock::{self, SECOND};
+use crate::endpoint::Endpoint;
 use crate::outcome::Outcome;
 use crate::pipe::{Frame, Pipe};
 use crate::sys::{Epoll, Ready};
@@ -32,7 +33,7 @@ pub enum Until {
 #[derive(Clone, Debug)]
 pub struct Producing {
     /// Where.
-    pub at: SocketAddr,
+    pub at: Endpoint,
     /// To what; connection `i` sends to partition `i` modulo their count.
     pub topic: Topic,
     /// One batch a request.
@@ -89,11 +90,26 @@ pub fn run(load: &Producing) -> io::Result<Outcome> {
 
 /// The same; `edge(false)` is called when the counted time begins and `edge(true)` when it ends.
 pub fn run_between(load: &Producing, edge: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
-    run_on(load, &[load.at], edge)
+    drive(load, std::slice::from_ref(&load.at), true, edge)
+}
+
+/// The same, but an open loop sleeps between requests and leaves its CPU to other threads.
+pub fn run_sleeping(load: &Producing, edge: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
+    drive(load, std::slice::from_ref(&load.at), false, edge)
 }
 
 /// The same where each partition is led at its place in `leaders`, or all at the only one.
 pub fn run_on(load: &Producing, leaders: &[SocketAddr], edge: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
+    let leaders: Vec<Endpoint> = leaders.iter().map(|&leader| leader.into()).collect();
+    drive(load, &leaders, leaders.len() == 1, edge)
+}
+
+fn drive(
+    load: &Producing,
+    leaders: &[Endpoint],
+    spins: bool,
+    edge: &mut dyn FnMut(bool),
+) -> io::Result<Outcome> {
     let epoll = Epoll::new()?;
     let mut outcome = Outcome { target_rate: load.rate, ..Outcome::default() };
     let (warm, counted, each_max) = match load.until {
@@ -134,7 +150,7 @@ pub fn run_on(load: &Producing, leaders: &[SocketAddr], edge: &mut dyn FnMut(boo
                 at = begin + (due_count as f64 * SECOND as f64 / rate) as u64;
             }
             // An open loop does not sleep, so that its sending is never late by a wake-up of its own; but a cluster needs its CPU.
-            asleep = if leaders.len() == 1 { 0 } else { at.saturating_sub(clock::now()) };
+            asleep = if spins { 0 } else { at.saturating_sub(clock::now()) };
         }
         for event in epoll.wait_ns(&mut ready, asleep)? {
             let lane = &mut lanes[event.token()];
@@ -164,13 +180,13 @@ pub fn run_on(load: &Producing, leaders: &[SocketAddr], edge: &mut dyn FnMut(boo
     Ok(outcome)
 }
 
-fn connect(load: &Producing, leaders: &[SocketAddr], epoll: &Epoll, sent_max: u64) -> io::Result<Vec<Lane>> {
+fn connect(load: &Producing, leaders: &[Endpoint], epoll: &Epoll, sent_max: u64) -> io::Result<Vec<Lane>> {
     (0..load.connections)
         .map(|number| {
             let partition = number as i32 % load.topic.partitions;
             let frame = ProduceFrame::new(&load.topic, partition, &load.batch);
             let frames = vec![frame; load.in_flight];
-            let pipe = Pipe::connect(leaders[partition as usize % leaders.len()], epoll, number, frames)?;
+            let pipe = Pipe::connect(&leaders[partition as usize % leaders.len()], epoll, number, frames)?;
             let producer = load.producers.get(number).copied();
             Ok(Lane { pipe, producer, sequence: 0, late: VecDeque::new(), sent: 0, sent_max })
         })

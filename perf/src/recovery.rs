@@ -96,7 +96,7 @@ impl Killed {
         let mut connection = connect(running.at)?;
         let topic = create_topic(&mut connection, "recovered", run.partitions)?;
         let filled = produce::run(&Producing {
-            at: running.at,
+            at: running.at.into(),
             topic: topic.clone(),
             batch: Batch::of_size(run.batch_size),
             connections: run.partitions as usize,

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
+use crate::baseline::{Baseline, Compiler, WarmUp};
 use crate::machine::{self, CpuTime, PageCache};
 use crate::report::Frame;
 use crate::servers::{Plan, Running, Server};
@@ -48,6 +49,7 @@ impl Setup {
             kafka: self.kafka.clone(),
             dir: self.dir.join(name),
             port: free_port()?,
+            tls_port: None,
             cpu,
             settings: Vec::new(),
             is_verbose: false,
@@ -67,8 +69,7 @@ pub struct Comparison {
     pub rounds: usize,
     /// How long each piece of work is measured.
     pub seconds: f64,
-    /// How long Kafka is warmed up.
-    pub warm_seconds: f64,
+    pub baseline: Baseline,
 }
 
 /// The server's CPU and the generator's.
@@ -87,11 +88,14 @@ pub fn compare(comparison: &Comparison) -> io::Result<Report> {
         frame: Frame::new(&setup.dir, &setup.note),
         rounds: comparison.rounds,
         seconds: comparison.seconds,
+        baseline: comparison.baseline,
+        warm_ups: Vec::new(),
         samples: Vec::new(),
         starts: Vec::new(),
         failures: Vec::new(),
     };
     let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
+    let all_cpus = Cpus::current()?;
     Cpus::one(GENERATOR_CPU).enter()?;
     for round in 0..comparison.rounds {
         let mut servers = setup.servers.clone();
@@ -99,8 +103,11 @@ pub fn compare(comparison: &Comparison) -> io::Result<Report> {
             servers.reverse();
         }
         for server in servers {
-            let plan = setup.plan(&format!("{}-{round}", server.name()), Some(SERVER_CPU))?;
-            if let Err(error) = one_server(comparison, server, &plan, round, cache.as_mut(), &mut report) {
+            let mut plan = setup.plan(&format!("{}-{round}", server.name()), Some(SERVER_CPU))?;
+            comparison.baseline.tune(&mut plan);
+            if let Err(error) =
+                one_server(comparison, server, &plan, round, &all_cpus, cache.as_mut(), &mut report)
+            {
                 println!("FAILED: {}: {error}", server.name());
                 report.failures.push(format!("{}, round {}: {error}", server.name(), round + 1));
             }
@@ -115,6 +122,7 @@ fn one_server(
     server: Server,
     plan: &Plan,
     round: usize,
+    all_cpus: &Cpus,
     mut cache: Option<&mut PageCache>,
     report: &mut Report,
 ) -> io::Result<()> {
@@ -132,19 +140,17 @@ fn one_server(
     };
     println!("{}", start.line());
     report.starts.push(start);
-    if server == Server::Kafka {
-        for work in &comparison.works {
-            let seconds = comparison.warm_seconds / comparison.works.len() as f64;
-            work.run(running.at, seconds, &Shape::default(), &mut |_| {})?;
-        }
-    }
+    let warm = || comparison.baseline.warm(&running, &running.at.into(), &comparison.works, all_cpus);
+    let warm_up = (server == Server::Kafka).then(warm).transpose()?;
+    let mut compiler = Compiler::of(running.pid);
     for &work in &comparison.works {
         if let Some(cache) = cache.as_deref_mut() {
             cache.fill()?;
         }
         std::thread::sleep(PAUSE);
-        let load =
-            |edge: &mut dyn FnMut(bool)| work.run(running.at, comparison.seconds, &Shape::default(), edge);
+        let load = |edge: &mut dyn FnMut(bool)| {
+            work.run(running.at, comparison.seconds, &Shape::default(), &mut compiler.along_with(edge))
+        };
         match measured(&running, load) {
             Ok((outcome, cpu)) => {
                 let sample = Sample { server, work, round, outcome, cpu };
@@ -164,6 +170,7 @@ fn one_server(
             }
         }
     }
+    report.warm_ups.extend(warm_up.map(|it| WarmUp { measured_compiler_percent: compiler.percent(), ..it }));
     Ok(())
 }
 

@@ -40,6 +40,8 @@ pub struct Plan {
     pub dir: PathBuf,
     /// The port of clients; the controller's is one above.
     pub port: u16,
+    /// The port of a second client listener, with the protocol SSL.
+    pub tls_port: Option<u16>,
     /// The CPU it may run on; all if none is named.
     pub cpu: Option<usize>,
     /// What stands in its `server.properties` beside what every server has.
@@ -211,6 +213,10 @@ fn properties_text(plan: &Plan) -> String {
         true => ("broker,controller", format!("PLAINTEXT://127.0.0.1:{port},")),
         false => ("controller", String::new()),
     };
+    let (tls_listener, tls_protocol) = match plan.tls_port {
+        Some(port) => (format!("SSL://127.0.0.1:{port},"), "SSL:SSL,"),
+        None => (String::new(), ""),
+    };
     let voters: Vec<String> =
         (0..).zip(&plan.voters).map(|(id, port)| format!("{id}@127.0.0.1:{port}")).collect();
     let (id, quorum) = match plan.voters.iter().position(|port| *port == controller) {
@@ -221,9 +227,9 @@ fn properties_text(plan: &Plan) -> String {
         "process.roles={roles}\n\
          node.id={id}\n\
          controller.quorum.{quorum}\n\
-         listeners={listener}CONTROLLER://127.0.0.1:{controller}\n\
+         listeners={listener}{tls_listener}CONTROLLER://127.0.0.1:{controller}\n\
          controller.listener.names=CONTROLLER\n\
-         listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT\n\
+         listener.security.protocol.map=PLAINTEXT:PLAINTEXT,{tls_protocol}CONTROLLER:PLAINTEXT\n\
          log.dirs={}\n\
          offsets.topic.replication.factor=1\n\
          transaction.state.log.replication.factor=1\n\
@@ -237,7 +243,7 @@ fn properties_text(plan: &Plan) -> String {
     text
 }
 
-fn run(command: &mut Command) -> io::Result<()> {
+pub(crate) fn run(command: &mut Command) -> io::Result<()> {
     let output = command.stdin(Stdio::null()).output()?;
     if output.status.success() {
         return Ok(());

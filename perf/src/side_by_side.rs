@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use serde_json::{Value, json};
 
+use crate::baseline::{Baseline, WarmUp};
 use crate::machine::CpuTime;
 use crate::outcome::Outcome;
 use crate::report::{self, Frame, median, range, sorted};
@@ -40,6 +41,8 @@ pub struct Report {
     pub frame: Frame,
     pub rounds: usize,
     pub seconds: f64,
+    pub baseline: Baseline,
+    pub warm_ups: Vec<WarmUp>,
     pub samples: Vec<Sample>,
     pub starts: Vec<Start>,
     /// What could not be measured, and why.
@@ -74,6 +77,15 @@ impl Sample {
     #[must_use]
     pub fn generator_share(&self) -> f64 {
         self.cpu.generator * 1e9 / (self.outcome.elapsed as f64).max(1.0)
+    }
+
+    #[must_use]
+    pub fn figures(&self) -> Value {
+        let mut figures = report::figures(&self.outcome, &self.cpu);
+        figures["server"] = json!(self.server.name());
+        figures["work"] = json!(self.work.name());
+        figures["round"] = json!(self.round);
+        figures
     }
 
     /// One line for a person.
@@ -198,7 +210,7 @@ impl report::Report for Report {
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {
         writeln!(
             out,
-            "Corelog and Apache Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP}, `{KAFKA_OPTIONS}`, warmed up) on the same \
+            "Corelog and Apache Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP}, `{KAFKA_OPTIONS}`) on the same \
              `server.properties`, the bare server (the roofline: one thread, no broker) in the same minutes. Server on \
              CPU 0, generator on CPU 1, loopback. {} rounds in alternating order, {} s each, median and range.\n",
             self.rounds, self.seconds
@@ -214,6 +226,7 @@ impl report::Report for Report {
         for failure in &self.failures {
             writeln!(out, "\nNot measured: {}", failure.lines().next().unwrap_or_default())?;
         }
+        self.baseline.put_section(out, &self.warm_ups)?;
         writeln!(out, "\n## What it cost\n")?;
         writeln!(
             out,
@@ -251,13 +264,7 @@ impl report::Report for Report {
     }
 
     fn figures(&self) -> Option<Value> {
-        let samples = self.samples.iter().map(|sample| {
-            let mut figures = report::figures(&sample.outcome, &sample.cpu);
-            figures["server"] = json!(sample.server.name());
-            figures["work"] = json!(sample.work.name());
-            figures["round"] = json!(sample.round);
-            figures
-        });
+        let samples = self.samples.iter().map(Sample::figures);
         let starts = self.starts.iter().map(|start| {
             json!({
                 "server": start.server.name(),
@@ -269,6 +276,7 @@ impl report::Report for Report {
         });
         Some(json!({
             "seconds": self.seconds,
+            "baseline": self.baseline.figures(&self.warm_ups),
             "starts": starts.collect::<Vec<_>>(),
             "samples": samples.collect::<Vec<_>>(),
             "failures": self.failures,
@@ -328,6 +336,8 @@ mod tests {
             frame: Frame::new(Path::new("."), ""),
             rounds: 2,
             seconds: 1.0,
+            baseline: Baseline { warm_seconds_max: 1.0, is_tuned: true },
+            warm_ups: Vec::new(),
             samples: vec![
                 sample(Server::Corelog, 0, 500_000_000),
                 sample(Server::Corelog, 1, 700_000_000),

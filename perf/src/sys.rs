@@ -3,7 +3,8 @@
 //!
 //! It knows no protocol and keeps no state but descriptors, which it closes itself.
 
-use std::fs::File;
+use std::collections::BTreeSet;
+use std::fs::{self, File};
 use std::io::{self, IoSlice};
 use std::net::TcpStream;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
@@ -175,8 +176,38 @@ impl Cpus {
 
     /// Moves the calling thread there.
     pub fn enter(&self) -> io::Result<()> {
+        self.pin(0)
+    }
+
+    /// Moves the threads of a process whose names begin with `prefix` there. It is an error if there is none.
+    pub fn pin_threads(&self, pid: u32, prefix: &str) -> io::Result<()> {
+        let mut pinned = BTreeSet::new();
+        // A thread that starts meanwhile inherits the CPUs of a parent that may not have been moved yet.
+        loop {
+            let count = pinned.len();
+            for task in fs::read_dir(format!("/proc/{pid}/task"))?.flatten() {
+                let Ok(thread) = task.file_name().to_string_lossy().parse() else { continue };
+                let name = fs::read_to_string(task.path().join("comm"));
+                if name.is_ok_and(|name| name.starts_with(prefix))
+                    && pinned.insert(thread)
+                    && let Err(error) = self.pin(thread)
+                    && error.raw_os_error() != Some(libc::ESRCH)
+                {
+                    return Err(error);
+                }
+            }
+            if pinned.is_empty() {
+                return Err(io::Error::other(format!("process {pid} has no thread named {prefix}*")));
+            }
+            if pinned.len() == count {
+                return Ok(());
+            }
+        }
+    }
+
+    fn pin(&self, thread: libc::pid_t) -> io::Result<()> {
         // SAFETY: the set lives through the call, which only reads it.
-        check(unsafe { libc::sched_setaffinity(0, size_of_val(&self.0), &raw const self.0) }).map(drop)
+        check(unsafe { libc::sched_setaffinity(thread, size_of_val(&self.0), &raw const self.0) }).map(drop)
     }
 }
 
@@ -185,6 +216,17 @@ pub fn go_first() -> io::Result<()> {
     let priority = libc::sched_param { sched_priority: 1 };
     // SAFETY: the struct lives through the call, which only reads it.
     check(unsafe { libc::sched_setscheduler(0, libc::SCHED_FIFO, &raw const priority) }).map(drop)
+}
+
+/// Lets this process open as many descriptors as its hard limit allows.
+pub fn raise_open_files_limit() -> io::Result<()> {
+    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+    // SAFETY: the struct lives through both calls; the first writes it and the second reads it.
+    unsafe {
+        check(libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit))?;
+        limit.rlim_cur = limit.rlim_max;
+        check(libc::setrlimit(libc::RLIMIT_NOFILE, &raw const limit)).map(drop)
+    }
 }
 
 /// Makes everything durable on the filesystem that a file lies on.

@@ -12,9 +12,11 @@ use protocol::{ApiKey, Timestamp};
 
 use crate::clock::{self, SECOND};
 use crate::end_to_end::{self, EndToEnd};
+use crate::endpoint::Endpoint;
 use crate::fetch::{self, Fetching};
 use crate::outcome::Outcome;
 use crate::produce::{self, Producing, Until};
+use crate::servers::Running;
 use crate::template::{Batch, FETCH_VERSION, PRODUCE_VERSION, Topic};
 
 /// See the module's comment.
@@ -100,13 +102,14 @@ impl Work {
     /// `edge(false)` is called when the measured time begins and `edge(true)` when it ends.
     pub fn run(
         self,
-        at: SocketAddr,
+        at: impl Into<Endpoint>,
         seconds: f64,
         changed: &Shape,
         edge: &mut dyn FnMut(bool),
     ) -> io::Result<Outcome> {
         let shape = self.usual().with(changed);
-        let mut connection = connect(at)?;
+        let at = at.into();
+        let mut connection = at.connect()?;
         let topic = create_topic(&mut connection, self.name(), shape.partitions)?;
         let counted = (seconds * SECOND as f64) as u64;
         let until = Until::Time { warm: counted / 4, counted };
@@ -133,7 +136,7 @@ impl Work {
                 let (batch, batches) = (Batch::of_size(FETCH_BATCH_SIZE), FETCH_SIZE / FETCH_BATCH_SIZE);
                 let answers = FETCHED_SIZE / FETCH_SIZE;
                 let fill = Producing {
-                    at,
+                    at: at.clone(),
                     topic: topic.clone(),
                     batch: batch.clone(),
                     connections: shape.partitions as usize,
@@ -192,6 +195,15 @@ impl Shape {
 
 pub(crate) fn connect(at: SocketAddr) -> io::Result<Connection> {
     Connection::connect(at, "perf", Duration::from_secs(30)).map_err(io::Error::other)
+}
+
+/// Deletes all user topics of a broker that the rig has started.
+pub(crate) fn delete_topics(broker: &Running) -> io::Result<()> {
+    let mut connection = connect(broker.at)?;
+    let metadata = connection.metadata(None).map_err(io::Error::other)?;
+    let topics = metadata.topics.iter().filter(|topic| !topic.is_internal);
+    let names: Vec<String> = topics.filter_map(|topic| topic.name.as_deref().map(str::to_owned)).collect();
+    names.iter().try_for_each(|name| connection.delete_topic(name).map_err(io::Error::other))
 }
 
 /// Makes a topic of a fresh name and waits until its partitions are led.

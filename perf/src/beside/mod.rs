@@ -200,7 +200,7 @@ fn cold(run: &Run, running: &Running) -> io::Result<Readers> {
 /// Appends so many batches to every partition.
 fn fill(running: &Running, topic: &Topic, batch: &Batch, batches: usize) -> io::Result<()> {
     let load = Producing {
-        at: running.at,
+        at: running.at.into(),
         topic: topic.clone(),
         batch: batch.clone(),
         connections: topic.partitions as usize,

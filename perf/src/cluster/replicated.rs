@@ -104,7 +104,7 @@ impl Load {
         let addresses: Vec<_> = led_by.iter().map(|id| cluster.plans[*id].address()).collect();
         let counted = (seconds * SECOND as f64) as u64;
         let load = Producing {
-            at: addresses[0],
+            at: addresses[0].into(),
             topic,
             batch: Batch::new(self.records, self.value_size),
             connections: self.connections,
@@ -117,7 +117,7 @@ impl Load {
         produce::run_on(&Producing { until: Until::Count(1), ..load.clone() }, &addresses, &mut |_| {})?;
         let first = cluster.running().next().expect("none was killed");
         let seen = measured(first, |edge| produce::run_on(&load, &addresses, edge))?;
-        if leaders(load.at, &load.topic, NODES_COUNT) != Some(led_by) {
+        if leaders(addresses[0], &load.topic, NODES_COUNT) != Some(led_by) {
             return Err(io::Error::other("a replica fell out of sync, or a leader changed"));
         }
         // The small ones stay, so that no removal falls into the steady load.

@@ -180,6 +180,12 @@ impl Connection {
         &self.stream.socket
     }
 
+    /// The socket and its TLS session, for a caller that does its own framing from here on. Nothing may be in flight, and the
+    /// SASL session is no longer renewed.
+    pub fn into_transport(mut self) -> std::io::Result<(TcpStream, Option<Box<tls::Session>>)> {
+        Ok((self.stream.socket.try_clone()?, self.stream.tls.take()))
+    }
+
     /// How many requests wait for an answer.
     #[must_use]
     pub fn pending(&self) -> usize {

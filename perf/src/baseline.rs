@@ -1,0 +1,239 @@
+//! What makes Kafka a fair baseline on one core: its tuning, and a warm-up that lasts until the JIT compiler is idle.
+//!
+//! A JVM that is pinned from its start compiles for many minutes on the core that is measured. So it is warmed with all CPUs open
+//! to it, in passes over the workloads, and pinned after the first pass in which its compiler threads were nearly idle.
+
+use std::fmt;
+use std::fs;
+use std::io;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use crate::clock;
+use crate::endpoint::Endpoint;
+use crate::rig::SERVER_CPU;
+use crate::servers::{Plan, Running};
+use crate::sys::Cpus;
+use crate::work::{self, Shape, Work};
+
+#[derive(Clone, Copy, Debug)]
+pub struct Baseline {
+    /// No further pass of the warm-up starts after this long.
+    pub warm_seconds_max: f64,
+    /// Whether both brokers get [`TUNING`].
+    pub is_tuned: bool,
+}
+
+/// How a warm-up went.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct WarmUp {
+    pub seconds: f64,
+    pub passes: usize,
+    /// Of one core, in the last pass.
+    pub compiler_percent: f64,
+    /// The same while Kafka was pinned and measured.
+    pub measured_compiler_percent: f64,
+}
+
+/// The CPU time of a JVM's compiler threads within intervals.
+pub struct Compiler {
+    schedstats: Vec<PathBuf>,
+    /// The clock and the CPU time when the last interval began.
+    begin: (u64, u64),
+    /// Nanoseconds in all ended intervals.
+    elapsed: u64,
+    ran: u64,
+}
+
+/// Thread pools for one core, and socket buffers that the kernel sizes, as the bare server's are, in place of Kafka's 100 KiB.
+pub const TUNING: [(&str, &str); 4] = [
+    ("num.network.threads", "1"),
+    ("num.io.threads", "2"),
+    ("socket.send.buffer.bytes", "-1"),
+    ("socket.receive.buffer.bytes", "-1"),
+];
+const COMPILER_PERCENT_MAX: f64 = 5.0;
+/// How long a workload runs in a pass.
+const WORK_SECONDS: f64 = 3.0;
+/// Until the files of a deleted topic are gone.
+pub(crate) const REMOVAL: Duration = Duration::from_millis(1500);
+
+impl Baseline {
+    pub fn tune(&self, plan: &mut Plan) {
+        if self.is_tuned {
+            plan.settings.extend(TUNING.map(|(key, value)| (key, value.to_owned())));
+        }
+    }
+
+    /// Warms Kafka on `works` with `cpus` open to it, and then pins it to the server's CPU.
+    pub fn warm(&self, kafka: &Running, at: &Endpoint, works: &[Work], cpus: &Cpus) -> io::Result<WarmUp> {
+        if Compiler::of(kafka.pid).ran() == 0 {
+            return Err(io::Error::other(
+                "the JVM has no C1 or C2 compiler thread, so its warm-up cannot be judged",
+            ));
+        }
+        cpus.pin_threads(kafka.pid, "")?;
+        let work_seconds = WORK_SECONDS.min(self.warm_seconds_max / works.len() as f64).max(0.1);
+        let warm_up = self.repeat(|| {
+            let mut compiler = Compiler::of(kafka.pid);
+            compiler.on_edge(false);
+            for work in works {
+                work.run(at, work_seconds, &Shape::default(), &mut |_| {})?;
+            }
+            // Minutes of large produces would fill the disk.
+            work::delete_topics(kafka)?;
+            compiler.on_edge(true);
+            let (seconds, percent) = (compiler.elapsed as f64 / 1e9, compiler.percent());
+            println!("kafka    warm-up     {seconds:.0} s, compiler threads at {percent:.1} % of a core");
+            Ok((seconds, percent))
+        })?;
+        std::thread::sleep(REMOVAL);
+        Cpus::one(SERVER_CPU).pin_threads(kafka.pid, "")?;
+        Ok(warm_up)
+    }
+
+    /// `pass` returns its seconds and the compiler's percentage of a core.
+    fn repeat(&self, mut pass: impl FnMut() -> io::Result<(f64, f64)>) -> io::Result<WarmUp> {
+        let (mut seconds, mut passes) = (0.0, 0);
+        loop {
+            let (pass_seconds, compiler_percent) = pass()?;
+            seconds += pass_seconds;
+            passes += 1;
+            let warm_up = WarmUp { seconds, passes, compiler_percent, measured_compiler_percent: 0.0 };
+            if warm_up.is_complete() || seconds >= self.warm_seconds_max {
+                return Ok(warm_up);
+            }
+        }
+    }
+
+    /// The section of a report, with a row for each start of Kafka.
+    pub fn put_section(&self, out: &mut impl fmt::Write, warm_ups: &[WarmUp]) -> fmt::Result {
+        writeln!(out, "\n## The baseline\n")?;
+        if self.is_tuned {
+            let settings = TUNING.map(|(key, value)| format!("`{key}={value}`"));
+            writeln!(out, "Both brokers have {}.", settings.join(", "))?;
+        } else {
+            writeln!(out, "Both brokers have Kafka's default threads and socket buffers.")?;
+        }
+        if warm_ups.is_empty() {
+            return Ok(());
+        }
+        writeln!(
+            out,
+            "Kafka is warmed on every measured workload, with all CPUs open to it, until its compiler threads use under \
+             {COMPILER_PERCENT_MAX} % of a core in a whole pass. Then it is pinned.\n\n\
+             | start | warm-up, s | passes | compiler in the last pass | compiler while measured | fully warmed? |\n|---|---|---|---|---|---|"
+        )?;
+        for (start, warm_up) in (1..).zip(warm_ups) {
+            let WarmUp { seconds, passes, compiler_percent, measured_compiler_percent } = warm_up;
+            let verdict = match warm_up.is_complete() {
+                true => "yes".to_owned(),
+                false => format!(
+                    "**no: the cap of {} s was hit, so the ratios favour Corelog**",
+                    self.warm_seconds_max
+                ),
+            };
+            writeln!(
+                out,
+                "| {start} | {seconds:.0} | {passes} | {compiler_percent:.1} % | {measured_compiler_percent:.1} % | {verdict} |"
+            )?;
+        }
+        Ok(())
+    }
+
+    #[must_use]
+    pub fn figures(&self, warm_ups: &[WarmUp]) -> Value {
+        let warm_ups = warm_ups.iter().map(|warm_up| {
+            json!({
+                "seconds": warm_up.seconds,
+                "passes": warm_up.passes,
+                "compiler_percent": warm_up.compiler_percent,
+                "measured_compiler_percent": warm_up.measured_compiler_percent,
+                "hit_cap": !warm_up.is_complete(),
+            })
+        });
+        json!({
+            "tuned": self.is_tuned,
+            "warm_seconds_max": self.warm_seconds_max,
+            "warm_ups": warm_ups.collect::<Vec<_>>(),
+        })
+    }
+}
+
+impl WarmUp {
+    /// Otherwise the cap has ended it.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        self.compiler_percent < COMPILER_PERCENT_MAX
+    }
+}
+
+impl Compiler {
+    /// A JVM that is told of one processor has one thread for each of its two compilers, and never ends them.
+    #[must_use]
+    pub fn of(pid: u32) -> Self {
+        let is_compiler = |name: String| name.starts_with("C1 Compiler") || name.starts_with("C2 Compiler");
+        let tasks = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+        let tasks = tasks.filter(|task| fs::read_to_string(task.path().join("comm")).is_ok_and(is_compiler));
+        let schedstats = tasks.map(|task| task.path().join("schedstat")).collect();
+        Self { schedstats, begin: (0, 0), elapsed: 0, ran: 0 }
+    }
+
+    /// An interval begins or ends.
+    pub fn on_edge(&mut self, is_end: bool) {
+        let (now, ran) = (clock::now(), self.ran());
+        if is_end {
+            self.elapsed += now - self.begin.0;
+            self.ran += ran.saturating_sub(self.begin.1);
+        } else {
+            self.begin = (now, ran);
+        }
+    }
+
+    /// The `edge` of a load whose measured time is one more interval.
+    pub fn along_with(&mut self, edge: &mut dyn FnMut(bool)) -> impl FnMut(bool) {
+        move |is_end| {
+            edge(is_end);
+            self.on_edge(is_end);
+        }
+    }
+
+    /// Of one core, over all intervals.
+    #[must_use]
+    pub fn percent(&self) -> f64 {
+        100.0 * self.ran as f64 / self.elapsed.max(1) as f64
+    }
+
+    fn ran(&self) -> u64 {
+        let nanos = |path| fs::read_to_string(path).ok()?.split_whitespace().next()?.parse::<u64>().ok();
+        self.schedstats.iter().filter_map(nanos).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// With passes of 10 s in which the compiler takes these percentages.
+    fn check(warm_seconds_max: f64, percents: &[f64], expected_row: &str) {
+        let baseline = Baseline { warm_seconds_max, is_tuned: true };
+        let mut percents = percents.iter();
+        let warm_up = baseline.repeat(|| Ok((10.0, *percents.next().unwrap()))).unwrap();
+        let mut text = String::new();
+        baseline.put_section(&mut text, &[warm_up]).unwrap();
+        assert!(text.contains(expected_row), "{text}");
+        assert_eq!(baseline.figures(&[warm_up])["warm_ups"][0]["hit_cap"], expected_row.contains("cap"));
+    }
+
+    #[test]
+    fn warm_up_ends_with_the_first_pass_under_five_percent() {
+        check(300.0, &[70.0, 5.0, 4.9, 1.0], "| 1 | 30 | 3 | 4.9 % | 0.0 % | yes |");
+    }
+
+    #[test]
+    fn result_says_that_the_cap_ended_the_warm_up() {
+        check(15.0, &[70.0, 30.0, 1.0], "| 1 | 20 | 2 | 30.0 % | 0.0 % | **no: the cap of 15 s was hit");
+    }
+}
