@@ -39,12 +39,19 @@ pub struct WarmUp {
 
 /// The CPU time of a JVM's compiler threads within intervals.
 pub struct Compiler {
-    schedstats: Vec<PathBuf>,
-    /// The clock and the CPU time when the last interval began.
-    begin: (u64, u64),
+    threads: Vec<CompilerThread>,
+    /// When the last interval began.
+    begin: u64,
     /// Nanoseconds in all ended intervals.
     elapsed: u64,
-    ran: u64,
+}
+
+/// Its times are nanoseconds on a CPU and nanoseconds waiting for one.
+#[derive(Default)]
+struct CompilerThread {
+    schedstat: PathBuf,
+    at_begin: (u64, u64),
+    in_intervals: (u64, u64),
 }
 
 /// Thread pools for one core, and socket buffers that the kernel sizes, as the bare server's are, in place of Kafka's 100 KiB.
@@ -69,7 +76,7 @@ impl Baseline {
 
     /// Warms Kafka on `works` with `cpus` open to it, and then pins it to the server's CPU.
     pub fn warm(&self, kafka: &Running, at: &Endpoint, works: &[Work], cpus: &Cpus) -> io::Result<WarmUp> {
-        if Compiler::of(kafka.pid).ran() == 0 {
+        if Compiler::of(kafka.pid).threads.iter().all(|thread| thread.times().0 == 0) {
             return Err(io::Error::other(
                 "the JVM has no C1 or C2 compiler thread, so its warm-up cannot be judged",
             ));
@@ -79,14 +86,22 @@ impl Baseline {
         let warm_up = self.repeat(|| {
             let mut compiler = Compiler::of(kafka.pid);
             compiler.on_edge(false);
+            let mut result = Ok(());
             for work in works {
-                work.run(at, work_seconds, &Shape::default(), &mut |_| {})?;
+                if let Err(error) = work.run(at, work_seconds, &Shape::default(), &mut |_| {}) {
+                    println!("kafka    warm-up     {} failed: {error}", work.name());
+                    result = Err(error);
+                }
             }
             // Minutes of large produces would fill the disk.
             work::delete_topics(kafka)?;
             compiler.on_edge(true);
             let (seconds, percent) = (compiler.elapsed as f64 / 1e9, compiler.percent());
             println!("kafka    warm-up     {seconds:.0} s, compiler threads at {percent:.1} % of a core");
+            // A cold JVM may fall too far behind a fixed rate. A warm one that fails is an error.
+            if percent < COMPILER_PERCENT_MAX {
+                result?;
+            }
             Ok((seconds, percent))
         })?;
         std::thread::sleep(REMOVAL);
@@ -177,18 +192,25 @@ impl Compiler {
         let is_compiler = |name: String| name.starts_with("C1 Compiler") || name.starts_with("C2 Compiler");
         let tasks = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
         let tasks = tasks.filter(|task| fs::read_to_string(task.path().join("comm")).is_ok_and(is_compiler));
-        let schedstats = tasks.map(|task| task.path().join("schedstat")).collect();
-        Self { schedstats, begin: (0, 0), elapsed: 0, ran: 0 }
+        let threads = tasks
+            .map(|task| CompilerThread { schedstat: task.path().join("schedstat"), ..Default::default() });
+        Self { threads: threads.collect(), begin: 0, elapsed: 0 }
     }
 
     /// An interval begins or ends.
     pub fn on_edge(&mut self, is_end: bool) {
-        let (now, ran) = (clock::now(), self.ran());
+        let now = clock::now();
         if is_end {
-            self.elapsed += now - self.begin.0;
-            self.ran += ran.saturating_sub(self.begin.1);
-        } else {
-            self.begin = (now, ran);
+            self.elapsed += now - self.begin;
+        }
+        self.begin = now;
+        for thread in &mut self.threads {
+            let (ran, waited) = thread.times();
+            if is_end {
+                thread.in_intervals.0 += ran.saturating_sub(thread.at_begin.0);
+                thread.in_intervals.1 += waited.saturating_sub(thread.at_begin.1);
+            }
+            thread.at_begin = (ran, waited);
         }
     }
 
@@ -200,15 +222,21 @@ impl Compiler {
         }
     }
 
-    /// Of one core, over all intervals.
+    /// Of one core, over all intervals. The time a thread waited for a CPU is left out, or a starved compiler would look idle.
     #[must_use]
     pub fn percent(&self) -> f64 {
-        100.0 * self.ran as f64 / self.elapsed.max(1) as f64
+        let percent = |(ran, waited): (u64, u64)| {
+            100.0 * ran as f64 / self.elapsed.saturating_sub(waited).max(ran).max(1) as f64
+        };
+        self.threads.iter().map(|thread| percent(thread.in_intervals)).sum()
     }
+}
 
-    fn ran(&self) -> u64 {
-        let nanos = |path| fs::read_to_string(path).ok()?.split_whitespace().next()?.parse::<u64>().ok();
-        self.schedstats.iter().filter_map(nanos).sum()
+impl CompilerThread {
+    fn times(&self) -> (u64, u64) {
+        let text = fs::read_to_string(&self.schedstat).unwrap_or_default();
+        let mut numbers = text.split_whitespace().flat_map(str::parse);
+        (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0))
     }
 }
 
@@ -230,6 +258,16 @@ mod tests {
     #[test]
     fn warm_up_ends_with_the_first_pass_under_five_percent() {
         check(300.0, &[70.0, 5.0, 4.9, 1.0], "| 1 | 30 | 3 | 4.9 % | 0.0 % | yes |");
+    }
+
+    #[test]
+    fn compiler_that_waits_for_a_cpu_is_not_idle() {
+        let percent = |in_intervals| {
+            let threads = vec![CompilerThread { in_intervals, ..Default::default() }];
+            Compiler { threads, begin: 0, elapsed: 1000 }.percent()
+        };
+        assert_eq!(percent((40, 0)), 4.0);
+        assert_eq!(percent((40, 960)), 100.0);
     }
 
     #[test]

@@ -120,7 +120,6 @@ impl Socket {
 mod tests {
     use std::net::TcpListener;
 
-    use protocol::Message;
     use protocol::client::api_versions::ApiVersionsResponse;
 
     use super::*;
