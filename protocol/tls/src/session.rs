@@ -65,9 +65,7 @@ impl Session {
             self.connection.read_tls(&mut ciphertext)?;
             self.process(&mut take)?;
         }
-        // A full record grows rustls's receive buffer to 32 KiB, and only the start of a read shrinks it again. Without this one,
-        // an idle connection would keep all of it.
-        let _ = self.connection.read_tls(&mut NoInput);
+        self.shrink_receive_buffer();
         Ok(())
     }
 
@@ -87,6 +85,7 @@ impl Session {
             self.connection.read_tls(&mut ciphertext)?;
             plaintext_size += self.process(&mut take)?;
         }
+        self.shrink_receive_buffer();
         Ok(())
     }
 
@@ -150,6 +149,12 @@ impl Session {
 
     pub(crate) fn peer_certificate(&self) -> Option<&[u8]> {
         self.connection.peer_certificates()?.first().map(|der| &der[..])
+    }
+
+    /// A full record grows rustls's receive buffer to 32 KiB, and only the start of a read shrinks it again. Without this read, an
+    /// idle connection would keep all of it.
+    fn shrink_receive_buffer(&mut self) {
+        let _ = self.connection.read_tls(&mut NoInput);
     }
 
     /// Returns the size of the plaintext.
