@@ -35,7 +35,7 @@ pub fn report(settings: &Settings) {
             Purpose::Jmx => "there is no JMX port; metrics are served over HTTP on corelog.admin.listener",
             Purpose::Logging => "use --log-level and --log-format",
             Purpose::JavaOptions => {
-                "there is no JVM; only the JAAS file in KAFKA_OPTS and the properties that it uses are read"
+                "there is no JVM; only the options for JAAS, Kerberos and OAuth in KAFKA_OPTS are read"
             }
             Purpose::JvmTuning => "there is no JVM",
         };
@@ -59,13 +59,7 @@ fn purpose(name: &str, value: &str) -> Option<Purpose> {
         "EXTRA_ARGS" => Purpose::JavaOptions,
         _ => match name.strip_prefix("KAFKA_")? {
             "HOME" | "VERSION" => return None,
-            "OPTS"
-                if value
-                    .split_whitespace()
-                    .all(|it| it.starts_with("-Djava.security.auth.login.config=")) =>
-            {
-                return None;
-            }
+            "OPTS" if value.split_whitespace().all(is_read) => return None,
             "OPTS" => Purpose::JavaOptions,
             "HEAP_OPTS" | "JVM_PERFORMANCE_OPTS" | "GC_LOG_OPTS" | "DEBUG" => Purpose::JvmTuning,
             rest if rest.starts_with("JMX_") => Purpose::Jmx,
@@ -73,6 +67,17 @@ fn purpose(name: &str, value: &str) -> Option<Purpose> {
             _ => Purpose::Config,
         },
     })
+}
+
+/// Whether Corelog reads this Java option.
+fn is_read(option: &str) -> bool {
+    let prefixes = [
+        "-Djava.security.auth.login.config=",
+        "-Djava.security.krb5.conf=",
+        "-Dorg.apache.kafka.sasl.oauthbearer.allowed.",
+        "-Doauth.",
+    ];
+    prefixes.iter().any(|prefix| option.starts_with(prefix))
 }
 
 #[cfg(test)]
@@ -90,6 +95,7 @@ mod tests {
             ("KAFKA_NUM_PARTITIONS", "7", Some(Purpose::Config)),
             ("KAFKA_CFG_NODE_ID", "7", Some(Purpose::Config)),
             ("CLUSTER_ID", "abc", Some(Purpose::Config)),
+            ("KAFKA_OPTS", "-Djava.security.krb5.conf=x -Doauth.client.id=y", None),
             ("JMX_PORT", "", None),
             ("KAFKA_HOME", "/opt/kafka", None),
             ("KAFKA_PORT", "tcp://service:9092", None),

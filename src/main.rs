@@ -27,6 +27,7 @@ mod node;
 mod os;
 #[cfg(test)]
 mod reference;
+mod sasl;
 mod settings;
 mod signal;
 mod start_script;
@@ -38,6 +39,8 @@ use cli::Command;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
+    // SAFETY: no other thread has started.
+    unsafe { client::export_kerberos_config() };
     let mut args = std::env::args_os().map(|a| a.to_string_lossy().into_owned());
     let name = args.next().unwrap_or_default();
     let command = match cli::parse(&name, args) {

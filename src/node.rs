@@ -26,7 +26,8 @@ pub fn run_node(settings: Settings, is_script: bool) -> u8 {
 
 fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
     report_ineffective(settings);
-    let config = settings.check_supported()?;
+    let mut config = settings.check_supported()?;
+    crate::sasl::start(&mut config)?;
     let (events, seen) = channel();
     let signals = signal::listen().map_err(|e| format!("no thread for signals: {e}"))?;
     forward(signals, events.clone());

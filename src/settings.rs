@@ -194,7 +194,7 @@ impl Settings {
         // A node without SASL starts whatever the file is like, and needs it only for a listener that is added later.
         let jaas = client::jaas_file().or_else(|cause| if has_sasl { Err(cause) } else { Ok(None) });
         config.jaas = jaas?.map(Into::into);
-        metadata::config::sasl::SaslConfig::read(config.originals(), node, config.jaas.as_deref())?;
+        crate::sasl::check(&config)?;
         shards::Stores::check(&config, self.admin_tls.as_deref())?;
         Ok(config)
     }

@@ -25,7 +25,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("protocol", &[]),
     ("security", &[]),
     ("tls", &["security"]),
-    ("client", &["protocol", "security", "tls"]),
+    ("mechanisms", &["security", "tls"]),
+    ("client", &["protocol", "security", "tls", "mechanisms"]),
     ("protocol-codegen", &[]),
     ("bodies", &["protocol", "protocol-codegen"]),
     ("storage", &["protocol"]),
@@ -35,7 +36,21 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("broker", &["protocol", "security", "storage", "raft", "metadata", "coordinator"]),
     ("shards", &["protocol", "security", "tls", "storage", "raft", "metadata", "broker"]),
     ("tools", &["protocol", "security", "tls", "protocol-codegen", "client", "storage", "metadata"]),
-    ("corelog", &["protocol", "security", "tls", "client", "storage", "raft", "metadata", "shards", "tools"]),
+    (
+        "corelog",
+        &[
+            "protocol",
+            "security",
+            "tls",
+            "mechanisms",
+            "client",
+            "storage",
+            "raft",
+            "metadata",
+            "shards",
+            "tools",
+        ],
+    ),
     ("sim", &["protocol", "security", "storage", "raft", "metadata", "broker", "history"]),
     ("history", &[]),
     ("it", &["protocol", "tls", "client", "bodies", "history"]),
@@ -45,7 +60,7 @@ const ARROWS: &[(&str, &[&str])] = &[
 ];
 
 /// What the tests of any crate may use.
-const TESTING: &[&str] = &["client", "bodies", "protocol-codegen", "history"];
+const TESTING: &[&str] = &["protocol", "client", "bodies", "protocol-codegen", "history"];
 
 /// For each room of `broker`, the rooms it may name. All may name `messages`, which has a rule of its own; `shard` puts
 /// the rooms together.
@@ -77,8 +92,17 @@ const PURE: &[&str] = &[
 ];
 
 /// Where sockets and clocks may appear.
-const EDGE: &[&str] =
-    &["shards/src", "shards/tests", "src", "tools", "protocol/client", "protocol/tls", "tests", "perf"];
+const EDGE: &[&str] = &[
+    "shards/src",
+    "shards/tests",
+    "src",
+    "tools",
+    "protocol/client",
+    "protocol/tls",
+    "protocol/mechanisms",
+    "tests",
+    "perf",
+];
 
 const TOP: &[&str] =
     &["src", "tools", "shards", "protocol", "storage", "raft", "tests", "perf", "deploy", "docs"];

@@ -77,6 +77,8 @@ perf bare --port N --dir DIR [--cpu N]
 ";
 
 fn main() -> ExitCode {
+    // SAFETY: no other thread has started.
+    unsafe { client::export_kerberos_config() };
     let args: Vec<String> = std::env::args().skip(1).collect();
     let asks_for_help = args.iter().any(|arg| arg == "--help" || arg == "-h");
     let run = if asks_for_help {

@@ -1,7 +1,7 @@
-//! Jobs: long computations and file work of several steps, on threads of their own in three lanes.
+//! Jobs: long computations and file work of several steps, on threads of their own in several lanes.
 //!
 //! Each core has a thread for *Compute* and one for *File*; *Long* is a pool of the whole node. So a validation that a client
-//! waits for never stands behind a sync, and neither behind a compaction.
+//! waits for never stands behind a sync, and neither behind a compaction. The threads of a *Sasl* lane start with its first job.
 //!
 //! Invariants:
 //! - every job ends in exactly one `JobDone`, with nothing in it when it was cancelled before it began;
@@ -23,6 +23,8 @@ use crate::sys;
 /// How much lower than a core the threads for files stand with the scheduler, and those of the long pool.
 const FILE_NICE: i32 = 5;
 const LONG_NICE: i32 = 15;
+/// While one waits for a JWKS, the other checks tokens.
+const SASL_THREADS_COUNT: usize = 2;
 
 struct Order {
     job: Job,
@@ -103,11 +105,13 @@ impl Drop for Pool {
     }
 }
 
-/// A core's end of its three lanes.
+/// A core's end of its lanes.
 pub struct Jobs {
     compute: Pool,
     files: Pool,
     long: Arc<Pool>,
+    sasl: Vec<(JobQueue, Pool)>,
+    disk: Arc<dyn Disk>,
     inbox: Arc<Inbox>,
     epoch: Arc<AtomicU64>,
     running: usize,
@@ -120,6 +124,8 @@ impl Jobs {
             compute: Pool::start(&format!("compute-{core}"), 1, 0, disk)?,
             files: Pool::start(&format!("files-{core}"), 1, FILE_NICE, disk)?,
             long,
+            sasl: Vec::new(),
+            disk: Arc::clone(disk),
             inbox,
             epoch: Arc::default(),
             running: 0,
@@ -135,6 +141,14 @@ impl Jobs {
             JobQueue::Compute => self.compute.put(order),
             JobQueue::File => self.files.put(order),
             JobQueue::Long => self.long.put(order),
+            JobQueue::Sasl(_) => {
+                if self.sasl.iter().all(|(known, _)| *known != lane) {
+                    let started = Pool::start("jobs-sasl", SASL_THREADS_COUNT, FILE_NICE, &self.disk);
+                    self.sasl.extend(started.map(|pool| (lane, pool)));
+                }
+                let pool = self.sasl.iter().find(|(known, _)| *known == lane);
+                pool.map_or(&*self.long, |(_, pool)| pool).put(order);
+            }
         }
     }
 

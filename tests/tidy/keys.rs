@@ -8,7 +8,8 @@ use metadata::config::key::{Class, Key};
 use metadata::config::keys;
 
 /// They look keys up under a listener's prefix, so a key that is named there is read.
-const SECURITY: [&str; 3] = [
+const SECURITY: [&str; 4] = [
+    "protocol/security/src/sasl/classes.rs",
     "protocol/security/src/sasl/settings.rs",
     "protocol/tls/src/settings.rs",
     "raft/metadata/src/config/sasl.rs",

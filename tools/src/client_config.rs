@@ -119,8 +119,15 @@ const TABLE: &[(Support, &[&str])] = &[
         &["transaction.two.phase.commit.enable"],
     ),
     (
-        Ignored("the tools have SASL PLAIN and SCRAM only"),
-        &["sasl.kerberos.", "sasl.oauthbearer.", "sasl.login.refresh."],
+        Ignored("the tools renew a ticket or a token when they connect"),
+        &[
+            "sasl.kerberos.kinit.cmd",
+            "sasl.kerberos.min.time.before.relogin",
+            "sasl.kerberos.ticket.",
+            "sasl.login.refresh.buffer.seconds",
+            "sasl.login.refresh.min.period.seconds",
+            "sasl.login.refresh.window.jitter",
+        ],
     ),
     (
         Ignored("it has no effect without a JVM"),
@@ -132,9 +139,16 @@ const TABLE: &[(Support, &[&str])] = &[
         &[
             "sasl.client.callback.handler.class",
             "sasl.jaas.config",
+            "sasl.kerberos.service.name",
             "sasl.login.callback.handler.class",
             "sasl.login.class",
+            "sasl.login.connect.timeout.ms",
+            "sasl.login.read.timeout.ms",
+            "sasl.login.refresh.window.factor",
+            "sasl.login.retry.backoff.max.ms",
+            "sasl.login.retry.backoff.ms",
             "sasl.mechanism",
+            "sasl.oauthbearer.",
             "ssl.cipher.suites",
             "ssl.enabled.protocols",
             "ssl.endpoint.identification.algorithm",
@@ -260,12 +274,12 @@ mod tests {
     #[test]
     fn a_key_without_effect_is_named_with_its_line_and_without_its_value() {
         let file =
-            Saved::new("acks=1\nlinger.sm=5\nsasl.oauthbearer.scope=secret\ngroup.id=g\ncheck.crcs=true\n");
+            Saved::new("acks=1\nlinger.sm=5\nsasl.kerberos.kinit.cmd=secret\ngroup.id=g\ncheck.crcs=true\n");
         assert_eq!(load(Some(&file.path), &[Producer]).unwrap().len(), 5);
         assert_eq!(
             warning::take().replace(&file.path, "f"),
             "f, line 2: ignoring \"linger.sm\": it is not a client config. Did you mean linger.ms?\n\
-             f, line 3: ignoring \"sasl.oauthbearer.scope\": the tools have SASL PLAIN and SCRAM only.\n\
+             f, line 3: ignoring \"sasl.kerberos.kinit.cmd\": the tools renew a ticket or a token when they connect.\n\
              f, line 4: ignoring \"group.id\": this tool does not use it.\n"
         );
     }

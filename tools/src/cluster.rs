@@ -511,7 +511,7 @@ pub fn exception_of(error: &Error) -> Exception {
             Exception::kafka("UnsupportedVersion", "The broker does not support what was asked for")
         }
         Error::Tls(cause) => Exception::kafka("SslAuthentication", format!("SSL handshake failed: {cause}")),
-        Error::Sasl(cause) => Exception::kafka("SaslAuthentication", *cause),
+        Error::Sasl(cause) => Exception::kafka("SaslAuthentication", cause.as_str()),
         Error::Timeout => Exception::kafka("Timeout", "The request timed out."),
         Error::Closed | Error::Io(_) => Exception::of_code(ErrorCode::NetworkException.code(), None),
         other => Exception::new("org.apache.kafka.common.KafkaException", other.to_string()),

@@ -7,13 +7,11 @@
 use std::collections::VecDeque;
 use std::io::{ErrorKind, Write};
 use std::net::{TcpStream, ToSocketAddrs};
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use protocol::client::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use protocol::header::{put_request_header, read_response_header};
 use protocol::{ApiKey, Message, Reader, Request};
-use security::sasl::client::Login;
 
 use crate::error::Error;
 use crate::stream::Stream;
@@ -31,7 +29,7 @@ const READ_SIZE_MAX: usize = 256 * 1024;
 pub struct Connection {
     pub(crate) stream: Stream,
     /// When to authenticate again, if the SASL session has an end.
-    pub(crate) reauthentication: Option<(Instant, Arc<Login>)>,
+    pub(crate) reauthentication: Option<(Instant, crate::secure::Authenticator)>,
     client_id: Option<String>,
     timeout: Duration,
     frame_size_max: usize,

@@ -18,7 +18,7 @@ pub enum Error {
     /// The TLS handshake failed, or a record was corrupt.
     Tls(String),
     /// The broker's part of the SASL exchange was wrong.
-    Sasl(&'static str),
+    Sasl(String),
     /// The broker announced a frame of this size, which is negative or above the connection's bound.
     FrameSize(i32),
     /// Nothing was sent that could be answered.

@@ -12,6 +12,7 @@ mod topics;
 
 pub use connection::{Connection, FRAME_SIZE_MAX, Versions};
 pub use error::Error;
+pub use mechanisms::kerberos::export_config as export_kerberos_config;
 pub use records::{
     Aborted, FetchOptions, Fetched, FetchedRecord, ProduceOptions, Produced, unpack_committed, unpack_records,
 };

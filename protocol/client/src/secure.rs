@@ -5,11 +5,13 @@ use std::io::Read;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use mechanisms::{Environment, Registry};
 use protocol::ApiKey;
 use protocol::client::sasl_authenticate::SaslAuthenticateRequest;
 use protocol::client::sasl_handshake::SaslHandshakeRequest;
 use security::jaas;
-use security::sasl::client::{Exchange, Login, Step};
+use security::sasl::client::{Exchange, Method, Step};
+use security::sasl::external::{Mechanisms, Provider};
 use security::sasl::settings::Source;
 use security::secret::{Secret, SecretRng};
 
@@ -19,7 +21,15 @@ use crate::{Connection, Error};
 #[derive(Clone, Debug, Default)]
 pub struct Security {
     tls: Option<Arc<tls::Context>>,
-    login: Option<Arc<Login>>,
+    login: Option<(Method, Mechanisms)>,
+}
+
+/// How one connection authenticates.
+#[derive(Debug)]
+pub(crate) struct Authenticator {
+    method: Method,
+    mechanisms: Mechanisms,
+    host: String,
 }
 
 impl Security {
@@ -44,7 +54,13 @@ impl Security {
         }
         if has_sasl {
             let file = if get("sasl.jaas.config").is_some() { None } else { jaas_file()? };
-            security.login = Some(Arc::new(Source { get: &get, file: file.as_ref() }.client_login()?));
+            let method = Source { get: &get, file: file.as_ref() }.client_login()?;
+            // A token that cannot be refreshed is reported when it has expired.
+            let registry = Registry::new(Environment::of_process(), |_, _| ());
+            if let Method::External(spec) = &method {
+                registry.check_client(spec).map_err(|cause| format!("{}: {cause}", spec.mechanism))?;
+            }
+            security.login = Some((method, Mechanisms(Some(Arc::new(registry) as Arc<dyn Provider>))));
         }
         Ok(security)
     }
@@ -81,8 +97,8 @@ impl Connection {
         security: &Security,
     ) -> Result<Self, Error> {
         let mut connection = Self::connect(address, client_id, timeout)?;
+        let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         if let Some(context) = &security.tls {
-            let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
             let mut session = context.connect(host).map_err(Error::Tls)?;
             session.handshake(&mut connection.stream.socket)?;
             connection.stream.tls = Some(Box::new(session));
@@ -91,8 +107,8 @@ impl Connection {
             // TLS 1.3 reports a rejected client certificate only with the first response.
             connection.versions()?;
         }
-        if let Some(login) = &security.login {
-            connection.authenticate(Arc::clone(login))?;
+        if let Some((method, mechanisms)) = security.login.clone() {
+            connection.authenticate(Authenticator { method, mechanisms, host: host.to_owned() })?;
         }
         Ok(connection)
     }
@@ -111,28 +127,45 @@ impl Connection {
         result
     }
 
-    fn authenticate(&mut self, login: Arc<Login>) -> Result<(), Error> {
-        let began = Instant::now();
-        let response = self.call(&SaslHandshakeRequest { mechanism: login.mechanism.name().into() }, 1)?;
+    fn authenticate(&mut self, login: Authenticator) -> Result<(), Error> {
+        let mechanism = login.method.mechanism();
+        let response = self.call(&SaslHandshakeRequest { mechanism: mechanism.name().into() }, 1)?;
         if response.error_code != 0 {
-            let (own, enabled) = (login.mechanism, response.mechanisms.join(", "));
-            let message =
-                format!("the broker does not accept {own}; this listener has the mechanisms [{enabled}]");
+            let enabled = response.mechanisms.join(", ");
+            let message = format!(
+                "the broker does not accept {mechanism}; this listener has the mechanisms [{enabled}]"
+            );
             return Error::of_code(response.error_code, Some(&message));
         }
         let version = self.version(ApiKey::SaslAuthenticate, i16::MAX)?;
-        let (mut exchange, mut token) = Exchange::start(&login, &mut SecretRng::new(&random_secret()?, 0));
-        let lifetime_ms = loop {
+        let (mut began, mut lifetime_ms) = (Instant::now(), 0);
+        let mut send = |token: Vec<u8>| {
+            began = Instant::now();
             let response = self.call(&SaslAuthenticateRequest { auth_bytes: token.into() }, version)?;
             Error::of_code(response.error_code, response.error_message.as_deref())?;
-            match exchange.step(&response.auth_bytes).map_err(Error::Sasl)? {
-                Step::Challenged(challenge) => {
+            lifetime_ms = response.session_lifetime_ms;
+            Ok::<_, Error>(response.auth_bytes.to_vec())
+        };
+        match &login.method {
+            Method::Password(login) => {
+                let (mut exchange, mut token) =
+                    Exchange::start(login, &mut SecretRng::new(&random_secret()?, 0));
+                while let Step::Challenged(challenge) =
+                    exchange.step(&send(token)?).map_err(|cause| Error::Sasl(cause.into()))?
+                {
                     let salted = challenge.salting.derive(&login.password);
                     (exchange, token) = challenge.respond(&salted);
                 }
-                Step::Authenticated => break response.session_lifetime_ms,
             }
-        };
+            Method::External(spec) => {
+                let exchange =
+                    login.mechanisms.provider().and_then(|provider| provider.client(spec, &login.host));
+                let (mut exchange, mut reply) = (exchange.map_err(Error::Sasl)?, Vec::new());
+                while let Some(token) = exchange.step(&reply).map_err(Error::Sasl)? {
+                    reply = send(token)?;
+                }
+            }
+        }
         let lifetime = u64::try_from(lifetime_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
         self.reauthentication =
             lifetime.and_then(|it| began.checked_add(it.mul_f64(0.85))).map(|due| (due, login));

@@ -22,3 +22,4 @@ mod verifier;
 pub use context::Context;
 pub use session::Session;
 pub use settings::{ClientAuth, Settings};
+pub use stores::private_key;

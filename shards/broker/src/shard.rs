@@ -151,6 +151,10 @@ impl Shard {
             JobResult::GroupsDecoded(request, groups) => {
                 self.wake(now, request, Wake::Groups(groups), effects)
             }
+            JobResult::AuthenticationStep(step) => {
+                let conn = self.requests.connections().on_authentication_step(*step);
+                self.tell_requests(now, effects, conn, Requests::resume_login);
+            }
             JobResult::FileWork(token, result) => {
                 self.partitions.worked(now, &mut self.node, token, result, effects);
             }
@@ -188,7 +192,10 @@ impl Shard {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.computed(&mut turn, *computed);
             }
-            JobResult::SaltedPassword(..) | JobResult::Quorum(_) | JobResult::Untracked => {}
+            JobResult::SaltedPassword(..)
+            | JobResult::LoginStep(..)
+            | JobResult::Quorum(_)
+            | JobResult::Untracked => {}
         }
     }
 

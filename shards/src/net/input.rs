@@ -260,7 +260,9 @@ impl Input {
             };
             let announced = i32::from_be_bytes(*announced);
             let len = usize::try_from(announced).unwrap_or(0);
-            if len == 0 || len > self.frame_size_max {
+            // After SaslHandshake v0, one of GSSAPI's bare tokens is empty.
+            let is_empty_token = announced == 0 && self.unauthenticated_size_max.is_some();
+            if (len == 0 && !is_empty_token) || len > self.frame_size_max {
                 return Err(Ended::BadLength);
             }
             if self.unauthenticated_size_max.is_some_and(|max| len > max) {

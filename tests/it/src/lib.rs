@@ -14,6 +14,7 @@ pub mod folder;
 pub mod fuse;
 pub mod hostile;
 pub mod http;
+pub mod kdc;
 pub mod lease;
 pub mod node;
 mod ports;

@@ -193,7 +193,7 @@ fn what_is_set_without_effect_is_named_at_the_start() {
     let settings = [
         ("num.io.threads", "9"),
         ("group.share.max.size", "7"),
-        ("sasl.kerberos.service.name", "kafka"),
+        ("sasl.kerberos.kinit.cmd", "kinit"),
         ("my.key", "1"),
     ];
     let mut node = Node::format("no-effect", &settings);
@@ -202,8 +202,8 @@ fn what_is_set_without_effect_is_named_at_the_start() {
     assert!(node.stop().success());
     let log = node.log();
     for said in [
-        "msg=\"settings have no effect in Corelog\" keys=num.io.threads",
-        "msg=\"settings have no effect: their feature is not implemented\" keys=group.share.max.size,sasl.kerberos.service.name",
+        "msg=\"settings have no effect in Corelog\" keys=num.io.threads,sasl.kerberos.kinit.cmd",
+        "msg=\"settings have no effect: their feature is not implemented\" keys=group.share.max.size",
         "msg=\"unknown setting\" key=my.key",
     ] {
         assert!(log.contains(said), "{said}: {log}");

@@ -2,11 +2,21 @@
 //!
 //! It does not derive SCRAM's salted password itself: the caller does, on a thread that may take the time, and may cache it.
 
+use std::sync::Arc;
+
 use super::Mechanism;
+use super::external::Spec;
 use super::scram::{self, Hash};
 use crate::secret::{Secret, SecretRng};
 
-/// Who a client authenticates as.
+/// How a client authenticates.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Method {
+    Password(Arc<Login>),
+    External(Arc<Spec>),
+}
+
+/// Who a client authenticates as, with one of [`Mechanism::WITH_PASSWORD`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Login {
     pub mechanism: Mechanism,
@@ -47,19 +57,27 @@ pub struct Salting {
     iterations: i32,
 }
 
+impl Method {
+    #[must_use]
+    pub fn mechanism(&self) -> Mechanism {
+        match self {
+            Self::Password(login) => login.mechanism,
+            Self::External(spec) => spec.mechanism,
+        }
+    }
+}
+
 impl Exchange {
     /// Returns the first token to send.
     pub fn start(login: &Login, rng: &mut SecretRng) -> (Self, Vec<u8>) {
         match login.mechanism {
-            Mechanism::Plain => {
-                (Self::Plain, [b"\0", login.user.as_bytes(), b"\0", login.password.expose()].concat())
-            }
             Mechanism::Scram(hash) => {
                 let (nonce, extension) = (rng.nonce(), if login.is_token { ",tokenauth=true" } else { "" });
                 let bare = format!("n={},r={nonce}{extension}", scram::escape(&login.user));
                 let token = format!("n,,{bare}").into_bytes();
                 (Self::ScramFirst { hash, nonce, bare }, token)
             }
+            _ => (Self::Plain, [b"\0", login.user.as_bytes(), b"\0", login.password.expose()].concat()),
         }
     }
 

@@ -1,6 +1,8 @@
 //! SASL as Kafka uses it: the mechanisms, an exchange for each end, and the settings of listeners and clients.
 
+pub mod classes;
 pub mod client;
+pub mod external;
 pub mod scram;
 pub mod server;
 pub mod settings;
@@ -13,10 +15,15 @@ use scram::Hash;
 pub enum Mechanism {
     Plain,
     Scram(Hash),
+    OAuthBearer,
+    Gssapi,
 }
 
 impl Mechanism {
-    pub const ALL: [Self; 3] = [Self::Plain, Self::Scram(Hash::Sha256), Self::Scram(Hash::Sha512)];
+    pub const ALL: [Self; 5] =
+        [Self::Plain, Self::Scram(Hash::Sha256), Self::Scram(Hash::Sha512), Self::OAuthBearer, Self::Gssapi];
+    /// Those that [`client`] and [`server`] implement. The others are [`external`].
+    pub const WITH_PASSWORD: [Self; 3] = [Self::Plain, Self::Scram(Hash::Sha256), Self::Scram(Hash::Sha512)];
 
     /// Names are case-sensitive, as in Kafka.
     #[must_use]
@@ -30,6 +37,8 @@ impl Mechanism {
             Self::Plain => "PLAIN",
             Self::Scram(Hash::Sha256) => "SCRAM-SHA-256",
             Self::Scram(Hash::Sha512) => "SCRAM-SHA-512",
+            Self::OAuthBearer => "OAUTHBEARER",
+            Self::Gssapi => "GSSAPI",
         }
     }
 }

@@ -5,35 +5,60 @@
 //! Invariant: a setting that could decide who authenticates is honoured or is an error. Errors name keys, never values of JAAS options.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::Mechanism;
-use super::client::Login;
+use super::classes::{self, CLIENT_HANDLER, LOGIN, LOGIN_HANDLER, SERVER_HANDLER};
+use super::client::{Login, Method};
+use super::external::Spec;
 use crate::jaas::{Entry, File};
 use crate::secret::Secret;
 
 const JAAS: &str = "sasl.jaas.config";
 const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
 const SCRAM_MODULE: &str = "org.apache.kafka.common.security.scram.ScramLoginModule";
-/// A section of a JAAS file may also have the modules of other listeners' mechanisms.
-const OTHER_MODULES: [&str; 2] = [
-    "com.sun.security.auth.module.Krb5LoginModule",
-    "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule",
-];
-/// Keys that name Java classes, each with the classes that Kafka uses when it is not set.
-const CLASSES: [(&str, &[&str]); 4] = [
-    (
-        "sasl.server.callback.handler.class",
-        &[
-            "org.apache.kafka.common.security.plain.internals.PlainServerCallbackHandler",
-            "org.apache.kafka.common.security.scram.internals.ScramServerCallbackHandler",
-        ],
-    ),
-    (
-        "sasl.client.callback.handler.class",
-        &["org.apache.kafka.common.security.authenticator.SaslClientCallbackHandler"],
-    ),
-    ("sasl.login.callback.handler.class", &[]),
-    ("sasl.login.class", &["org.apache.kafka.common.security.authenticator.DefaultLogin"]),
+const OAUTH_MODULE: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule";
+const KERBEROS_MODULE: &str = "com.sun.security.auth.module.Krb5LoginModule";
+/// The keys that a [`Spec`] carries.
+const EXTERNAL_KEYS: &[&str] = &[
+    SERVER_HANDLER,
+    LOGIN_HANDLER,
+    "principal.builder.class",
+    "sasl.kerberos.principal.to.local.rules",
+    "sasl.kerberos.service.name",
+    "sasl.login.connect.timeout.ms",
+    "sasl.login.read.timeout.ms",
+    "sasl.login.refresh.window.factor",
+    "sasl.login.retry.backoff.max.ms",
+    "sasl.login.retry.backoff.ms",
+    "sasl.oauthbearer.allow.unverified.audience",
+    "sasl.oauthbearer.allow.unverified.issuer",
+    "sasl.oauthbearer.assertion.algorithm",
+    "sasl.oauthbearer.assertion.claim.aud",
+    "sasl.oauthbearer.assertion.claim.exp.seconds",
+    "sasl.oauthbearer.assertion.claim.iss",
+    "sasl.oauthbearer.assertion.claim.jti.include",
+    "sasl.oauthbearer.assertion.claim.nbf.seconds",
+    "sasl.oauthbearer.assertion.claim.sub",
+    "sasl.oauthbearer.assertion.file",
+    "sasl.oauthbearer.assertion.private.key.file",
+    "sasl.oauthbearer.assertion.private.key.passphrase",
+    "sasl.oauthbearer.assertion.template.file",
+    "sasl.oauthbearer.client.credentials.client.id",
+    "sasl.oauthbearer.client.credentials.client.secret",
+    "sasl.oauthbearer.clock.skew.seconds",
+    "sasl.oauthbearer.expected.audience",
+    "sasl.oauthbearer.expected.issuer",
+    "sasl.oauthbearer.header.urlencode",
+    "sasl.oauthbearer.jwks.endpoint.refresh.ms",
+    "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms",
+    "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms",
+    "sasl.oauthbearer.jwks.endpoint.url",
+    "sasl.oauthbearer.jwt.retriever.class",
+    "sasl.oauthbearer.jwt.validator.class",
+    "sasl.oauthbearer.scope",
+    "sasl.oauthbearer.sub.claim.name",
+    "sasl.oauthbearer.token.endpoint.url",
 ];
 
 /// Where settings come from.
@@ -50,6 +75,8 @@ pub struct Listener {
     pub enabled: Vec<Enabled>,
     /// `sasl.server.max.receive.size`: the largest frame of a client that has not authenticated.
     pub receive_size_max: usize,
+    /// Those of `enabled` that a provider implements.
+    pub external: Vec<Arc<Spec>>,
 }
 
 /// One mechanism of a listener.
@@ -66,11 +93,17 @@ impl<'a> Source<'a> {
     /// The settings of a listener.
     pub fn listener(self, listener: &str) -> Result<Listener, String> {
         let (key, names) = self.most_specific(listener, None, "sasl.enabled.mechanisms");
-        let mut enabled: Vec<Enabled> = Vec::new();
+        let (mut enabled, mut external) = (Vec::<Enabled>::new(), Vec::new());
         for name in names.unwrap_or("GSSAPI").split(',').map(str::trim).filter(|name| !name.is_empty()) {
             let mechanism = mechanism(&key, name)?;
             let mut passwords = BTreeMap::new();
             let entries = self.server_entries(listener, mechanism)?;
+            let handler = self.most_specific(listener, Some(mechanism), SERVER_HANDLER).1;
+            if !Mechanism::WITH_PASSWORD.contains(&mechanism)
+                || handler == Some(classes::STRIMZI_PLAIN_VALIDATOR)
+            {
+                external.push(self.spec(Some(listener), mechanism, &entries)?);
+            }
             // The first entry that has a user decides.
             for entry in entries.iter().rev().filter(|entry| entry.module == PLAIN_MODULE) {
                 let users = entry.options.iter().filter(|_| mechanism == Mechanism::Plain);
@@ -91,25 +124,63 @@ impl<'a> Source<'a> {
         let (key, text) = self.most_specific(listener, None, "sasl.server.max.receive.size");
         let receive_size_max =
             text.map_or(Ok(524_288), str::parse).map_err(|_| format!("{key} is not a size"))?;
-        Ok(Listener { enabled, receive_size_max })
+        Ok(Listener { enabled, receive_size_max, external })
     }
 
-    /// How a node authenticates to that listener of other nodes; `None` if its JAAS entry has no `username`. `mechanism_key` is
-    /// `sasl.mechanism.inter.broker.protocol` or `sasl.mechanism.controller.protocol`.
-    pub fn node_login(self, listener: &str, mechanism_key: &str) -> Result<Option<Login>, String> {
+    /// How a node authenticates to that listener of other nodes; `None` if its JAAS entry is only for accepting clients.
+    /// `mechanism_key` is `sasl.mechanism.inter.broker.protocol` or `sasl.mechanism.controller.protocol`.
+    pub fn node_login(self, listener: &str, mechanism_key: &str) -> Result<Option<Method>, String> {
         let mechanism = mechanism(mechanism_key, self.value(mechanism_key).unwrap_or("GSSAPI"))?;
-        Ok(login(mechanism, &self.server_entries(listener, mechanism)?))
+        let entries = self.server_entries(listener, mechanism)?;
+        if Mechanism::WITH_PASSWORD.contains(&mechanism) {
+            return Ok(login(mechanism, &entries));
+        }
+        let spec = self.spec(Some(listener), mechanism, &entries)?;
+        let is = |name: &str, value: &str| {
+            spec.options.get(name).is_some_and(|it| it.expose().eq_ignore_ascii_case(value.as_bytes()))
+        };
+        let has_login = if mechanism == Mechanism::Gssapi {
+            !is("isInitiator", "false") && !is("principal", "*")
+        } else {
+            spec.keys.contains_key(LOGIN_HANDLER)
+                || spec.options.keys().any(|name| name.starts_with("unsecuredLogin"))
+        };
+        Ok(has_login.then_some(Method::External(spec)))
     }
 
     /// How a client authenticates: `sasl.mechanism`, and `sasl.jaas.config` or the section `KafkaClient`.
-    pub fn client_login(self) -> Result<Login, String> {
+    pub fn client_login(self) -> Result<Method, String> {
         let mechanism = mechanism("sasl.mechanism", self.value("sasl.mechanism").unwrap_or("GSSAPI"))?;
-        for (key, defaults) in &CLASSES[1..] {
-            check_class(key, self.value(key), defaults)?;
+        for key in [CLIENT_HANDLER, LOGIN_HANDLER, LOGIN] {
+            check_class(key, self.value(key), classes::known(key, mechanism))?;
         }
         let entries = self.entries(JAAS, &["KafkaClient"])?;
+        if !Mechanism::WITH_PASSWORD.contains(&mechanism) {
+            return self.spec(None, mechanism, &entries).map(Method::External);
+        }
         login(mechanism, &entries)
             .ok_or_else(|| "the JAAS entry needs the options username and password".to_owned())
+    }
+
+    /// Of a listener, or of a client.
+    fn spec(
+        self,
+        listener: Option<&str>,
+        mechanism: Mechanism,
+        entries: &[Entry],
+    ) -> Result<Arc<Spec>, String> {
+        let module = module(mechanism);
+        let mut own = entries.iter().filter(|entry| entry.module == module);
+        let (Some(entry), None) = (own.next(), own.next()) else {
+            let place = listener.map(|name| format!(" of listener {name}")).unwrap_or_default();
+            return Err(format!("the mechanism {mechanism}{place} needs one JAAS entry with {module}"));
+        };
+        let value = |key: &str| match listener {
+            Some(listener) => self.most_specific(listener, Some(mechanism), key).1,
+            None => self.value(key),
+        };
+        let keys = EXTERNAL_KEYS.iter().filter_map(|key| Some(((*key).to_owned(), Secret::new(value(key)?))));
+        Ok(Arc::new(Spec { mechanism, keys: keys.collect(), options: entry.options.clone() }))
     }
 
     fn value(self, key: &str) -> Option<&'a str> {
@@ -133,9 +204,9 @@ impl<'a> Source<'a> {
     }
 
     fn server_entries(self, listener: &str, mechanism: Mechanism) -> Result<Vec<Entry>, String> {
-        for (key, defaults) in CLASSES {
-            let (key, class) = self.most_specific(listener, Some(mechanism), key);
-            check_class(&key, class, defaults)?;
+        for name in [SERVER_HANDLER, CLIENT_HANDLER, LOGIN_HANDLER, LOGIN] {
+            let (key, class) = self.most_specific(listener, Some(mechanism), name);
+            check_class(&key, class, classes::known(name, mechanism))?;
         }
         let section = format!("{}.KafkaServer", listener.to_lowercase());
         self.entries(&prefixed(listener, Some(mechanism), JAAS), &[&section, "KafkaServer"])
@@ -160,8 +231,8 @@ impl<'a> Source<'a> {
                 ));
             }
         };
-        let is_known =
-            |module: &str| [PLAIN_MODULE, SCRAM_MODULE].contains(&module) || OTHER_MODULES.contains(&module);
+        // A section of a JAAS file may also have the modules of other mechanisms.
+        let is_known = |name: &str| Mechanism::ALL.map(module).contains(&name);
         match entries.iter().find(|entry| !is_known(&entry.module)) {
             Some(entry) => Err(format!(
                 "{origin}: the login module {} is a Java class that Corelog cannot run",
@@ -180,9 +251,17 @@ fn prefixed(listener: &str, mechanism: Option<Mechanism>, key: &str) -> String {
 fn mechanism(key: &str, name: &str) -> Result<Mechanism, String> {
     Mechanism::by_name(name).ok_or_else(|| {
         let supported = Mechanism::ALL.map(Mechanism::name).join(", ");
-        let default = if name == "GSSAPI" { " (the default)" } else { "" };
-        format!("{key}: the mechanism {name}{default} is not supported; Corelog has {supported}")
+        format!("{key}: the mechanism {name} is not supported; Corelog has {supported}")
     })
+}
+
+fn module(mechanism: Mechanism) -> &'static str {
+    match mechanism {
+        Mechanism::Plain => PLAIN_MODULE,
+        Mechanism::Scram(_) => SCRAM_MODULE,
+        Mechanism::OAuthBearer => OAUTH_MODULE,
+        Mechanism::Gssapi => KERBEROS_MODULE,
+    }
 }
 
 fn check_class(key: &str, class: Option<&str>, defaults: &[&str]) -> Result<(), String> {
@@ -193,10 +272,10 @@ fn check_class(key: &str, class: Option<&str>, defaults: &[&str]) -> Result<(), 
 }
 
 /// From the mechanism's own module if that has a user, and otherwise from the first that has.
-fn login(mechanism: Mechanism, entries: &[Entry]) -> Option<Login> {
-    let module = if mechanism == Mechanism::Plain { PLAIN_MODULE } else { SCRAM_MODULE };
+fn login(mechanism: Mechanism, entries: &[Entry]) -> Option<Method> {
+    let module = module(mechanism);
     let mut entries = entries.iter().filter(|entry| entry.module == module).chain(entries);
-    entries.find_map(|Entry { options, .. }| {
+    let login = entries.find_map(|Entry { options, .. }| {
         Some(Login {
             mechanism,
             user: String::from_utf8_lossy(options.get("username")?.expose()).into_owned(),
@@ -205,5 +284,6 @@ fn login(mechanism: Mechanism, entries: &[Entry]) -> Option<Login> {
                 .get("tokenauth")
                 .is_some_and(|value| value.expose().eq_ignore_ascii_case(b"true")),
         })
-    })
+    });
+    login.map(|login| Method::Password(Arc::new(login)))
 }

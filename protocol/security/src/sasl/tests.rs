@@ -52,7 +52,7 @@ fn log_in(
 
 #[test]
 fn only_the_right_user_and_password_authenticate() {
-    for mechanism in Mechanism::ALL {
+    for mechanism in Mechanism::WITH_PASSWORD {
         assert_eq!(log_in(mechanism, USER, "pässword", |_, _| ()), Ok(USER.to_owned()));
         assert_eq!(log_in(mechanism, USER, "password", |_, _| ()), Err("wrong password"));
         assert!(log_in(mechanism, "other", "pässword", |_, _| ()).is_err());
@@ -183,7 +183,12 @@ fn listener_settings_override_general_ones_and_the_jaas_file() {
         assert_eq!(summary("B"), ["PLAIN [\"b\"] 5"]);
         assert_eq!(summary("C"), ["PLAIN [\"general\"] 5"]);
         let user = |listener| {
-            source.node_login(listener, "sasl.mechanism.controller.protocol").unwrap().map(|it| it.user)
+            source.node_login(listener, "sasl.mechanism.controller.protocol").unwrap().map(|method| {
+                match method {
+                    client::Method::Password(login) => login.user.clone(),
+                    client::Method::External(spec) => spec.mechanism.to_string(),
+                }
+            })
         };
         assert_eq!([user("C"), user("B")], [Some("s".to_owned()), None]);
     });
@@ -193,7 +198,7 @@ fn listener_settings_override_general_ones_and_the_jaas_file() {
 fn a_setting_that_cannot_be_honoured_is_an_error_that_names_it() {
     let plain = |more: &str| format!("sasl.enabled.mechanisms=PLAIN\nlistener.name.a.plain.{more}");
     for (properties, file, error) in [
-        (String::new(), "", "sasl.enabled.mechanisms: the mechanism GSSAPI (the default) is not supported"),
+        (String::new(), "", "gssapi.sasl.jaas.config is not set"),
         ("sasl.enabled.mechanisms=".into(), "", "sasl.enabled.mechanisms is empty"),
         ("sasl.enabled.mechanisms=plain".into(), "", "the mechanism plain is not supported"),
         (

@@ -50,6 +50,11 @@ pub fn trusted(store: &Store) -> Result<Vec<Certificate>, String> {
     })
 }
 
+/// The DER of the one private key of a PEM file.
+pub fn private_key(text: &[u8], password: Option<&str>) -> Result<Secret, String> {
+    pem::key(text, password).map(|entry| Secret::new(entry.key.secret_der()))
+}
+
 /// Where a store comes from, for messages.
 pub fn origin(store: &Store) -> String {
     match &store.source {

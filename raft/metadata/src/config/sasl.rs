@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use security::jaas;
-use security::sasl::client::Login;
+use security::sasl::client::Method;
 use security::sasl::settings::{Listener, Source};
 
 use super::Props;
@@ -18,10 +18,10 @@ use super::static_config::StaticConfig;
 pub struct SaslConfig {
     /// By listener name.
     pub listeners: Vec<(String, Arc<Listener>)>,
-    /// `None` if that listener has no SASL, or its JAAS entry no user.
-    pub inter_broker: Option<Arc<Login>>,
+    /// `None` if that listener has no SASL, or its JAAS entry no credentials.
+    pub inter_broker: Option<Method>,
     /// The same for the first of `controller.listener.names`, which a broker needs although it does not listen there.
-    pub controller: Option<Arc<Login>>,
+    pub controller: Option<Method>,
 }
 
 impl SaslConfig {
@@ -40,14 +40,10 @@ impl SaslConfig {
         node: &NodeConfig,
         file: Option<&jaas::File>,
     ) -> Result<(), String> {
-        let source = Source { get: &|key| props.get(key).map(String::as_str), file };
-        let listeners = read_listeners(source, node, false)?;
-        if node.is_broker && node.inter_broker_protocol.has_sasl() {
-            let login =
-                source.node_login(&node.inter_broker_listener, "sasl.mechanism.inter.broker.protocol")?;
-            self.inter_broker = login.map(Arc::new);
-        }
-        self.listeners.extend(listeners);
+        let has_login = node.is_broker && node.inter_broker_protocol.has_sasl();
+        let login = (node.inter_broker_listener.as_str(), "sasl.mechanism.inter.broker.protocol");
+        let login = self.add((props, file), node, false, has_login.then_some(login))?;
+        self.inter_broker = login.or(self.inter_broker.take());
         Ok(())
     }
 
@@ -77,15 +73,25 @@ impl SaslConfig {
         node: &NodeConfig,
         file: Option<&jaas::File>,
     ) -> Result<(), String> {
-        let source = Source { get: &|key| props.get(key).map(String::as_str), file };
-        let listeners = read_listeners(source, node, true)?;
-        if let (name, protocol) = node.controller_protocol()
-            && protocol.has_sasl()
-        {
-            self.controller = source.node_login(name, "sasl.mechanism.controller.protocol")?.map(Arc::new);
-        }
-        self.listeners.extend(listeners);
+        let (name, protocol) = node.controller_protocol();
+        let login = protocol.has_sasl().then_some((name, "sasl.mechanism.controller.protocol"));
+        self.controller = self.add((props, file), node, true, login)?;
         Ok(())
+    }
+
+    /// Adds the listeners of one role, and returns the login for a listener and the key that names its mechanism.
+    fn add(
+        &mut self,
+        (props, file): (&Props, Option<&jaas::File>),
+        node: &NodeConfig,
+        of_controller: bool,
+        login: Option<(&str, &str)>,
+    ) -> Result<Option<Method>, String> {
+        let source = Source { get: &|key| props.get(key).map(String::as_str), file };
+        let listeners = read_listeners(source, node, of_controller)?;
+        let login = login.map_or(Ok(None), |(listener, key)| source.node_login(listener, key))?;
+        self.listeners.extend(listeners);
+        Ok(login)
     }
 }
 

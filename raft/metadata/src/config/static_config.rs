@@ -36,6 +36,8 @@ pub struct StaticConfig {
     pub token_key: Option<TokenKey>,
     /// The JAAS file that `KAFKA_OPTS` names. The caller reads it, where the node has SASL.
     pub jaas: Option<std::sync::Arc<security::jaas::File>>,
+    /// OAUTHBEARER and GSSAPI, which the caller provides.
+    pub mechanisms: security::sasl::external::Mechanisms,
 }
 
 /// What the log should say about a file.
@@ -87,6 +89,7 @@ impl StaticConfig {
                 authorizer,
                 token_key,
                 jaas: None,
+                mechanisms: Default::default(),
             },
             notices,
         ))

@@ -64,6 +64,9 @@ impl Value {
             Kind::Class if matches!(key.preset, Preset::Text(known) if known == trimmed) => {
                 Value::Class(trimmed.to_string())
             }
+            Kind::Class if security::sasl::classes::is_built_in(key.name, trimmed) => {
+                Value::Class(trimmed.to_string())
+            }
             Kind::Class => return Err(wrong(&format!("Class {text} could not be found."))),
             Kind::Password => Value::Password(trimmed.to_string()),
         };

@@ -8,14 +8,19 @@
 //! - the principal of a connection is set once;
 //! - an unauthenticated connection sends frames of at most `sasl.server.max.receive.size`, for at most `TIMEOUT_MS`.
 
+mod external;
+
+use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use protocol::client::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use protocol::client::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use protocol::header::RequestHeader;
 use protocol::{ApiKey, ErrorCode, Message, Mono, Now, Reader};
 use security::sasl::Mechanism;
+use security::sasl::external::{Progress, Rejection, Spec};
 use security::sasl::scram::Hash;
 use security::sasl::server::{Exchange, Step};
 
@@ -44,6 +49,7 @@ pub(super) struct Auth {
     reauthenticated_at: Option<Mono>,
     /// When the connection is closed, unless it has authenticated by then.
     deadline: Mono,
+    external: external::External,
 }
 
 enum State {
@@ -77,10 +83,12 @@ pub enum Admission {
 enum Verdict {
     Serve,
     Respond(Vec<u8>),
+    /// The frame is taken again when a job has given this token to the mechanism.
+    Step(Arc<Spec>, Vec<u8>),
     /// Closes the connection after the delay, with this response unless it is empty.
     Fail {
         response: Vec<u8>,
-        cause: &'static str,
+        cause: Cow<'static, str>,
         user: Option<String>,
     },
     Expired,
@@ -101,8 +109,13 @@ impl Connections {
         self.open(conn, Client { needs_admission, ..Client::new(listener, address) });
         if needs_admission && let Some(connection) = self.connections.get_mut(&conn) {
             let (state, deadline) = (State::Handshake { has_api_versions: false }, now.after_ms(TIMEOUT_MS));
-            connection.auth =
-                Some(Box::new(Auth { state, mechanism: None, reauthenticated_at: None, deadline }));
+            connection.auth = Some(Box::new(Auth {
+                state,
+                mechanism: None,
+                reauthenticated_at: None,
+                deadline,
+                external: Default::default(),
+            }));
             self.auth_deadlines.push(Reverse((deadline, conn)));
             let size_max = node.authentication.listener(&node.listener(listener).name).receive_size_max;
             effects.push(Effect::LimitFrames { conn, size_max: Some(size_max) });
@@ -149,12 +162,31 @@ impl Connections {
                 Reply::Bytes
             }
             Verdict::Fail { response, cause, user } => {
-                auth.log_failure(now, node, client, cause, user.as_deref(), effects);
+                auth.log_failure(now, node, client, &cause, user.as_deref(), effects);
                 let delay_ms = node.identity.config.fixed.connection_failed_authentication_delay_ms;
                 (auth.state, auth.deadline) = (State::Failed { response }, now.after_ms(delay_ms.into()));
                 self.auth_deadlines.push(Reverse((auth.deadline, conn)));
                 connection.reject(conn, effects);
                 Reply::Nothing
+            }
+            Verdict::Step(spec, token) => {
+                let count = self.sasl_jobs_counts.entry(client.listener).or_default();
+                if *count < external::JOBS_COUNT_MAX {
+                    *count += 1;
+                    auth.external.start_job(node, (conn, client.listener), spec, token, effects);
+                    connection.defer(conn, frame, effects);
+                    return Admission::Done;
+                }
+                // Clients retry after a closed connection, but not after SASL_AUTHENTICATION_FAILED.
+                auth.log_failure(
+                    now,
+                    node,
+                    client,
+                    "too many authentications are in progress",
+                    None,
+                    effects,
+                );
+                Reply::Close
             }
             Verdict::Expired => {
                 node.metrics.authentication(client.listener).expired += 1;
@@ -206,7 +238,8 @@ impl Connections {
 impl Auth {
     fn step(&mut self, clocks: Now, node: &mut Node, client: &mut Client, frame: &[u8]) -> Verdict {
         let now = clocks.mono;
-        let reject = |cause| Verdict::Fail { response: Vec::new(), cause, user: None };
+        let reject =
+            |cause: &'static str| Verdict::Fail { response: Vec::new(), cause: cause.into(), user: None };
         if let State::Exchange { is_bare: true, .. } = self.state {
             return self.on_token(clocks, node, client, None, frame);
         }
@@ -263,7 +296,7 @@ impl Auth {
             Some(_) => "re-authentication with another mechanism",
             None => "the client's mechanism is not in sasl.enabled.mechanisms",
         };
-        Verdict::Fail { response, cause, user: None }
+        Verdict::Fail { response, cause: cause.into(), user: None }
     }
 
     /// `head` is that of SaslAuthenticate, and `None` for a bare token.
@@ -287,7 +320,7 @@ impl Auth {
         let listener = node.authentication.listener(&node.listener(client.listener).name);
         let State::Exchange { mechanism, exchange, .. } = &mut self.state else { return Verdict::Expired };
         let Some(enabled) = listener.enabled.iter().find(|enabled| enabled.mechanism == *mechanism) else {
-            return fail("Authentication failed".into(), "the mechanism is no longer enabled", None);
+            return fail("Authentication failed".into(), "the mechanism is no longer enabled".into(), None);
         };
         let mut delegated = None;
         if let Mechanism::Scram(hash) = *mechanism
@@ -303,36 +336,54 @@ impl Auth {
             true => delegated.and(node.authentication.tokens.get(hash, name)),
             false => scram_credential(image, hash, name),
         };
-        let (token, session_lifetime_ms) =
-            match exchange.step(enabled, &credentials, &mut node.authentication.rng, token) {
-                Err(failure) => return fail(failure.message, failure.cause, failure.user),
-                Ok(Step::Continue(token)) => (token, 0),
-                Ok(Step::Authenticated { token, user }) => {
-                    let user = delegated.map_or(user, |(owner, _)| owner.to_owned());
-                    let principal = format!("User:{user}");
-                    if self.mechanism.is_some() && principal != client.principal {
-                        let before = client.principal.replacen(':', ".", 1);
-                        let message = format!(
-                            "Cannot change principals during re-authentication from {before}: User.{user}"
-                        );
-                        return fail(message, "re-authentication as another user", Some(user));
-                    }
-                    let counts = node.metrics.authentication(client.listener);
-                    *if self.mechanism.is_some() {
-                        &mut counts.reauthenticated
-                    } else {
-                        &mut counts.authenticated
-                    } += 1;
-                    let left_ms = delegated.map(|(_, expires)| expires.0.saturating_sub(wall.0).max(0));
-                    let lifetime_ms =
-                        Some(enabled.session_ms_max).filter(|ms| *ms > 0).into_iter().chain(left_ms).min();
-                    let end = lifetime_ms.map_or(Mono::NEVER, |ms| now.after_ms(ms));
-                    client.is_token_authenticated = delegated.is_some();
-                    (client.principal, self.mechanism) = (principal.into(), Some(*mechanism));
-                    (self.state, self.deadline) = (State::Session { end }, Mono::NEVER);
-                    (token, lifetime_ms.unwrap_or(0))
+        let mut expires_at_ms = delegated.map(|(_, expires)| expires.0);
+        let is_gssapi = *mechanism == Mechanism::Gssapi;
+        let step = match listener.external.iter().find(|spec| spec.mechanism == *mechanism) {
+            None => exchange.step(enabled, &credentials, &mut node.authentication.rng, token),
+            Some(spec) if token.len() > external::TOKEN_SIZE_MAX => {
+                let Rejection { message, cause } =
+                    Rejection::new(spec.mechanism, "the SASL message is too large");
+                return fail(message, cause.into(), None);
+            }
+            Some(spec) => match self.external.result.take() {
+                None => return Verdict::Step(Arc::clone(spec), token.to_vec()),
+                Some(Err(Rejection { message, cause })) => return fail(message, cause.into(), None),
+                Some(Ok(Progress::Continue(token))) => Ok(Step::Continue(token)),
+                Some(Ok(Progress::Authenticated { user, expires_at_ms: end })) => {
+                    expires_at_ms = end;
+                    Ok(Step::Authenticated { token: Vec::new(), user })
                 }
-            };
+            },
+        };
+        let (token, session_lifetime_ms) = match step {
+            Err(failure) => return fail(failure.message, failure.cause.into(), failure.user),
+            Ok(Step::Continue(token)) => (token, 0),
+            Ok(Step::Authenticated { token, user }) => {
+                let user = delegated.map_or(user, |(owner, _)| owner.to_owned());
+                let principal = format!("User:{user}");
+                if self.mechanism.is_some() && principal != client.principal {
+                    let before = client.principal.replacen(':', ".", 1);
+                    let message = format!(
+                        "Cannot change principals during re-authentication from {before}: User.{user}"
+                    );
+                    return fail(message, "re-authentication as another user".into(), Some(user));
+                }
+                let counts = node.metrics.authentication(client.listener);
+                *if self.mechanism.is_some() {
+                    &mut counts.reauthenticated
+                } else {
+                    &mut counts.authenticated
+                } += 1;
+                let left_ms = expires_at_ms.map(|at| at.saturating_sub(wall.0).max(0));
+                let lifetime_ms =
+                    Some(enabled.session_ms_max).filter(|ms| *ms > 0).into_iter().chain(left_ms).min();
+                let end = lifetime_ms.map_or(Mono::NEVER, |ms| now.after_ms(ms));
+                client.is_token_authenticated = delegated.is_some();
+                (client.principal, self.mechanism) = (principal.into(), Some(*mechanism));
+                (self.state, self.deadline) = (State::Session { end }, Mono::NEVER);
+                (token, lifetime_ms.unwrap_or(0))
+            }
+        };
         Verdict::Respond(match head {
             Some(head) => {
                 let (error_message, auth_bytes) = (Some("".into()), token.into());
@@ -346,6 +397,8 @@ impl Auth {
                     },
                 )
             }
+            // GSSAPI ends with the client's token.
+            None if is_gssapi && token.is_empty() => Vec::new(),
             None => [&(token.len() as u32).to_be_bytes(), &token[..]].concat(),
         })
     }

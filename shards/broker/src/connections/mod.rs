@@ -33,7 +33,7 @@ use protocol::{Map, Mono};
 use crate::connections::reply::FileRange;
 use crate::messages::client::Client;
 use crate::messages::effect::{Effect, Effects};
-use crate::messages::ids::{ConnId, RequestRef};
+use crate::messages::ids::{ConnId, ListenerId, RequestRef};
 
 /// Produces of one connection that may be unanswered at once; later ones wait. Kafka answers one at a time, so a
 /// client never needs more than its own `max.in.flight`, which is 5 for most.
@@ -122,6 +122,8 @@ pub struct Connections {
     spare: Vec<Vec<u8>>,
     /// An entry counts if its connection still has that deadline.
     auth_deadlines: BinaryHeap<Reverse<(Mono, ConnId)>>,
+    /// SASL jobs that have not completed.
+    sasl_jobs_counts: Map<ListenerId, u32>,
 }
 
 impl Connections {

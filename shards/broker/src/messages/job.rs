@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use bytes::BytesMut;
 use protocol::records::{Reject, Verdict};
 use protocol::{EncodeError, Offset, Timestamp};
+use security::sasl::external;
 use storage::jobs::clean::{CleanError, Cleaning, Progress};
 use storage::jobs::future::{CopyError, FutureReplica};
 use storage::jobs::open::OpenReport;
@@ -31,6 +32,9 @@ pub enum JobQueue {
     File,
     /// Replay, compaction, recovery. One unordered pool per node. Work of more than a second is split into several jobs.
     Long,
+    /// SASL steps that may wait for an identity provider or a KDC. A core has threads for each listener's clients, and with
+    /// `None` for its own logins, so that one cannot hold up another.
+    Sasl(Option<super::ids::ListenerId>),
 }
 
 /// The result of a job, with the context needed to route it.
@@ -38,6 +42,10 @@ pub enum JobResult {
     /// SCRAM's salted password for the link that authenticates on this connection.
     SaltedPassword(super::ids::ConnId, security::secret::Secret),
     TokenCredential(Box<TokenCredential>),
+    /// A step of OAUTHBEARER or GSSAPI for the link on this connection: the exchange and its next token, unless it is complete.
+    LoginStep(super::ids::ConnId, Box<LoginStep>),
+    /// The same for a client.
+    AuthenticationStep(Box<AuthenticationStep>),
     Validated(Box<ValidatedBatch>),
     /// An encoded response body.
     ResponseBody(RequestRef, Result<Box<[u8]>, EncodeError>),
@@ -93,6 +101,14 @@ pub struct ValidatedBatch {
     pub(crate) key: PartitionKey,
     pub(crate) records: BytesMut,
     pub(crate) verdict: Result<Verdict, Reject>,
+}
+
+pub type LoginStep = Result<Option<(Box<dyn external::Client>, Vec<u8>)>, String>;
+
+pub struct AuthenticationStep {
+    pub(crate) conn: super::ids::ConnId,
+    pub(crate) listener: super::ids::ListenerId,
+    pub(crate) result: Result<(Box<dyn external::Server>, external::Progress), external::Rejection>,
 }
 
 pub type FoundRecord = Option<(Offset, Timestamp)>;

@@ -17,7 +17,7 @@ use super::login::{LoginState, Next};
 use super::wire::{self, Sent, Versions};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{ConnId, CoreId, Issuer, Token};
-use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::job::{JobQueue, JobResult, LoginStep};
 use crate::messages::log::Level;
 use crate::messages::peer::{Address, DialError, LinkKind, PeerError, PeerRequest};
 use crate::node::Node;
@@ -69,7 +69,7 @@ enum State {
         sent: Sent,
         deadline: Mono,
     },
-    /// A SASL request is in flight, or without `sent` a job derives the salted password.
+    /// A SASL request is in flight, or without `sent` a job computes the next.
     Authenticating {
         conn: ConnId,
         sent: Option<Sent>,
@@ -239,6 +239,12 @@ impl Link {
         }
     }
 
+    pub fn on_login_step(&mut self, now: Mono, step: LoginStep, effects: &mut Effects) {
+        if let State::Authenticating { conn, sent: None, .. } = self.state {
+            self.step_login(now, conn, effects, |login| login.on_step(step));
+        }
+    }
+
     pub fn on_closed(&mut self, now: Mono, effects: &mut Effects) {
         match self.state {
             // Either side closes what has been idle for long.
@@ -268,9 +274,12 @@ impl Link {
     fn authenticate(&mut self, now: Mono, node: &Node, conn: ConnId, effects: &mut Effects) {
         let config = &node.authentication.config;
         let login = if self.kind == LinkKind::Broker { &config.inter_broker } else { &config.controller };
-        let login =
-            login.clone().ok_or_else(|| "this listener's JAAS entry has no username and password".to_owned());
-        self.on_login(now, conn, login.and_then(LoginState::start), effects);
+        let login = login
+            .clone()
+            .ok_or_else(|| "this listener's JAAS entry has no credentials to log in with".to_owned());
+        let start =
+            |login| LoginState::start(login, node.identity.config.mechanisms.clone(), &self.address.host);
+        self.on_login(now, conn, login.and_then(start), effects);
     }
 
     fn step_login(
@@ -299,6 +308,10 @@ impl Link {
                 effects.job(JobQueue::Compute, move |_| {
                     JobResult::SaltedPassword(conn, salting.derive(&password))
                 });
+                self.state = State::Authenticating { conn, sent: None, deadline, login };
+            }
+            Ok(Next::Step(login, step)) => {
+                effects.job(JobQueue::Sasl(None), move |_| JobResult::LoginStep(conn, Box::new(step())));
                 self.state = State::Authenticating { conn, sent: None, deadline, login };
             }
             // Like Kafka's clients, it authenticates again at 85 % of the session's lifetime.

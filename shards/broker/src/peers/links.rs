@@ -91,7 +91,7 @@ impl Links {
             Event::Frame { conn, .. }
             | Event::InputClosed { conn }
             | Event::Closed { conn }
-            | Event::Job(JobResult::SaltedPassword(conn, _)) => {
+            | Event::Job(JobResult::SaltedPassword(conn, _) | JobResult::LoginStep(conn, _)) => {
                 !self.routes.is_empty() && self.routes.contains_key(conn)
             }
             Event::Dialed { token, .. } => token.issuer() == Issuer::Links,
@@ -121,6 +121,11 @@ impl Links {
             Event::Job(JobResult::SaltedPassword(conn, salted)) => {
                 let Some(link) = self.link_of(conn) else { return };
                 link.on_salted_password(now, node, salted, effects);
+                link
+            }
+            Event::Job(JobResult::LoginStep(conn, step)) => {
+                let Some(link) = self.link_of(conn) else { return };
+                link.on_login_step(now, *step, effects);
                 link
             }
             Event::InputClosed { conn } => {

@@ -564,6 +564,11 @@ impl Machine for Quorum {
                 }
             }
             Event::Job(JobResult::Quorum(done)) => self.job_done(now, *done, effects),
+            Event::Job(JobResult::AuthenticationStep(step)) => {
+                let conn = self.connections.on_authentication_step(*step);
+                self.connections.validated(conn);
+                self.ready.push_back(conn);
+            }
             Event::PeerRequest { from, token, request } => self.asked(now, from, token, request, effects),
             // The broker needs its controller to the last: this core stops when the shards say that they have.
             Event::Mesh { message: Mesh::Stop, .. } => self.stop(now, effects),

@@ -4,6 +4,7 @@ mod admin;
 mod cluster;
 mod dynamic;
 mod local;
+mod mechanisms;
 mod providers;
 mod sasl;
 mod tls;
@@ -22,8 +23,8 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 fn a_secured_listener_that_cannot_work_stops_the_start_before_anything_is_opened() {
     for (protocol, cause) in [
         ("SSL", "TLS of listener EXTERNAL: neither ssl.keystore.location nor ssl.keystore.key is set"),
-        ("SASL_PLAINTEXT", "sasl.enabled.mechanisms: the mechanism GSSAPI (the default) is not supported"),
-        ("SASL_SSL", "sasl.enabled.mechanisms: the mechanism GSSAPI (the default) is not supported"),
+        ("SASL_PLAINTEXT", "listener.name.external.gssapi.sasl.jaas.config is not set"),
+        ("SASL_SSL", "listener.name.external.gssapi.sasl.jaas.config is not set"),
     ] {
         let mut node = node(protocol, &[]);
         node.start();

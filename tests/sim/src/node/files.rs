@@ -50,9 +50,18 @@ struct JobLane {
 #[derive(Default)]
 pub struct Files {
     /// By [`JobQueue`]: each runs its jobs one after the other, beside the others.
-    lanes: [JobLane; 3],
+    lanes: [JobLane; 4],
     /// Files whose appends take the detour: when the last of them is written and when it has arrived.
     detours: Map<OsString, (u64, u64)>,
+}
+
+fn lane_index(lane: JobQueue) -> usize {
+    match lane {
+        JobQueue::Compute => 0,
+        JobQueue::File => 1,
+        JobQueue::Long => 2,
+        JobQueue::Sasl(_) => 3,
+    }
 }
 
 /// What a script holds back from now on.
@@ -194,7 +203,7 @@ impl RunningNode {
             self.held_jobs.push((core, job));
             return;
         }
-        self.cores[usize::from(core)].files.lanes[lane as usize].waiting.push_back(job);
+        self.cores[usize::from(core)].files.lanes[lane_index(lane)].waiting.push_back(job);
         self.job_soon(queue, core, lane);
     }
 
@@ -213,7 +222,7 @@ impl RunningNode {
 
     fn job_soon(&mut self, queue: &mut Queue, core: u16, lane: JobQueue) {
         let at = queue.now() + self.file_delay();
-        let entry = &mut self.cores[usize::from(core)].files.lanes[lane as usize];
+        let entry = &mut self.cores[usize::from(core)].files.lanes[lane_index(lane)];
         if !entry.is_due && (entry.running.is_some() || !entry.waiting.is_empty()) {
             entry.is_due = true;
             queue.push_of(self.run, at, Thing::JobStep(core, lane));
@@ -223,7 +232,7 @@ impl RunningNode {
     /// One of a core's job threads goes on.
     pub fn job_step(&mut self, queue: &mut Queue, core: u16, lane: JobQueue) {
         self.disk.set_now(self.clock.shows(queue).wall);
-        let entry = &mut self.cores[usize::from(core)].files.lanes[lane as usize];
+        let entry = &mut self.cores[usize::from(core)].files.lanes[lane_index(lane)];
         entry.is_due = false;
         let done = match entry.running.take() {
             Some(running) => match running.go_on() {

@@ -19,7 +19,10 @@ pub(super) const SECURITY: &[Key] = &[
     )
     .per_broker()
     .listener(Listener::Dynamic)
-    .refused("principal builders written in Java cannot be loaded"),
+    .refused_unless(
+        &[security::sasl::classes::STRIMZI_PRINCIPAL_BUILDER],
+        "principal builders written in Java cannot be loaded",
+    ),
     string("ssl.client.auth", "none")
         .one_of(&["required", "requested", "none"])
         .per_broker()
@@ -53,80 +56,67 @@ pub(super) const SECURITY: &[Key] = &[
     string("sasl.mechanism.inter.broker.protocol", "GSSAPI").per_broker().listener(Listener::Dynamic),
     list("sasl.enabled.mechanisms", "GSSAPI").per_broker().listener(Listener::Dynamic),
     class("sasl.server.callback.handler.class", "").or_null().listener(Listener::Mechanism),
-    list("sasl.kerberos.principal.to.local.rules", "DEFAULT")
-        .per_broker()
-        .listener(Listener::Dynamic)
-        .unbuilt(),
+    list("sasl.kerberos.principal.to.local.rules", "DEFAULT").per_broker().listener(Listener::Dynamic),
     password("sasl.jaas.config").per_broker().listener(Listener::Mechanism),
     class("sasl.client.callback.handler.class", "").or_null().listener(Listener::Static),
     class("sasl.login.class", "").or_null().listener(Listener::Mechanism),
     class("sasl.login.callback.handler.class", "").or_null().listener(Listener::Mechanism),
-    string("sasl.kerberos.service.name", "").or_null().per_broker().listener(Listener::Dynamic).unbuilt(),
-    string("sasl.kerberos.kinit.cmd", "/usr/bin/kinit").per_broker().listener(Listener::Dynamic).unbuilt(),
+    string("sasl.kerberos.service.name", "").or_null().per_broker().listener(Listener::Dynamic),
+    string("sasl.kerberos.kinit.cmd", "/usr/bin/kinit").per_broker().listener(Listener::Dynamic).tuning(),
     double("sasl.kerberos.ticket.renew.window.factor", "0.8")
         .per_broker()
         .listener(Listener::Dynamic)
-        .unbuilt(),
-    double("sasl.kerberos.ticket.renew.jitter", "0.05").per_broker().listener(Listener::Dynamic).unbuilt(),
-    long("sasl.kerberos.min.time.before.relogin", "60000").per_broker().listener(Listener::Dynamic).unbuilt(),
-    double("sasl.login.refresh.window.factor", "0.8").per_broker().listener(Listener::Dynamic).unbuilt(),
-    double("sasl.login.refresh.window.jitter", "0.05").per_broker().listener(Listener::Dynamic).unbuilt(),
-    short("sasl.login.refresh.min.period.seconds", "60").per_broker().listener(Listener::Dynamic).unbuilt(),
-    short("sasl.login.refresh.buffer.seconds", "300").per_broker().listener(Listener::Dynamic).unbuilt(),
-    int("sasl.login.connect.timeout.ms", "").or_null().listener(Listener::Static).unbuilt(),
-    int("sasl.login.read.timeout.ms", "").or_null().listener(Listener::Static).unbuilt(),
-    long("sasl.login.retry.backoff.max.ms", "10000").listener(Listener::Static).unbuilt(),
-    long("sasl.login.retry.backoff.ms", "100").listener(Listener::Static).unbuilt(),
+        .tuning(),
+    double("sasl.kerberos.ticket.renew.jitter", "0.05").per_broker().listener(Listener::Dynamic).tuning(),
+    long("sasl.kerberos.min.time.before.relogin", "60000").per_broker().listener(Listener::Dynamic).tuning(),
+    double("sasl.login.refresh.window.factor", "0.8").per_broker().listener(Listener::Dynamic),
+    double("sasl.login.refresh.window.jitter", "0.05").per_broker().listener(Listener::Dynamic).tuning(),
+    short("sasl.login.refresh.min.period.seconds", "60").per_broker().listener(Listener::Dynamic).tuning(),
+    short("sasl.login.refresh.buffer.seconds", "300").per_broker().listener(Listener::Dynamic).tuning(),
+    int("sasl.login.connect.timeout.ms", "").or_null().listener(Listener::Static),
+    int("sasl.login.read.timeout.ms", "").or_null().listener(Listener::Static),
+    long("sasl.login.retry.backoff.max.ms", "10000").listener(Listener::Static),
+    long("sasl.login.retry.backoff.ms", "100").listener(Listener::Static),
     class(
         "sasl.oauthbearer.jwt.retriever.class",
         "org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever",
     )
-    .listener(Listener::Static)
-    .unbuilt(),
+    .listener(Listener::Static),
     class(
         "sasl.oauthbearer.jwt.validator.class",
         "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator",
     )
-    .listener(Listener::Static)
-    .unbuilt(),
-    string("sasl.oauthbearer.scope", "").or_null().listener(Listener::Static).unbuilt(),
-    string("sasl.oauthbearer.client.credentials.client.id", "")
-        .or_null()
-        .listener(Listener::Static)
-        .unbuilt(),
-    password("sasl.oauthbearer.client.credentials.client.secret").listener(Listener::Static).unbuilt(),
+    .listener(Listener::Static),
+    string("sasl.oauthbearer.scope", "").or_null().listener(Listener::Static),
+    string("sasl.oauthbearer.client.credentials.client.id", "").or_null().listener(Listener::Static),
+    password("sasl.oauthbearer.client.credentials.client.secret").listener(Listener::Static),
     string("sasl.oauthbearer.assertion.algorithm", "RS256")
         .rule(Rule::OneOfIgnoringCase(&["ES256", "RS256"]))
-        .listener(Listener::Static)
-        .unbuilt(),
-    string("sasl.oauthbearer.assertion.claim.aud", "").or_null().listener(Listener::Static).unbuilt(),
+        .listener(Listener::Static),
+    string("sasl.oauthbearer.assertion.claim.aud", "").or_null().listener(Listener::Static),
     int("sasl.oauthbearer.assertion.claim.exp.seconds", "300")
         .between(0.0, 86400.0)
-        .listener(Listener::Static)
-        .unbuilt(),
-    string("sasl.oauthbearer.assertion.claim.iss", "").or_null().listener(Listener::Static).unbuilt(),
-    boolean("sasl.oauthbearer.assertion.claim.jti.include", "false").listener(Listener::Static).unbuilt(),
-    int("sasl.oauthbearer.assertion.claim.nbf.seconds", "60")
-        .between(0.0, 3600.0)
-        .listener(Listener::Static)
-        .unbuilt(),
-    string("sasl.oauthbearer.assertion.claim.sub", "").or_null().listener(Listener::Static).unbuilt(),
-    string("sasl.oauthbearer.assertion.file", "").or_null().listener(Listener::Static).unbuilt(),
-    string("sasl.oauthbearer.assertion.private.key.file", "").or_null().listener(Listener::Static).unbuilt(),
-    password("sasl.oauthbearer.assertion.private.key.passphrase").listener(Listener::Static).unbuilt(),
-    string("sasl.oauthbearer.assertion.template.file", "").or_null().listener(Listener::Static).unbuilt(),
-    string("sasl.oauthbearer.scope.claim.name", "scope").listener(Listener::Static).unbuilt(),
-    string("sasl.oauthbearer.sub.claim.name", "sub").listener(Listener::Static).unbuilt(),
-    string("sasl.oauthbearer.token.endpoint.url", "").or_null().listener(Listener::Static).unbuilt(),
-    string("sasl.oauthbearer.jwks.endpoint.url", "").or_null().listener(Listener::Static).unbuilt(),
-    long("sasl.oauthbearer.jwks.endpoint.refresh.ms", "3600000").listener(Listener::Static).unbuilt(),
-    long("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", "100").listener(Listener::Static).unbuilt(),
-    long("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", "10000").listener(Listener::Static).unbuilt(),
-    int("sasl.oauthbearer.clock.skew.seconds", "30").listener(Listener::Static).unbuilt(),
-    boolean("sasl.oauthbearer.allow.unverified.audience", "false").listener(Listener::Static).unbuilt(),
-    list("sasl.oauthbearer.expected.audience", "").listener(Listener::Static).unbuilt(),
-    boolean("sasl.oauthbearer.allow.unverified.issuer", "false").listener(Listener::Static).unbuilt(),
-    string("sasl.oauthbearer.expected.issuer", "").or_null().listener(Listener::Static).unbuilt(),
+        .listener(Listener::Static),
+    string("sasl.oauthbearer.assertion.claim.iss", "").or_null().listener(Listener::Static),
+    boolean("sasl.oauthbearer.assertion.claim.jti.include", "false").listener(Listener::Static),
+    int("sasl.oauthbearer.assertion.claim.nbf.seconds", "60").between(0.0, 3600.0).listener(Listener::Static),
+    string("sasl.oauthbearer.assertion.claim.sub", "").or_null().listener(Listener::Static),
+    string("sasl.oauthbearer.assertion.file", "").or_null().listener(Listener::Static),
+    string("sasl.oauthbearer.assertion.private.key.file", "").or_null().listener(Listener::Static),
+    password("sasl.oauthbearer.assertion.private.key.passphrase").listener(Listener::Static),
+    string("sasl.oauthbearer.assertion.template.file", "").or_null().listener(Listener::Static),
+    string("sasl.oauthbearer.scope.claim.name", "scope").listener(Listener::Static).tuning(),
+    string("sasl.oauthbearer.sub.claim.name", "sub").listener(Listener::Static),
+    string("sasl.oauthbearer.token.endpoint.url", "").or_null().listener(Listener::Static),
+    string("sasl.oauthbearer.jwks.endpoint.url", "").or_null().listener(Listener::Static),
+    long("sasl.oauthbearer.jwks.endpoint.refresh.ms", "3600000").listener(Listener::Static),
+    long("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", "100").listener(Listener::Static),
+    long("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", "10000").listener(Listener::Static),
+    int("sasl.oauthbearer.clock.skew.seconds", "30").listener(Listener::Static),
+    boolean("sasl.oauthbearer.allow.unverified.audience", "false").listener(Listener::Static),
+    list("sasl.oauthbearer.expected.audience", "").listener(Listener::Static),
+    boolean("sasl.oauthbearer.allow.unverified.issuer", "false").listener(Listener::Static),
+    string("sasl.oauthbearer.expected.issuer", "").or_null().listener(Listener::Static),
 ];
 
 pub(super) const DELEGATION_TOKEN: &[Key] = &[

@@ -1,0 +1,37 @@
+//! The parsers of OAUTHBEARER and GSSAPI. Their sources are included, so that the target builds without a cryptography library.
+#![no_main]
+#![allow(dead_code)]
+
+#[path = "../../mechanisms/src/oauth/jwks.rs"]
+mod jwks;
+#[path = "../../mechanisms/src/oauth/jwt.rs"]
+mod jwt;
+#[path = "../../mechanisms/src/oauth/message.rs"]
+mod message;
+#[path = "../../mechanisms/src/kerberos/rules.rs"]
+mod rules;
+
+/// Every signature is wrong.
+mod signature {
+    pub fn verify(_: &crate::jwks::Material, _: &crate::jwt::Jwt<'_>) -> Option<bool> {
+        Some(false)
+    }
+}
+
+use libfuzzer_sys::fuzz_target;
+
+fuzz_target!(|bytes: &[u8]| {
+    if let Some(initial) = message::Initial::parse(bytes) {
+        assert!(message::Initial::parse(&initial.encode()).as_ref() == Some(&initial));
+    }
+    let text = String::from_utf8_lossy(bytes);
+    let (first, second) = text.split_once('\n').unwrap_or((&text, ""));
+    let keys = jwks::KeySet::parse(first.as_bytes(), |_| true).unwrap_or_default();
+    if let Ok(token) = jwt::Jwt::parse(second) {
+        assert!(keys.verify(&token).is_err());
+        let _ = jwt::time_ms(&token.claims, "exp");
+    }
+    if let Ok(user) = rules::Rules::parse(first, Some("A".into())).and_then(|rules| rules.apply(second)) {
+        assert!(!user.is_empty() && !user.contains(['/', '@']));
+    }
+});

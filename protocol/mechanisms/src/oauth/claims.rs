@@ -1,0 +1,72 @@
+//! What a token's claims must say, and which of them is the user. It reads no clock and knows no signature.
+
+use serde_json::Value;
+
+use super::jwt::time_ms;
+
+/// `exp` is always required.
+#[derive(Default)]
+pub struct Rules {
+    /// Tolerated at `exp`.
+    pub expiry_skew_ms: i64,
+    /// Tolerated at `nbf`.
+    pub start_skew_ms: i64,
+    pub requires_issued_at: bool,
+    pub issuer: Option<String>,
+    /// The token must have one of them, unless this is empty.
+    pub audiences: Vec<String>,
+    /// The value that `typ`, or else `token_type`, must have.
+    pub token_type: Option<String>,
+    /// The first of them that the token has is the user.
+    pub users: Vec<UserClaim>,
+}
+
+pub struct UserClaim {
+    /// Names of nested objects.
+    pub path: Vec<String>,
+    pub prefix: String,
+}
+
+impl UserClaim {
+    pub fn new(name: &str) -> Self {
+        Self { path: vec![name.to_owned()], prefix: String::new() }
+    }
+}
+
+impl Rules {
+    /// Returns when the token expires.
+    pub fn check(&self, claims: &Value, now_ms: i64) -> Result<i64, String> {
+        let expires_at_ms = time_ms(claims, "exp")?.ok_or("the token has no claim exp")?;
+        let audiences = claims["aud"].as_array().map_or(std::slice::from_ref(&claims["aud"]), Vec::as_slice);
+        let token_type = claims["typ"].as_str().or(claims["token_type"].as_str());
+        let cause = if now_ms - self.expiry_skew_ms >= expires_at_ms {
+            "the token has expired"
+        } else if time_ms(claims, "nbf")?.is_some_and(|start| now_ms + self.start_skew_ms < start) {
+            "the token is not valid yet"
+        } else if time_ms(claims, "iat")?.is_none() && self.requires_issued_at {
+            "the token has no claim iat"
+        } else if self.issuer.as_ref().is_some_and(|issuer| claims["iss"] != *issuer) {
+            "the token's issuer is not the expected one"
+        } else if !self.audiences.is_empty()
+            && !self.audiences.iter().any(|own| audiences.iter().any(|it| it == own))
+        {
+            "the token's audience is not the expected one"
+        } else if self.token_type.as_deref().is_some_and(|own| token_type != Some(own)) {
+            "the token's type is not the expected one"
+        } else {
+            return Ok(expires_at_ms);
+        };
+        Err(cause.to_owned())
+    }
+
+    pub fn user(&self, claims: &Value) -> Result<String, String> {
+        let user = self.users.iter().find_map(|UserClaim { path, prefix }| {
+            let name = path.iter().fold(claims, |value, name| &value[name]).as_str()?.trim();
+            (!name.is_empty()).then(|| format!("{prefix}{name}"))
+        });
+        user.ok_or_else(|| {
+            let names: Vec<String> = self.users.iter().map(|user| user.path.join(".")).collect();
+            format!("the token has no claim {}", names.join(" or "))
+        })
+    }
+}

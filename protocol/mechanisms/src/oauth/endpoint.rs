@@ -1,0 +1,191 @@
+//! A URL of an identity provider, with the trust store, timeouts and retries of Kafka's handlers or Strimzi's.
+
+use std::io::Read;
+use std::time::{Duration, Instant};
+
+use base64::Engine;
+use serde_json::Value;
+use tls::http::Client;
+
+use super::jwt;
+use crate::options::Options;
+
+const BODY_SIZE_MAX: usize = 1 << 20;
+
+pub struct Endpoint {
+    /// The setting that has the URL. Errors name it, since a URL may contain a secret.
+    key: &'static str,
+    url: String,
+    /// `None` for a `file:` URL.
+    client: Option<Client>,
+    has_accept_header: bool,
+}
+
+/// Retries of a request that got no response, or one that says to try again.
+#[derive(Clone, Copy, Default)]
+pub struct Retries {
+    pub count_max: u32,
+    pub backoff: Duration,
+    /// The backoff doubles, and no retry starts after this time. Without it the backoff is constant.
+    pub time_max: Option<Duration>,
+}
+
+/// An HTTP request. It is a POST if it has a form.
+#[derive(Default)]
+pub struct Request<'a> {
+    pub authorization: Option<String>,
+    pub form: Vec<(&'a str, &'a str)>,
+    pub retries: Retries,
+}
+
+impl Endpoint {
+    /// The trust store is in the JAAS options `ssl.*`.
+    pub fn of_kafka(options: Options<'_>, key: &'static str) -> Result<Self, String> {
+        let millis = |key| options.number(key, 10_000).map(Duration::from_millis);
+        let timeouts = (millis("sasl.login.connect.timeout.ms")?, millis("sasl.login.read.timeout.ms")?);
+        Self::new(options, key, options.allowed_url(key)?, "", timeouts)
+    }
+
+    pub fn of_strimzi(options: Options<'_>, key: &'static str) -> Result<Self, String> {
+        let seconds = |key| options.number(key, 10).map(Duration::from_secs);
+        let timeouts = (seconds("oauth.connect.timeout.seconds")?, seconds("oauth.read.timeout.seconds")?);
+        let endpoint = Self::new(options, key, options.required(key)?, "oauth.", timeouts)?;
+        if endpoint.is_file() {
+            return Err(format!("{key} must start with http:// or https://"));
+        }
+        Ok(Self { has_accept_header: options.flag("oauth.include.accept.header", true)?, ..endpoint })
+    }
+
+    fn new(
+        options: Options<'_>,
+        key: &'static str,
+        url: &str,
+        ssl_prefix: &str,
+        (connect_timeout, timeout): (Duration, Duration),
+    ) -> Result<Self, String> {
+        let mut endpoint = Self { key, url: url.to_owned(), client: None, has_accept_header: true };
+        if url.starts_with("http://") || url.starts_with("https://") {
+            let settings = tls::Settings::of_client(&|name| options.raw(&format!("{ssl_prefix}{name}")));
+            let client = settings.and_then(|settings| Client::new(&settings));
+            let client =
+                endpoint.client.insert(client.map_err(|cause| format!("the TLS options of {key}: {cause}"))?);
+            // In Java 0 means no timeout.
+            let bounded = |time: Duration| if time.is_zero() { Duration::from_secs(60) } else { time };
+            (client.connect_timeout, client.timeout) = (bounded(connect_timeout), bounded(timeout));
+            client.body_size_max = BODY_SIZE_MAX;
+        } else if !url.starts_with("file:") {
+            return Err(format!("{key} must start with http://, https:// or file:"));
+        }
+        Ok(endpoint)
+    }
+
+    pub fn is_file(&self) -> bool {
+        self.client.is_none()
+    }
+
+    /// The body of a successful response, or the file's contents.
+    pub fn fetch(&self, request: &Request<'_>) -> Result<Vec<u8>, String> {
+        let Some(client) = &self.client else {
+            let path = self.url.trim_start_matches("file:");
+            let path = path.strip_prefix("//localhost").or(path.strip_prefix("//")).unwrap_or(path);
+            return read(self.key, path);
+        };
+        let mut headers =
+            Vec::from_iter(request.authorization.as_deref().map(|value| ("authorization", value)));
+        headers.extend(self.has_accept_header.then_some(("accept", "application/json")));
+        let form: Vec<String> =
+            request.form.iter().map(|(name, value)| format!("{name}={}", escape(value))).collect();
+        headers.extend(form.first().map(|_| ("content-type", "application/x-www-form-urlencoded")));
+        let (began, mut retries) = (Instant::now(), request.retries);
+        loop {
+            let response = if form.is_empty() {
+                client.get(&self.url, &headers)
+            } else {
+                client.post(&self.url, &headers, form.join("&").as_bytes())
+            };
+            let (is_transient, cause) = match response {
+                Ok(response) if matches!(response.status, 200 | 201) => return Ok(response.body),
+                Ok(response) => (
+                    matches!(response.status, 408 | 429 | 500..),
+                    format!("HTTP status {}{}", response.status, error_code(&response.body)),
+                ),
+                Err(cause) => (true, cause),
+            };
+            let is_late = retries.time_max.is_some_and(|max| began.elapsed() + retries.backoff > max);
+            if !is_transient || is_late || retries.count_max == 0 {
+                return Err(format!("{}: {cause}", self.key));
+            }
+            std::thread::sleep(retries.backoff);
+            retries.count_max -= 1;
+            retries.backoff *= if retries.time_max.is_some() { 2 } else { 1 };
+        }
+    }
+
+    pub fn fetch_json(&self, request: &Request<'_>) -> Result<Value, String> {
+        jwt::object(&self.fetch(request)?)
+            .ok_or_else(|| format!("{}: the response is not a JSON object", self.key))
+    }
+
+    /// The token of a token endpoint's response, and its `expires_in` in seconds.
+    pub fn fetch_token(&self, request: &Request<'_>) -> Result<(String, Option<i64>), String> {
+        let response = self.fetch_json(request)?;
+        let token = response["access_token"].as_str().or(response["id_token"].as_str());
+        let token = token.ok_or_else(|| format!("{}: the response has no access_token", self.key))?;
+        Ok((token.trim().to_owned(), response["expires_in"].as_i64()))
+    }
+}
+
+impl Retries {
+    pub fn of_kafka(options: Options<'_>, backoff_key: &str, time_key: &str) -> Result<Self, String> {
+        let backoff = Duration::from_millis(options.number::<u32>(backoff_key, 100)?.into());
+        let time_max = Some(Duration::from_millis(options.number(time_key, 10_000)?));
+        Ok(Self { count_max: 16, backoff, time_max })
+    }
+
+    pub fn of_strimzi(options: Options<'_>) -> Result<Self, String> {
+        let backoff =
+            Duration::from_millis(options.number::<u32>("oauth.http.retry.pause.millis", 0)?.into());
+        Ok(Self { count_max: options.number("oauth.http.retries", 0)?, backoff, time_max: None })
+    }
+}
+
+/// The file that the setting `key` names.
+pub fn read(key: &str, path: &str) -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::new();
+    let read =
+        std::fs::File::open(path).and_then(|file| file.take(BODY_SIZE_MAX as u64).read_to_end(&mut bytes));
+    read.map(|_| bytes).map_err(|error| format!("{key}: {path}: {error}"))
+}
+
+pub fn read_text(key: &str, path: &str) -> Result<String, String> {
+    read(key, path).map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned())
+}
+
+/// The value of an `Authorization` header.
+pub fn basic(user: &str, password: &str) -> String {
+    format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(format!("{user}:{password}")))
+}
+
+/// As in `application/x-www-form-urlencoded`.
+pub fn escape(text: &str) -> String {
+    let escape = |byte: u8| match byte {
+        b' ' => "+".to_owned(),
+        _ if byte.is_ascii_alphanumeric() || b"-._*".contains(&byte) => char::from(byte).to_string(),
+        _ => format!("%{byte:02X}"),
+    };
+    text.bytes().map(escape).collect()
+}
+
+/// RFC 6749's error code. The rest of the response may repeat a secret.
+fn error_code(body: &[u8]) -> String {
+    const CODES: [&str; 6] = [
+        "invalid_request",
+        "invalid_client",
+        "invalid_grant",
+        "unauthorized_client",
+        "unsupported_grant_type",
+        "invalid_scope",
+    ];
+    let response = jwt::object(body).unwrap_or_default();
+    CODES.iter().find(|code| response["error"] == **code).map(|code| format!(" ({code})")).unwrap_or_default()
+}

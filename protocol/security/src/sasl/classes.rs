@@ -1,0 +1,66 @@
+//! The Java classes that SASL settings may name, because Corelog does what they do.
+
+use super::Mechanism;
+
+pub const OAUTH_PACKAGE: &str = "org.apache.kafka.common.security.oauthbearer.";
+pub const KAFKA_VALIDATOR: &str =
+    "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler";
+pub const KAFKA_LOGIN: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler";
+pub const UNSECURED_VALIDATOR: &str = "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler";
+pub const STRIMZI_VALIDATOR: &str = "io.strimzi.kafka.oauth.server.JaasServerOauthValidatorCallbackHandler";
+pub const STRIMZI_PLAIN_VALIDATOR: &str =
+    "io.strimzi.kafka.oauth.server.plain.JaasServerOauthOverPlainValidatorCallbackHandler";
+pub const STRIMZI_LOGIN: &str = "io.strimzi.kafka.oauth.client.JaasClientOauthLoginCallbackHandler";
+pub const STRIMZI_PRINCIPAL_BUILDER: &str = "io.strimzi.kafka.oauth.server.OAuthKafkaPrincipalBuilder";
+
+pub(super) const SERVER_HANDLER: &str = "sasl.server.callback.handler.class";
+pub(super) const LOGIN_HANDLER: &str = "sasl.login.callback.handler.class";
+pub(super) const CLIENT_HANDLER: &str = "sasl.client.callback.handler.class";
+pub(super) const LOGIN: &str = "sasl.login.class";
+
+/// Whether a key whose default is a class may name this other one.
+#[must_use]
+pub fn is_built_in(key: &str, class: &str) -> bool {
+    match (key, class.strip_prefix(OAUTH_PACKAGE)) {
+        ("principal.builder.class", _) => class == STRIMZI_PRINCIPAL_BUILDER,
+        ("sasl.oauthbearer.jwt.validator.class", Some("BrokerJwtValidator" | "ClientJwtValidator"))
+        | (
+            "sasl.oauthbearer.jwt.retriever.class",
+            Some("ClientCredentialsJwtRetriever" | "JwtBearerJwtRetriever" | "FileJwtRetriever"),
+        ) => true,
+        _ => false,
+    }
+}
+
+/// The classes that one of these keys may name with this mechanism.
+pub(super) fn known(key: &str, mechanism: Mechanism) -> &'static [&'static str] {
+    use Mechanism::{Gssapi, OAuthBearer, Plain, Scram};
+    const PLAIN_HANDLER: &str = "org.apache.kafka.common.security.plain.internals.PlainServerCallbackHandler";
+    const SCRAM_HANDLER: &str = "org.apache.kafka.common.security.scram.internals.ScramServerCallbackHandler";
+    match (key, mechanism) {
+        (SERVER_HANDLER, Plain) => &[PLAIN_HANDLER, SCRAM_HANDLER, STRIMZI_PLAIN_VALIDATOR],
+        (SERVER_HANDLER, Scram(_)) => &[PLAIN_HANDLER, SCRAM_HANDLER],
+        (SERVER_HANDLER, OAuthBearer) => &[UNSECURED_VALIDATOR, KAFKA_VALIDATOR, STRIMZI_VALIDATOR],
+        (SERVER_HANDLER, Gssapi) => {
+            &["org.apache.kafka.common.security.authenticator.SaslServerCallbackHandler"]
+        }
+        (LOGIN_HANDLER, OAuthBearer) => &[
+            "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredLoginCallbackHandler",
+            KAFKA_LOGIN,
+            STRIMZI_LOGIN,
+        ],
+        (CLIENT_HANDLER, OAuthBearer) => {
+            &["org.apache.kafka.common.security.oauthbearer.internals.OAuthBearerSaslClientCallbackHandler"]
+        }
+        (CLIENT_HANDLER, Gssapi) => {
+            &["org.apache.kafka.common.security.kerberos.KerberosClientCallbackHandler"]
+        }
+        (CLIENT_HANDLER, _) => &["org.apache.kafka.common.security.authenticator.SaslClientCallbackHandler"],
+        (LOGIN, OAuthBearer) => {
+            &["org.apache.kafka.common.security.oauthbearer.internals.OAuthBearerRefreshingLogin"]
+        }
+        (LOGIN, Gssapi) => &["org.apache.kafka.common.security.kerberos.KerberosLogin"],
+        (LOGIN, _) => &["org.apache.kafka.common.security.authenticator.DefaultLogin"],
+        _ => &[],
+    }
+}

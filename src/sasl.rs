@@ -1,0 +1,46 @@
+//! Checks and starts a node's OAUTHBEARER and GSSAPI, so that a keytab or a JWKS that cannot be used stops the start.
+
+use std::sync::Arc;
+
+use mechanisms::{Environment, Registry};
+use metadata::config::sasl::SaslConfig;
+use metadata::config::static_config::StaticConfig;
+use security::sasl::client::Method;
+use security::sasl::external::{Mechanisms, Spec};
+
+use crate::log;
+
+/// Reads local files only.
+pub fn check(config: &StaticConfig) -> Result<(), String> {
+    prepare(config, |registry, _, spec| registry.check_server(spec)).map(drop)
+}
+
+/// Also fetches the signing keys.
+pub fn start(config: &mut StaticConfig) -> Result<(), String> {
+    config.mechanisms = Mechanisms(Some(Arc::new(prepare(config, Registry::start_server)?)));
+    Ok(())
+}
+
+fn prepare(
+    config: &StaticConfig,
+    prepare_server: fn(&Registry, &str, &Spec) -> Result<(), String>,
+) -> Result<Registry, String> {
+    let sasl = SaslConfig::read(config.originals(), &config.node, config.jaas.as_deref())?;
+    let registry = Registry::new(Environment::of_process(), |message, reason| {
+        log::warn(message, &[("reason", &reason)])
+    });
+    for (name, listener) in &sasl.listeners {
+        for spec in &listener.external {
+            let prepared = prepare_server(&registry, name, spec);
+            prepared.map_err(|cause| format!("{} of listener {name}: {cause}", spec.mechanism))?;
+        }
+    }
+    for (peers, method) in [("brokers", &sasl.inter_broker), ("controllers", &sasl.controller)] {
+        if let Some(Method::External(spec)) = method {
+            registry
+                .check_client(spec)
+                .map_err(|cause| format!("{} login to {peers}: {cause}", spec.mechanism))?;
+        }
+    }
+    Ok(registry)
+}

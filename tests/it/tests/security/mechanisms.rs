@@ -1,0 +1,257 @@
+//! OAUTHBEARER and GSSAPI on the built binary: clients, tools, and the links between nodes.
+
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::process::Command;
+
+use client::{Connection, Error};
+use it::cluster::{BOTH, BROKER, Cluster, Voters, eventually};
+use it::folder::Folder;
+use it::kdc::Kdc;
+use it::node::Node;
+use protocol::client::metadata::MetadataRequest;
+use protocol::client::sasl_authenticate::SaslAuthenticateRequest;
+use protocol::client::sasl_handshake::SaslHandshakeRequest;
+
+use crate::{TIMEOUT, connect, log_so_far, started, wait_for_line};
+
+const MODULE: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required";
+const VALIDATOR: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler";
+const LOGIN: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler";
+const JAAS: &str = "listener.name.external.oauthbearer.sasl.jaas.config";
+const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../protocol/mechanisms/tests/data");
+
+fn oauth_node(options: &str, more: &[(&str, &str)]) -> Node {
+    let entry = format!("{MODULE} {options};");
+    crate::node(
+        "SASL_PLAINTEXT",
+        &[&[("sasl.enabled.mechanisms", "OAUTHBEARER"), (JAAS, &entry)], more].concat(),
+    )
+}
+
+fn start(node: &mut Node, options: &str) {
+    node.start_with(|command| _ = command.env("KAFKA_OPTS", options));
+}
+
+fn after_handshake(node: &Node, version: i16) -> Connection {
+    let mut connection = Connection::connect(node.external(), "raw", TIMEOUT).unwrap();
+    assert_eq!(
+        connection
+            .call(&SaslHandshakeRequest { mechanism: "OAUTHBEARER".into() }, version)
+            .unwrap()
+            .error_code,
+        0
+    );
+    connection
+}
+
+fn message(token: &str) -> SaslAuthenticateRequest<'static> {
+    SaslAuthenticateRequest {
+        auth_bytes: format!("n,,\u{1}auth=Bearer {token}\u{1}\u{1}").into_bytes().into(),
+    }
+}
+
+/// Runs a tool with this `KAFKA_OPTS`, these client properties and this input.
+fn tool(
+    folder: &Folder,
+    options: &str,
+    properties: &str,
+    words: &str,
+    input: &str,
+) -> Result<String, String> {
+    let mut command = Command::new(it::binary());
+    command.args(words.split(' ')).arg("--command-config").arg(folder.file("client.properties", properties));
+    let input = std::fs::File::open(folder.file("input", input)).unwrap();
+    let done = command.env("KAFKA_OPTS", options).stdin(input).output().unwrap();
+    let text = String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).into_owned();
+    if done.status.success() { Ok(text) } else { Err(text) }
+}
+
+#[test]
+fn unsecured_tokens_are_warned_of_and_a_session_ends_with_its_token() {
+    let mut node = started(oauth_node("", &[]));
+    wait_for_line(&mut node, &["INSECURE", "listener EXTERNAL"]);
+    let client = |seconds| {
+        format!(
+            "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\n\
+             sasl.jaas.config={MODULE} unsecuredLoginStringClaim_sub=alice unsecuredLoginLifetimeSeconds=\"{seconds}\";"
+        )
+    };
+    assert!(connect(&node, &client(-1)).is_err_and(|error| error.to_string().contains("invalid_token")));
+    wait_for_line(&mut node, &["SASL authentication failed", "OAUTHBEARER", "the token has expired"]);
+
+    let soon = std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs() + 4;
+    let claims = Command::new("basenc")
+        .args(["--base64url", "-w0"])
+        .arg(node.folder().file("claims", &format!(r#"{{"sub":"bob","exp":{soon}}}"#)))
+        .output();
+    let token = format!("eyJhbGciOiJub25lIn0.{}.", String::from_utf8(claims.unwrap().stdout).unwrap());
+    let (mut renewing, mut expiring) = (connect(&node, &client(3)).unwrap(), after_handshake(&node, 1));
+    let response = expiring.call(&message(&token), 2).unwrap();
+    assert!(
+        response.auth_bytes.is_empty() && (1..=4_000).contains(&response.session_lifetime_ms),
+        "{response:?}"
+    );
+    eventually("the session ends", || {
+        renewing.call(&MetadataRequest::default(), 12).expect("it re-authenticates with a new token");
+        matches!(expiring.call(&MetadataRequest::default(), 12), Err(Error::Closed)).then_some(())
+    });
+    wait_for_line(&mut node, &["SASL session expired", "User:bob"]);
+}
+
+#[test]
+fn a_jwks_file_must_be_allowed_and_is_read_again_when_it_changes() {
+    let folder = Folder::new("jwks");
+    let install = |name: &str| std::fs::copy(format!("{DATA}/{name}.json"), folder.join("keys")).unwrap();
+    let url = format!("file://{}", folder.join("keys").display());
+    let settings = [
+        ("listener.name.external.oauthbearer.sasl.server.callback.handler.class", VALIDATOR),
+        ("listener.name.external.sasl.oauthbearer.jwks.endpoint.url", &url),
+        ("listener.name.external.oauthbearer.sasl.oauthbearer.expected.audience", "kafka"),
+        ("sasl.oauthbearer.expected.issuer", "test-issuer"),
+        ("principal.builder.class", "io.strimzi.kafka.oauth.server.OAuthKafkaPrincipalBuilder"),
+    ];
+    let mut node = oauth_node("", &settings);
+    install("rsa");
+    node.start();
+    assert_eq!(node.wait().code(), Some(1));
+    assert!(
+        node.log()
+            .contains("OAUTHBEARER of listener EXTERNAL: sasl.oauthbearer.jwks.endpoint.url is not allowed")
+    );
+    start(&mut node, &format!("-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={url}"));
+    node.wait_until_it_serves();
+    let token = |name: &str| std::fs::read_to_string(format!("{DATA}/{name}.jwt")).unwrap();
+    let is_accepted = |name: &str| {
+        let mut connection = after_handshake(&node, 1);
+        let challenge = connection.call(&message(&token(name)), 2).unwrap().auth_bytes.to_vec();
+        if !challenge.is_empty() {
+            let response =
+                connection.call(&SaslAuthenticateRequest { auth_bytes: vec![1].into() }, 2).unwrap();
+            assert_eq!(
+                (response.error_code, response.error_message.as_deref()),
+                (58, Some(r#"{"status":"invalid_token"}"#))
+            );
+        }
+        connection.call(&MetadataRequest::default(), 12).is_ok()
+    };
+    assert_eq!([is_accepted("rsa"), is_accepted("ec")], [true, false]);
+    install("ec");
+    assert_eq!([is_accepted("rsa"), is_accepted("ec")], [false, true]);
+
+    // After SaslHandshake v0: a bare token, and an empty frame where a request belongs.
+    let mut socket = TcpStream::connect(node.external()).unwrap();
+    let frame = |body: &[u8]| [&(body.len() as u32).to_be_bytes(), body].concat();
+    let handshake = frame(b"\0\x11\0\0\0\0\0\0\xff\xff\0\x0bOAUTHBEARER");
+    socket.write_all(&[handshake, frame(&message(&token("ec")).auth_bytes), frame(b"")].concat()).unwrap();
+    let mut responses = Vec::new();
+    socket.read_to_end(&mut responses).unwrap();
+    assert!(responses.ends_with(b"OAUTHBEARER\0\0\0\0"), "{responses:?}");
+    assert!(node.stop().success() && !node.log().contains("eyJ") && !node.log().contains("INSECURE"));
+}
+
+#[test]
+fn a_silent_identity_provider_holds_a_bounded_number_of_logins_and_no_shard() {
+    let provider = TcpListener::bind("127.0.0.1:0").unwrap();
+    let options = format!(
+        "oauth.check.issuer=false oauth.read.timeout.seconds=\"600\" oauth.introspection.endpoint.uri=\"http://{}/\"",
+        provider.local_addr().unwrap()
+    );
+    let handler = "io.strimzi.kafka.oauth.server.JaasServerOauthValidatorCallbackHandler";
+    let settings = [
+        ("listener.name.external.oauthbearer.sasl.server.callback.handler.class", handler),
+        ("corelog.shards", "1"),
+    ];
+    let mut node = started(oauth_node(&options, &settings));
+    let waiting: Vec<Connection> = (0..257)
+        .map(|_| {
+            let mut connection = after_handshake(&node, 1);
+            connection.send(&message("opaque"), 2).unwrap();
+            connection
+        })
+        .collect();
+    wait_for_line(&mut node, &["SASL authentication failed", "too many authentications"]);
+    assert!(it::probe::serves(node.address()));
+    drop((waiting, provider));
+    eventually("logins are taken again", || {
+        after_handshake(&node, 1).call(&message("opaque"), 2).ok().map(drop)
+    });
+    assert_eq!(after_handshake(&node, 1).call(&message(&"x".repeat(70_000)), 2).unwrap().error_code, 58);
+}
+
+#[test]
+fn nodes_and_tools_authenticate_with_gssapi_and_with_signed_tokens() {
+    let Some(kdc) = Kdc::start(&[("node", &["kafka/127.0.0.1"]), ("app", &["App", "stranger", "app/host"])])
+    else {
+        return;
+    };
+    let (keys, token) = (format!("file:{DATA}/rsa.json"), format!("file:{DATA}/rsa.jwt"));
+    let options =
+        format!("{} -Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={keys},{token}", kdc.java_option());
+    let (kerberos, oauth) = (kdc.jaas("node", "kafka/127.0.0.1"), format!("{MODULE};"));
+    let settings = [
+        ("listener.security.protocol.map", "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT"),
+        ("listener.name.plaintext.gssapi.sasl.jaas.config", &kerberos),
+        ("sasl.kerberos.service.name", "kafka"),
+        ("sasl.kerberos.principal.to.local.rules", "RULE:[2:$1](kafka),RULE:[1:$1]/L"),
+        ("sasl.mechanism.controller.protocol", "OAUTHBEARER"),
+        ("listener.name.controller.sasl.enabled.mechanisms", "OAUTHBEARER"),
+        ("listener.name.controller.oauthbearer.sasl.jaas.config", &oauth),
+        ("listener.name.controller.oauthbearer.sasl.server.callback.handler.class", VALIDATOR),
+        ("listener.name.controller.oauthbearer.sasl.login.callback.handler.class", LOGIN),
+        ("sasl.oauthbearer.jwks.endpoint.url", &keys),
+        ("sasl.oauthbearer.token.endpoint.url", &token),
+        ("sasl.oauthbearer.expected.audience", "kafka"),
+        ("sasl.oauthbearer.expected.issuer", "test-issuer"),
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("super.users", "User:alice;User:kafka;User:app"),
+        ("corelog.shards", "1"),
+    ];
+    let mut cluster = Cluster::format("mechanisms", &[BOTH, BROKER], Voters::Static, &settings);
+    cluster.ids().for_each(|id| start(&mut cluster[id], &options));
+    cluster.ids().for_each(|id| wait_for_line(&mut cluster[id], &["msg=ready"]));
+    let bootstrap = cluster[2].address();
+    let run = |principal: &str, words: &str, input: &str| {
+        let jaas = kdc.jaas("app", principal);
+        let properties = format!(
+            "security.protocol=SASL_PLAINTEXT\nsasl.kerberos.service.name=kafka\nsasl.jaas.config={jaas}\n"
+        );
+        tool(&kdc.folder, &options, &properties, &format!("{words} --bootstrap-server {bootstrap}"), input)
+    };
+    let create = "topics --create --topic t --replica-assignment 1:2 --config min.insync.replicas=2";
+    eventually("both brokers are known", || {
+        run("App", "broker-api-versions", "").ok().filter(|it| it.matches("(id: ").count() == 2)
+    });
+    assert!(run("stranger", create, "").is_err_and(|error| error.contains("Authorization")));
+    run("App", create, "").unwrap();
+    run("App", "console-producer --topic t --sync", "one\n").unwrap();
+    let read = run("App", "console-consumer --topic t --partition 0 --offset earliest --max-messages 1", "");
+    assert!(read.unwrap().starts_with("one\n"));
+    assert!(cluster.ids().all(|id| !log_so_far(&cluster[id]).contains("SASL authentication failed")));
+
+    assert!(
+        run("nobody", "topics --list", "").is_err_and(|error| error.contains("no ticket or key for nobody"))
+    );
+    assert!(
+        run("app/host", "topics --list", "")
+            .is_err_and(|error| error.contains("invalid credentials with SASL mechanism GSSAPI"))
+    );
+    wait_for_line(&mut cluster[2], &["SASL authentication failed", "no rule of", "app/host@EXAMPLE.TEST"]);
+}
+
+#[test]
+fn a_keytab_without_the_principal_stops_the_start() {
+    let Some(kdc) = Kdc::start(&[("node", &["kafka/127.0.0.1"])]) else { return };
+    for (keytab, cause) in [("node", "kafka/other@EXAMPLE.TEST"), ("missing", "missing: No such file")] {
+        let entry = kdc.jaas(keytab, "kafka/other");
+        let mut node =
+            crate::node("SASL_PLAINTEXT", &[("listener.name.external.gssapi.sasl.jaas.config", &entry)]);
+        start(&mut node, &kdc.java_option());
+        assert_eq!(node.wait().code(), Some(1));
+        assert!(
+            node.log().contains("GSSAPI of listener EXTERNAL: keyTab: ") && node.log().contains(cause),
+            "{}",
+            node.log()
+        );
+    }
+}
