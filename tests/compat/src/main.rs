@@ -18,6 +18,7 @@
 //!   compat programs programs that people run on Kafka, some while the node is killed; `programs kafka` tries them there
 //!   compat cluster  three brokers under real clients while nodes are killed; with `--full` mixed with Apache Kafka's, and taken over from them
 //!   compat secured  a node of Apache Kafka and one of ours with TLS, SCRAM and ACLs, under Java and librdkafka
+//!   compat mechanisms  the same with OAUTHBEARER and GSSAPI
 //!   compat node     start, stop, kill of one node by its folder, for scripts
 //!
 //! `--full` takes every cell. Needs what `peer/README.md` lists; the binary is `CORELOG_BIN`, or the one beside this program.
@@ -33,6 +34,7 @@ mod detached;
 mod exchange;
 mod host;
 mod kafka_tests;
+mod mechanisms;
 mod peer;
 mod programs;
 mod proxy;
@@ -72,6 +74,7 @@ fn main() -> ExitCode {
         ["exchange"] if is_full => {
             exchange::run() + books::run() + untouched::run() + rounds::run(&[], is_full)
         }
+        ["mechanisms"] => mechanisms::run(),
         ["secured"] => secured::run(),
         ["untouched"] => untouched::run(),
         ["exchange"] => exchange::run() + books::run(),
