@@ -3,10 +3,10 @@
 
 # In the order in which they start. The slowest of those that need the binary come first.
 DEFAULT="build fmt lint test sim clippy fuzz cases smoke clients exchange it cluster tools transactions programs
-  secured consoles answers budgets"
+  secured mechanisms consoles answers budgets"
 QUICK="fmt lint test clippy"
 CPU_BOUND="fmt lint test sim clippy fuzz"
-NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured consoles answers budgets"
+NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers budgets"
 # These have only long parts, which run when they are named or with --full.
 LONG_ONLY="prometheus quotas suites kafka-tests year"
 
@@ -85,6 +85,7 @@ short_part() {
     clients | smoke) need python3 node npm go java javac mvn; compat "$1";;
     consoles) need go java javac mvn; compat "$1";;
     transactions | cluster | exchange) need python3 java javac mvn; compat "$1";;
+    mechanisms) need java javac mvn kcat kinit; compat "$1";;
     secured) need java javac mvn kcat; compat "$1";;
     programs | tools) need java javac mvn; compat "$1";;
   esac

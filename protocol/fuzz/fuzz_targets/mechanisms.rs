@@ -25,7 +25,7 @@ fuzz_target!(|bytes: &[u8]| {
         assert!(message::Initial::parse(&initial.encode()).as_ref() == Some(&initial));
     }
     let text = String::from_utf8_lossy(bytes);
-    let (first, second) = text.split_once('\n').unwrap_or((&text, ""));
+    let (first, second) = text.split_once('\n').unwrap_or((text.as_ref(), ""));
     let keys = jwks::KeySet::parse(first.as_bytes(), |_| true).unwrap_or_default();
     if let Ok(token) = jwt::Jwt::parse(second) {
         assert!(keys.verify(&token).is_err());
