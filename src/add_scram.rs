@@ -58,6 +58,17 @@ pub fn parse(text: &str) -> Result<User, String> {
     Ok(User { name: (*name).to_owned(), hash, credential: hash.credential(&salted, &salt, iterations) })
 }
 
+/// A user whose name and password may have any character.
+pub fn with_password(mechanism: &str, name: &str, password: &str) -> Result<User, String> {
+    let Some(Mechanism::Scram(hash)) = Mechanism::by_name(mechanism) else {
+        return Err(format!("{mechanism} is not SCRAM-SHA-256 or SCRAM-SHA-512"));
+    };
+    let salt = client::random_secret().map_err(|error| error.to_string())?.expose().to_vec();
+    let iterations = *scram::ITERATIONS.start();
+    let salted = hash.salted_password(&Secret::new(password), &salt, iterations);
+    Ok(User { name: name.to_owned(), hash, credential: hash.credential(&salted, &salt, iterations) })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

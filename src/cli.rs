@@ -17,6 +17,8 @@ pub enum Command {
         file: String,
         options: StartOptions,
     },
+    /// `start --from-env`.
+    StartFromEnv(crate::container::Args),
     /// Say what a settings file says, and start nothing.
     CheckConfig {
         file: String,
@@ -158,6 +160,7 @@ pub fn parse(name: &str, args: impl Iterator<Item = String>) -> Result<Command, 
     match first.as_deref() {
         Some("--help" | "-h" | "help") => help_of(rest().as_slice()).map(Command::Help),
         Some("--version" | "-V" | "version") => Ok(Command::Version),
+        Some("start") if rest().any(|arg| arg == "--from-env") => crate::container::parse(rest()),
         Some("start") => start(rest(), false),
         Some("config") => check_config(rest()),
         Some("inspect") => inspect(rest()),

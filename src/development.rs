@@ -115,7 +115,7 @@ fn is_free(dir: &Path) -> Result<bool, String> {
     Ok(true)
 }
 
-fn holds_only_bootstrap(folder: &Path) -> bool {
+pub fn holds_only_bootstrap(folder: &Path) -> bool {
     std::fs::read_dir(folder).is_ok_and(|mut entries| {
         entries.all(|e| {
             e.is_ok_and(|e| e.file_name().to_str().is_some_and(|name| name.starts_with(bootstrap::FILE)))

@@ -1,4 +1,5 @@
 //! Environment variables that Kafka's scripts and container image act on and Corelog does not. A node names them at startup.
+//! With `--from-env`, `container` decides which have an effect.
 //!
 //! Invariant: values are never logged, because they may hold secrets.
 
@@ -19,6 +20,9 @@ enum Purpose {
 
 /// Logs the variables that have no effect, in one message per purpose.
 pub fn report(settings: &Settings) {
+    if let Some(notes) = &settings.container_notes {
+        return notes.iter().for_each(crate::container::Note::log);
+    }
     let mut by_purpose: BTreeMap<Purpose, Vec<String>> = BTreeMap::new();
     for (name, value) in std::env::vars_os() {
         let name = name.to_string_lossy().into_owned();
@@ -31,7 +35,9 @@ pub fn report(settings: &Settings) {
     for (purpose, mut names) in by_purpose {
         names.sort();
         let hint = match purpose {
-            Purpose::Config => "set the key in server.properties or with --override",
+            Purpose::Config => {
+                "start with --from-env, or set the key in server.properties or with --override"
+            }
             Purpose::Jmx => "there is no JMX port; metrics are served over HTTP on corelog.admin.listener",
             Purpose::Logging => "use --log-level and --log-format",
             Purpose::JavaOptions => {
@@ -44,13 +50,20 @@ pub fn report(settings: &Settings) {
     }
 }
 
-fn purpose(name: &str, value: &str) -> Option<Purpose> {
-    // Kubernetes sets these in every pod for a service whose name starts with "kafka".
-    let is_service_link = value.starts_with("tcp://")
+/// Kubernetes sets these in every pod for a service whose name starts with "kafka".
+pub fn is_service_link(name: &str, value: &str) -> bool {
+    (name.ends_with("_PORT") && value.starts_with("tcp://"))
         || name.ends_with("_SERVICE_HOST")
         || name.contains("_SERVICE_PORT")
-        || (name.contains("_PORT_") && name.contains("_TCP"));
-    if value.is_empty() || is_service_link {
+        || (name.contains("_PORT_") && name.contains("_TCP"))
+}
+
+pub fn are_all_read(java_options: &str) -> bool {
+    java_options.split_whitespace().all(is_read)
+}
+
+fn purpose(name: &str, value: &str) -> Option<Purpose> {
+    if value.is_empty() || is_service_link(name, value) {
         return None;
     }
     Some(match name {
@@ -59,7 +72,7 @@ fn purpose(name: &str, value: &str) -> Option<Purpose> {
         "EXTRA_ARGS" => Purpose::JavaOptions,
         _ => match name.strip_prefix("KAFKA_")? {
             "HOME" | "VERSION" => return None,
-            "OPTS" if value.split_whitespace().all(is_read) => return None,
+            "OPTS" if are_all_read(value) => return None,
             "OPTS" => Purpose::JavaOptions,
             "HEAP_OPTS" | "JVM_PERFORMANCE_OPTS" | "GC_LOG_OPTS" | "DEBUG" => Purpose::JvmTuning,
             rest if rest.starts_with("JMX_") => Purpose::Jmx,

@@ -92,6 +92,11 @@ impl Plan {
         })
     }
 
+    /// Replaces the users of `--add-scram`.
+    pub fn with_users(self, users: Vec<crate::add_scram::User>) -> Plan {
+        Plan { users, ..self }
+    }
+
     /// Writes, and says what it does on `out`.
     pub fn run(&self, rng: &mut Rng, now: Timestamp, out: &mut dyn Write) -> Result<(), String> {
         let (mut formatted, mut empty) = (Vec::new(), Vec::new());

@@ -8,12 +8,16 @@ pub const START: &str = "\
 Start a node from a server.properties file
 
 Usage: corelog start [-daemon] FILE [OPTIONS]
+       corelog start --from-env [FILE] [--save PATH] [OPTIONS]
 
 The log directories must be formatted; see `corelog storage format`. Without a command, `corelog [OPTIONS]`
 starts in development mode: one node on 127.0.0.1:9092 that formats and uses ./data.
 
 Options:
   -daemon               Run in the background, with the output in $LOG_DIR/kafkaServer.out (default: ./logs)
+  --from-env            As in Kafka's container images: read KAFKA_* variables over FILE or a mounted
+                        server.properties, and format new log directories
+  --save PATH           With --from-env: write the resulting server.properties and start nothing
   --override KEY=VALUE  Override a setting of the file; repeatable
   --log-level LEVEL     error, warn, info (default) or debug; also CORELOG_LOG
   --log-format FORMAT   human, logfmt, json or kafka; also CORELOG_LOG_FORMAT

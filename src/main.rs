@@ -14,6 +14,7 @@ mod cluster;
 mod config_check;
 mod config_warnings;
 mod console;
+mod container;
 mod development;
 mod environment;
 mod format;
@@ -58,6 +59,7 @@ fn main() -> ExitCode {
         }
         Command::Develop(options) => start(development::prepare(&options.overrides), &options),
         Command::Start { file, options } => start(settings::load(&file, &options.overrides), &options),
+        Command::StartFromEnv(args) => container::run(args, start),
         Command::CheckConfig { file, overrides } => config_check::run(&file, &overrides),
         Command::Inspect { dirs, takes_over } => inspect::run(&dirs, takes_over),
         Command::Cluster(command) => cluster::run(&command),

@@ -91,7 +91,7 @@ fn serve(
             Ok(Seen::Ready) => {
                 life.ready();
                 greet(settings, running);
-                if is_script {
+                if is_script || settings.container_notes.is_some() {
                     start_script::announce(settings);
                 }
             }

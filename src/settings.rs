@@ -42,6 +42,8 @@ pub struct Settings {
     pub file: Option<String>,
     /// The file's assignments, before overrides and providers.
     pub entries: Vec<Entry>,
+    /// With `--from-env`: what there is to report about the variables and the format.
+    pub container_notes: Option<Vec<crate::container::Note>>,
     /// Values that hold a `${...}` reference, before it was resolved.
     references: Vec<String>,
 }
@@ -270,6 +272,7 @@ pub fn from_props(
         admin_users,
         file: file.map(str::to_string),
         entries: Vec::new(),
+        container_notes: None,
         references,
     })
 }

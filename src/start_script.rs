@@ -88,6 +88,10 @@ pub fn announce(settings: &Settings) {
         let states = ["Transitioning from RECOVERY to RUNNING.", "Transition from STARTING to STARTED"];
         messages.splice(..0, states.map(|state| format!("{broker} {state}")));
     }
+    // Testcontainers waits for this one when it has configured ZooKeeper.
+    if settings.config.originals().contains_key("zookeeper.connect") {
+        messages.push(format!("[KafkaServer id={}] started", node.id));
+    }
     for message in &messages {
         log::info(message, &[]);
     }

@@ -5,7 +5,7 @@
 //! roles, as its properties file and its overrides name them; of development mode, as its directory does.
 
 use crate::cli::{self, Command, Wanted};
-use crate::{console, development, os, settings};
+use crate::{console, container, development, os, settings};
 use metadata::config::relations::NodeConfig;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -40,9 +40,8 @@ struct Process {
     pid: i32,
     /// Where it was started.
     folder: PathBuf,
-    /// The properties file it was started with; `None` in development mode.
-    file: Option<String>,
-    overrides: Vec<(String, String)>,
+    /// One of the commands that start a node.
+    command: Command,
 }
 
 impl Process {
@@ -50,9 +49,14 @@ impl Process {
         if wanted.node_id.is_none() && wanted.process_role.is_none() {
             return true;
         }
-        let settings = match &self.file {
-            Some(file) => settings::load(&self.folder.join(file).to_string_lossy(), &self.overrides),
-            None => development::settings(&self.overrides, &self.folder),
+        let settings = match &self.command {
+            Command::Start { file, options } => {
+                settings::load(&self.folder.join(file).to_string_lossy(), &options.overrides)
+            }
+            Command::Develop(options) => development::settings(&options.overrides, &self.folder),
+            // A command that runs in the node's container has the node's variables.
+            Command::StartFromEnv(args) => container::load(args),
+            _ => return false,
         };
         let Ok(settings) = settings else { return false };
         let node = &settings.config.node;
@@ -86,13 +90,9 @@ fn node(pid: i32, own: &Program) -> Option<Process> {
     }
     let mut words = words.into_iter();
     let name = words.next()?;
-    let started = match cli::parse(&name, words).ok()? {
-        Command::Start { file, options } => Some((Some(file), options.overrides)),
-        Command::Develop(options) => Some((None, options.overrides)),
-        _ => None,
-    };
-    let (file, overrides) = started?;
-    Some(Process { pid, folder: program.folder, file, overrides })
+    let command = cli::parse(&name, words).ok()?;
+    matches!(command, Command::Start { .. } | Command::Develop(_) | Command::StartFromEnv(_))
+        .then_some(Process { pid, folder: program.folder, command })
 }
 
 /// What a process of this user runs.

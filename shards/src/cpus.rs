@@ -117,7 +117,12 @@ pub fn parse(text: &str) -> Option<Vec<usize>> {
     Some(cpus)
 }
 
-/// Writes it.
+/// Whether the text of a cgroup's `cpu.max` (v2) or `cpu.cfs_quota_us` (v1) limits CPU time.
+pub(crate) fn is_quota(text: &str) -> bool {
+    text.split_whitespace().next().is_some_and(|quota| quota.parse::<u64>().is_ok())
+}
+
+/// Writes a list of CPUs as Linux does.
 #[must_use]
 pub fn list(cpus: &[usize]) -> String {
     let mut text = String::new();
@@ -206,6 +211,14 @@ mod tests {
         assert_eq!(described(&adjacent, None, None), "6 on 2-7, others on 0-1");
         assert_eq!(described(&adjacent, Some(3), Some("0-7")), "3 on 3,5,7, others on 0-2,4,6");
         assert_eq!(described(&adjacent, None, Some("0-3")), "3 on 1-3, others on 0");
+    }
+
+    #[test]
+    fn a_cgroup_without_a_limit_has_no_quota() {
+        assert_eq!(
+            ["max 100000\n", "-1\n", "400000 100000\n", "50000\n"].map(is_quota),
+            [false, false, true, true]
+        );
     }
 
     #[test]

@@ -51,4 +51,4 @@ pub use setup::{Configured, ListenerSetup, Notice, Runtime, Seat, Setup, StartEr
 pub use sockets::Traffic;
 pub use stalls::Slowness;
 pub use stats::Snapshot;
-pub use sys::thread::run_in_background;
+pub use sys::thread::{is_pod_without_cpu_limit, run_in_background};

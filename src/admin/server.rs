@@ -54,6 +54,8 @@ pub struct Plane {
     failure_logged_at: Cell<Option<Instant>>,
     /// Held while the node is looked at, so that its cores are asked one thing at a time.
     history: Mutex<History>,
+    /// Whether `/ready?replicated` has succeeded since the start.
+    was_replicated: Cell<bool>,
     /// For [`LARGE_ANSWERS_MAX`].
     room: Arc<Semaphore>,
 }
@@ -80,6 +82,7 @@ impl Plane {
             facts: Arc::new(facts),
             life,
             history: Mutex::default(),
+            was_replicated: Cell::new(false),
             room: Arc::new(Semaphore::new(LARGE_ANSWERS_MAX)),
         }
     }
@@ -168,6 +171,7 @@ impl Plane {
                 Err(silent) => not_answered(&silent),
             },
             "/ready" if is_get => match self.life.state() {
+                State::Ready if request.uri().query() == Some("replicated") => self.replicated().await,
                 State::Ready => text(StatusCode::OK, "ready"),
                 State::Starting => text(StatusCode::SERVICE_UNAVAILABLE, "starting"),
                 State::Stopping => text(StatusCode::SERVICE_UNAVAILABLE, "stopping"),
@@ -185,6 +189,27 @@ impl Plane {
                 }
             }
         }
+    }
+
+    /// Paces a rolling restart. After its first success it stays ready, so that one broker's failure does not make all unready.
+    async fn replicated(&self) -> Answer {
+        if !self.was_replicated.get() {
+            let view = match self.look(&*self.history.lock().await, Parts::default()).await {
+                Ok(view) => view,
+                Err(silent) => return not_answered(&silent),
+            };
+            // As in Kafka's metric, a replica that a reassignment is adding does not count.
+            let lagging =
+                view.image.partitions().filter(|(.., it)| it.isr.len() + it.adding.len() < it.replicas.len());
+            if let count @ 1.. = lagging.count() {
+                return text(
+                    StatusCode::SERVICE_UNAVAILABLE,
+                    &format!("under-replicated partitions: {count}"),
+                );
+            }
+            self.was_replicated.set(true);
+        }
+        text(StatusCode::OK, "ready")
     }
 
     /// Waits until a large answer may be made.

@@ -84,8 +84,19 @@ pub fn usable() -> Usable {
     let cpus = usable_cpus();
     let siblings = cpus.iter().filter_map(|cpu| list(&format!("cpu{cpu}/topology/thread_siblings_list")));
     let siblings = siblings.filter(|threads| threads.len() > 1).collect();
-    let is_assigned = list("online").is_some_and(|online| online != cpus);
+    let is_assigned = list("online").is_some_and(|online| online != cpus) && !is_pod_without_cpu_limit();
     Usable { cpus, time: cpu_count(), is_assigned, siblings }
+}
+
+/// Such a pod's CPU set is not its own even if it lacks some of the host's CPUs: the kubelet's static policy gives all such pods
+/// the same shared pool.
+#[must_use]
+pub fn is_pod_without_cpu_limit() -> bool {
+    let quota = |name: &str| std::fs::read_to_string(format!("/sys/fs/cgroup/{name}"));
+    std::env::var_os("KUBERNETES_SERVICE_HOST").is_some()
+        && !quota("cpu.max")
+            .or_else(|_| quota("cpu/cpu.cfs_quota_us"))
+            .is_ok_and(|text| cpus::is_quota(&text))
 }
 
 /// Keeps the calling thread, and those it starts from now on, on these CPUs.

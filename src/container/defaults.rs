@@ -1,0 +1,130 @@
+//! The settings that a container has when neither a file nor a variable gives them.
+//!
+//! Invariant: a key that is set keeps its value; `listeners` and the protocol map may gain the controller listener.
+
+use super::Draft;
+use crate::log::Level;
+use crate::meta_properties;
+
+const VOTERS: &str = "controller.quorum.voters";
+const PROTOCOL_MAP: &str = "listener.security.protocol.map";
+const SINGLE_BROKER_KEYS: [&str; 5] = [
+    "offsets.topic.replication.factor",
+    "transaction.state.log.replication.factor",
+    "transaction.state.log.min.isr",
+    "share.coordinator.state.topic.replication.factor",
+    "share.coordinator.state.topic.min.isr",
+];
+const DATA_DIR: &str = "/var/lib/kafka/data";
+const BITNAMI_DATA_DIR: &str = "/bitnami/kafka/data";
+/// Apache's image stores data there unless `log.dirs` is set. Ours has neither, so one that exists is a volume.
+const APACHE_DATA_DIRS: [&str; 2] = ["/tmp/kraft-combined-logs", "/tmp/kafka-logs"];
+/// A pod without a CPU limit sees all CPUs of a host that it shares.
+const POD_SHARDS_MAX: usize = 4;
+
+pub fn apply(draft: &mut Draft) -> Result<(), String> {
+    let roles = draft.list("process.roles");
+    let has_role = |role: &str| roles.is_empty() || roles.iter().any(|it| it == role);
+    let has_quorum = draft.get(VOTERS).or(draft.get("controller.quorum.bootstrap.servers")).is_some();
+    if draft.get("listeners").is_none() && draft.get("advertised.listeners").is_some() {
+        let on_all_addresses = |listener: &String| match parts(listener) {
+            Some((name, _, port)) => format!("{name}://0.0.0.0:{port}"),
+            None => listener.clone(),
+        };
+        let listeners: Vec<_> = draft.list("advertised.listeners").iter().map(on_all_addresses).collect();
+        draft.set_default("listeners", listeners.join(","));
+    }
+    let is_alone = !has_quorum && has_role("broker") && has_role("controller");
+    if is_alone {
+        check_zookeeper(draft)?;
+        make_single_node(draft);
+    }
+    // Bitnami's image starts from Kafka's sample file, whatever the size of the cluster.
+    if is_alone || draft.is_bitnami {
+        SINGLE_BROKER_KEYS.iter().for_each(|key| draft.set_default(key, "1"));
+    }
+    if draft.get("log.dirs").or(draft.get("log.dir")).is_none() {
+        let dir = data_dir(draft);
+        draft.set_default("log.dirs", dir);
+    }
+    // Metrics name topics, so they are as open as the node's listeners are.
+    let is_open = !draft.protocols().values().any(|it| it.ends_with("SSL") || it.starts_with("SASL"));
+    if is_open && draft.get("authorizer.class.name").is_none() {
+        draft.props.entry("corelog.admin.listener".to_owned()).or_insert_with(|| "0.0.0.0:9404".to_owned());
+    }
+    if draft.is_pod_without_cpu_limit && draft.get("corelog.shards").or(draft.get("corelog.cpus")).is_none() {
+        let cpus = std::thread::available_parallelism().map_or(1, usize::from);
+        let shards = cpus.min(POD_SHARDS_MAX).to_string();
+        let fields = [("shards", &*shards), ("hint", "set KAFKA_CORELOG_SHARDS to the pod's CPU request")];
+        draft.note(Level::Info, "the pod has no CPU limit; limiting the number of shards", &fields);
+        draft.set_default("corelog.shards", shards);
+    }
+    Ok(())
+}
+
+/// The only broker of a ZooKeeper setup can be a KRaft node instead. Several would become as many clusters.
+fn check_zookeeper(draft: &mut Draft) -> Result<(), String> {
+    if draft.get("zookeeper.connect").is_none() {
+        return Ok(());
+    }
+    let keys = ["broker.id", "offsets.topic.replication.factor", "default.replication.factor"];
+    if let Some(key) = keys.iter().find(|key| draft.get(key).is_some_and(|value| value != "1")) {
+        return Err(format!(
+            "zookeeper.connect is set and {key} is not 1, as in a cluster of several brokers. Kafka 4 has no ZooKeeper: set \
+             KAFKA_PROCESS_ROLES and KAFKA_CONTROLLER_QUORUM_VOTERS, or remove zookeeper.connect to run a single node"
+        ));
+    }
+    draft.note(Level::Warn, "ZooKeeper is not used; running as a cluster of one KRaft node", &[]);
+    Ok(())
+}
+
+fn make_single_node(draft: &mut Draft) {
+    if draft.get("listeners").is_none() {
+        draft.set_default("listeners", "PLAINTEXT://:9092");
+        draft.set_default("advertised.listeners", "PLAINTEXT://localhost:9092");
+    }
+    let id = draft.get("node.id").or(draft.get("broker.id")).unwrap_or("1").to_owned();
+    draft.set_default("node.id", &id);
+    draft.set_default("process.roles", "broker,controller");
+    draft.set_default("controller.listener.names", "CONTROLLER");
+    let name = draft.list("controller.listener.names").into_iter().next().unwrap_or_default();
+    let listeners = draft.list("listeners");
+    let all = || listeners.iter().filter_map(|listener| parts(listener));
+    let address = match all().find(|(known, ..)| known.eq_ignore_ascii_case(&name)) {
+        Some((_, "" | "0.0.0.0" | "[::]", port)) => format!("localhost:{port}"),
+        Some((_, host, port)) => format!("{host}:{port}"),
+        None => {
+            let port = (9093..).find(|port| all().all(|(.., used)| used != *port)).unwrap_or_default();
+            let address = format!("localhost:{port}");
+            draft.props.insert("listeners".to_owned(), format!("{},{name}://{address}", listeners.join(",")));
+            draft.set_default(
+                PROTOCOL_MAP,
+                "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL",
+            );
+            let mut map = draft.list(PROTOCOL_MAP);
+            if !map.iter().any(|pair| pair.split(':').next().is_some_and(|it| it.eq_ignore_ascii_case(&name)))
+            {
+                map.push(format!("{name}:PLAINTEXT"));
+            }
+            draft.props.insert(PROTOCOL_MAP.to_owned(), map.join(","));
+            address
+        }
+    };
+    draft.set_default(VOTERS, format!("{id}@{address}"));
+}
+
+/// Name, host and port.
+fn parts(listener: &str) -> Option<(&str, &str, u16)> {
+    let (name, address) = listener.split_once("://")?;
+    let (host, port) = address.rsplit_once(':')?;
+    Some((name, host, port.parse().ok()?))
+}
+
+/// Data that one of the images left is found before an empty directory is chosen.
+fn data_dir(draft: &Draft) -> String {
+    let own = if draft.is_bitnami { BITNAMI_DATA_DIR } else { DATA_DIR };
+    let known = [own, DATA_DIR, BITNAMI_DATA_DIR].into_iter().chain(APACHE_DATA_DIRS);
+    let formatted = known.map(|dir| draft.path(dir)).find(|dir| dir.join(meta_properties::FILE).exists());
+    let mounted = || APACHE_DATA_DIRS.iter().map(|dir| draft.path(dir)).find(|dir| dir.is_dir());
+    formatted.or_else(mounted).unwrap_or_else(|| draft.path(own)).display().to_string()
+}

@@ -1,0 +1,206 @@
+//! Variables and mounted files to settings and formatted directories. `tests/container` runs the image itself.
+
+use super::*;
+use crate::meta_properties::MetaProperties;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+/// An empty root file system.
+struct Root(PathBuf);
+
+impl Root {
+    fn new() -> Root {
+        static COUNT: AtomicU32 = AtomicU32::new(0);
+        let name =
+            format!("corelog-container-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
+        Root(std::env::temp_dir().join(name))
+    }
+
+    fn write(&self, path: &str, text: &str) -> &Root {
+        let path = self.0.join(path);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, text).unwrap();
+        self
+    }
+
+    /// `variables` are `NAME=VALUE`, separated by `|`.
+    fn draft(&self, variables: &str) -> Draft {
+        let pairs = variables.split('|').filter_map(|pair| pair.split_once('='));
+        let variables = pairs.map(|(name, value)| (name.trim().to_owned(), value.to_owned())).collect();
+        Draft { root: self.0.clone(), variables, ..Draft::default() }
+    }
+
+    fn resolve(&self, variables: &str) -> Draft {
+        let mut draft = self.draft(variables);
+        draft.resolve(&Args::default()).unwrap();
+        draft
+    }
+
+    fn start(&self, variables: &str) -> Result<Settings, String> {
+        prepare(self.draft(variables), &Args::default())
+    }
+
+    fn cluster_id(&self) -> Option<String> {
+        MetaProperties::read(&self.0.join("var/lib/kafka/data")).unwrap().map(|meta| meta.cluster_id)
+    }
+}
+
+impl Drop for Root {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_dir_all(&self.0);
+    }
+}
+
+fn ineffective(draft: &Draft) -> Vec<&str> {
+    draft.notes.iter().filter_map(|note| note.fields.first()).map(|(_, name)| &**name).collect()
+}
+
+#[test]
+fn variables_become_keys_by_the_spelling_of_their_image() {
+    for (variable, key, value) in [
+        ("KAFKA_NUM_PARTITIONS=3", "num.partitions", "3"),
+        ("KAFKA_CFG_NUM_PARTITIONS=3", "num.partitions", "3"),
+        ("KAFKA_A__B___C_D=x", "a_b-c.d", "x"),
+        (
+            "KAFKA_CFG_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH=none",
+            "listener.name.sasl_ssl.ssl.client.auth",
+            "none",
+        ),
+        ("KAFKA_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM=", "ssl.endpoint.identification.algorithm", ""),
+        (
+            "KAFKA_A=one\\ntwo \\\n  three\\\\\nnum.partitions=\u{e9}\n",
+            "a",
+            "one\ntwo three\\\nnum.partitions=\u{e9}",
+        ),
+        (
+            "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://[::1]:9093",
+            "listeners",
+            "PLAINTEXT://0.0.0.0:9093,CONTROLLER://localhost:9094",
+        ),
+    ] {
+        assert_eq!(Root::new().resolve(variable).props[key], value, "{variable}");
+    }
+}
+
+#[test]
+fn a_variable_beats_the_mounted_file_and_an_override_beats_both() {
+    let root = Root::new();
+    root.write("mnt/shared/config/server.properties", "a=file\nb=file\nc=file");
+    let mut draft = root.draft("KAFKA_B=variable|KAFKA_C=variable");
+    let words = ["--from-env", "--override", "c=flag"].map(str::to_owned).to_vec();
+    let Ok(Command::StartFromEnv(args)) = parse(words.into_iter()) else { panic!("not parsed") };
+    draft.resolve(&args).unwrap();
+    assert_eq!(["a", "b", "c"].map(|key| &*draft.props[key]), ["file", "variable", "flag"]);
+}
+
+#[test]
+fn each_variable_without_effect_gets_one_note_and_no_key() {
+    let draft = Root::new().resolve(
+        "JMX_PORT=1|KAFKA_HEAP_OPTS=-Xmx1G|KAFKA_JMX_PORT=1|KAFKA_OPTS=-javaagent:a.jar|KAFKA_PORT=tcp://a:1|PATH=/bin|\
+         KAFKA_SERVICE_HOST=a|KAFKA_LOG4J_ROOT_LOGLEVEL=WARN|KAFKA_NUM_PARTITIONS=1|KAFKA_CFG_NUM_PARTITIONS=2|\
+         KAFKA_SSL_KEY_CREDENTIALS=a",
+    );
+    let expected =
+        "JMX_PORT KAFKA_HEAP_OPTS KAFKA_JMX_PORT KAFKA_OPTS KAFKA_NUM_PARTITIONS KAFKA_SSL_KEY_CREDENTIALS";
+    assert_eq!(ineffective(&draft).join(" "), expected);
+    assert_eq!(draft.origins.keys().collect::<Vec<_>>(), ["num.partitions"]);
+}
+
+#[test]
+fn a_rejected_setting_names_its_variable_and_formats_nothing() {
+    let sasl = "KAFKA_LISTENERS=SASL_PLAINTEXT://:9092|KAFKA_INTER_BROKER_LISTENER_NAME=SASL_PLAINTEXT";
+    for (variables, words) in [
+        ("KAFKA_NUM_PARTITIONS=many", "KAFKA_NUM_PARTITIONS: Invalid value many"),
+        ("KAFKA_BROKER_RACK=\\u12", "KAFKA_BROKER_RACK: \\u needs"),
+        ("KAFKA_ZOOKEEPER_CONNECT=zk:2181|KAFKA_BROKER_ID=2", "Kafka 4 has no ZooKeeper"),
+        (
+            "KAFKA_LISTENERS=SSL://:9092|KAFKA_SSL_KEY_CREDENTIALS=hunter2",
+            "KAFKA_SSL_KEY_CREDENTIALS must name a file",
+        ),
+        (
+            &format!("{sasl}|KAFKA_CLIENT_USERS=a|KAFKA_CLIENT_PASSWORDS=hunter2"),
+            "KAFKA_INTER_BROKER_PASSWORD is needed",
+        ),
+        (&format!("{sasl}|KAFKA_INTER_BROKER_PASSWORD=hunter2|KAFKA_CLIENT_USERS=a"), "equally many"),
+        (&format!("{sasl}|KAFKA_SASL_ENABLED_MECHANISMS=PLAIN"), "sasl.jaas.config"),
+    ] {
+        let root = Root::new();
+        let error = root.start(variables).unwrap_err();
+        assert!(error.contains(words) && !error.contains("hunter2"), "{variables}: {error}");
+        assert_eq!(root.cluster_id(), None);
+    }
+}
+
+#[test]
+fn any_password_survives_the_jaas_entry() {
+    let password = "a\",name=b\\ ;\n";
+    let draft = Root::new().resolve(&format!(
+        "KAFKA_LISTENERS=SASL_PLAINTEXT://:9092|KAFKA_INTER_BROKER_LISTENER_NAME=SASL_PLAINTEXT|\
+         KAFKA_INTER_BROKER_PASSWORD={password}"
+    ));
+    let entry =
+        security::jaas::Entry::parse(&draft.props["listener.name.sasl_plaintext.plain.sasl.jaas.config"]);
+    assert_eq!(entry.unwrap().options["user_user"].expose(), password.as_bytes());
+    assert_eq!(draft.format.scram_users[&("SCRAM-SHA-512".to_owned(), "user".to_owned())], password);
+    assert!(!draft.props.contains_key("corelog.admin.listener"));
+}
+
+#[test]
+fn bitnamis_tls_listeners_require_client_certificates_by_default() {
+    let draft = Root::new().resolve("KAFKA_CFG_LISTENERS=PLAINTEXT://:9092,SSL://:9093");
+    assert_eq!(draft.props["ssl.client.auth"], "required");
+}
+
+#[test]
+fn the_stored_cluster_id_holds_unless_cluster_id_contradicts_it() {
+    let root = Root::new();
+    root.start("CLUSTER_ID=first").unwrap();
+    root.start("").unwrap();
+    root.start("KAFKA_KRAFT_CLUSTER_ID=second").unwrap();
+    assert!(root.start("CLUSTER_ID=second").unwrap_err().starts_with("CLUSTER_ID: Invalid cluster.id"));
+    assert_eq!(root.cluster_id().as_deref(), Some("first"));
+}
+
+#[test]
+fn data_of_another_image_is_found() {
+    for dir in ["tmp/kraft-combined-logs", "tmp/kafka-logs", "bitnami/kafka/data"] {
+        let root = Root::new();
+        root.write(&format!("{dir}/meta.properties"), "");
+        assert_eq!(Path::new(&root.resolve("").props["log.dirs"]), root.0.join(dir));
+    }
+}
+
+#[test]
+fn partitions_without_their_metadata_are_never_formatted() {
+    let root = Root::new();
+    root.write("var/lib/kafka/data/orders-0/00000000000000000000.log", "");
+    assert!(root.start("").unwrap_err().contains("holds partitions but no meta.properties"));
+    root.write("var/lib/kafka/data/meta.properties", "version=0\nbroker.id=1\ncluster.id=old");
+    assert!(root.start("KAFKA_ZOOKEEPER_CONNECT=zk:2181").unwrap_err().contains("has no metadata log"));
+    let elsewhere = root.0.join("metadata");
+    let error = root.start(&format!("KAFKA_METADATA_LOG_DIR={}", elsewhere.display())).unwrap_err();
+    assert!(error.contains("has no metadata log") && !elsewhere.exists(), "{error}");
+}
+
+#[test]
+fn a_controller_is_standalone_only_if_it_is_its_own_bootstrap_server() {
+    for (servers, joins) in
+        [("localhost:9093", false), ("localhost:9193", true), ("localhost:9093,b:9093", true)]
+    {
+        let settings = Root::new().start(&format!(
+            "KAFKA_PROCESS_ROLES=controller|KAFKA_NODE_ID=1|KAFKA_CONTROLLER_LISTENER_NAMES=C|KAFKA_LISTENERS=C://:9093|\
+             KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS={servers}"
+        ));
+        let notes = settings.unwrap().container_notes.unwrap();
+        assert_eq!(notes.iter().any(|note| note.message.contains("joins")), joins, "{servers}");
+    }
+}
+
+#[test]
+fn a_pod_without_a_cpu_limit_has_at_most_four_shards_unless_told_otherwise() {
+    let shards = |variables: &str| {
+        let mut draft = Draft { is_pod_without_cpu_limit: true, ..Root::new().draft(variables) };
+        draft.resolve(&Args::default()).unwrap().shards
+    };
+    assert!(matches!(shards(""), Some(1..=4)));
+    assert_eq!((shards("KAFKA_CORELOG_SHARDS=9"), shards("KAFKA_CORELOG_CPUS=0")), (Some(9), None));
+}

@@ -1,0 +1,124 @@
+//! From variables to config keys, and what to say about the variables that are not keys.
+//!
+//! Invariant: a `KAFKA_*` variable becomes a key or gets a note, unless it only describes the image or a Kubernetes service.
+
+use super::Draft;
+use crate::environment;
+use crate::log::Level;
+use metadata::config::properties;
+use std::collections::BTreeMap;
+
+pub const BITNAMI: &str = "KAFKA_CFG_";
+const ROOT_LOG_LEVEL: &str = "KAFKA_LOG4J_ROOT_LOGLEVEL";
+
+/// Turns the remaining variables into keys. Bitnami's spelling wins, because only its image reads that.
+pub fn apply(draft: &mut Draft) -> Result<(), String> {
+    if log_level(&draft.variables).is_some() {
+        draft.variables.remove(ROOT_LOG_LEVEL);
+    }
+    let mut variables: Vec<_> = std::mem::take(&mut draft.variables).into_iter().collect();
+    variables.retain(|(name, value)| {
+        !environment::is_service_link(name, value) && !["KAFKA_HOME", "KAFKA_VERSION"].contains(&&**name)
+    });
+    variables.sort_by_key(|(name, _)| name.starts_with(BITNAMI));
+    for (name, value) in variables {
+        if name == "KAFKA_OPTS" {
+            draft.variables.insert(name.clone(), value.clone());
+            if environment::are_all_read(&value) {
+                continue;
+            }
+        }
+        if let Some((level, hint)) = replacement(&name, &value) {
+            if !value.is_empty() {
+                draft.note_no_effect(level, &name, hint);
+            }
+        } else if let Some(key) = key_of(&name) {
+            // Compose files blank these out on controllers.
+            if value.is_empty() && ["listeners", "advertised.listeners"].contains(&&*key) {
+                continue;
+            }
+            let value = unescape(&value).map_err(|why| format!("{name}: {why}"))?;
+            let is_changed = draft.props.insert(key.clone(), value.clone()).is_some_and(|old| old != value);
+            if let Some(loser) = draft.origins.insert(key, name.clone()).filter(|_| is_changed) {
+                draft.note_no_effect(Level::Warn, &loser, &format!("{name} sets the same key"));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The level that log4j's root logger would have, unless `CORELOG_LOG` is set.
+pub fn log_level(variables: &BTreeMap<String, String>) -> Option<Level> {
+    if variables.get("CORELOG_LOG").is_some_and(|level| !level.is_empty()) {
+        return None;
+    }
+    match &*variables.get(ROOT_LOG_LEVEL)?.trim().to_ascii_lowercase() {
+        "off" | "fatal" => Some(Level::Error),
+        "trace" | "all" => Some(Level::Debug),
+        other => Level::parse(other),
+    }
+}
+
+fn key_of(name: &str) -> Option<String> {
+    let rest = name.strip_prefix(BITNAMI).or_else(|| name.strip_prefix("KAFKA_"))?;
+    let key = rest.to_ascii_lowercase().replace('_', ".").replace("...", "-").replace("..", "_");
+    Some(if name.starts_with(BITNAMI) {
+        key.replace("name.sasl.ssl.", "name.sasl_ssl.")
+            .replace("name.sasl.plaintext.", "name.sasl_plaintext.")
+    } else {
+        key
+    })
+}
+
+/// The images paste a value into a properties file, so its backslashes are escapes. Unlike there, a line break stays in the value.
+fn unescape(value: &str) -> Result<String, &'static str> {
+    let (mut line, mut is_escaped) = ("key=".to_owned(), false);
+    for c in value.trim_end_matches(['\r', '\n']).chars().filter(|c| *c != '\r') {
+        match c {
+            '\n' if !is_escaped => line.push_str("\\n"),
+            _ if c.is_ascii() => line.push(c),
+            _ => line.extend(c.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}"))),
+        }
+        is_escaped = c == '\\' && !is_escaped;
+    }
+    let entries = properties::parse(line.as_bytes()).map_err(|_| "\\u needs four hexadecimal digits")?;
+    Ok(entries.into_iter().next().map(|entry| entry.value).unwrap_or_default())
+}
+
+/// What takes the place of a variable that is no key.
+fn replacement(name: &str, value: &str) -> Option<(Level, &'static str)> {
+    const METRICS: &str =
+        "there is no JMX; scrape /metrics or /jolokia/ on corelog.admin.listener, port 9404";
+    const LOGGING: &str = "set CORELOG_LOG and CORELOG_LOG_FORMAT; the log goes to standard error";
+    Some(match name {
+        "JMX_PORT" => (Level::Warn, METRICS),
+        "KAFKA_OPTS" | "EXTRA_ARGS" | "JAVA_TOOL_OPTIONS" if value.contains("-javaagent") => (
+            Level::Warn,
+            "a -javaagent is not loaded, though SASL options are read; scrape /metrics on corelog.admin.listener, port 9404",
+        ),
+        "KAFKA_OPTS" | "EXTRA_ARGS" | "JAVA_TOOL_OPTIONS" => (
+            Level::Warn,
+            "there is no JVM; only the options for JAAS, Kerberos and OAuth in KAFKA_OPTS are read",
+        ),
+        "KAFKA_HEAP_OPTS" => {
+            (Level::Info, "there is no heap; KAFKA_QUEUED_MAX_REQUEST_BYTES bounds the buffers")
+        }
+        "KAFKA_JVM_PERFORMANCE_OPTS" | "KAFKA_GC_LOG_OPTS" | "KAFKA_DEBUG" => {
+            (Level::Info, "there is no JVM; KAFKA_CORELOG_SHARDS sets the number of threads")
+        }
+        "LOG_DIR" | "BITNAMI_DEBUG" => (Level::Info, LOGGING),
+        "ALLOW_PLAINTEXT_LISTENER" => (Level::Info, "plaintext listeners need no permission"),
+        "KAFKA_ENABLE_KRAFT" => (Level::Info, "KRaft is the only mode"),
+        "KAFKA_CREATE_TOPICS" => (Level::Warn, "run kafka-topics.sh --create in a second container"),
+        "KAFKA_CLIENT_LISTENER_NAME" | "KAFKA_CLIENT_SASL_MECHANISM" => {
+            (Level::Info, "no client properties are generated; pass your own with --command-config")
+        }
+        "KAFKA_MOUNTED_CONF_DIR" => (Level::Warn, "mount the files in /bitnami/kafka/config"),
+        _ if name.starts_with("KAFKA_JMX_") => (Level::Warn, METRICS),
+        _ if name.starts_with("KAFKA_") && name.contains("LOG4J") => (Level::Warn, LOGGING),
+        _ if name.starts_with("CONFLUENT_") || name.starts_with("KAFKA_CONFLUENT_") => {
+            (Level::Warn, "Confluent's extensions are not part of Apache Kafka")
+        }
+        _ => return None,
+    })
+}
