@@ -3,10 +3,10 @@
 
 # In the order in which they start. The slowest of those that need the binary come first.
 DEFAULT="build fmt lint test sim clippy fuzz cases smoke clients exchange it cluster tools transactions programs
-  secured mechanisms consoles answers budgets"
+  secured mechanisms consoles answers container budgets"
 QUICK="fmt lint test clippy"
 CPU_BOUND="fmt lint test sim clippy fuzz"
-NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers budgets"
+NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers container budgets"
 # These have only long parts, which run when they are named or with --full.
 LONG_ONLY="prometheus quotas suites kafka-tests year"
 
@@ -20,6 +20,7 @@ long_parts() {
     cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9} \
     exchange:{untouched,stop,kill-1,kill-2,older} \
     tools:{kafka,ours,cluster} \
+    container:all \
     prometheus:all quotas:all suites:{kgo,librdkafka,librdkafka-consumer} \
     kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,tools-groups} \
     kafka-tests:{transactions,topics-admin,configs,quotas,tools} \
@@ -56,6 +57,11 @@ crate_test() {
   cargo_test -p "$crate" -p corelog "${targets[@]}" "$@"
 }
 it() { CORELOG_BIN=$PWD/target/release/corelog crate_test it "$@"; }
+container() {
+  need runc busybox nc.openbsd ip kcat openssl python3
+  [ "$(id -u)" = 0 ] || { echo "needs root" > "$REASON_FILE"; exit 77; }
+  tests/container/run "$@"
+}
 lives() { cargo_test --profile lives -p sim --features bugs "$@"; }
 
 short_part() {
@@ -81,6 +87,7 @@ short_part() {
       need valgrind
       PATTERN_BIN=${IS_BUILT:+$PWD/target/release/pattern} cargo_test -p benches -p corelog --test counts instructions;;
     it) it;;
+    container) container -k 40_mb -k read_only_root -k apache_two_listeners -k bitnami_sasl_ssl -k apache_image;;
     cases | answers) need python3; compat "$1";;
     clients | smoke) need python3 node npm go java javac mvn; compat "$1";;
     consoles) need go java javac mvn; compat "$1";;
@@ -95,7 +102,7 @@ short_part() {
 long_part() {
   case $1 in
     sim) ;;
-    it | year) build || return;;
+    it | year | container) build || return;;
     suites) need python3 go cc c++ make; build || return;;
     clients | smoke) need python3 node npm go java javac mvn; build || return;;
     *) need python3 java javac mvn; build || return;;
@@ -129,6 +136,7 @@ long_part() {
       scripts=("${scripts[@]##*/}")
       compat tools "${scripts[@]%.txt}";;
     tools:* | suites:*) compat "$1" "$2";;
+    container:*) need helm; container;;
     prometheus:*) need prometheus; compat dashboards;;
     quotas:*) compat quotas;;
     kafka-tests:*) compat kafka-tests "@$2";;

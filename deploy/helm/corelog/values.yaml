@@ -1,0 +1,66 @@
+image:
+  # Build deploy/Containerfile and push it to a registry of yours.
+  repository: corelog
+  # Defaults to the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# combined: one StatefulSet, configured by `controllers`, whose pods are brokers too.
+# separate: one StatefulSet for `controllers` and one for `brokers`.
+# It cannot change after the installation, and neither can controllers.replicas.
+roles: combined
+
+controllers:
+  replicas: 3
+  # Without limits.cpu, a broker has one shard for each CPU of requests.cpu.
+  resources:
+    requests: {cpu: "1", memory: 1Gi}
+  storage: {size: 20Gi, className: ""}
+  nodeSelector: {}
+  tolerations: []
+  # Replaces the default, which prefers one pod for each host.
+  affinity: {}
+
+brokers:
+  replicas: 3
+  resources:
+    requests: {cpu: "2", memory: 2Gi}
+  storage: {size: 100Gi, className: ""}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+
+# Defaults to a hash of the namespace and the release name.
+clusterId: ""
+clusterDomain: cluster.local
+
+# Lines of server.properties, for all nodes. They replace the chart's own.
+config: {}
+# More variables for all nodes, as in a container's `env`.
+env: []
+podAnnotations: {}
+
+tls:
+  # A secret with tls.crt, tls.key and ca.crt. It turns TLS on for every listener.
+  secretName: ""
+  # An entry of that secret with both key and chain, such as cert-manager's tls-combined.pem. Unlike tls.key and tls.crt, it is
+  # reloaded without a restart.
+  keyStore: ""
+
+scram:
+  # A secret with node-password, and optionally client-users and client-passwords. It turns SCRAM-SHA-512 on for every listener.
+  secretName: ""
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+
+disruptionBudget: true
+# How long a restarted pod must be ready before the next one restarts.
+minReadySeconds: 10
+terminationGracePeriodSeconds: 330

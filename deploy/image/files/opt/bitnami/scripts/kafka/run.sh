@@ -1,0 +1,3 @@
+#!/bin/sh
+# The command of Bitnami's image.
+exec corelog start --from-env

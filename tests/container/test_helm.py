@@ -1,0 +1,188 @@
+"""The chart's pods form a cluster and survive a rolling upgrade under load.
+
+No Kubernetes runs. The test takes each pod's command, variables, mounts, user and probes from `helm template`, and plays the
+kubelet and the StatefulSet controller.
+"""
+
+import math
+import os
+import re
+import subprocess
+import tempfile
+import threading
+import urllib.error
+import urllib.request
+from pathlib import Path
+
+import yaml
+from engine import REPOSITORY, Case, Container, Host, certificates, sh, wait_until
+
+CHART = REPOSITORY / "deploy/helm/corelog"
+BOOTSTRAP = "events.streaming.svc.cluster.local:9092"
+USERS = {"node-password": 'node-secret",\\', "client-users": "app,other", "client-passwords": "app-secret,other-secret"}
+TLS = {"security.protocol": "SSL", "ssl.ca.location": "ca.crt"}
+SCRAM = TLS | {"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": "app", "sasl.password": "app-secret"}
+
+
+def render(**values):
+    """The manifests by kind and name."""
+    options = ["--namespace", "streaming", "--kube-version", "1.30.0", "--values", "-"]
+    text = sh("helm", "template", "events", CHART, *options, input=yaml.safe_dump(values))
+    return {(it["kind"], it["metadata"]["name"]): it for it in yaml.safe_load_all(text) if it}
+
+
+def selects(selector, template):
+    return selector.items() <= template["metadata"]["labels"].items()
+
+
+class Pod:
+    def __init__(self, case, manifests, key, index):
+        spec = manifests[key]["spec"]
+        self.case, self.key, self.index, self.name = case, key, index, f"{key[1]}-{index}"
+        names = [self.name, f"{self.name}.{spec['serviceName']}.streaming.svc.cluster.local"]
+        self.is_broker = selects(manifests["Service", "events"]["spec"]["selector"], spec["template"])
+        self.host = Host(case, names + [BOOTSTRAP.split(":")[0]] * self.is_broker)
+        self.start(manifests)
+
+    def value(self, variable, env):
+        if "value" in variable:
+            return re.sub(r"\$\((\w+)\)", lambda name: str(env[name[1]]), variable["value"])
+        [(kind, source)] = variable["valueFrom"].items()
+        if kind == "secretKeyRef":
+            return USERS[source["key"]]
+        if kind == "resourceFieldRef":
+            return math.ceil(float(self.spec["resources"]["requests"]["cpu"]))
+        return {"metadata.name": self.name, "metadata.labels['apps.kubernetes.io/pod-index']": self.index}[source["fieldPath"]]
+
+    def start(self, manifests):
+        pod = manifests[self.key]["spec"]["template"]["spec"]
+        [self.spec], context = pod["containers"], pod["securityContext"]
+        env = {"KUBERNETES_SERVICE_HOST": "192.0.2.1"}
+        for variable in self.spec["env"]:
+            env[variable["name"]] = self.value(variable, env)
+        sources = {"data": self.case.dir / self.name}
+        sh("install", "-d", "-g", context["fsGroup"], "-m", "2775", sources["data"])
+        for volume in pod["volumes"]:
+            sources[volume["name"]] = certificates()
+            if "configMap" in volume:
+                sources[volume["name"]] = path = Path(tempfile.mkdtemp(dir=self.case.dir))
+                for name, text in manifests["ConfigMap", volume["configMap"]["name"]]["data"].items():
+                    (path / name).write_text(text)
+                sh("chmod", "-R", "a+rX", path)
+        mounts = {mount["mountPath"]: sources[mount["name"]] for mount in self.spec["volumeMounts"]}
+        user, read_only = "{runAsUser}:{runAsGroup}".format(**context), self.spec["securityContext"]["readOnlyRootFilesystem"]
+        self.container = Container(self.host, self.spec["command"], env, mounts, user, read_only)
+
+    def get(self, path, port=9404):
+        try:
+            opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+            with opener.open(f"http://{self.host.address}:{port}{path}", timeout=15) as response:
+                return response.status, response.read().decode()
+        except urllib.error.HTTPError as error:
+            return error.code, error.read().decode()
+        except OSError:
+            return None, ""
+
+    def probe(self, kind):
+        request = self.spec[f"{kind}Probe"]["httpGet"]
+        return self.get(request["path"], next(it["containerPort"] for it in self.spec["ports"] if it["name"] == request["port"]))
+
+    def wait_ready(self):
+        for kind in ["startup", "readiness", "liveness"]:
+            self.container.wait_until(f"the {kind} probe of {self.name} succeeds", lambda kind=kind: self.probe(kind)[0] == 200)
+
+
+class Helm(Case):
+    def install(self, **values):
+        manifests = render(**values)
+        sets = [key for key in manifests if key[0] == "StatefulSet"]
+        for key in sets:
+            budget = manifests["PodDisruptionBudget", key[1]]["spec"]
+            self.assertEqual(budget["maxUnavailable"], 1)
+            self.assertEqual([it for it in sets if selects(budget["selector"]["matchLabels"], manifests[it]["spec"]["template"])], [key])
+        pods = [Pod(self, manifests, key, index) for key in sets for index in range(manifests[key]["spec"]["replicas"])]
+        for pod in pods:
+            pod.wait_ready()
+        return manifests, pods
+
+    def topics(self, properties, *words):
+        (self.dir / "client.properties").write_text("".join(f"{key}={value}\n" for key, value in properties.items()))
+        options = ["--bootstrap-server", BOOTSTRAP, "--command-config", self.dir / "client.properties"]
+        return sh(os.environ["CORELOG_BIN"], "topics", *options, *words, cwd=certificates())
+
+    def upgrade_under_load(self, properties, **values):
+        old, pods = self.install(**values)
+        java = {"security.protocol": properties.get("security.protocol", "PLAINTEXT"), "ssl.truststore.location": "ca.crt"}
+        if "sasl.username" in properties:
+            entry = 'org.apache.kafka.common.security.scram.ScramLoginModule required username="app" password="app-secret";'
+            java |= {"sasl.mechanism": "SCRAM-SHA-512", "sasl.jaas.config": entry}
+        self.topics(java, "--create", "--topic", "orders", "--partitions", 6)
+        options = ["-P", "-E", "-t", "orders", "-X", "enable.idempotence=true", "-X", "sticky.partitioning.linger.ms=0"]
+        producer = subprocess.Popen([*self.kcat(BOOTSTRAP, properties), *options], stdin=subprocess.PIPE, stderr=subprocess.DEVNULL,
+                                    text=True, cwd=certificates())
+        self.addCleanup(producer.kill)
+        sent, done = [], threading.Event()
+        self.addCleanup(done.set)
+
+        def load():
+            with producer.stdin:
+                while not done.wait(0.02):
+                    values = [f"{len(sent) + i:0100}" for i in range(20)]
+                    sent.extend(values)
+                    print(*values, sep="\n", file=producer.stdin, flush=True)
+
+        def stored():
+            metrics = "".join(pod.get("/metrics")[1] for pod in pods if pod.is_broker)
+            return sum(map(float, re.findall(r'^kafka_log_log_logendoffset\{.*topic="orders".* (\S+)$', metrics, re.MULTILINE)))
+
+        threading.Thread(target=load, daemon=True).start()
+        new = render(**values, config={"log.retention.bytes": 10_000_000_000})
+        for pod in reversed(pods):
+            self.assertNotEqual(old[pod.key]["spec"]["template"], new[pod.key]["spec"]["template"])
+            self.assertEqual(pod.container.stop(), 0)
+            # Records are accepted while the pod is down, so it has to catch up.
+            before = stored()
+            wait_until("more records are stored", lambda before=before: stored() > before)
+            pod.start(new)
+            pod.wait_ready()
+        wait_until("all brokers report full ISRs", lambda: self.topics(java, "--describe", "--under-replicated-partitions") == "")
+        done.set()
+        self.assertEqual(producer.wait(120), 0)
+        received = sh(*self.kcat(BOOTSTRAP, properties), "-C", "-e", "-t", "orders", cwd=certificates()).split()
+        self.assertEqual(len(received), len(sent))
+        self.assertTrue(sorted(received) == sent)
+        self.assertNotIn("-secret", "".join(container.log() for container in self.containers))
+        self.assertEqual([line for it in self.containers for line in it.lines if "unknown setting" in line], [])
+
+    def test_lint(self):
+        for values in ["roles=combined", "roles=separate,tls.secretName=tls,scram.secretName=users"]:
+            sh("helm", "lint", "--strict", "--kube-version", "1.30.0", CHART, "--set", values)
+        for values in [{"roles": "both"}, {"controllers": {"replicas": 2}}, {"config": {"a\nb": "c"}}]:
+            with self.assertRaisesRegex(AssertionError, "schema"):
+                render(**values)
+
+    def test_combined_roles_survive_an_upgrade(self):
+        self.upgrade_under_load({})
+
+    def test_separate_roles_with_tls_and_scram_survive_an_upgrade(self):
+        self.upgrade_under_load(SCRAM, roles="separate", tls={"secretName": "tls"}, scram={"secretName": "users"})
+        self.assert_rejects(BOOTSTRAP, SCRAM | {"sasl.password": "wrong"})
+
+    def test_tls_without_scram_admits_only_nodes_to_the_internal_listener(self):
+        self.install(controllers={"replicas": 1}, tls={"secretName": "tls", "keyStore": "tls-combined.pem"})
+        self.assert_serves(BOOTSTRAP, TLS)
+        self.assert_rejects(BOOTSTRAP.replace("9092", "9091"), TLS)
+
+    def test_a_restarted_pod_is_not_ready_while_a_partition_is_under_replicated(self):
+        manifests, pods = self.install(roles="separate", controllers={"replicas": 1})
+        running, restarted, missing = (pod for pod in pods if pod.is_broker)
+        self.produce(BOOTSTRAP, "first")
+        for pod in [missing, restarted]:
+            self.assertEqual(pod.container.stop(), 0)
+        restarted.start(manifests)
+        restarted.container.wait_healthy()
+        self.assertEqual(restarted.probe("readiness"), (503, "under-replicated partitions: 1\n"))
+        self.assertEqual(running.probe("readiness")[0], 200)
+        missing.start(manifests)
+        restarted.wait_ready()
+        self.assertIn("shards=2 cpus=any", restarted.container.log())

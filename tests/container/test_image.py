@@ -1,0 +1,122 @@
+"""The image's size, its volumes across restarts and users, and the start sequences of Testcontainers' Kafka modules."""
+
+from engine import REPOSITORY, Case, Container, Host, image, sh
+
+
+class Image(Case):
+    def setUp(self):
+        super().setUp()
+        self.host = Host(self, ["kafka"])
+        self.host.publish(9092, 9092)
+
+    def test_is_smaller_than_40_mb(self):
+        self.assertLess(int(sh("du", "-sb", image()[0]).split()[0]), 40_000_000)
+
+    def test_a_node_without_settings_keeps_its_records_on_a_read_only_root(self):
+        mounts = {"/var/lib/kafka/data": self.dir / "data"}
+        node = Container(self.host, mounts=mounts, read_only=True)
+        node.wait_healthy()
+        self.assertEqual(node.exec("id", "-u").stdout, "1000\n")
+        self.produce("localhost:9092", "first")
+        self.assertEqual(node.stop(), 0)
+        node = Container(self.host, mounts=mounts, read_only=True)
+        node.wait_healthy()
+        consumer = "kafka-console-consumer --bootstrap-server localhost:9092 --topic orders --partition 0 --offset 0 --max-messages 1"
+        self.assertEqual(node.exec("bash", "-c", consumer).stdout, "first\n")
+        node.exec("/opt/kafka/bin/kafka-server-stop.sh", "--node-id=1")
+        self.assertEqual(node.wait(), 0)
+
+    def test_the_health_check_fails_without_a_node(self):
+        self.assertEqual(Container(self.host, ["corelog-healthcheck"]).wait(), 1)
+
+    def test_a_volume_of_user_999_opens_as_that_user_or_after_chown(self):
+        mounts = {
+            "/var/lib/corelog": self.dir / "data",
+            "/etc/corelog/server.properties": REPOSITORY / "deploy/container.properties",
+        }
+        # With that file, nothing is formatted unasked.
+        self.assertEqual(Container(self.host, mounts=mounts).wait(), 1)
+        sh("install", "-d", "-o", 999, "-g", 999, "-m", 755, self.dir / "data")
+        (self.dir / "data/.lock").unlink(missing_ok=True)
+        line = 'corelog storage format --standalone -t "$(corelog storage random-uuid)" -c /etc/corelog/server.properties'
+        self.assertEqual(Container(self.host, ["sh", "-c", line], mounts=mounts, user="999:999").wait(), 0)
+        node = Container(self.host, mounts=mounts, user=999)
+        node.wait_healthy()
+        self.produce("localhost:9092", "first")
+        self.assertEqual(node.stop(), 0)
+
+        refused = Container(self.host, mounts=mounts)
+        self.assertEqual(refused.wait(), 1)
+        self.assertIn("--user 999, or change the owner once, as root: chown -R 1000 /var/lib/corelog", refused.log())
+        self.assertEqual(Container(self.host, ["chown", "-R", "1000", "/var/lib/corelog"], mounts=mounts, user=0).wait(), 0)
+        Container(self.host, mounts=mounts).wait_healthy()
+        self.assert_consumes("localhost:9092", ["first"])
+
+
+class Testcontainers(Case):
+    """A module starts a shell that waits, learns the published port, copies a script in, and waits for a log message."""
+
+    def start(self, script, message, is_kraft=True, **more):
+        host = Host(self, ["3f2a9c1b7d4e"])
+        host.publish(32768, 9093)
+        env = {
+            "KAFKA_LISTENERS": "PLAINTEXT://0.0.0.0:9093,BROKER://0.0.0.0:9092",
+            "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "BROKER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
+            "KAFKA_INTER_BROKER_LISTENER_NAME": "BROKER",
+            "KAFKA_BROKER_ID": 1,
+            "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR": 1,
+            "KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS": 1,
+            "KAFKA_LOG_FLUSH_INTERVAL_MESSAGES": 2**63 - 1,
+            "KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS": 0,
+        }
+        if is_kraft:
+            env["KAFKA_LISTENERS"] += ",CONTROLLER://0.0.0.0:9094"
+            env["KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"] += ",CONTROLLER:PLAINTEXT"
+            env |= {"CLUSTER_ID": "4L6g3nShT-eMCtK--X86sw", "KAFKA_NODE_ID": 1, "KAFKA_PROCESS_ROLES": "broker,controller"}
+            env |= {"KAFKA_CONTROLLER_QUORUM_VOTERS": "1@localhost:9094", "KAFKA_CONTROLLER_LISTENER_NAMES": "CONTROLLER"}
+        node = Container(host, ["sh", "-c", "while [ ! -f /start.sh ]; do sleep 0.1; done; /start.sh"], env | more)
+        advertised = "export KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:32768,BROKER://$(hostname -i):9092"
+        (node.root / "copying").write_text("\n".join(["#!/bin/bash", advertised, *script]))
+        (node.root / "copying").chmod(0o755)
+        (node.root / "copying").rename(node.root / "start.sh")
+        node.wait_for_log(message)
+        return node
+
+    def test_apache_image(self):
+        self.start(["/etc/kafka/docker/run"], "Transitioning from RECOVERY to RUNNING")
+        self.assert_serves("localhost:32768")
+
+    def test_confluent_image_formatted_by_an_edited_configure_script(self):
+        script = [
+            "source /etc/confluent/docker/bash-config",
+            "sed -i '/KAFKA_ZOOKEEPER_CONNECT/d' /etc/confluent/docker/configure",
+            "echo 'kafka-storage format -g -t $(kafka-storage random-uuid) -c /etc/kafka/kafka.properties' >> /etc/confluent/docker/configure",
+            "echo '' > /etc/confluent/docker/ensure",
+            "/etc/confluent/docker/configure",
+            "/etc/confluent/docker/launch",
+        ]
+        node = self.start(script, "Kafka Server started")
+        self.assertIn("Formatting metadata directory", node.log())
+        self.assert_serves("localhost:32768")
+
+    def test_confluent_image_with_a_scram_user_added_by_the_format(self):
+        line = 'kafka-storage format -g -t $CLUSTER_ID -c /etc/kafka/kafka.properties --add-scram "SCRAM-SHA-256=[name=app,password=pw]"'
+        more = {
+            "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "BROKER:PLAINTEXT,PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+            "KAFKA_SASL_ENABLED_MECHANISMS": "SCRAM-SHA-256",
+            "KAFKA_LISTENER_NAME_PLAINTEXT_SCRAM-SHA-256_SASL_JAAS_CONFIG": "org.apache.kafka.common.security.scram.ScramLoginModule required;",
+        }
+        self.start([f"echo '{line}' >> /etc/confluent/docker/configure", "/etc/confluent/docker/run"], "Kafka Server started", **more)
+        user = {"sasl.mechanism": "SCRAM-SHA-256", "sasl.username": "app", "sasl.password": "pw"}
+        self.assert_serves("localhost:32768", {"security.protocol": "SASL_PLAINTEXT", **user})
+
+    def test_confluent_image_with_embedded_zookeeper(self):
+        script = [
+            "echo 'clientPort=2181' > zookeeper.properties",
+            "zookeeper-server-start zookeeper.properties &",
+            "echo '' > /etc/confluent/docker/ensure",
+            "/etc/confluent/docker/run",
+        ]
+        node = self.start(script, r"\[KafkaServer id=\d+\] started", is_kraft=False, KAFKA_ZOOKEEPER_CONNECT="localhost:2181")
+        node.wait_healthy(["nc", "-z", "localhost", "2181"])
+        self.assert_serves("localhost:32768")
