@@ -121,7 +121,12 @@ fn a_rejected_setting_names_its_variable_and_formats_nothing() {
             "KAFKA_INTER_BROKER_PASSWORD is needed",
         ),
         (&format!("{sasl}|KAFKA_INTER_BROKER_PASSWORD=hunter2|KAFKA_CLIENT_USERS=a"), "equally many"),
-        (&format!("{sasl}|KAFKA_SASL_ENABLED_MECHANISMS=PLAIN"), "sasl.jaas.config"),
+        (
+            &format!(
+                "{sasl}|KAFKA_SASL_ENABLED_MECHANISMS=PLAIN|KAFKA_SASL_MECHANISM_INTER_BROKER_PROTOCOL=PLAIN"
+            ),
+            "sasl.jaas.config",
+        ),
     ] {
         let root = Root::new();
         let error = root.start(variables).unwrap_err();
