@@ -11,6 +11,8 @@ mod admin;
 mod bootstrap;
 mod cli;
 mod cluster;
+#[cfg(test)]
+mod commit;
 mod config_check;
 mod config_warnings;
 mod console;
@@ -55,7 +57,8 @@ fn main() -> ExitCode {
         Command::Help(text) => console::answer(&text, 0),
         Command::Version => {
             let (own, kafka) = (env!("CARGO_PKG_VERSION"), settings::KAFKA_VERSION);
-            console::answer(&format!("corelog {own} (Apache Kafka {kafka})\n"), 0)
+            let commit = env!("CORELOG_COMMIT");
+            console::answer(&format!("corelog {own} (Apache Kafka {kafka}) commit {commit}\n"), 0)
         }
         Command::Develop(options) => start(development::prepare(&options.overrides), &options),
         Command::Start { file, options } => start(settings::load(&file, &options.overrides), &options),
