@@ -3,6 +3,9 @@
 //! A node is a process of this user that runs this executable, or one that stood in its place when the node was started: an
 //! upgrade replaces the file, moves it away, or leads a link to another. It can be chosen by the node id or by process
 //! roles, as its properties file and its overrides name them; of development mode, as its directory does.
+//!
+//! Init scripts start a node as a service user and stop it as root. So under the script's name, root also stops the nodes of
+//! other users, except those in containers.
 
 use crate::cli::{self, Command, Wanted};
 use crate::{console, container, development, os, settings};
@@ -85,7 +88,7 @@ fn running(own: &Program) -> Vec<Process> {
 /// The node that this process is, if it is one. A process that ends meanwhile is none.
 fn node(pid: i32, own: &Program) -> Option<Process> {
     let (program, words) = look_at(&pid.to_string())?;
-    if !program.is_same(own) {
+    if !own.may_stop(&program) {
         return None;
     }
     let mut words = words.into_iter();
@@ -95,8 +98,14 @@ fn node(pid: i32, own: &Program) -> Option<Process> {
         .then_some(Process { pid, folder: program.folder, command })
 }
 
-/// What a process of this user runs.
+/// What a process runs, and as whom.
+#[derive(Clone)]
 struct Program {
+    user: u32,
+    /// Device and inode of its root directory, which differ in a container.
+    root: Option<(u64, u64)>,
+    /// Whether it was called as `kafka-server-stop`.
+    is_stop_script: bool,
     /// The executable, where it lies now or lay before it was replaced.
     file: PathBuf,
     /// The path it was called by, links in it as they are; `None` where it was found through `PATH`.
@@ -106,17 +115,25 @@ struct Program {
 }
 
 impl Program {
-    fn is_same(&self, other: &Program) -> bool {
-        self.file == other.file || (self.called.is_some() && self.called == other.called)
+    fn may_stop(&self, node: &Program) -> bool {
+        let is_called_alike = match (&self.called, &node.called) {
+            // The start script is beside the stop script, also after an upgrade has redirected a link to their directory.
+            (Some(own), Some(other)) => {
+                let is_start_script = other.with_extension("") == own.with_file_name("kafka-server-start");
+                own == other || (self.is_stop_script && is_start_script)
+            }
+            _ => false,
+        };
+        let is_init_script = self.is_stop_script && self.user == 0 && self.root == node.root;
+        (self.file == node.file || is_called_alike) && (self.user == node.user || is_init_script)
     }
 }
 
 /// A process by its name under `/proc`, with its command line.
 fn look_at(name: &str) -> Option<(Program, Vec<String>)> {
     let proc = Path::new("/proc").join(name);
-    if std::fs::metadata(&proc).ok()?.uid() != os::user_id() {
-        return None;
-    }
+    let user = if name == "self" { os::user_id() } else { std::fs::metadata(&proc).ok()?.uid() };
+    let root = std::fs::metadata(proc.join("root")).ok().map(|root| (root.dev(), root.ino()));
     let file = std::fs::read_link(proc.join("exe")).ok()?;
     let line = std::fs::read(proc.join("cmdline")).ok()?;
     let mut words: Vec<String> =
@@ -124,7 +141,9 @@ fn look_at(name: &str) -> Option<(Program, Vec<String>)> {
     words.pop(); // behind the last zero byte
     let folder = std::fs::read_link(proc.join("cwd")).unwrap_or_default();
     let called = words.first().filter(|name| name.contains('/')).map(|name| folder.join(name));
-    Some((Program { file: undeleted(file), called, folder }, words))
+    let is_stop_script =
+        words.first().is_some_and(|name| name.trim_end_matches(".sh").ends_with("kafka-server-stop"));
+    Some((Program { user, root, is_stop_script, file: undeleted(file), called, folder }, words))
 }
 
 /// The path without the word that the kernel puts behind that of a file that is gone.
@@ -138,6 +157,25 @@ fn undeleted(path: PathBuf) -> PathBuf {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_root_as_the_script_stops_other_users_nodes_and_none_in_a_container() {
+        let program = |user, script: &str| Program {
+            user,
+            root: Some((1, 2)),
+            is_stop_script: script == "kafka-server-stop",
+            file: "/opt/new/bin/corelog".into(),
+            called: Some(Path::new("/opt/kafka/bin").join(script)),
+            folder: "/".into(),
+        };
+        let (node, script) = (program(999, "kafka-server-start"), program(0, "kafka-server-stop"));
+        assert!(script.may_stop(&node) && program(999, "corelog").may_stop(&node));
+        assert!(!program(0, "corelog").may_stop(&node) && !program(7, "kafka-server-stop").may_stop(&node));
+        assert!(!script.may_stop(&Program { root: Some((3, 4)), ..node.clone() }));
+        let upgraded = Program { file: "/opt/old/bin/corelog".into(), ..node };
+        assert!(script.may_stop(&upgraded));
+        assert!(!script.may_stop(&Program { called: Some("/opt/kafka/bin/sleep".into()), ..upgraded }));
+    }
 
     #[test]
     fn a_combined_node_is_found_by_its_roles_in_either_order_and_by_each() {
