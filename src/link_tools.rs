@@ -22,11 +22,17 @@ pub fn run(dir: &str) -> u8 {
         console::complain(&format!("corelog: {dir}: {e}"));
         return 1;
     }
+    let (made, code) = make_all(&target, Path::new(dir));
+    console::answer(&made, code)
+}
+
+/// Returns the links that were made, one per line, and the exit code.
+fn make_all(target: &Path, dir: &Path) -> (String, u8) {
     let (mut made, mut code) = (String::new(), 0);
     let scripts = cli::SCRIPTS.into_iter().chain(tools::TOOLS.iter().map(|tool| tool.script));
     for script in scripts.flat_map(|script| [script, script.trim_end_matches(".sh")]) {
-        let link = Path::new(dir).join(script);
-        match make(&target, &link) {
+        let link = dir.join(script);
+        match make(target, &link) {
             Ok(()) => drop(writeln!(made, "{}", link.display())),
             Err(e) => {
                 let is_file = e.kind() == ErrorKind::AlreadyExists;
@@ -37,7 +43,7 @@ pub fn run(dir: &str) -> u8 {
             }
         }
     }
-    console::answer(&made, code)
+    (made, code)
 }
 
 fn make(target: &Path, link: &Path) -> std::io::Result<()> {
@@ -57,7 +63,8 @@ mod tests {
     #[test]
     fn every_script_is_linked_with_and_without_sh_and_both_names_act_alike() {
         let dir = std::env::temp_dir().join(format!("corelog-link-tools-{}", std::process::id()));
-        let code = run(&dir.to_string_lossy());
+        std::fs::create_dir_all(&dir).unwrap();
+        let (_, code) = make_all(Path::new("corelog"), &dir);
         let entries = std::fs::read_dir(&dir).unwrap();
         let names: Vec<String> =
             entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
