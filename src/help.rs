@@ -33,7 +33,7 @@ Stop the nodes that run on this machine
 Usage: corelog stop [--node-id N] [--process-role ROLE]
 
 Sends SIGTERM to every node that runs this executable as this user, and returns without waiting for the
-controlled shutdown.
+controlled shutdown. Run by root as kafka-server-stop.sh, it also stops the nodes of other users.
 
 Options:
   --node-id N          Stop only the node with this node.id
@@ -195,7 +195,7 @@ Existing links are replaced. Other files are left alone and reported, with exit 
 ";
 
 /// Every command of the binary itself, with its help.
-pub const COMMANDS: [(&str, &str); 14] = [
+pub const COMMANDS: [(&str, &str); 15] = [
     ("start", START),
     ("stop", STOP),
     ("config check", CONFIG_CHECK),
@@ -210,10 +210,12 @@ pub const COMMANDS: [(&str, &str); 14] = [
     ("cluster start", CLUSTER_START),
     ("cluster recover", CLUSTER_RECOVER),
     ("link-tools", LINK_TOOLS),
+    ("doctor", crate::doctor::HELP),
 ];
 
 /// The commands that the overview lists above the tools.
-const LISTED: [&str; 7] = ["start", "stop", "storage", "config check", "inspect", "cluster", "link-tools"];
+const LISTED: [&str; 9] =
+    ["start", "stop", "storage", "config check", "inspect", "doctor", "cluster", "link-tools"];
 
 /// The help of one of [`COMMANDS`].
 pub fn of(command: &str) -> Option<&'static str> {

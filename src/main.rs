@@ -18,6 +18,7 @@ mod config_warnings;
 mod console;
 mod container;
 mod development;
+mod doctor;
 mod environment;
 mod format;
 mod help;
@@ -70,6 +71,7 @@ fn main() -> ExitCode {
         Command::Storage(command) => storage_tool::run(&command),
         Command::Tool { name, args } => tool(name, &args),
         Command::LinkTools(dir) => link_tools::run(&dir),
+        Command::Doctor(options) => doctor::run(&options),
     };
     ExitCode::from(code)
 }

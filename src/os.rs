@@ -138,6 +138,16 @@ pub fn seconds_east(second: i64) -> i64 {
     }
 }
 
+/// Whether a time daemon keeps the clock in sync; `None` where the query is not allowed.
+pub fn is_clock_synchronised() -> Option<bool> {
+    // SAFETY: all zeros are valid for `timex`, and with `modes` 0 the call only fills it.
+    let state = unsafe {
+        let mut status: libc::timex = std::mem::zeroed();
+        libc::adjtimex(&raw mut status)
+    };
+    (state >= 0).then_some(state != libc::TIME_ERROR)
+}
+
 /// Names this run of the operating system; empty where it has no name.
 pub fn boot_id() -> String {
     let id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();

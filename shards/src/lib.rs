@@ -37,7 +37,7 @@ mod table;
 mod volume;
 
 pub use backend::Calls;
-pub use backend::ring::{RingRefused, RingSize};
+pub use backend::ring::{RingRefused, RingSize, probe_ring};
 pub use broker::messages::log::{Level, LogLine};
 pub use broker::{metrics, report};
 pub use disk::RealDisk;

@@ -80,6 +80,11 @@ impl std::fmt::Display for RingRefused {
     }
 }
 
+/// Whether a node in this process could use io_uring.
+pub fn probe_ring() -> Result<(), RingRefused> {
+    Ring::probe()
+}
+
 fn sysctl() -> Option<u8> {
     std::fs::read_to_string("/proc/sys/kernel/io_uring_disabled").ok()?.trim().parse().ok()
 }

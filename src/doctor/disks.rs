@@ -1,0 +1,147 @@
+//! The checks of each log directory: its file system, its mount options, and the scheduler of the disks below it.
+
+use super::host::Host;
+use super::{Finding, table};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+/// One line of `/proc/self/mountinfo`.
+struct Mount {
+    /// `major:minor`.
+    device: String,
+    point: PathBuf,
+    kind: String,
+    source: String,
+    /// Those of the mount, then those of its file system.
+    options: Vec<String>,
+}
+
+pub fn check(host: &Host, dirs: &[PathBuf]) -> Vec<Finding> {
+    let table = host.read("/proc/self/mountinfo").unwrap_or_default();
+    let mounts: Vec<Mount> = table.lines().filter_map(Mount::parse).collect();
+    let (mut findings, mut disks) = (Vec::new(), BTreeSet::new());
+    for dir in dirs {
+        let (real, subject) = (host.resolve(dir), dir.to_string_lossy());
+        // Of several mounts on one point the last is visible, and `max_by_key` returns the last.
+        let above = mounts.iter().filter(|mount| real.starts_with(&mount.point));
+        let Some(mount) = above.max_by_key(|mount| mount.point.as_os_str().len()) else {
+            findings.push(Finding::skipped("file-system", "its mount is unknown").about(&subject));
+            continue;
+        };
+        findings.push(file_system(mount, &real).about(&subject));
+        findings.extend(mount_options(mount).into_iter().map(|finding| finding.about(&subject)));
+        // Btrfs reports a device number of its own, so the source is the second choice.
+        let source = host.resolve(Path::new(&mount.source));
+        let source = source.file_name().unwrap_or_default().to_string_lossy();
+        let devices = [format!("/sys/dev/block/{}", mount.device), format!("/sys/class/block/{source}")];
+        if let Some(device) = devices.iter().find(|device| host.path(device).join("dev").exists()) {
+            collect_disks(host, device, &mut disks);
+        }
+    }
+    if disks.is_empty() {
+        findings.push(Finding::skipped("scheduler", "no block device was found"));
+    }
+    findings.extend(disks.iter().map(|disk| scheduler(host, disk).about(disk)));
+    findings
+}
+
+impl Mount {
+    fn parse(line: &str) -> Option<Self> {
+        let (mount, file_system) = line.split_once(" - ")?;
+        let mount: Vec<&str> = mount.split(' ').collect();
+        let [kind, source, more] = file_system.splitn(3, ' ').collect::<Vec<_>>()[..] else { return None };
+        let escapes = [("\\040", " "), ("\\011", "\t"), ("\\012", "\n"), ("\\134", "\\")];
+        let point =
+            escapes.iter().fold((*mount.get(4)?).to_owned(), |text, (from, to)| text.replace(from, to));
+        Some(Self {
+            device: mount[2].to_owned(),
+            point: point.into(),
+            kind: kind.to_owned(),
+            source: source.to_owned(),
+            options: mount.get(5)?.split(',').chain(more.split(',')).map(str::to_owned).collect(),
+        })
+    }
+}
+
+fn file_system(mount: &Mount, dir: &Path) -> Finding {
+    const MOVE: &str = "put the log directory on a local XFS or ext4 file system";
+    let finding = Finding::ok("file-system", format!("{} on {}", mount.kind, mount.point.display()));
+    match mount.kind.as_str() {
+        "tmpfs" | "ramfs" | "rootfs" => {
+            finding.fail("It is held in memory, so a reboot loses every record.", MOVE)
+        }
+        _ if dir.starts_with("/tmp") || dir.starts_with("/var/tmp") => finding.fail(
+            "The system deletes files in its temporary directories, at boot or by age.",
+            "set log.dirs to a permanent directory",
+        ),
+        "xfs" | "ext4" => finding,
+        "overlay" => {
+            finding.fail("A container's own layer is deleted with the container.", "mount a volume there")
+        }
+        "nfs" | "nfs4" | "zfs" => {
+            finding.warn("It cannot reserve space, so the metadata log has no reserve for a full disk.", MOVE)
+        }
+        "btrfs" => finding.warn("Copy-on-write fragments segments and makes fsync slow.", MOVE),
+        _ => finding.warn("Corelog is tuned for XFS and ext4.", MOVE),
+    }
+}
+
+fn mount_options(mount: &Mount) -> Vec<Finding> {
+    let setting = table::get("mount-options");
+    let atime =
+        mount.options.iter().find(|option| setting.accepts(option)).map_or("strictatime", String::as_str);
+    let point = mount.point.display();
+    let mut findings = vec![setting.judge(atime, &format!("mount {point} with {}", setting.value))];
+    for option in mount.options.iter().collect::<BTreeSet<_>>() {
+        let (finding, change) =
+            (Finding::ok(setting.name, option), format!("mount {point} without {option}"));
+        findings.push(match option.as_str() {
+            "ro" => finding.fail("A node cannot write there.", &change),
+            "nobarrier" | "barrier=0" => finding.fail(
+                "An fsync does not flush the disk's cache, so a power loss can lose synced records.",
+                &change,
+            ),
+            "sync" => finding.warn("Every append waits for the disk.", &change),
+            "data=journal" => finding.warn("Every record is written twice.", &change),
+            "discard" => finding.warn(
+                "Deleting a segment issues discards that compete with appends.",
+                &format!("{change}, and enable fstrim.timer"),
+            ),
+            _ => continue,
+        });
+    }
+    if findings.len() > 1 {
+        findings.retain(|finding| finding.advice.is_some());
+    }
+    findings
+}
+
+/// Adds the whole disks below a block device: a partition's disk, or the members of a RAID or device mapper volume.
+fn collect_disks(host: &Host, device: &str, disks: &mut BTreeSet<String>) {
+    let mut dir = host.resolve(Path::new(device));
+    if host.path(&format!("{device}/partition")).exists() {
+        dir.pop();
+    }
+    let name = dir.file_name().unwrap_or_default().to_string_lossy();
+    let members = host.list(&format!("/sys/block/{name}/slaves"));
+    if members.is_empty() {
+        disks.insert(name.into_owned());
+    }
+    for member in members {
+        collect_disks(host, &format!("/sys/class/block/{member}"), disks);
+    }
+}
+
+fn scheduler(host: &Host, disk: &str) -> Finding {
+    let is_rotating =
+        host.read(&format!("/sys/block/{disk}/queue/rotational")).is_some_and(|flag| flag != "0");
+    let setting = table::get(if is_rotating { "scheduler-hdd" } else { "scheduler-ssd" });
+    let file = setting.file.replace('*', disk);
+    match host.choice(&file) {
+        Some(found) => Finding {
+            check: "scheduler",
+            ..setting.judge(&found, &format!("echo {} > {file}", setting.value))
+        },
+        None => Finding::skipped("scheduler", "the device has none"),
+    }
+}

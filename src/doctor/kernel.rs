@@ -1,0 +1,207 @@
+//! The checks that concern the whole host: kernel, limits, CPUs, interrupts, memory, clock and sysctls.
+
+use super::host::Host;
+use super::table::{self, Setting};
+use super::{Finding, Node};
+use crate::console;
+use shards::cpus::{self, Layout, Usable};
+
+const CPUS: &str = "/sys/devices/system/cpu";
+
+pub fn version(host: &Host) -> Finding {
+    let release = host.read("/proc/sys/kernel/osrelease").unwrap_or_default();
+    let mut numbers = release.split(|c: char| !c.is_ascii_digit()).map(|number| number.parse::<u32>().ok());
+    match numbers.next().flatten().zip(numbers.next().flatten()) {
+        None => Finding::skipped("kernel", "the release is unknown"),
+        Some(version) if version < (5, 15) => Finding::ok("kernel", release).fail(
+            "Corelog needs Linux 5.15 or later.",
+            "install a newer kernel; from 6.1 on io_uring is used",
+        ),
+        Some(_) => Finding::ok("kernel", release),
+    }
+}
+
+pub fn io_uring(host: &Host, node: &Node) -> Finding {
+    match host.ring {
+        _ if node.wants_epoll => Finding::skipped("io_uring", "corelog.runtime is epoll"),
+        Ok(()) => Finding::ok("io_uring", "available"),
+        Err(refused) => Finding::ok("io_uring", "not available").warn(
+            "Without it a node uses epoll, which takes more system calls and hands disk I/O to threads.",
+            &refused.to_string(),
+        ),
+    }
+}
+
+/// The hard limits count, because a node raises its soft limits to them.
+pub fn limits(host: &Host, node: &Node) -> [Finding; 3] {
+    let file = format!("/proc/{}/limits", host.process);
+    [
+        ("nofile", "Max open files", "LimitNOFILE"),
+        ("memlock", "Max locked memory", "LimitMEMLOCK"),
+        ("nproc", "Max processes", "LimitNPROC"),
+    ]
+    .map(|(name, label, directive)| {
+        let setting = table::get(name);
+        let limits = host.field(&file, label).unwrap_or_default();
+        // The node leaves the soft limit of processes as it is.
+        let limit = limits.split_whitespace().nth(usize::from(name != "nproc"));
+        let (value, in_unit) = (setting.value, setting.value.replace("unlimited", "infinity"));
+        let change = format!(
+            "set {directive}={in_unit} in the systemd unit, or {name} to {value} in /etc/security/limits.conf"
+        );
+        match limit {
+            _ if name == "memlock" && node.wants_epoll => Finding::skipped(name, "corelog.runtime is epoll"),
+            Some(limit) => setting.judge(limit, &change),
+            None => Finding::skipped(name, format!("{file} is unreadable")),
+        }
+    })
+}
+
+pub fn governor(host: &Host) -> Finding {
+    let setting = table::get("governor");
+    let files = host.list(CPUS).into_iter().map(|cpu| setting.file.replace("cpu*", &cpu));
+    let mut governors: Vec<String> = files.filter_map(|file| host.read(&file)).collect();
+    governors.sort();
+    governors.dedup();
+    if governors.is_empty() {
+        return Finding::skipped(setting.name, "the kernel does not control the CPU frequency");
+    }
+    setting.judge(&governors.join(", "), &format!("echo {} | tee {}", setting.value, setting.file))
+}
+
+pub fn huge_pages(host: &Host) -> Finding {
+    let setting = table::get("transparent-hugepages");
+    match host.choice(setting.file) {
+        Some(mode) => setting.judge(&mode, &format!("echo {} > {}", setting.value, setting.file)),
+        None => Finding::skipped(setting.name, "not in this kernel"),
+    }
+}
+
+/// Looks for device interrupts on the CPUs that shards are pinned to.
+pub fn interrupts(host: &Host, node: &Node) -> Finding {
+    const CHECK: &str = "interrupts";
+    let list = |file: &str| cpus::parse(&host.read(file)?);
+    let allowed = host.field(&format!("/proc/{}/status", host.process), "Cpus_allowed_list:");
+    let (Some(online), Some(allowed)) =
+        (list(&format!("{CPUS}/online")), allowed.and_then(|it| cpus::parse(&it)))
+    else {
+        return Finding::skipped(CHECK, "the CPU set is unknown");
+    };
+    let mut usable = node.cpus.clone().unwrap_or(allowed);
+    if node.cpus.is_some() && usable.iter().any(|cpu| !online.contains(cpu)) {
+        return Finding::ok(CHECK, format!("corelog.cpus is {}", cpus::list(&usable))).fail(
+            "A node does not start on CPUs that the host lacks.",
+            &format!("choose corelog.cpus from {}", cpus::list(&online)),
+        );
+    }
+    usable.retain(|cpu| online.contains(cpu));
+    let siblings =
+        usable.iter().filter_map(|cpu| list(&format!("{CPUS}/cpu{cpu}/topology/thread_siblings_list")));
+    let siblings = siblings.collect();
+    let usable = Usable { time: usable.len(), is_assigned: usable != online, cpus: usable, siblings };
+    let pinned = Layout::of(&usable, node.shards, node.cpus.as_deref()).unwrap_or_default().pinned;
+    if pinned.is_empty() {
+        return Finding::skipped(CHECK, "shards are not pinned");
+    }
+    let numbers = host.list("/proc/irq");
+    if numbers.is_empty() {
+        return Finding::skipped(CHECK, "/proc/irq is unreadable");
+    }
+    let misplaced = numbers.into_iter().filter(|irq| {
+        let dir = format!("/proc/irq/{irq}");
+        let mut handlers = host.list(&dir);
+        handlers.retain(|name| host.path(&format!("{dir}/{name}")).is_dir());
+        // The kernel ties the queues of NVMe and virtio disks to their CPUs, and does not let them be moved.
+        let is_managed = handlers.iter().any(|name| name.starts_with("nvme") || name.contains("-req"))
+            || host
+                .path(&format!("{dir}/smp_affinity_list"))
+                .metadata()
+                .is_ok_and(|it| it.permissions().readonly());
+        let targets = list(&format!("{dir}/effective_affinity_list"))
+            .or_else(|| list(&format!("{dir}/smp_affinity_list")))
+            .unwrap_or_default();
+        irq != "0" && !handlers.is_empty() && !is_managed && targets.iter().any(|cpu| pinned.contains(cpu))
+    });
+    let (misplaced, shard_cpus) = (misplaced.collect::<Vec<_>>().join(" "), cpus::list(&pinned));
+    if misplaced.is_empty() {
+        return Finding::ok(CHECK, format!("none on the shards' CPUs {shard_cpus}"));
+    }
+    let others: Vec<usize> = online.into_iter().filter(|cpu| !pinned.contains(cpu)).collect();
+    Finding::ok(CHECK, format!("IRQ {misplaced} on the shards' CPUs {shard_cpus}")).warn(
+        "An interrupt preempts the shard that is pinned to its CPU. irqbalance moves interrupts back unless those CPUs are banned.",
+        &format!("for n in {misplaced}; do echo {} > /proc/irq/$n/smp_affinity_list; done", cpus::list(&others)),
+    )
+}
+
+pub fn clock_sync(host: &Host) -> Finding {
+    match host.is_clock_synchronised {
+        None => Finding::skipped("clock-sync", "the kernel's clock status is unreadable"),
+        Some(true) => Finding::ok("clock-sync", "synchronised"),
+        Some(false) => Finding::ok("clock-sync", "not synchronised").warn(
+            "Retention, record timestamps and certificate validity depend on the wall clock.",
+            "run chrony or systemd-timesyncd",
+        ),
+    }
+}
+
+pub fn clock_source(host: &Host) -> Finding {
+    const DIR: &str = "/sys/devices/system/clocksource/clocksource0";
+    let Some(source) = host.read(&format!("{DIR}/current_clocksource")) else {
+        return Finding::skipped("clock-source", "unknown");
+    };
+    if !["hpet", "acpi_pm", "jiffies", "pit"].contains(&source.as_str()) {
+        return Finding::ok("clock-source", source);
+    }
+    let available = host.read(&format!("{DIR}/available_clocksource")).unwrap_or_default();
+    let change = match available.split(' ').find(|name| ["tsc", "kvm-clock"].contains(name)) {
+        Some(better) => format!("echo {better} > {DIR}/current_clocksource"),
+        None => "look in the kernel log for why the TSC was rejected".to_owned(),
+    };
+    Finding::ok("clock-source", source)
+        .warn("Each event loop reads the clock on every turn, and this source is slow to read.", &change)
+}
+
+pub fn sysctls(host: &Host) -> impl Iterator<Item = Finding> {
+    table::all()
+        .filter(|setting| setting.file.starts_with("/proc/sys/"))
+        .map(|setting| sysctl(host, &setting))
+}
+
+fn sysctl(host: &Host, setting: &Setting) -> Finding {
+    let Some(text) = host.read(setting.file) else {
+        return Finding::skipped(setting.name, "not in this kernel or namespace");
+    };
+    let value = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let change = format!("sysctl -w {}", console::shell_word(&format!("{}={}", setting.name, setting.value)));
+    let number = |name: &str| host.read(&format!("/proc/sys/vm/{name}"))?.parse::<u64>().ok();
+    let memory_kib =
+        host.field("/proc/meminfo", "MemTotal:").and_then(|it| it.strip_suffix(" kB")?.parse::<u64>().ok());
+    let percent_bytes = memory_kib.map(|kib| (kib.saturating_mul(1024) / 100).max(1));
+    // Each write-back threshold is set either in bytes or as a ratio, and the other one then reads 0.
+    let (other, equivalent) = match (setting.name, value.as_str()) {
+        ("vm.dirty_background_bytes", "0") => {
+            let name = "dirty_background_ratio";
+            (name, number(name).zip(percent_bytes).map(|(ratio, unit)| ratio.saturating_mul(unit)))
+        }
+        ("vm.dirty_ratio", "0") => {
+            ("dirty_bytes", number("dirty_bytes").zip(percent_bytes).map(|(bytes, unit)| bytes / unit))
+        }
+        ("vm.swappiness", _) => {
+            // The first line is the heading. A kernel without swap support has no such file.
+            return match host.read("/proc/swaps").is_some_and(|swaps| swaps.lines().count() > 1) {
+                true => {
+                    Finding { found: format!("{value}, and swap is on"), ..setting.judge(&value, &change) }
+                }
+                false => Finding::ok(setting.name, format!("{value}, and swap is off")),
+            };
+        }
+        _ => return setting.judge(&value, &change),
+    };
+    match equivalent {
+        Some(equivalent) => Finding {
+            found: format!("about {equivalent}, through vm.{other}"),
+            ..setting.judge(&equivalent.to_string(), &change)
+        },
+        None => Finding::skipped(setting.name, format!("vm.{other} applies, and is unreadable")),
+    }
+}

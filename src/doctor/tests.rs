@@ -1,0 +1,271 @@
+//! The checks on hosts made of ordinary files.
+
+use super::*;
+use expect_test::expect;
+use shards::RingRefused;
+
+/// A host with eight CPUs that passes every check. Its log directory is on a RAID of an SSD's partition and a hard disk.
+struct Fake {
+    host: Host,
+    node: Node,
+}
+
+const MOUNTS: &str = "/proc/self/mountinfo";
+
+impl Fake {
+    fn new(name: &str) -> Self {
+        let temp = std::env::temp_dir().canonicalize().unwrap();
+        let root = temp.join(format!("corelog-doctor-{name}-{}", std::process::id()));
+        let host = Host { root, process: "self".into(), ring: Ok(()), is_clock_synchronised: Some(true) };
+        let node = Node { dirs: vec!["/var/lib/corelog/new".into()], cpus: cpus("0-7"), ..Node::default() };
+        let fake = Self { host, node };
+        for setting in table::all().filter(|setting| setting.file != "-") {
+            let instances: &[&str] = match setting.name {
+                "scheduler-ssd" => &["nvme0n1"],
+                "scheduler-hdd" => &["sda"],
+                _ => &["0", "1"],
+            };
+            instances.iter().for_each(|it| fake.write(&setting.file.replace('*', it), setting.value));
+        }
+        fake.limits("1024 1000000", "8192 unlimited", "96000 96000");
+        fake.mount("xfs", "rw,noatime", "rw");
+        for (file, text) in [
+            ("/proc/sys/kernel/osrelease", "6.12.3-amd64"),
+            ("/proc/meminfo", "MemTotal:       16000000 kB\nMemFree: 1 kB"),
+            ("/proc/swaps", "Filename Type Size Used Priority"),
+            ("/proc/self/status", "Name:\tcorelog\nCpus_allowed_list:\t0-63"),
+            ("/proc/irq/30/eth0-rx/x", ""),
+            ("/proc/irq/30/effective_affinity_list", "0"),
+            ("/proc/irq/31/nvme0q3/x", ""),
+            ("/proc/irq/31/effective_affinity_list", "3"),
+            ("/proc/irq/32/smp_affinity_list", "0-7"),
+            ("/sys/devices/system/cpu/online", "0-7"),
+            ("/sys/devices/system/clocksource/clocksource0/current_clocksource", "tsc"),
+            ("/sys/devices/system/clocksource/clocksource0/available_clocksource", "tsc hpet"),
+            ("/sys/block/md0/dev", "9:0"),
+            ("/sys/block/md0/slaves/nvme0n1p1", ""),
+            ("/sys/block/md0/slaves/sda", ""),
+            ("/sys/block/nvme0n1/nvme0n1p1/partition", "1"),
+            ("/sys/block/nvme0n1/queue/rotational", "0"),
+            ("/sys/block/sda/queue/rotational", "1"),
+            ("/mnt/big disk/corelog/x", ""),
+        ] {
+            fake.write(file, text);
+        }
+        for (link, target) in [
+            ("/sys/dev/block/9:0", "../../block/md0"),
+            ("/sys/class/block/nvme0n1p1", "../../block/nvme0n1/nvme0n1p1"),
+            ("/sys/class/block/sda", "../../block/sda"),
+            ("/var/lib/corelog", "../../mnt/big disk/corelog"),
+        ] {
+            std::fs::create_dir_all(fake.host.path(link).parent().unwrap()).unwrap();
+            std::os::unix::fs::symlink(target, fake.host.path(link)).unwrap();
+        }
+        fake
+    }
+
+    fn write(&self, file: &str, text: &str) {
+        std::fs::create_dir_all(self.host.path(file).parent().unwrap()).unwrap();
+        std::fs::write(self.host.path(file), format!("{text}\n")).unwrap();
+    }
+
+    fn limits(&self, files: &str, locked: &str, processes: &str) {
+        let text =
+            format!("Max processes {processes} x\nMax open files {files} x\nMax locked memory {locked} x");
+        self.write("/proc/self/limits", &text);
+    }
+
+    fn mount(&self, kind: &str, options: &str, more: &str) {
+        let others = "1 0 8:1 / / ro - ext4 /dev/sdz1 ro\n2 1 0:5 / /mnt/big rw - tmpfs tmpfs rw\n\
+                      3 1 0:6 / /mnt/big\\040disk rw - tmpfs hidden rw";
+        let own = format!("4 3 9:0 / /mnt/big\\040disk {options} shared:1 - {kind} /dev/md0 {more}");
+        self.write(MOUNTS, &format!("{others}\n{own}"));
+    }
+
+    fn findings(&self) -> Vec<Finding> {
+        examine(&self.host, &self.node)
+    }
+
+    /// The checks that did not pass, and the exit code.
+    fn summary(&self) -> (String, u8) {
+        let findings = self.findings();
+        let failed = findings.iter().filter(|it| it.status != Status::Ok);
+        let failed: Vec<String> = failed.map(|it| format!("{} {}", it.status.name(), it.check)).collect();
+        (failed.join(", "), exit_code(&findings))
+    }
+}
+
+impl Drop for Fake {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_dir_all(&self.host.root);
+    }
+}
+
+fn cpus(list: &str) -> Option<Vec<usize>> {
+    shards::cpus::parse(list)
+}
+
+#[test]
+fn a_host_with_the_recommended_values_passes_and_every_row_is_checked() {
+    let fake = Fake::new("tuned");
+    assert_eq!(fake.summary(), (String::new(), 0));
+    assert!(!fake.host.path("/var/lib/corelog/new").exists());
+    let findings = fake.findings();
+    for setting in table::all() {
+        assert!(findings.iter().any(|finding| setting.name.starts_with(finding.check)), "{}", setting.name);
+    }
+}
+
+#[test]
+fn an_untuned_host_is_told_what_to_change_and_why() {
+    let mut fake = Fake::new("untuned");
+    (fake.host.ring, fake.host.is_clock_synchronised) = (Err(RingRefused::BySysctl(2)), Some(false));
+    fake.limits("1024 4096", "65536 65536", "100 96000");
+    fake.mount("ext4", "rw", "rw,nobarrier,discard");
+    for (file, text) in [
+        ("/sys/devices/system/cpu/cpu1/cpufreq/scaling_governor", "powersave"),
+        ("/sys/kernel/mm/transparent_hugepage/enabled", "[always] madvise never"),
+        ("/sys/block/nvme0n1/queue/scheduler", "none [bfq]"),
+        ("/sys/devices/system/clocksource/clocksource0/current_clocksource", "hpet"),
+        ("/proc/irq/30/effective_affinity_list", "5"),
+        ("/proc/swaps", "Filename Type\n/swap file"),
+        ("/proc/sys/vm/swappiness", "60"),
+        ("/proc/sys/vm/dirty_background_bytes", "0"),
+        ("/proc/sys/vm/dirty_background_ratio", "10"),
+        ("/proc/sys/net/ipv4/tcp_wmem", "4096\t16384\t65536"),
+    ] {
+        fake.write(file, text);
+    }
+    let mut findings = fake.findings();
+    assert_eq!(exit_code(&findings), 1);
+    findings.retain(|finding| finding.status != Status::Ok);
+    expect![[r#"
+        warning  io_uring: not available
+                   Why: Without it a node uses epoll, which takes more system calls and hands disk I/O to threads.
+                   Change: kernel.io_uring_disabled is 2: set it to 0, or run with corelog.runtime=epoll to silence this
+        warning  nofile: 4096
+                   Why: Each connection and each open segment takes a file descriptor.
+                   Change: set LimitNOFILE=1000000 in the systemd unit, or nofile to 1000000 in /etc/security/limits.conf
+        warning  memlock: 65536
+                   Why: Some kernels count io_uring's rings as locked memory.
+                   Change: set LimitMEMLOCK=infinity in the systemd unit, or memlock to unlimited in /etc/security/limits.conf
+        warning  nproc: 100
+                   Why: At the limit a node cannot start threads for disk I/O or connect to other nodes.
+                   Change: set LimitNPROC=infinity in the systemd unit, or nproc to unlimited in /etc/security/limits.conf
+        warning  mount-options of /var/lib/corelog/new: strictatime
+                   Why: Reads that update access times wait for the journal.
+                   Change: mount /mnt/big disk with noatime
+        warning  mount-options of /var/lib/corelog/new: discard
+                   Why: Deleting a segment issues discards that compete with appends.
+                   Change: mount /mnt/big disk without discard, and enable fstrim.timer
+        problem  mount-options of /var/lib/corelog/new: nobarrier
+                   Why: An fsync does not flush the disk's cache, so a power loss can lose synced records.
+                   Change: mount /mnt/big disk without nobarrier
+        warning  scheduler of nvme0n1: bfq
+                   Why: A solid-state disk orders its own queue; a scheduler only adds latency.
+                   Change: echo none > /sys/block/nvme0n1/queue/scheduler
+        warning  governor: performance, powersave
+                   Why: A CPU that has clocked down serves the first requests after a pause slowly.
+                   Change: echo performance | tee /sys/devices/system/cpu/cpu*/cpufreq/scaling_governor
+        warning  interrupts: IRQ 30 on the shards' CPUs 1-7
+                   Why: An interrupt preempts the shard that is pinned to its CPU. irqbalance moves interrupts back unless those CPUs are banned.
+                   Change: for n in 30; do echo 0 > /proc/irq/$n/smp_affinity_list; done
+        warning  transparent-hugepages: always
+                   Why: Compacting memory for huge pages stalls the thread that allocates.
+                   Change: echo madvise > /sys/kernel/mm/transparent_hugepage/enabled
+        warning  clock-sync: not synchronised
+                   Why: Retention, record timestamps and certificate validity depend on the wall clock.
+                   Change: run chrony or systemd-timesyncd
+        warning  clock-source: hpet
+                   Why: Each event loop reads the clock on every turn, and this source is slow to read.
+                   Change: echo tsc > /sys/devices/system/clocksource/clocksource0/current_clocksource
+        warning  vm.swappiness: 60, and swap is on
+                   Why: The kernel should drop page cache before it swaps the broker out.
+                   Change: sysctl -w vm.swappiness=1
+        warning  vm.dirty_background_bytes: about 1638400000, through vm.dirty_background_ratio
+                   Why: Write-back that starts early keeps each fsync and segment roll short.
+                   Change: sysctl -w vm.dirty_background_bytes=67108864
+        warning  net.ipv4.tcp_wmem: 4096 16384 65536
+                   Why: The last number bounds a send buffer that is set to -1.
+                   Change: sysctl -w 'net.ipv4.tcp_wmem=4096 65536 16777216'
+
+        Problems: 1, warnings: 15, ok: 0, skipped: 0.
+        The commands need root and last until a reboot; /etc/sysctl.d and /etc/tmpfiles.d make them permanent.
+    "#]].assert_eq(&text(&findings));
+}
+
+#[test]
+fn file_systems_that_lose_data_are_problems_and_slow_ones_warnings() {
+    let mut fake = Fake::new("mounts");
+    for (kind, options, failed, code) in [
+        ("ext4", "rw,relatime", "", 0),
+        ("ext4", "ro,relatime", "problem mount-options", 1),
+        ("xfs", "rw,sync,noatime", "warning mount-options", 2),
+        ("tmpfs", "rw,noatime", "problem file-system", 1),
+        ("overlay", "rw,noatime", "problem file-system", 1),
+        ("nfs4", "rw,noatime", "warning file-system", 2),
+    ] {
+        fake.mount(kind, options, "rw");
+        assert_eq!(fake.summary(), (failed.to_owned(), code), "{kind} {options}");
+    }
+    fake.write(MOUNTS, "1 0 9:0 / / rw,noatime - xfs /dev/md0 rw");
+    fake.node.dirs = vec!["/tmp/kraft-combined-logs".into()];
+    assert_eq!(fake.summary(), ("problem file-system".to_owned(), 1));
+}
+
+#[test]
+fn settings_that_do_not_matter_on_this_host_are_not_reported() {
+    let mut fake = Fake::new("moot");
+    fake.write("/proc/sys/vm/swappiness", "60");
+    fake.write("/proc/sys/vm/dirty_ratio", "0");
+    fake.write("/proc/sys/vm/dirty_bytes", "8192000000");
+    fake.write("/proc/irq/30/effective_affinity_list", "5");
+    (fake.host.ring, fake.node.wants_epoll, fake.node.cpus) = (Err(RingRefused::TooOld), true, None);
+    assert_eq!(fake.summary(), ("skipped io_uring, skipped memlock, skipped interrupts".to_owned(), 0));
+    fake.write("/proc/self/status", "Cpus_allowed_list:\t2-7");
+    assert!(fake.summary().0.ends_with("warning interrupts"), "a CPU set of its own pins the shards");
+}
+
+#[test]
+fn an_old_kernel_and_missing_cpus_are_problems() {
+    let mut fake = Fake::new("old");
+    fake.write("/proc/sys/kernel/osrelease", "5.4.0-200-generic");
+    fake.node.cpus = cpus("4-11");
+    assert_eq!(fake.summary(), ("problem kernel, problem interrupts".to_owned(), 1));
+}
+
+#[test]
+fn without_proc_and_sys_every_check_that_reads_them_is_skipped() {
+    let fake = Fake::new("bare");
+    std::fs::remove_dir_all(&fake.host.root).unwrap();
+    fake.write(MOUNTS, "garbage - a b c\n - \n");
+    let findings = fake.findings();
+    let others = findings.iter().filter(|finding| finding.status != Status::Skipped);
+    assert_eq!(others.map(|finding| finding.check).collect::<Vec<_>>(), ["io_uring", "clock-sync"]);
+}
+
+#[test]
+fn a_directory_name_stays_text_in_both_reports() {
+    let findings = [Finding::ok("file-system", "zfs").warn("Why.", "move").about("/a\"\n\x1b[2J")];
+    assert!(text(&findings).starts_with("warning  file-system of /a\"\\n\\u{1b}[2J: zfs\n"));
+    let expected = serde_json::json!({"problems": 0, "warnings": 1, "checks": [{
+        "check": "file-system", "subject": "/a\"\n\x1b[2J", "status": "warning", "found": "zfs", "why": "Why.", "change": "move"
+    }]});
+    assert_eq!(serde_json::from_str::<serde_json::Value>(&json(&findings)).unwrap(), expected);
+}
+
+#[test]
+fn options_are_parsed_and_mistakes_named() {
+    let read = |line: &str| parse(line.split(' ').map(str::to_owned).collect::<Vec<_>>().into_iter());
+    let options =
+        Options { file: Some("a=b".into()), dirs: vec!["x".into(), "y".into()], pid: Some(7), is_json: true };
+    assert_eq!(read("--dir x a=b --dir=y --pid 7 --json"), Ok(cli::Command::Doctor(options)));
+    for (line, words) in [
+        ("--dir", "--dir needs a value"),
+        ("--pid ../1", "--pid must be a number"),
+        ("--jsno", "Did you mean '--json'?"),
+        ("a b", "unexpected argument 'b'"),
+    ] {
+        assert!(read(line).unwrap_err().contains(words), "{line}");
+    }
+}
