@@ -40,6 +40,7 @@ pub enum Command {
     /// Make links with the names of Kafka's scripts in this directory.
     LinkTools(String),
     Doctor(crate::doctor::Options),
+    Generate(crate::generate::Output),
 }
 
 /// Options of both ways to start.
@@ -166,6 +167,7 @@ pub fn parse(name: &str, args: impl Iterator<Item = String>) -> Result<Command, 
         Some("config") => check_config(rest()),
         Some("inspect") => inspect(rest()),
         Some("doctor") => crate::doctor::parse(rest()),
+        Some("generate") => crate::generate::parse(rest()),
         Some("stop") => stop(rest()),
         Some("storage") => storage(rest()),
         Some("link-tools") => match rest().as_slice() {

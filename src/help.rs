@@ -195,7 +195,7 @@ Existing links are replaced. Other files are left alone and reported, with exit 
 ";
 
 /// Every command of the binary itself, with its help.
-pub const COMMANDS: [(&str, &str); 15] = [
+pub const COMMANDS: [(&str, &str); 16] = [
     ("start", START),
     ("stop", STOP),
     ("config check", CONFIG_CHECK),
@@ -211,11 +211,12 @@ pub const COMMANDS: [(&str, &str); 15] = [
     ("cluster recover", CLUSTER_RECOVER),
     ("link-tools", LINK_TOOLS),
     ("doctor", crate::doctor::HELP),
+    ("generate", crate::generate::HELP),
 ];
 
 /// The commands that the overview lists above the tools.
 const LISTED: [&str; 9] =
-    ["start", "stop", "storage", "config check", "inspect", "doctor", "cluster", "link-tools"];
+    ["start", "stop", "storage", "config check", "inspect", "doctor", "cluster", "link-tools", "generate"];
 
 /// The help of one of [`COMMANDS`].
 pub fn of(command: &str) -> Option<&'static str> {

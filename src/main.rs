@@ -21,6 +21,7 @@ mod development;
 mod doctor;
 mod environment;
 mod format;
+mod generate;
 mod help;
 mod inspect;
 mod link_tools;
@@ -72,6 +73,7 @@ fn main() -> ExitCode {
         Command::Tool { name, args } => tool(name, &args),
         Command::LinkTools(dir) => link_tools::run(&dir),
         Command::Doctor(options) => doctor::run(&options),
+        Command::Generate(output) => generate::run(&output),
     };
     ExitCode::from(code)
 }
