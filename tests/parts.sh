@@ -3,10 +3,11 @@
 
 # In the order in which they start. The slowest of those that need the binary come first.
 DEFAULT="build fmt lint test sim clippy fuzz cases smoke clients exchange it cluster tools transactions programs
-  secured mechanisms consoles answers container budgets"
+  secured mechanisms consoles answers container budgets packages"
 QUICK="fmt lint test clippy"
 CPU_BOUND="fmt lint test sim clippy fuzz"
-NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers container budgets"
+NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers container budgets
+  packages"
 # These have only long parts, which run when they are named or with --full.
 LONG_ONLY="prometheus quotas suites kafka-tests year"
 
@@ -24,6 +25,7 @@ long_parts() {
     prometheus:all quotas:all suites:{kgo,librdkafka,librdkafka-consumer} \
     kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,tools-groups} \
     kafka-tests:{transactions,topics-admin,configs,quotas,tools} \
+    packages:{debian,cargo-install,targets} \
     year:{test,sim,it}
 }
 
@@ -88,6 +90,10 @@ short_part() {
       PATTERN_BIN=${IS_BUILT:+$PWD/target/release/pattern} cargo_test -p benches -p corelog --test counts instructions;;
     it) it;;
     container) container -k 40_mb -k read_only_root -k apache_two_listeners -k bitnami_sasl_ssl -k apache_image;;
+    packages)
+      need dpkg-deb dpkg-shlibdeps strip python3 git
+      [ -n "${IS_BUILT:-}" ] || build || return
+      CORELOG_BIN=$PWD/target/release/corelog tests/packages/builders && tests/packages/version;;
     cases | answers) need python3; compat "$1";;
     clients | smoke) need python3 node npm go java javac mvn; compat "$1";;
     consoles) need go java javac mvn; compat "$1";;
@@ -101,7 +107,7 @@ short_part() {
 # long_part GROUP NAME
 long_part() {
   case $1 in
-    sim) ;;
+    sim | packages) ;;
     it | year | container) build || return;;
     suites) need python3 go cc c++ make; build || return;;
     clients | smoke) need python3 node npm go java javac mvn; build || return;;
@@ -138,6 +144,12 @@ long_part() {
     tools:* | suites:*) compat "$1" "$2";;
     container:*) need helm; container;;
     prometheus:*) need prometheus; compat dashboards;;
+    packages:debian)
+      need debootstrap eatmydata dpkg-shlibdeps ip systemd-analyze man groff zsh fish
+      [ "$(id -u)" = 0 ] || { echo "needs root" > "$REASON_FILE"; exit 77; }
+      build && CORELOG_BIN=$PWD/target/release/corelog tests/packages/debian;;
+    packages:cargo-install) need git python3; tests/packages/cargo-install;;
+    packages:targets) need rustup aarch64-linux-gnu-gcc musl-gcc; tests/packages/targets;;
     quotas:*) compat quotas;;
     kafka-tests:*) compat kafka-tests "@$2";;
     # A part as it will run in a year. Cargo and the compiler keep the real time, and elapsed time runs as usual.
