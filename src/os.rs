@@ -129,6 +129,7 @@ pub fn seconds_east(second: i64) -> i64 {
     // SAFETY: all zeros are valid for `tm`; both places outlive the call, which writes nothing else.
     unsafe {
         let mut local: libc::tm = std::mem::zeroed();
+        #[cfg_attr(target_env = "musl", allow(deprecated, reason = "it changes only on 32-bit targets"))]
         let second = second as libc::time_t;
         if libc::localtime_r(&raw const second, &raw mut local).is_null() {
             0

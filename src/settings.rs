@@ -230,9 +230,9 @@ pub fn from_props(
     props.extend(overrides.iter().cloned());
     let references = props.values().filter(|value| value.contains("${")).cloned().collect();
     tools::providers::resolve(&mut props)?;
-    let runtime = own(&props, RUNTIME, "Must be ring, epoll or glommio", |text| {
-        Runtime::parse(&text.to_ascii_lowercase())
-    })?;
+    let runtimes =
+        if cfg!(target_env = "musl") { "Must be ring or epoll" } else { "Must be ring, epoll or glommio" };
+    let runtime = own(&props, RUNTIME, runtimes, |text| Runtime::parse(&text.to_ascii_lowercase()))?;
     let shards = own(&props, SHARDS, &format!("Must be a number from 1 to {SHARDS_MAX}"), |text| {
         text.parse().ok().filter(|count| (1..=SHARDS_MAX).contains(count))
     })?;

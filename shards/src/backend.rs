@@ -12,6 +12,7 @@
 
 pub mod bell;
 pub mod epoll;
+#[cfg(not(target_env = "musl"))]
 pub mod glommio;
 pub mod pool;
 pub mod ring;

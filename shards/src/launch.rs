@@ -21,7 +21,7 @@ use metadata::config::static_config::QUEUED_REQUEST_BYTES_DEFAULT;
 use crate::backend::epoll::Epoll;
 use crate::backend::pool::FilePools;
 use crate::backend::ring::{Reserve, Ring, RingSize};
-use crate::backend::{Backend, Bell, glommio};
+use crate::backend::{Backend, Bell};
 use crate::buffers::{Budget, Buffers};
 use crate::channels::Channels;
 use crate::event_loop::{Loop, Notify, Parts};
@@ -327,7 +327,9 @@ impl<M: Machine, F: Fn(Seat) -> M> Shared<F> {
             }
             Runtime::Epoll | Runtime::Glommio => {
                 let epoll = Epoll::new(post.bell.clone(), pools).map_err(StartError::System);
-                let run = if runtime == Runtime::Glommio { glommio::run } else { Loop::run };
+                let run = Loop::run;
+                #[cfg(not(target_env = "musl"))]
+                let run = if runtime == Runtime::Glommio { crate::backend::glommio::run } else { run };
                 self.drive(epoll, post, run);
             }
         }

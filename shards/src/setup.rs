@@ -24,7 +24,7 @@ pub enum Runtime {
     Ring,
     /// epoll and a few file threads, everywhere.
     Epoll,
-    /// The same under executors of glommio, where io_uring is allowed.
+    /// The same under executors of glommio, where io_uring is allowed. Not in builds for musl.
     Glommio,
 }
 
@@ -35,7 +35,7 @@ impl Runtime {
         match name {
             "ring" => Some(Self::Ring),
             "epoll" => Some(Self::Epoll),
-            "glommio" => Some(Self::Glommio),
+            "glommio" if cfg!(not(target_env = "musl")) => Some(Self::Glommio),
             _ => None,
         }
     }
