@@ -19,17 +19,21 @@ pub struct Rules {
     pub token_type: Option<String>,
     /// The first of them that the token has is the user.
     pub users: Vec<UserClaim>,
+    /// Whether a number can be a user name.
+    pub has_numeric_users: bool,
 }
 
 pub struct UserClaim {
     /// Names of nested objects.
     pub path: Vec<String>,
     pub prefix: String,
+    /// As by Java's `trim`, which leaves Unicode's spaces. Trimming more than Kafka or Strimzi would merge two users.
+    pub is_trimmed: bool,
 }
 
 impl UserClaim {
     pub fn new(name: &str) -> Self {
-        Self { path: vec![name.to_owned()], prefix: String::new() }
+        Self { path: vec![name.to_owned()], prefix: String::new(), is_trimmed: true }
     }
 }
 
@@ -60,8 +64,12 @@ impl Rules {
     }
 
     pub fn user(&self, claims: &Value) -> Result<String, String> {
-        let user = self.users.iter().find_map(|UserClaim { path, prefix }| {
-            let name = path.iter().fold(claims, |value, name| &value[name]).as_str()?.trim();
+        let user = self.users.iter().find_map(|UserClaim { path, prefix, is_trimmed }| {
+            let name = match path.iter().fold(claims, |value, name| &value[name]) {
+                Value::String(name) => name.trim_matches(|c| *is_trimmed && c <= ' ').to_owned(),
+                Value::Number(number) if self.has_numeric_users => number.to_string(),
+                _ => return None,
+            };
             (!name.is_empty()).then(|| format!("{prefix}{name}"))
         });
         user.ok_or_else(|| {

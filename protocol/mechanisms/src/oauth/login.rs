@@ -1,9 +1,12 @@
 //! The client's side of OAUTHBEARER: where the token comes from, with Kafka's login handlers or Strimzi's.
 //!
 //! A token from an endpoint serves all connections until `sasl.login.refresh.window.factor` of its lifetime has passed. If the
-//! next cannot be fetched, it serves until it expires.
+//! next cannot be fetched, it serves until it expires. A refresh has a thread of its own, so a slow provider holds up no login
+//! for long while there is a valid token.
 
-use std::sync::Mutex;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
 use security::sasl::classes::{self, KAFKA_LOGIN, STRIMZI_LOGIN};
 use security::sasl::external::Client;
@@ -20,11 +23,15 @@ use crate::{Warn, lock, now_ms};
 const JWT_ASSERTION: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
 /// How long the result of a failed fetch answers further connections.
 const FAILURE_PAUSE_MS: i64 = 1_000;
+/// How long after its start logins wait for a refresh that they can do without. A link between nodes carries nothing meanwhile,
+/// so it is well below the quorum's timeouts.
+const REFRESH_WAIT: Duration = Duration::from_millis(500);
 
 pub struct Initiator {
     source: Source,
     extensions: Vec<(String, String)>,
     refresh_factor: f64,
+    pub(super) refresh_wait: Duration,
     warn: Warn,
     cached: Mutex<Cached>,
 }
@@ -33,7 +40,7 @@ enum Source {
     Unsecured { claims: Value, lifetime_s: i64 },
     Given(Credential),
     File(Endpoint),
-    Grant(Grant),
+    Grant(Arc<Grant>),
 }
 
 /// A request to the token endpoint.
@@ -57,6 +64,18 @@ struct Cached {
     token: Result<String, String>,
     refresh_at_ms: i64,
     expires_at_ms: i64,
+    refresh: Option<Refresh>,
+}
+
+/// A token, and its `expires_in`.
+type Fetched = Result<(String, Option<i64>), String>;
+
+/// A fetch whose result no login has taken yet.
+struct Refresh {
+    began: Instant,
+    began_at_ms: i64,
+    /// With the time that it took.
+    result: Receiver<(Fetched, Duration)>,
 }
 
 enum Exchange {
@@ -84,8 +103,20 @@ impl Initiator {
         if !(0.5..=1.0).contains(&refresh_factor) {
             return Err("sasl.login.refresh.window.factor must be between 0.5 and 1".into());
         }
-        let cached = Cached { token: Err(String::new()), refresh_at_ms: i64::MIN, expires_at_ms: i64::MIN };
-        Ok(Self { source, extensions, refresh_factor, warn, cached: Mutex::new(cached) })
+        let cached = Cached {
+            token: Err(String::new()),
+            refresh_at_ms: i64::MIN,
+            expires_at_ms: i64::MIN,
+            refresh: None,
+        };
+        Ok(Self {
+            source,
+            extensions,
+            refresh_factor,
+            refresh_wait: REFRESH_WAIT,
+            warn,
+            cached: Mutex::new(cached),
+        })
     }
 
     pub fn exchange(&self) -> Result<Box<dyn Client>, String> {
@@ -114,32 +145,57 @@ impl Initiator {
             Source::Grant(grant) => grant,
         };
         let mut cached = lock(&self.cached);
-        if now_ms() >= cached.refresh_at_ms {
-            let (fetched, now_ms) = (grant.fetch(), now_ms());
-            cached.refresh_at_ms = now_ms + FAILURE_PAUSE_MS;
-            match fetched {
-                Ok((token, expires_in_s)) => {
-                    let claimed =
-                        Jwt::parse(&token).ok().and_then(|it| jwt::time_ms(&it.claims, "exp").ok()?);
-                    let lifetime_ms = claimed
-                        .map(|at| at.saturating_sub(now_ms))
-                        .or(expires_in_s.map(|s| s.saturating_mul(1000)));
-                    let lifetime_ms = lifetime_ms.unwrap_or(0).clamp(0, grant.lifetime_ms_max);
-                    let refresh_at_ms =
-                        now_ms.saturating_add((lifetime_ms as f64 * self.refresh_factor) as i64);
-                    *cached = Cached {
-                        token: Ok(token),
-                        refresh_at_ms,
-                        expires_at_ms: now_ms.saturating_add(lifetime_ms),
-                    };
-                }
-                Err(cause) if now_ms < cached.expires_at_ms => {
-                    (self.warn)("failed to refresh the access token; using the previous one", &cause);
-                }
-                Err(cause) => cached.token = Err(cause),
-            }
+        self.finish_refresh(grant, &mut cached, &now_ms);
+        if cached.refresh.is_none() && now_ms() >= cached.refresh_at_ms {
+            cached.refresh = Some(Refresh::start(Arc::clone(grant), now_ms()));
+            self.finish_refresh(grant, &mut cached, &now_ms);
         }
         cached.token.clone()
+    }
+
+    /// Takes the result of a refresh, unless it is late and the previous token is still valid.
+    fn finish_refresh(&self, grant: &Grant, cached: &mut Cached, now_ms: &impl Fn() -> i64) {
+        let Some(refresh) = cached.refresh.take() else { return };
+        let result =
+            match refresh.result.recv_timeout(self.refresh_wait.saturating_sub(refresh.began.elapsed())) {
+                Err(RecvTimeoutError::Timeout) if now_ms() < cached.expires_at_ms => {
+                    cached.refresh = Some(refresh);
+                    return;
+                }
+                result => result.or_else(|_| refresh.result.recv()),
+            };
+        let (fetched, took) = result
+            .unwrap_or_else(|_| (Err("failed to start a thread to fetch the token".into()), Duration::ZERO));
+        // The result may have waited for this login for a long time.
+        let ended_at_ms = now_ms().min(refresh.began_at_ms + took.as_millis() as i64);
+        cached.refresh_at_ms = ended_at_ms + FAILURE_PAUSE_MS;
+        match fetched {
+            Ok((token, expires_in_s)) => {
+                let claimed = Jwt::parse(&token).ok().and_then(|it| jwt::time_ms(&it.claims, "exp").ok()?);
+                let lifetime_ms = claimed
+                    .map(|at| at.saturating_sub(ended_at_ms))
+                    .or(expires_in_s.map(|s| s.saturating_mul(1000)));
+                let lifetime_ms = lifetime_ms.unwrap_or(0).clamp(0, grant.lifetime_ms_max);
+                cached.token = Ok(token);
+                cached.refresh_at_ms =
+                    ended_at_ms.saturating_add((lifetime_ms as f64 * self.refresh_factor) as i64);
+                cached.expires_at_ms = ended_at_ms.saturating_add(lifetime_ms);
+            }
+            Err(cause) if now_ms() < cached.expires_at_ms => {
+                (self.warn)("failed to refresh the access token; using the previous one", &cause);
+            }
+            Err(cause) => cached.token = Err(cause),
+        }
+    }
+}
+
+impl Refresh {
+    fn start(grant: Arc<Grant>, began_at_ms: i64) -> Self {
+        let (began, (sender, result)) = (Instant::now(), channel());
+        let fetch = move || _ = sender.send((grant.fetch(), began.elapsed()));
+        // A failure drops the sender, which the receiver sees.
+        let _ = std::thread::Builder::new().name("oauth-refresh".into()).spawn(fetch);
+        Self { began, began_at_ms, result }
     }
 }
 
@@ -158,7 +214,7 @@ impl Client for Exchange {
 }
 
 impl Grant {
-    fn fetch(&self) -> Result<(String, Option<i64>), String> {
+    fn fetch(&self) -> Fetched {
         let values: Vec<String> = self.form.iter().map(|(_, value)| value.get()).collect::<Result<_, _>>()?;
         let form = self.form.iter().zip(&values).map(|((name, _), value)| (*name, value.as_str())).collect();
         self.endpoint.fetch_token(&Request {
@@ -262,7 +318,7 @@ fn kafka(options: Options<'_>) -> Result<Source, String> {
     form.extend(either("sasl.oauthbearer.scope", "scope").map(|scope| text("scope", scope)));
     let retries =
         Retries::of_kafka(options, "sasl.login.retry.backoff.ms", "sasl.login.retry.backoff.max.ms")?;
-    Ok(Source::Grant(Grant { endpoint, authorization, form, retries, lifetime_ms_max: i64::MAX }))
+    Ok(Source::Grant(Arc::new(Grant { endpoint, authorization, form, retries, lifetime_ms_max: i64::MAX })))
 }
 
 fn of_strimzi(options: Options<'_>) -> Result<Source, String> {
@@ -300,11 +356,11 @@ fn of_strimzi(options: Options<'_>) -> Result<Source, String> {
     form.extend(strimzi::scope_and_audience(options).into_iter().map(|(name, value)| text(name, value)));
     let lifetime_s_max =
         Some(options.number::<i64>("oauth.max.token.expiry.seconds", -1)?).filter(|max| *max > 0);
-    Ok(Source::Grant(Grant {
+    Ok(Source::Grant(Arc::new(Grant {
         endpoint,
         authorization: secret.map(|secret| basic(id, secret)),
         form,
         retries: Retries::of_strimzi(options)?,
         lifetime_ms_max: lifetime_s_max.map_or(i64::MAX, |max| max.saturating_mul(1000)),
-    }))
+    })))
 }

@@ -49,11 +49,13 @@ struct Exchange {
 
 impl Acceptor {
     pub fn new(options: Options<'_>, warn: Warn) -> Result<Self, String> {
-        let handler = options.get("sasl.server.callback.handler.class");
+        let handler = options.raw("sasl.server.callback.handler.class");
         let (proof, rules) = match handler {
             Some(KAFKA_VALIDATOR) => kafka(options, warn)?,
             Some(STRIMZI_VALIDATOR | STRIMZI_PLAIN_VALIDATOR) => strimzi::validator(options, warn)?,
             None | Some(classes::UNSECURED_VALIDATOR) => unsecured(options)?,
+            // A template's unset variable must not turn the signature check off.
+            Some("") => return Err("sasl.server.callback.handler.class is empty".into()),
             Some(class) => return Err(format!("{class} is a Java class that Corelog cannot run")),
         };
         let over_plain =
@@ -223,6 +225,7 @@ fn kafka(options: Options<'_>, warn: Warn) -> Result<(Proof, Rules), String> {
         issuer: expected("issuer")?.map(str::to_owned),
         audiences: audiences.map(str::to_owned).collect(),
         token_type: None,
+        has_numeric_users: false,
         users: vec![UserClaim::new(options.get("sasl.oauthbearer.sub.claim.name").unwrap_or("sub"))],
     };
     let endpoint = Endpoint::of_kafka(options, "sasl.oauthbearer.jwks.endpoint.url")?;

@@ -6,7 +6,7 @@ use security::sasl::classes::STRIMZI_PRINCIPAL_BUILDER;
 use serde_json::Value;
 
 use super::claims::{Rules, UserClaim};
-use super::endpoint::{Endpoint, Request, Retries, basic};
+use super::endpoint::{Endpoint, Request, Retries, basic, escape};
 use super::keys::{Keys, Source};
 use super::login::Credential;
 use super::message::is_token;
@@ -17,17 +17,20 @@ use crate::options::Options;
 const JWKS: &str = "oauth.jwks.endpoint.uri";
 const INTROSPECTION: &str = "oauth.introspection.endpoint.uri";
 const USER_INFO: &str = "oauth.userinfo.endpoint.uri";
+const FORCE_JSON_PATH: &str = "oauth.force.jsonpath.username.extraction";
 const TOKEN_ENDPOINT: &str = "oauth.token.endpoint.uri";
 /// The options behind `oauth.` that are implemented, that concern the login handler in the same entry, or that cannot change who
 /// authenticates. A final dot makes a prefix. Any other might reject tokens in Strimzi, so it stops the start.
-const KNOWN: &str = "access.token access.token.is.jwt access.token.location audience check.access.token.type check.audience \
-    check.issuer client.assertion client.assertion.location client.assertion.type client.credentials.grant.type client.id \
-    client.secret config.id connect.timeout.seconds crypto.provider. enable.metrics fail.fast fallback.username.claim \
-    fallback.username.prefix groups.claim groups.claim.delimiter http.retries http.retry.pause.millis include.accept.header \
-    introspection.endpoint.uri jwks.endpoint.uri jwks.expiry.seconds jwks.ignore.key.use jwks.refresh.min.pause.seconds \
-    jwks.refresh.seconds max.token.expiry.seconds password.grant. read.timeout.seconds refresh.token refresh.token.location \
-    sasl.extension. scope server.bearer.token server.bearer.token.location ssl. token.endpoint.uri tokens.not.jwt \
-    userinfo.endpoint.uri username.claim username.prefix valid.issuer.uri valid.token.type validation.skip.type.check";
+const KNOWN: &str = "access.token access.token.is.jwt access.token.location audience check.access.token.type \
+    check.audience check.issuer client.assertion client.assertion.location client.assertion.type \
+    client.credentials.grant.type client.id client.secret config.id connect.timeout.seconds crypto.provider. \
+    enable.metrics fail.fast fallback.username.claim fallback.username.prefix force.jsonpath.username.extraction \
+    groups.claim groups.claim.delimiter http.retries http.retry.pause.millis include.accept.header \
+    introspection.endpoint.uri introspection.token.param.name jwks.endpoint.uri jwks.expiry.seconds jwks.ignore.key.use \
+    jwks.refresh.min.pause.seconds jwks.refresh.seconds max.token.expiry.seconds password.grant. read.timeout.seconds \
+    refresh.token refresh.token.location sasl.extension. scope server.bearer.token server.bearer.token.location ssl. \
+    token.endpoint.uri tokens.not.jwt userinfo.endpoint.uri username.claim username.prefix valid.issuer.uri \
+    valid.token.type validation.skip.type.check";
 
 /// How this node authenticates to the identity provider's JWKS and introspection endpoints.
 pub struct Authorization {
@@ -39,6 +42,7 @@ pub struct Introspection {
     endpoint: Endpoint,
     user_info: Option<Endpoint>,
     authorization: Authorization,
+    token_parameter: String,
     token_type: Option<String>,
     retries: Retries,
 }
@@ -65,7 +69,13 @@ pub(super) fn validator(options: Options<'_>, warn: Warn) -> Result<(Proof, Rule
     if issuer.is_none() && options.flag("oauth.check.issuer", true)? {
         return Err("set oauth.valid.issuer.uri, or oauth.check.issuer=false".into());
     }
-    let mut rules = Rules { issuer, start_skew_ms: 60_000, users: users(options)?, ..Rules::default() };
+    let mut rules = Rules {
+        issuer,
+        start_skew_ms: 60_000,
+        users: users(options)?,
+        has_numeric_users: true,
+        ..Rules::default()
+    };
     if options.flag("oauth.check.audience", false)? {
         rules.audiences.push(options.required("oauth.client.id")?.to_owned());
     }
@@ -92,6 +102,7 @@ pub(super) fn validator(options: Options<'_>, warn: Warn) -> Result<(Proof, Rule
             endpoint: Endpoint::of_strimzi(options, INTROSPECTION)?,
             user_info: optional(options, USER_INFO)?,
             authorization,
+            token_parameter: escape(options.get("oauth.introspection.token.param.name").unwrap_or("token")),
             token_type: options.owned("oauth.valid.token.type"),
             retries: Retries::of_strimzi(options)?,
         }),
@@ -125,6 +136,9 @@ fn optional(options: Options<'_>, key: &'static str) -> Result<Option<Endpoint>,
 }
 
 fn users(options: Options<'_>) -> Result<Vec<UserClaim>, String> {
+    if options.flag(FORCE_JSON_PATH, false)? {
+        return Err(format!("{FORCE_JSON_PATH} is not supported"));
+    }
     let mut users = Vec::new();
     for kind in ["oauth.username", "oauth.fallback.username"] {
         let (key, prefix) =
@@ -136,24 +150,37 @@ fn users(options: Options<'_>) -> Result<Vec<UserClaim>, String> {
             Some(claim) => {
                 let path = claim_path(claim)
                     .ok_or_else(|| format!("{key} must be a name, or a path like ['a'].['b']"))?;
-                users.push(UserClaim { path, prefix: prefix.to_owned() });
+                users.push(UserClaim { path, prefix: prefix.to_owned(), is_trimmed: claim.starts_with('[') });
             }
             None if !prefix.is_empty() => return Err(format!("{kind}.prefix needs {key}")),
             None => {}
         }
     }
-    Ok(if users.is_empty() { vec![UserClaim::new("sub")] } else { users })
+    Ok(if users.is_empty() { vec![UserClaim { is_trimmed: false, ..UserClaim::new("sub") }] } else { users })
 }
 
-fn claim_path(text: &str) -> Option<Vec<String>> {
+/// A plain name, or the part of JSONPath that only names nested objects: `['a']`, `.['a']` and `.a`.
+fn claim_path(mut text: &str) -> Option<Vec<String>> {
     if !text.starts_with('[') {
         return Some(vec![text.to_owned()]);
     }
-    let name = |part: &str| {
-        let name = part.trim_start_matches('.').strip_prefix('[')?.strip_suffix(']')?.trim_matches('\'');
-        (!name.is_empty() && !name.contains(['\'', '*', '?', '['])).then(|| name.to_owned())
-    };
-    text.split_inclusive(']').map(name).collect()
+    let mut path = Vec::new();
+    while !text.is_empty() {
+        let name;
+        (name, text) = if let Some(rest) = text.strip_prefix("['").or(text.strip_prefix(".['")) {
+            rest.split_once("']")?
+        } else {
+            let rest = text.strip_prefix('.')?;
+            rest.split_at(
+                rest.find(|c: char| !c.is_alphanumeric() && !"_-".contains(c)).unwrap_or(rest.len()),
+            )
+        };
+        if name.is_empty() || name.contains(['\'', '\\']) {
+            return None;
+        }
+        path.push(name.to_owned());
+    }
+    Some(path)
 }
 
 impl Authorization {
@@ -169,7 +196,7 @@ impl Introspection {
     pub fn claims(&self, token: &str) -> Result<Value, String> {
         let request = Request {
             authorization: self.authorization.header()?,
-            form: vec![("token", token)],
+            form: vec![(&self.token_parameter, token)],
             retries: self.retries,
         };
         let claims = self.endpoint.fetch_json(&request)?;

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
+use aws_lc_rs::rand::SystemRandom;
+use aws_lc_rs::signature::{self, EcdsaKeyPair, Ed25519KeyPair, KeyPair, RsaEncoding, RsaKeyPair};
 use security::sasl::Mechanism;
 use security::sasl::classes::*;
 use security::sasl::external::{Progress, Spec};
@@ -98,7 +101,9 @@ fn acceptor(settings: &str) -> Result<Arc<Acceptor>, String> {
 }
 
 fn initiator(settings: &str) -> Result<Initiator, String> {
-    with(settings, |options| Initiator::new(options, |_, _| ()))
+    let mut initiator = with(settings, |options| Initiator::new(options, |_, _| ()))?;
+    initiator.refresh_wait = Duration::from_secs(60);
+    Ok(initiator)
 }
 
 fn kafka(url: &str) -> String {
@@ -154,6 +159,8 @@ fn kafkas_validator_rejects_a_token_that_breaks_any_rule() {
         (token(json!({"nbf": 2031})), "the token is not valid yet"),
         (token(json!({"iat": null})), "the token has no claim iat"),
         (token(json!({"sub": " "})), "the token has no claim sub"),
+        (token(json!({"sub": " bob\u{a0} "})), "bob\u{a0}"),
+        (token(json!({"sub": 7})), "the token has no claim sub"),
         (token(json!({"iss": "test-issuer/"})), "the token's issuer is not the expected one"),
         (token(json!({"iss": null})), "the token's issuer is not the expected one"),
         (token(json!({"aud": ["other"]})), "the token's audience is not the expected one"),
@@ -207,6 +214,10 @@ fn settings_that_cannot_be_honoured_are_named() {
         (format!("{jwks} oauth.valid.issuer.uri="), "oauth.check.issuer=false"),
         (format!("{jwks} oauth.check.audience=true"), "oauth.client.id is not set"),
         (format!("{jwks} oauth.username.claim=[?(@.a)]"), "must be a name"),
+        (format!("{jwks} oauth.username.claim=['a'][0]"), "must be a name"),
+        (format!("{jwks} oauth.username.claim=['a']..['b']"), "must be a name"),
+        (format!("{jwks} OAUTH_FORCE_JSONPATH_USERNAME_EXTRACTION=true"), "extraction is not supported"),
+        (format!("{file} sasl.server.callback.handler.class="), "handler.class is empty"),
     ] {
         let error = acceptor(&settings).err().expect(cause);
         assert!(error.contains(cause), "{error}");
@@ -261,6 +272,80 @@ fn strimzis_validator_checks_the_type_and_the_audience_and_finds_the_user() {
         (json!({"client": "c", "aud": "other"}), "the token's audience is not the expected one"),
     ] {
         assert_eq!(verdict(acceptor.as_ref().unwrap(), &token(changes)), expected);
+    }
+}
+
+#[test]
+fn strimzis_validator_trims_only_a_name_that_a_path_finds() {
+    let provider = Provider::start(EC_KEYS);
+    let changes = json!({"sub": "admin ", "name": " admin", "id": 7, "a": {"b": " c "}});
+    for (claim, user) in
+        [("", "admin "), ("name", " admin"), ("id", "7"), ("['a'].b", "c"), ("['a']['b']", "c")]
+    {
+        let settings = format!("oauth.jwks.endpoint.uri={} oauth.username.claim={claim}", provider.url);
+        assert_eq!(verdict(&acceptor(&strimzi(&settings)).unwrap(), &token(changes.clone())), user);
+    }
+}
+
+#[test]
+fn introspection_sends_the_token_under_the_configured_name() {
+    let provider = Provider::start(&claims(json!({"active": true})).to_string());
+    let settings =
+        format!("oauth.introspection.endpoint.uri={} oauth.introspection.token.param.name=a&b", provider.url);
+    assert_eq!(verdict(&acceptor(&strimzi(&settings)).unwrap(), "t"), "alice");
+    assert!(provider.requests()[0].ends_with("\r\na%26b=t"));
+}
+
+#[test]
+fn a_signature_verifies_only_under_its_own_algorithm() {
+    type Sign<'a> = Box<dyn Fn(&[u8]) -> Vec<u8> + 'a>;
+    let rng = &SystemRandom::new();
+    let rsa = tls::private_key(include_bytes!("../../tests/data/rsa.key"), None).unwrap();
+    let rsa = &RsaKeyPair::from_pkcs8(rsa.expose()).unwrap();
+    let mut signers: Vec<(&str, String, Sign<'_>)> = Vec::new();
+    let encodings: [(&str, &'static dyn RsaEncoding); 6] = [
+        ("RS256", &signature::RSA_PKCS1_SHA256),
+        ("RS384", &signature::RSA_PKCS1_SHA384),
+        ("RS512", &signature::RSA_PKCS1_SHA512),
+        ("PS256", &signature::RSA_PSS_SHA256),
+        ("PS384", &signature::RSA_PSS_SHA384),
+        ("PS512", &signature::RSA_PSS_SHA512),
+    ];
+    for (name, encoding) in encodings {
+        let sign = move |text: &[u8]| {
+            let mut bytes = vec![0; rsa.public_modulus_len()];
+            rsa.sign(encoding, rng, text, &mut bytes).unwrap();
+            bytes
+        };
+        signers.push((name, RSA_KEYS.to_owned(), Box::new(sign)));
+    }
+    for (name, curve, algorithm) in [
+        ("ES256", "P-256", &signature::ECDSA_P256_SHA256_FIXED_SIGNING),
+        ("ES384", "P-384", &signature::ECDSA_P384_SHA384_FIXED_SIGNING),
+        ("ES512", "P-521", &signature::ECDSA_P521_SHA512_FIXED_SIGNING),
+    ] {
+        let key = EcdsaKeyPair::generate(algorithm).unwrap();
+        let point = &key.public_key().as_ref()[1..];
+        let (x, y) = point.split_at(point.len() / 2);
+        let keys = json!({"keys": [{"kty": "EC", "crv": curve, "x": jwt::encode(x), "y": jwt::encode(y)}]});
+        let sign = move |text: &[u8]| key.sign(rng, text).unwrap().as_ref().to_vec();
+        signers.push((name, keys.to_string(), Box::new(sign)));
+    }
+    let key = Ed25519KeyPair::generate().unwrap();
+    let keys = json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "x": jwt::encode(key.public_key())}]});
+    signers.push(("EdDSA", keys.to_string(), Box::new(move |text: &[u8]| key.sign(text).as_ref().to_vec())));
+
+    for (name, keys, sign) in &signers {
+        let verifies = |keys: &str, claimed: &str| {
+            let text = jwt::unsigned(&json!({"alg": claimed}), &json!({}));
+            let token = format!("{text}.{}", jwt::encode(sign(text.as_bytes())));
+            KeySet::parse(keys.as_bytes(), |_| true).unwrap().verify(&Jwt::parse(&token).unwrap()).is_ok()
+        };
+        for claimed in signers.iter().map(|(name, ..)| *name).chain(["HS256", "none"]) {
+            assert_eq!(verifies(keys, claimed), claimed == *name, "{name} as {claimed}");
+        }
+        let pinned = keys.replace(r#""kty""#, r#""alg":"PS384","kty""#);
+        assert_eq!(verifies(&pinned, name), *name == "PS384", "{name} with a key for PS384");
     }
 }
 
@@ -423,6 +508,24 @@ fn a_token_is_reused_until_its_refresh_and_outlives_a_failed_one() {
     assert_eq!([at(80), at(80), at(100)], [(first.clone(), 1), (first, 0), (None, 1)]);
     provider.respond(200, r#"{"access_token":"second"}"#);
     assert_eq!(at(101), (Some("second".into()), 1));
+}
+
+#[test]
+fn a_valid_token_serves_while_its_refresh_hangs() {
+    let provider = Provider::start(r#"{"access_token":"first","expires_in":100}"#);
+    let mut initiator = initiator(&format!(
+        "sasl.login.callback.handler.class={STRIMZI_LOGIN} oauth.token.endpoint.uri={} oauth.client.id=a oauth.client.secret=b",
+        provider.url
+    ))
+    .unwrap();
+    initiator.refresh_wait = Duration::ZERO;
+    let at = |seconds: i64| initiator.token(|| seconds * 1000).unwrap();
+    assert_eq!(at(0), "first");
+    provider.respond(200, r#"{"access_token":"second","expires_in":100}"#);
+    let silence = provider.state.lock().unwrap();
+    assert_eq!([at(80), at(99)], ["first"; 2]);
+    drop(silence);
+    assert_eq!((at(100), provider.requests().len()), ("second".into(), 2));
 }
 
 #[test]
