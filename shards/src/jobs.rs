@@ -171,6 +171,8 @@ impl Jobs {
 impl Drop for Jobs {
     fn drop(&mut self) {
         self.cancel();
+        // They write no file, and a stop must not wait for an identity provider or a KDC.
+        self.sasl.iter_mut().for_each(|(_, pool)| pool.threads.clear());
     }
 }
 

@@ -3,6 +3,7 @@
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::process::Command;
+use std::sync::mpsc::{Sender, channel};
 
 use client::{Connection, Error};
 use it::cluster::{BOTH, BROKER, Cluster, Voters, eventually};
@@ -10,8 +11,10 @@ use it::folder::Folder;
 use it::kdc::Kdc;
 use it::node::Node;
 use protocol::client::metadata::MetadataRequest;
-use protocol::client::sasl_authenticate::SaslAuthenticateRequest;
+use protocol::client::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use protocol::client::sasl_handshake::SaslHandshakeRequest;
+use protocol::header::RequestHeader;
+use protocol::{ApiKey, Reader};
 
 use crate::{TIMEOUT, connect, log_so_far, started, wait_for_line};
 
@@ -48,6 +51,49 @@ fn after_handshake(node: &Node, version: i16) -> Connection {
 fn message(token: &str) -> SaslAuthenticateRequest<'static> {
     SaslAuthenticateRequest {
         auth_bytes: format!("n,,\u{1}auth=Bearer {token}\u{1}\u{1}").into_bytes().into(),
+    }
+}
+
+fn frame(body: &[u8]) -> Vec<u8> {
+    [&(body.len() as u32).to_be_bytes(), body].concat()
+}
+
+fn read_frame(socket: &mut TcpStream) -> Option<Vec<u8>> {
+    let mut size = [0; 4];
+    socket.read_exact(&mut size).ok()?;
+    let mut body = vec![0; u32::from_be_bytes(size) as usize];
+    socket.read_exact(&mut body).ok().map(|()| body)
+}
+
+/// Relays a tool's connection, with its GSSAPI login turned into SaslHandshake v0 and bare tokens. Reports each request that
+/// got its response.
+fn relay_as_v0(mut tool: TcpStream, mut node: TcpStream, served: &Sender<ApiKey>) -> Option<()> {
+    let mut tokens_count = 0;
+    loop {
+        let mut request = read_frame(&mut tool)?;
+        let key = ApiKey::try_from(i16::from_be_bytes([request[0], request[1]])).ok()?;
+        let mut response = request[4..8].to_vec();
+        if key == ApiKey::SaslAuthenticate {
+            let mut reader = Reader::new(&request);
+            assert_eq!(RequestHeader::decode(&mut reader).unwrap().version, 2);
+            let token = SaslAuthenticateRequest::decode(&mut reader, 2).unwrap().auth_bytes;
+            tokens_count += 1;
+            assert_eq!(token.is_empty(), tokens_count == 2);
+            node.write_all(&frame(&token)).ok()?;
+            // The last token has no response.
+            let reply = if tokens_count < 3 { read_frame(&mut node)? } else { Vec::new() };
+            response.push(0);
+            let body = SaslAuthenticateResponse { auth_bytes: reply.into(), ..Default::default() };
+            body.encode(&mut response, 2).unwrap();
+        } else {
+            if key == ApiKey::SaslHandshake {
+                request[3] = 0;
+            }
+            node.write_all(&frame(&request)).ok()?;
+            response = read_frame(&mut node).filter(|it| it.starts_with(&response))?;
+        }
+        served.send(key).ok()?;
+        tool.write_all(&frame(&response)).ok()?;
     }
 }
 
@@ -141,7 +187,6 @@ fn a_jwks_file_must_be_allowed_and_is_read_again_when_it_changes() {
 
     // After SaslHandshake v0: a bare token, and an empty frame where a request belongs.
     let mut socket = TcpStream::connect(node.external()).unwrap();
-    let frame = |body: &[u8]| [&(body.len() as u32).to_be_bytes(), body].concat();
     let handshake = frame(b"\0\x11\0\0\0\0\0\0\xff\xff\0\x0bOAUTHBEARER");
     socket.write_all(&[handshake, frame(&message(&token("ec")).auth_bytes), frame(b"")].concat()).unwrap();
     let mut responses = Vec::new();
@@ -150,8 +195,8 @@ fn a_jwks_file_must_be_allowed_and_is_read_again_when_it_changes() {
     assert!(node.stop().success() && !node.log().contains("eyJ") && !node.log().contains("INSECURE"));
 }
 
-#[test]
-fn a_silent_identity_provider_holds_a_bounded_number_of_logins_and_no_shard() {
+/// A node whose introspection endpoint never responds.
+fn with_silent_provider() -> (Node, TcpListener) {
     let provider = TcpListener::bind("127.0.0.1:0").unwrap();
     let options = format!(
         "oauth.check.issuer=false oauth.read.timeout.seconds=\"600\" oauth.introspection.endpoint.uri=\"http://{}/\"",
@@ -162,7 +207,21 @@ fn a_silent_identity_provider_holds_a_bounded_number_of_logins_and_no_shard() {
         ("listener.name.external.oauthbearer.sasl.server.callback.handler.class", handler),
         ("corelog.shards", "1"),
     ];
-    let mut node = started(oauth_node(&options, &settings));
+    (started(oauth_node(&options, &settings)), provider)
+}
+
+#[test]
+fn a_stop_does_not_wait_for_the_identity_provider() {
+    let (mut node, provider) = with_silent_provider();
+    let mut connection = after_handshake(&node, 1);
+    connection.send(&message("opaque"), 2).unwrap();
+    let _pending = provider.accept().unwrap();
+    assert!(node.stop().success());
+}
+
+#[test]
+fn a_silent_identity_provider_holds_a_bounded_number_of_logins_and_no_shard() {
+    let (mut node, provider) = with_silent_provider();
     let waiting: Vec<Connection> = (0..257)
         .map(|_| {
             let mut connection = after_handshake(&node, 1);
@@ -237,6 +296,32 @@ fn nodes_and_tools_authenticate_with_gssapi_and_with_signed_tokens() {
             .is_err_and(|error| error.contains("invalid credentials with SASL mechanism GSSAPI"))
     );
     wait_for_line(&mut cluster[2], &["SASL authentication failed", "no rule of", "app/host@EXAMPLE.TEST"]);
+}
+
+#[test]
+fn gssapi_works_with_bare_tokens_after_handshake_v0() {
+    let Some(kdc) = Kdc::start(&[("node", &["kafka/127.0.0.1"]), ("app", &["app"])]) else { return };
+    let entry = kdc.jaas("node", "kafka/127.0.0.1");
+    let mut node =
+        crate::node("SASL_PLAINTEXT", &[("listener.name.external.gssapi.sasl.jaas.config", &entry)]);
+    start(&mut node, &kdc.java_option());
+    node.wait_until_it_serves();
+    let (relay, (sender, served)) = (TcpListener::bind("127.0.0.1:0").unwrap(), channel());
+    let (bootstrap, target) = (relay.local_addr().unwrap(), node.external().to_string());
+    std::thread::spawn(move || {
+        for socket in relay.incoming().flatten() {
+            let (node, sender) = (TcpStream::connect(&target).unwrap(), sender.clone());
+            std::thread::spawn(move || relay_as_v0(socket, node, &sender));
+        }
+    });
+    let properties = format!(
+        "security.protocol=SASL_PLAINTEXT\nsasl.kerberos.service.name=kafka\nsasl.jaas.config={}\n",
+        kdc.jaas("app", "app")
+    );
+    let words = format!("topics --list --bootstrap-server {bootstrap}");
+    tool(&kdc.folder, &kdc.java_option(), &properties, &words, "").unwrap();
+    let served: Vec<ApiKey> = served.try_iter().collect();
+    assert!(served.contains(&ApiKey::SaslAuthenticate) && served.contains(&ApiKey::Metadata), "{served:?}");
 }
 
 #[test]
