@@ -66,7 +66,7 @@ impl Client {
             (Some(host), Some(scheme @ ("http" | "https"))) => (host, scheme == "https"),
             _ => return Err("the URL does not start with http:// or https://".into()),
         };
-        let port = uri.port_u16().unwrap_or(if has_tls { 443 } else { 80 });
+        let port = port(&uri, has_tls)?;
         let exchange = || {
             let (request, call) = encode(&uri, headers, body)?;
             let mut stream = self.connect(host, port, has_tls)?;
@@ -119,6 +119,16 @@ impl Client {
             }
         }
         Ok(Response { status, body })
+    }
+}
+
+/// `Uri` takes a port that is no 16-bit number for none, which would send the credentials to the default port.
+fn port(uri: &Uri, has_tls: bool) -> Result<u16, &'static str> {
+    let authority = uri.authority().map_or("", |authority| authority.as_str());
+    let after_host = authority.rsplit(['@', ']']).next().unwrap_or_default();
+    match after_host.split_once(':') {
+        None | Some((_, "")) => Ok(if has_tls { 443 } else { 80 }),
+        Some(_) => uri.port_u16().ok_or("the URL's port is not a number up to 65535"),
     }
 }
 
@@ -229,5 +239,24 @@ impl Write for Socket {
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_url_without_a_port_gets_the_default_one() {
+        for (authority, expected) in [
+            ("host", Some(443)),
+            ("user:password@[::1]", Some(443)),
+            ("[::1]:8443", Some(8443)),
+            ("host:84430", None),
+            ("host:https", None),
+        ] {
+            let uri: Uri = format!("https://{authority}/a:b").parse().unwrap();
+            assert_eq!(port(&uri, true).ok(), expected, "{authority}");
+        }
     }
 }
