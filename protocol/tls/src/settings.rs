@@ -76,6 +76,12 @@ impl Settings {
         Self { key_store, key_password, trust_store, ..self.clone() }
     }
 
+    /// Whether a client certificate of any public CA authenticates a user.
+    #[must_use]
+    pub fn trusts_public_clients(&self) -> bool {
+        self.client_auth != ClientAuth::None && self.trust_store.is_none()
+    }
+
     #[must_use]
     pub fn without_client_auth(self) -> Self {
         Self { client_auth: ClientAuth::None, ..self }

@@ -167,6 +167,7 @@ impl Acceptor {
         let mut said_at: Option<Mono> = None;
         let (mut anyone_full, mut is_ready) = (false, false);
         let mut names = Names::new(names::look_up, Arc::clone(&self.controls.bell));
+        let mut newest: Option<Configured> = None;
         self.listeners_changed();
         self.stores.subscribe(Arc::clone(&self.controls.bell));
         while !self.controls.is_stopped.load(Ordering::Acquire) {
@@ -178,7 +179,11 @@ impl Acceptor {
             let is_node_ready = self.controls.is_ready.load(Ordering::Acquire);
             let configured = self.controls.configured.lock().unwrap_or_else(PoisonError::into_inner).take();
             if let Some(configured) = configured {
-                names.put(configured);
+                names.put(newest.insert(configured).clone());
+            } else if self.stores.take_late_listener()
+                && let Some(newest) = &newest
+            {
+                names.put(newest.clone());
             }
             // The stores get each config first, so no listener is opened, and no client let in, ahead of its TLS and SASL settings.
             let are_stores_busy = self.stores.is_busy();
@@ -358,8 +363,8 @@ impl Acceptor {
         self.controls.turned_away.evicted.fetch_add(told, Ordering::Relaxed);
     }
 
-    /// Opens and closes listeners until those are there that are wanted. One that cannot be opened is tried again with the next
-    /// change of the config.
+    /// Opens and closes listeners until those are there that are wanted. One whose port cannot be bound is tried again with the
+    /// next change of the config.
     fn follow(&mut self, wanted: &[ListenerSetup]) {
         let usable = self.stores.listeners();
         // A listener that was removed and added again is reopened, even if the config between the two was skipped.

@@ -5,7 +5,8 @@
 //!
 //! Invariants:
 //! - a listener always has stores that loaded; new ones that do not load are logged and leave the old ones in use;
-//! - a listener whose TLS or SASL settings cannot be used is not opened;
+//! - a listener whose TLS or SASL settings cannot be used is not opened, and is retried;
+//! - a dynamic `ssl.client.auth` applies from the start even if the dynamic stores do not load;
 //! - no response quotes a value that came from a config provider.
 
 use std::os::unix::fs::MetadataExt;
@@ -27,7 +28,7 @@ use tls::{Context, Settings};
 use super::stores::{ADMIN, ListenerTls, Published, Resolve, SecuredListener, lock};
 use crate::event_loop::Notify;
 
-/// How often the files are checked, and a config provider that has failed is retried.
+/// How often the files are checked, and a config provider or a listener that has failed is retried.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 const PROVIDERS: &str = "config.providers";
 
@@ -38,11 +39,13 @@ pub struct Renewal {
     published: Arc<Published>,
     /// `None` until the metadata log has been read.
     layers: Option<Arc<Layers>>,
-    /// The newest config whose providers were resolved.
+    /// The newest config whose providers were resolved; until there is one, the newest with its variables as text.
     props: Arc<Props>,
-    /// Whether `props` has ever come from `layers`.
+    /// Whether `props` has ever been resolved from `layers`.
     is_dynamic: bool,
     provider_error: Option<String>,
+    /// Why listeners could not be opened. Each cause is logged once.
+    listener_errors: Vec<String>,
     tracked: Vec<Tracked>,
     listeners: Vec<Arc<SecuredListener>>,
 }
@@ -85,13 +88,11 @@ pub fn run(renewal: &Mutex<Renewal>, configs: &Receiver<Arc<Layers>>) {
                 renewal.layers = Some(layers);
                 renewal.refresh();
                 renewal.published.pending_count.fetch_sub(1, Ordering::SeqCst);
+                renewal.published.wake_acceptor();
             }
-            Err(RecvTimeoutError::Timeout) if renewal.is_stale() => renewal.refresh(),
-            Err(RecvTimeoutError::Timeout) => continue,
+            Err(RecvTimeoutError::Timeout) if renewal.is_stale() => renewal.retry(),
+            Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => return,
-        }
-        if let Some(bell) = renewal.published.bell.get() {
-            bell.raise();
         }
     }
 }
@@ -114,6 +115,7 @@ impl Renewal {
             props: Arc::new(file.originals().clone()),
             is_dynamic: false,
             provider_error: None,
+            listener_errors: Vec::new(),
             tracked: Vec::new(),
             listeners: Vec::new(),
         };
@@ -157,7 +159,7 @@ impl Renewal {
                     tracked.tried = Err(String::new());
                 }
             }
-            self.refresh();
+            self.retry();
         }
         Ok(())
     }
@@ -195,12 +197,23 @@ impl Renewal {
     }
 
     fn is_idle(&self) -> bool {
-        self.tracked.is_empty() && self.provider_error.is_none()
+        self.tracked.is_empty() && !self.has_failed()
     }
 
     fn is_stale(&self) -> bool {
-        self.provider_error.is_some()
-            || self.tracked.iter().any(|it| version(it.settings(&self.props)) != it.tried)
+        self.has_failed() || self.tracked.iter().any(|it| version(it.settings(&self.props)) != it.tried)
+    }
+
+    fn has_failed(&self) -> bool {
+        self.provider_error.is_some() || !self.listener_errors.is_empty()
+    }
+
+    /// Refreshes without a new config.
+    fn retry(&mut self) {
+        let listeners_count = self.listeners.len();
+        self.refresh();
+        self.published.has_late_listener.fetch_or(self.listeners.len() > listeners_count, Ordering::SeqCst);
+        self.published.wake_acceptor();
     }
 
     /// Applies the newest config, provider values and files.
@@ -231,10 +244,15 @@ impl Renewal {
                     *lock(&self.published.resolved) = Some(Arc::clone(&self.props));
                 }
             }
-            Err(_) if error_before == self.provider_error => {}
             Err(cause) => {
-                let message = "failed to resolve a config provider in the dynamic config; retrying";
-                self.log(Level::Error, message, layers, &self.props, cause);
+                if !self.is_dynamic {
+                    // The file alone may be weaker than the dynamic settings that need no provider.
+                    self.props = Arc::new(layers.originals.clone());
+                }
+                if error_before != self.provider_error {
+                    let message = "failed to resolve a config provider in the dynamic config; retrying";
+                    self.log(Level::Error, message, layers, &self.props, cause);
+                }
             }
         }
     }
@@ -244,6 +262,7 @@ impl Renewal {
         let mut tracked = std::mem::take(&mut self.tracked);
         tracked.retain(|tracked| self.is_needed(&tracked.usage, layers));
         self.tracked = tracked;
+        let errors_before = std::mem::take(&mut self.listener_errors);
         for endpoint in &layers.listeners {
             if self.has_listener(endpoint) || (self.provider_error.is_some() && !endpoint.protocol.is_plain())
             {
@@ -252,7 +271,10 @@ impl Renewal {
             if let Err(cause) =
                 self.check_sasl(endpoint, &self.props).and_then(|()| self.add_listener(endpoint))
             {
-                self.log(Level::Error, "failed to open listener", layers, &self.props, cause);
+                if !errors_before.contains(&cause) {
+                    self.log(Level::Error, "failed to open listener", layers, &self.props, cause.clone());
+                }
+                self.listener_errors.push(cause);
             }
         }
     }
@@ -325,10 +347,12 @@ impl Renewal {
 impl Tracked {
     fn settings(&self, props: &Props) -> Result<Settings, String> {
         let settings = self.usage.settings(props)?;
-        Ok(match &self.opened_with {
-            Some(opened_with) => opened_with.with_stores_of(settings),
-            None => settings,
-        })
+        let Some(opened_with) = &self.opened_with else { return Ok(settings) };
+        let settings = opened_with.with_stores_of(settings);
+        if settings.trusts_public_clients() && !opened_with.trusts_public_clients() {
+            return Err("the trust store cannot be removed from a listener with ssl.client.auth".into());
+        }
+        Ok(settings)
     }
 
     fn maybe_reload(&mut self, props: &Props, is_dynamic: bool) -> Result<(), String> {
@@ -337,7 +361,7 @@ impl Tracked {
         if current != self.tried {
             self.tried = current;
             let (settings, _) = self.tried.as_ref()?;
-            self.tls.replace(self.usage.load(settings)?);
+            self.tls.replace(self.usage.load(settings).inspect_err(|_| self.keep_stores(settings))?);
         }
         if let Ok((settings, _)) = &self.tried
             && is_dynamic
@@ -346,6 +370,17 @@ impl Tracked {
             self.opened_with.get_or_insert_with(|| settings.clone());
         }
         Ok(())
+    }
+
+    /// Applies all of these settings but their stores. Only the first dynamic config can differ in those.
+    fn keep_stores(&self, settings: &Settings) {
+        let old = self.tls.context();
+        let settings = settings.with_stores_of(old.settings().clone());
+        if settings != *old.settings()
+            && let Ok(context) = self.usage.load(&settings)
+        {
+            self.tls.replace(context);
+        }
     }
 }
 

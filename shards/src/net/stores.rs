@@ -4,7 +4,7 @@
 //!
 //! Invariant: no lock of this file is held while a file is read.
 
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{self, Sender};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
@@ -54,6 +54,8 @@ pub(super) struct Published {
     pub resolved: Mutex<Option<Arc<Props>>>,
     /// Configs that were sent to the thread and are not applied yet.
     pub pending_count: AtomicUsize,
+    /// A retry has added a listener, and no config will follow that makes the acceptor open it.
+    pub has_late_listener: AtomicBool,
     /// The acceptor's.
     pub bell: OnceLock<Arc<Bell>>,
 }
@@ -154,8 +156,20 @@ impl Stores {
         lock(&self.published.resolved).take()
     }
 
+    pub(crate) fn take_late_listener(&self) -> bool {
+        self.published.has_late_listener.swap(false, Ordering::SeqCst)
+    }
+
     fn find(&self, name: &str) -> Option<Arc<ListenerTls>> {
         self.all().into_iter().find(|tls| tls.name == name)
+    }
+}
+
+impl Published {
+    pub fn wake_acceptor(&self) {
+        if let Some(bell) = self.bell.get() {
+            bell.raise();
+        }
     }
 }
 

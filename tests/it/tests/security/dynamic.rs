@@ -13,6 +13,8 @@ use crate::{PLAIN_MODULE, TIMEOUT, connect, data, login, started, wait_for_line}
 const KEY_STORE: &str = "listener.name.external.ssl.keystore.location";
 const BROKER: i8 = 4;
 const FILE_PROVIDER: &str = "org.apache.kafka.common.config.provider.FileConfigProvider";
+const PROVIDER: [(&str, &str); 2] =
+    [("config.providers", "file"), ("config.providers.file.class", FILE_PROVIDER)];
 
 /// The error code and message of an IncrementalAlterConfigs for broker 1.
 fn send(connection: &mut Connection, changes: &[(&str, &str)], validate_only: bool) -> (i16, String) {
@@ -130,13 +132,12 @@ fn an_open_listener_follows_only_its_stores_and_providers_are_resolved() {
         let trust = format!("security.protocol=SASL_SSL\nssl.truststore.location={}\n", data("server.crt"));
         connect(node, &(trust + &login("PLAIN", "alice", password))).is_ok()
     };
-    let provider = [("config.providers", "file"), ("config.providers.file.class", FILE_PROVIDER)];
-    reject(&node, &[&provider[..], &[(KEY_STORE, "${file:/no/such:key}")]].concat(), "Could not read");
+    reject(&node, &[&PROVIDER[..], &[(KEY_STORE, "${file:/no/such:key}")]].concat(), "Could not read");
     for path in [folder.path().to_owned(), folder.file("large", &"#".repeat(2 << 20))] {
         let variable = format!("${{file:{}:key}}", path.display());
-        reject(&node, &[&provider[..], &[(KEY_STORE, &variable)]].concat(), "not a regular file of at most");
+        reject(&node, &[&PROVIDER[..], &[(KEY_STORE, &variable)]].concat(), "not a regular file of at most");
     }
-    reject(&node, &[&provider[..], &[(KEY_STORE, &variable("other"))]].concat(), "the broker's log");
+    reject(&node, &[&PROVIDER[..], &[(KEY_STORE, &variable("other"))]].concat(), "the broker's log");
     wait_for_line(&mut node, &["rejected a change of security settings", ":other}", "No such file"]);
 
     let (p12, password) = (data("server.p12"), variable("store"));
@@ -146,7 +147,7 @@ fn an_open_listener_follows_only_its_stores_and_providers_are_resolved() {
         ("listener.name.external.ssl.keystore.password", &password),
         (jaas, &new),
     ];
-    alter(&node, &[&provider[..], &stores].concat());
+    alter(&node, &[&PROVIDER[..], &stores].concat());
     eventually("the new store is used", || is_served(&node, "old").then_some(()));
     assert!(node.stop().success());
     node = started(node);
@@ -219,4 +220,71 @@ fn a_secured_listener_is_added_and_comes_back_with_another_protocol() {
         assert!(connect_to(port, &properties).is_ok());
     }
     requires_a_login();
+}
+
+#[test]
+fn a_listener_that_cannot_be_opened_is_opened_once_its_provider_and_its_store_are_back() {
+    let (folder, [port]) = (Folder::new("late"), free_ports());
+    let store = folder.join("node.pem");
+    let locations = format!("store={}\n", store.display());
+    let file = folder.file("locations", &locations);
+    std::fs::copy(data("server.pem"), &store).unwrap();
+    let mut node = started(crate::node("PLAINTEXT", &[]));
+    let (address, external, controller) = (node.address(), node.external(), node.controller());
+    let listeners = format!(
+        "PLAINTEXT://{address},EXTERNAL://{external},CONTROLLER://{controller},NEW://127.0.0.1:{port}"
+    );
+    let changes = [
+        ("listeners", listeners.as_str()),
+        (
+            "listener.security.protocol.map",
+            "PLAINTEXT:PLAINTEXT,EXTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT,NEW:SSL",
+        ),
+        ("listener.name.new.ssl.keystore.location", &format!("${{file:{}:store}}", file.display())),
+    ];
+    alter(&node, &[&PROVIDER[..], &changes].concat());
+    assert!(node.stop().success());
+    [&file, &store].into_iter().for_each(|path| std::fs::remove_file(path).unwrap());
+
+    node = started(node);
+    wait_for_line(&mut node, &["failed to resolve a config provider"]);
+    std::fs::rename(folder.file("restored", &locations), &file).unwrap();
+    wait_for_line(&mut node, &["failed to open listener", "No such file"]);
+    std::fs::copy(data("server.pem"), &store).unwrap();
+    let ssl = format!("security.protocol=SSL\nssl.truststore.location={}", data("ca.crt"));
+    eventually("the listener is open", || connect_to(port, &ssl).ok()?.metadata(None).ok().map(drop));
+}
+
+#[test]
+fn client_certificates_stay_required_when_the_dynamic_stores_do_not_load_at_the_start() {
+    let (folder, own, ca) = (Folder::new("required"), data("server.pem"), data("ca.crt"));
+    let store = folder.join("node.pem");
+    let file = folder.file("locations", &format!("store={}\n", store.display()));
+    std::fs::copy(&own, &store).unwrap();
+    let settings = [("ssl.keystore.location", own.as_str()), ("ssl.truststore.location", &ca)];
+    let mut node = started(crate::node("SSL", &settings));
+    let variable = format!("${{file:{}:store}}", file.display());
+    let changes = [("listener.name.external.ssl.client.auth", "required"), (KEY_STORE, &variable)];
+    alter(&node, &[&PROVIDER[..], &changes].concat());
+    let anonymous = format!("security.protocol=SSL\nssl.truststore.location={ca}\n");
+    let certified = format!("{anonymous}ssl.keystore.location={}", data("client.pem"));
+    for lost in [None, Some(&store), Some(&file)] {
+        assert!(node.stop().success());
+        lost.into_iter().for_each(|path| std::fs::remove_file(path).unwrap());
+        node = started(node);
+        let is_served = |client: &str| connect(&node, client).is_ok_and(|mut it| it.metadata(None).is_ok());
+        assert_eq!((is_served(&certified), is_served(&anonymous)), (true, false), "without {lost:?}");
+    }
+}
+
+#[test]
+fn a_listener_that_checks_client_certificates_cannot_lose_its_trust_store() {
+    let (own, ca) = (data("server.pem"), data("ca.crt"));
+    let settings = [
+        ("ssl.keystore.location", own.as_str()),
+        ("ssl.truststore.location", &ca),
+        ("ssl.client.auth", "required"),
+    ];
+    let node = started(crate::node("SSL", &settings));
+    reject(&node, &[("listener.name.external.ssl.truststore.location", "")], "cannot be removed");
 }
