@@ -31,7 +31,7 @@ use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{ConnId, ListenerId, RequestRef};
 use crate::messages::log::Level;
 use crate::node::Node;
-use crate::node::authentication::scram_credential;
+use crate::node::authentication::ScramLookup;
 use crate::node::token_credentials::token_login;
 
 /// How long a new connection may take to authenticate. Kafka waits for `connections.max.idle.ms`.
@@ -61,6 +61,7 @@ enum State {
         mechanism: Mechanism,
         is_bare: bool,
         exchange: Exchange,
+        lookup: ScramLookup,
     },
     Session {
         end: Mono,
@@ -289,8 +290,12 @@ impl Auth {
         let response = frame(head, &SaslHandshakeResponse { error_code: error.code(), mechanisms });
         let cause = match mechanism {
             Some(mechanism) if self.mechanism.is_none_or(|first| first == mechanism) => {
-                self.state =
-                    State::Exchange { mechanism, is_bare: head.version == 0, exchange: Exchange::default() };
+                self.state = State::Exchange {
+                    mechanism,
+                    is_bare: head.version == 0,
+                    exchange: Exchange::default(),
+                    lookup: ScramLookup::default(),
+                };
                 return Verdict::Respond(response);
             }
             Some(_) => "re-authentication with another mechanism",
@@ -318,7 +323,9 @@ impl Auth {
             Verdict::Fail { response: head.map(|head| frame(head, &body)).unwrap_or_default(), cause, user }
         };
         let listener = node.authentication.listener(&node.listener(client.listener).name);
-        let State::Exchange { mechanism, exchange, .. } = &mut self.state else { return Verdict::Expired };
+        let State::Exchange { mechanism, exchange, lookup, .. } = &mut self.state else {
+            return Verdict::Expired;
+        };
         let Some(enabled) = listener.enabled.iter().find(|enabled| enabled.mechanism == *mechanism) else {
             return fail("Authentication failed".into(), "the mechanism is no longer enabled".into(), None);
         };
@@ -331,10 +338,10 @@ impl Auth {
             }
             delegated = token_login(&node.image, &id);
         }
-        let image = node.authentication.uncommitted.as_ref().map_or(&*node.image, |log| &log.image);
+        let uncommitted = node.authentication.uncommitted.as_ref().map(|log| &log.image);
         let credentials = |hash, name: &str, is_token: bool| match is_token {
             true => delegated.and(node.authentication.tokens.get(hash, name)),
-            false => scram_credential(image, hash, name),
+            false => lookup.find(uncommitted, &node.image, hash, name),
         };
         let mut expires_at_ms = delegated.map(|(_, expires)| expires.0);
         let is_gssapi = *mechanism == Mechanism::Gssapi;

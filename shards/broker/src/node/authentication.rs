@@ -7,6 +7,7 @@
 //! - settings that cannot be read accept no client;
 //! - the controller listeners and the login to controllers follow the file alone, so that the metadata log can always be repaired.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use metadata::access::ScramKey;
@@ -44,6 +45,27 @@ pub struct Authentication {
 pub struct Uncommitted {
     pub image: Image,
     pub end: protocol::Offset,
+}
+
+/// Finds a user's credential for both messages of one SCRAM exchange.
+///
+/// Each controller is formatted with salts of its own, which the first leader's records replace. So an exchange that was
+/// challenged from [`Uncommitted`] keeps that credential, unless the user is gone.
+#[derive(Default)]
+pub struct ScramLookup(Cell<Option<Box<Credential>>>);
+
+impl ScramLookup {
+    pub fn find(
+        &self,
+        uncommitted: Option<&Image>,
+        committed: &Image,
+        hash: Hash,
+        user: &str,
+    ) -> Option<Credential> {
+        let current = scram_credential(uncommitted.unwrap_or(committed), hash, user)?;
+        let challenged = self.0.replace(uncommitted.map(|_| Box::new(current.clone())));
+        Some(challenged.map_or(current, |credential| *credential))
+    }
 }
 
 impl Authentication {
@@ -99,8 +121,7 @@ impl Authentication {
     }
 }
 
-#[must_use]
-pub fn scram_credential(image: &Image, hash: Hash, user: &str) -> Option<Credential> {
+fn scram_credential(image: &Image, hash: Hash, user: &str) -> Option<Credential> {
     let stored = image.scram.get(&ScramKey { mechanism: hash as i8, user: user.to_owned() })?;
     Some(Credential {
         salt: stored.salt.clone(),
@@ -113,6 +134,30 @@ pub fn scram_credential(image: &Image, hash: Hash, user: &str) -> Option<Credent
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_challenge_from_uncommitted_records_outlives_a_new_salt() {
+        let [own, leader] = [1, 2].map(|salt| {
+            let mut image = Image::empty();
+            let key = ScramKey { mechanism: Hash::Sha256 as i8, user: "node".into() };
+            let credential = metadata::access::ScramCredential {
+                salt: vec![salt],
+                stored_key: vec![salt],
+                server_key: vec![salt],
+                iterations: 4096,
+            };
+            image.scram.insert(key, credential.into());
+            image
+        });
+        let salt_of_proof = |uncommitted: Option<&Image>, committed: &Image| {
+            let lookup = ScramLookup::default();
+            assert_eq!(lookup.find(uncommitted, &own, Hash::Sha256, "node").unwrap().salt, [1]);
+            lookup.find(None, committed, Hash::Sha256, "node").map(|credential| credential.salt)
+        };
+        assert_eq!(salt_of_proof(Some(&own), &leader), Some(vec![1]));
+        assert_eq!(salt_of_proof(Some(&own), &Image::empty()), None);
+        assert_eq!(salt_of_proof(None, &leader), Some(vec![2]));
+    }
 
     #[test]
     fn a_config_provider_in_a_dynamic_jaas_entry_is_not_taken_for_the_password() {
