@@ -15,6 +15,7 @@ use std::cmp::Reverse;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use protocol::client::api_versions::ApiVersionsResponse;
 use protocol::client::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use protocol::client::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use protocol::header::RequestHeader;
@@ -277,6 +278,9 @@ impl Auth {
                     Err(_) => reject("malformed request"),
                 }
             }
+            (State::Exchange { .. }, ApiKey::ApiVersions | ApiKey::SaslHandshake) if is_supported => {
+                out_of_order(head)
+            }
             _ => reject("unexpected request during authentication; check the client's security.protocol"),
         }
     }
@@ -439,6 +443,16 @@ impl Auth {
             },
         );
     }
+}
+
+/// Rejects an ApiVersions or SaslHandshake request that comes after the handshake.
+fn out_of_order(head: RequestHead) -> Verdict {
+    let error_code = ErrorCode::IllegalSaslState.code();
+    let response = match head.key {
+        ApiKey::ApiVersions => frame(head, &ApiVersionsResponse { error_code, ..Default::default() }),
+        _ => frame(head, &SaslHandshakeResponse { error_code, ..Default::default() }),
+    };
+    Verdict::Fail { response, cause: "unexpected request after SaslHandshake".into(), user: None }
 }
 
 /// Empty if the response cannot be encoded, which only an overlong user name in an error message causes.

@@ -99,6 +99,15 @@ fn no_api_but_one_api_versions_is_served_before_authentication() {
             put_request_header(&mut request, info.key, info.min, 1, None).unwrap();
             // Zeros are a valid body of most requests.
             connection.send_frame(&[request, vec![0; 64]].concat()).unwrap();
+            if is_after_handshake && matches!(info.key, ApiKey::ApiVersions | ApiKey::SaslHandshake) {
+                // Correlation id 1, ILLEGAL_SASL_STATE, an empty list.
+                assert_eq!(
+                    connection.recv_frame().unwrap(),
+                    [0, 0, 0, 1, 0, 34, 0, 0, 0, 0],
+                    "{}",
+                    info.name
+                );
+            }
             assert!(matches!(connection.recv_frame(), Err(Error::Closed)), "{}", info.name);
         }
     }
