@@ -15,16 +15,16 @@ long_parts() {
   printf '%s\n' \
     sim:{node,groups,transactions,crashes,directories,cluster,bugs} \
     it:{limits,group-crash,faults,kills-1,kills-2,glommio} \
-    cases:slow smoke:all transactions:all \
+    cases:slow smoke:{all,scram,mtls} transactions:all \
     clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic} \
     programs:{pipeline,streams,connect,spring,flink,spark,debezium,mirror} \
-    cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9} \
+    cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured} \
     exchange:{untouched,stop,kill-1,kill-2,older} \
     tools:{kafka,ours,cluster} \
     container:all \
     prometheus:all quotas:all suites:{kgo,librdkafka,librdkafka-consumer} \
     kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,tools-groups} \
-    kafka-tests:{transactions,topics-admin,configs,quotas,tools} \
+    kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl} \
     packages:{debian,cargo-install,targets} \
     year:{test,sim,it}
 }
@@ -129,6 +129,7 @@ long_part() {
     it:kills-*) CLUSTER_KILLS=500 CLUSTER_SEED=${2#kills-} it --test cluster kills_of_leaders;;
     # One test is about a kernel that rejects what glommio needs.
     it:glommio) CORELOG_RUNTIME=glommio it -- --skip refuses_io_uring;;
+    smoke:scram | smoke:mtls) compat smoke "$2";;
     cases:* | smoke:* | transactions:*) compat "$1" --full;;
     # The number of kills is also the seed.
     cluster:kills-*) CLUSTER_KILLS=$((248 + ${2#kills-})) compat cluster kills --full;;

@@ -43,6 +43,7 @@ final class Rig {
         Properties p = new Properties();
         p.put("bootstrap.servers", bootstrap);
         p.put("reconnect.backoff.max.ms", "500");
+        p.putAll(ClientSecurity.settings());
         return p;
     }
 

@@ -2,11 +2,13 @@
 
 By confluent-kafka (librdkafka, C), whose transactions are those of before KIP-890. The same as History.java."""
 import random, sys, threading, time
+import security
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 TOPIC, PARTITIONS, WRITERS, READERS, PATIENCE = "history-librdkafka", 6, 16, 2, 120
-COMMON = {"bootstrap.servers": sys.argv[1], "broker.address.family": "v4", "log_level": 0, "reconnect.backoff.max.ms": 500}
+COMMON = {"bootstrap.servers": sys.argv[1], "broker.address.family": "v4", "log_level": 0, "reconnect.backoff.max.ms": 500,
+          **security.librdkafka()}
 IS_ENDLESS = sys.argv[2] == "endless"
 begun, failed, restarted, is_told_to_end, is_over = [], [], [], threading.Event(), threading.Event()
 telling = threading.Lock()

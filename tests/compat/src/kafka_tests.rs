@@ -20,7 +20,7 @@ use crate::programs;
 use crate::report::Report;
 
 /// The groups of tests that are run by default: those about what is built.
-const GROUPS: [&str; 11] = [
+const GROUPS: [&str; 13] = [
     "@produce-fetch",
     "@requests",
     "@quorum",
@@ -32,6 +32,8 @@ const GROUPS: [&str; 11] = [
     "@configs",
     "@quotas",
     "@tools",
+    "@acl",
+    "@sasl-ssl",
 ];
 const PAGE: &str = "../../docs/reference/kafka-tests.md";
 const CLUSTER_PAGE: &str = "../../docs/reference/kafka-tests-cluster.md";

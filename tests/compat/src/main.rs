@@ -6,7 +6,7 @@
 //!   compat consoles the calls of two user interfaces, each answer compared with Apache Kafka 4.4.0's
 //!   compat dashboards a real Prometheus on a node and on Apache Kafka with the JMX exporter
 //!   compat quotas   a quota of 1 MB/s on four shards and on Apache Kafka at the same time
-//!   compat smoke    kcat and every client library, each step of their smoke programs that needs nothing unbuilt
+//!   compat smoke    kcat and every client library, each step of their smoke programs that needs nothing unbuilt; `smoke scram` and `smoke mtls` over TLS
 //!   compat suites   public test suites of clients, the tests of `suites/`
 //!   compat exchange one directory in the hands of Kafka and of the binary in turn
 //!   compat books    the same with books of every record, on either side killed in the middle of writing; part of `exchange`

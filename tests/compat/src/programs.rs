@@ -168,7 +168,7 @@ pub fn play(
     host: &mut Host,
     mut kills: Option<Kills>,
 ) -> Result<Played, String> {
-    let playing = Playing::start(name, words)?;
+    let playing = Playing::start(name, words, &[])?;
     let played = playing.finish(|| kills.as_mut().map_or(Ok(()), |kills| kills.maybe_kill(host)))?;
     Ok(Played { kills: kills.map_or(0, |kills| kills.count), ..played })
 }
@@ -184,8 +184,9 @@ pub struct Playing {
 }
 
 impl Playing {
-    pub fn start(name: &str, words: &[String]) -> Result<Playing, String> {
+    pub fn start(name: &str, words: &[String], env: &[(&str, String)]) -> Result<Playing, String> {
         let mut command = Command::new(here().join("programs/run"));
+        command.envs(env.iter().cloned());
         command.arg(name).args(words).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = Process::start(&mut command);
         let mut lines = BufReader::new(child.stdout.take().expect("it was asked for")).lines();

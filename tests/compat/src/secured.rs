@@ -10,7 +10,7 @@ use it::node::Node;
 use std::io::Write;
 use std::process::Command;
 
-const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";
+pub const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";
 
 /// Returns how many checks failed.
 pub fn run() -> u32 {
@@ -31,11 +31,22 @@ pub fn run() -> u32 {
     report.close()
 }
 
-fn data(name: &str) -> String {
+/// A certificate or store of the TLS tests.
+pub fn data(name: &str) -> String {
     here().join("../../protocol/tls/tests/data").join(name).display().to_string()
 }
 
-/// Of two equal keys in a file the later counts.
+/// Adds lines to a node's properties. Of two equal keys in a file the later counts.
+pub fn append(node: &Node, settings: &str) {
+    let file = std::fs::File::options().append(true).open(node.properties());
+    file.and_then(|mut file| file.write_all(settings.as_bytes())).expect("the folder is writable");
+}
+
+/// The environment with which smoke programs and those of `programs/` use SASL_SSL. The user's name is also the password.
+pub fn scram_env(user: &str) -> Vec<(&'static str, String)> {
+    vec![("TLS_CA", data("ca.crt")), ("SCRAM_USER", user.to_owned()), ("SCRAM_PASSWORD", user.to_owned())]
+}
+
 fn secure(node: &Node) {
     let listeners = format!(
         "PLAINTEXT://{},SECURE://{},CONTROLLER://{}",
@@ -56,8 +67,7 @@ fn secure(node: &Node) {
         data("server.jks"),
         data("trust.p12"),
     );
-    let file = std::fs::File::options().append(true).open(node.properties());
-    file.and_then(|mut file| file.write_all(settings.as_bytes())).expect("the folder is writable");
+    append(node, &settings);
 }
 
 fn check_clients(report: &mut Report, cluster: &Cluster) {

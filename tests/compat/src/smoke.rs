@@ -1,9 +1,13 @@
 //! The smoke programs of `peer/smoke` against the binary: every client library and kcat, step by step, in the request versions
 //! that each takes by itself; what they ask of the admin APIs too. Steps that need what is not built are left out by their titles.
+//!
+//! With the first word `scram` they use SASL_SSL, with `mtls` a client certificate; both as a user who has ACLs and is no super user.
 
 use crate::here;
 use crate::report::Report;
+use crate::secured::{SCRAM, data, scram_env};
 use it::node::Node;
+use std::net::SocketAddr;
 use std::process::Command;
 
 /// Words in the titles of steps that need share groups.
@@ -17,19 +21,59 @@ const WAYS: [(&str, &str); 4] = [("4", "ring"), ("1", "epoll"), ("1", "ring"), (
 
 /// Runs all of them, or those named. Returns how many failed.
 pub fn run(only: &[&str], is_full: bool) -> u32 {
+    if let [login @ ("scram" | "mtls"), only @ ..] = only {
+        return run_secured(login, only);
+    }
     let mut report = Report::new("smoke");
     for (shards, backend) in WAYS.iter().take(if is_full { WAYS.len() } else { 1 }) {
         let node = Node::up("smoke", &[("corelog.shards", shards), ("corelog.runtime", backend)]);
-        for program in PROGRAMS.iter().filter(|name| only.is_empty() || only.contains(name)) {
-            report.check(&format!("{program} {shards} shards {backend}"), || smoke(program, &node));
+        for program in programs(only) {
+            report.check(&format!("{program} {shards} shards {backend}"), || {
+                smoke(program, node.address(), &[])
+            });
         }
     }
     report.close()
 }
 
-fn smoke(program: &str, node: &Node) -> Result<String, String> {
+fn run_secured(login: &str, only: &[&str]) -> u32 {
+    let mut report = Report::new("smoke");
+    let (protocol, env) = match login {
+        "scram" => ("SASL_SSL", scram_env("app")),
+        _ => ("SSL", vec![("TLS_CA", data("ca.crt")), ("TLS_KEY", data("client.pem"))]),
+    };
+    let protocols = format!("PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,EXTERNAL:{protocol}");
+    let settings = [
+        ("corelog.shards", "4"),
+        ("listener.security.protocol.map", &protocols),
+        ("ssl.keystore.location", &data("server.pem")),
+        ("ssl.truststore.location", &data("ca.crt")),
+        ("ssl.client.auth", "required"),
+        ("ssl.principal.mapping.rules", "RULE:^.*O=Acme.*$/app/"),
+        ("sasl.enabled.mechanisms", "SCRAM-SHA-512"),
+        ("listener.name.external.scram-sha-512.sasl.jaas.config", &format!("{SCRAM};")),
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("super.users", "User:ANONYMOUS"),
+    ];
+    let node = Node::up("smoke", &settings);
+    node.tool(
+        "configs --alter --entity-type users --entity-name app --add-config SCRAM-SHA-512=[password=app]",
+    );
+    node.tool("acls --add --allow-principal User:app --cluster --topic * --group * --transactional-id *");
+    for program in programs(only) {
+        report.check(&format!("{program} {login}"), || smoke(program, node.external(), &env));
+    }
+    report.close()
+}
+
+fn programs<'a>(only: &'a [&str]) -> impl Iterator<Item = &'static str> + 'a {
+    PROGRAMS.into_iter().filter(|name| only.is_empty() || only.contains(name))
+}
+
+fn smoke(program: &str, address: SocketAddr, env: &[(&str, String)]) -> Result<String, String> {
     let out = Command::new(here().join("peer/clients"))
-        .args(["smoke", program, &node.address().to_string()])
+        .args(["smoke", program, &address.to_string()])
+        .envs(env.iter().cloned())
         .env("SKIP_STEPS", NOT_BUILT)
         // For a machine with much else to do: of a step, and of a program.
         .envs([("STEP_SECONDS", "120"), ("CAP", "900")])

@@ -3,10 +3,11 @@
 use crate::binary;
 use crate::node::{Node, free_ports};
 use crate::proxy::Proxy;
-use client::Connection;
+use client::{Connection, Security};
 use protocol::client::describe_quorum::{DescribeQuorumRequest, RequestPartitionData, RequestTopicData};
 use std::net::SocketAddr;
 use std::ops::{Index, IndexMut, RangeInclusive};
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -26,6 +27,8 @@ pub enum Voters {
 #[derive(Debug)]
 pub struct Cluster {
     nodes: Vec<(&'static str, Node)>,
+    /// How the test connects unless it is PLAINTEXT, and the same as a file for tools.
+    admin: Option<(Security, PathBuf)>,
 }
 
 /// As its leader describes it.
@@ -93,7 +96,7 @@ impl Cluster {
             ];
             (role, Node::format_on(word, ports, &[&own, settings].concat(), option))
         };
-        Self { nodes: all.into_iter().map(node).collect() }
+        Self { nodes: all.into_iter().map(node).collect(), admin: None }
     }
 
     /// Formats a static quorum and starts all nodes.
@@ -101,6 +104,17 @@ impl Cluster {
         let mut cluster = Self::format(word, roles, Voters::Static, settings);
         cluster.start(cluster.ids());
         cluster
+    }
+
+    /// From now on the methods here connect to brokers and controllers with these client properties.
+    pub fn connect_as(&mut self, properties: &str) {
+        self.admin = Some((security(properties), self[1].folder().file("admin.properties", properties)));
+    }
+
+    /// Connects to a broker or a controller, if it responds soon.
+    pub fn connect(&self, address: SocketAddr) -> Option<Connection> {
+        let Some((security, _)) = &self.admin else { return connect(address) };
+        Connection::connect_with(&address.to_string(), "cluster", Duration::from_secs(5), security).ok()
     }
 
     pub fn ids(&self) -> RangeInclusive<i32> {
@@ -134,7 +148,7 @@ impl Cluster {
         let topics = vec![RequestTopicData { topic_name: "__cluster_metadata".into(), partitions }];
         let request = DescribeQuorumRequest { topics };
         let describe = |node: &Node| {
-            let mut connection = connect(node.controller())?;
+            let mut connection = self.connect(node.controller())?;
             let answer = connection.call_highest(&request).ok()?;
             let row = answer.topics.first()?.partitions.first().filter(|row| row.error_code == 0)?;
             let [voters, observers] = [&row.current_voters, &row.observers].map(|replicas| {
@@ -151,9 +165,9 @@ impl Cluster {
     pub fn create(&self, topic: &str, count: i32, factor: i16) {
         let address = self.brokers()[0];
         eventually("the topic is made", || {
-            partitions(address, topic)
+            partitions_on(self.connect(address)?, topic)
                 .map(drop)
-                .or_else(|| connect(address)?.create_topic(topic, count, factor, &[]).ok().map(drop))
+                .or_else(|| self.connect(address)?.create_topic(topic, count, factor, &[]).ok().map(drop))
         });
         self.wait_for(topic, "it has leaders", |partition| partition.leader > 0);
     }
@@ -161,7 +175,8 @@ impl Cluster {
     /// Waits until all brokers that run say the same of a topic, and something holds of each partition.
     pub fn wait_for(&self, topic: &str, what: &str, holds: impl Fn(&Partition) -> bool) -> Vec<Partition> {
         eventually(&format!("{what}, of {topic}"), || {
-            let mut views = self.brokers().into_iter().map(|address| partitions(address, topic));
+            let mut views =
+                self.brokers().into_iter().map(|address| partitions_on(self.connect(address)?, topic));
             let first = views.next()??;
             (first.iter().all(&holds) && views.all(|view| view.as_ref() == Some(&first))).then_some(first)
         })
@@ -169,7 +184,9 @@ impl Cluster {
 
     /// Runs a tool against the first broker that runs.
     pub fn tool(&self, name: &str, args: &str) -> Result<String, String> {
-        corelog(&format!("{name} --bootstrap-server {} {args}", self.brokers()[0]))
+        let config = self.admin.as_ref().map(|(_, file)| format!("--command-config {}", file.display()));
+        let config = config.unwrap_or_default();
+        corelog(&format!("{name} --bootstrap-server {} {config} {args}", self.brokers()[0]))
     }
 }
 
@@ -214,6 +231,13 @@ pub fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     }
 }
 
+/// Loads the lines of a client's properties file.
+pub fn security(properties: &str) -> Security {
+    let pairs = properties.lines().filter_map(|line| line.split_once('='));
+    Security::from_properties(&pairs.map(|(key, value)| (key.into(), value.into())).collect())
+        .expect("the stores load")
+}
+
 /// With little patience: the node may be frozen.
 pub fn connect(address: SocketAddr) -> Option<Connection> {
     Connection::connect(address, "cluster", Duration::from_millis(500)).ok()
@@ -221,7 +245,10 @@ pub fn connect(address: SocketAddr) -> Option<Connection> {
 
 /// Those of a topic by index, if that broker answers and knows it.
 pub fn partitions(address: SocketAddr, topic: &str) -> Option<Vec<Partition>> {
-    let mut connection = connect(address)?;
+    partitions_on(connect(address)?, topic)
+}
+
+fn partitions_on(mut connection: Connection, topic: &str) -> Option<Vec<Partition>> {
     let answer = connection.metadata(None).ok()?;
     let mut rows = answer.topics.into_iter().find(|row| row.name.as_deref() == Some(topic))?.partitions;
     rows.sort_by_key(|row| row.partition_index);

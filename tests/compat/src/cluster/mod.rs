@@ -3,7 +3,9 @@
 //! A scenario is a list of steps. Through all of them kafka-clients and librdkafka tell histories of transactions, and a group consumes, transforms
 //! and produces what an idempotent producer feeds it. In the end nothing may be lost, twice or out of order, and all replicas have the same bytes.
 
+mod denied;
 mod evidence;
+mod security;
 mod stage;
 
 use crate::report::Report;
@@ -19,16 +21,19 @@ struct Scenario {
     title: &'static str,
     nodes: &'static [(&'static str, Program)],
     voters: Voters,
+    /// With the TLS, SCRAM and ACLs of `security.rs`.
+    is_secured: bool,
     steps: fn(&mut Stage, is_full: bool),
 }
 
 /// The first is that of the default run.
-const SCENARIOS: [Scenario; 8] = [
+const SCENARIOS: [Scenario; 9] = [
     Scenario {
         name: "kills",
         title: "three nodes: one, the controller, or all of them killed",
         nodes: &[(BOTH, Corelog); 3],
         voters: Voters::Static,
+        is_secured: false,
         steps: kills,
     },
     Scenario {
@@ -36,6 +41,7 @@ const SCENARIOS: [Scenario; 8] = [
         title: "a clean roll of three nodes from an earlier binary and back, without a client's error",
         nodes: &[(BOTH, Earlier); 3],
         voters: Voters::Static,
+        is_secured: false,
         steps: takeover,
     },
     Scenario {
@@ -43,6 +49,7 @@ const SCENARIOS: [Scenario; 8] = [
         title: "a Corelog broker beside two of Kafka's, under Kafka's controller",
         nodes: &[(BOTH, KAFKA), (BROKER, KAFKA), (BROKER, Corelog)],
         voters: Voters::Static,
+        is_secured: false,
         steps: |stage, _| {
             for (id, end) in [(3, End::Stop), (2, End::Stop), (3, End::Kill), (2, End::Kill)] {
                 stage.restart(id, end);
@@ -61,6 +68,7 @@ const SCENARIOS: [Scenario; 8] = [
             (BROKER, KAFKA),
         ],
         voters: Voters::Static,
+        is_secured: false,
         steps: |stage, _| {
             for (broker, end) in [(4, End::Stop), (5, End::Kill)] {
                 stage.restart(stage.controller(), end);
@@ -79,6 +87,7 @@ const SCENARIOS: [Scenario; 8] = [
             (BROKER, Corelog),
         ],
         voters: Voters::Dynamic,
+        is_secured: false,
         steps: |stage, _| {
             let leads = (0..30).any(|_| {
                 stage.restart(stage.controller(), End::Kill);
@@ -94,6 +103,7 @@ const SCENARIOS: [Scenario; 8] = [
         title: "three live nodes of Kafka 4.4 are taken over one by one, and given back",
         nodes: &[(BOTH, KAFKA); 3],
         voters: Voters::Static,
+        is_secured: false,
         steps: takeover,
     },
     Scenario {
@@ -101,6 +111,7 @@ const SCENARIOS: [Scenario; 8] = [
         title: "the same with Kafka 4.0",
         nodes: &[(BOTH, Kafka("4.0.0")); 3],
         voters: Voters::Static,
+        is_secured: false,
         steps: takeover,
     },
     Scenario {
@@ -108,7 +119,20 @@ const SCENARIOS: [Scenario; 8] = [
         title: "the same with Kafka 3.9",
         nodes: &[(BOTH, Kafka("3.9.1")); 3],
         voters: Voters::Static,
+        is_secured: false,
         steps: takeover,
+    },
+    Scenario {
+        name: "takeover-secured",
+        title: "Kafka 4.4 with mutual TLS, SCRAM and ACLs is taken over, gets new certificates, and is given back",
+        nodes: &[(BOTH, KAFKA); 3],
+        voters: Voters::Static,
+        is_secured: true,
+        steps: |stage, _| {
+            (1..=3).for_each(|id| stage.replace(id, End::Stop, Corelog));
+            stage.rotate_certificates();
+            (1..=3).for_each(|id| stage.replace(id, End::Stop, KAFKA));
+        },
     },
 ];
 
@@ -119,7 +143,7 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
     for scenario in known.iter().filter(|scenario| only.is_empty() || only.contains(&scenario.name)) {
         // Who waits for a cluster in vain panics, and shows the logs.
         let play = || {
-            let mut stage = Stage::up(scenario.name, scenario.nodes, scenario.voters)?;
+            let mut stage = Stage::up(scenario.name, scenario.nodes, scenario.voters, scenario.is_secured)?;
             (scenario.steps)(&mut stage, is_full);
             stage.finish()
         };

@@ -1,11 +1,14 @@
 //! A cluster whose nodes are of either kind, and the clients that work on it.
 //!
 //! Invariant: between two steps all nodes run, all replicas are in sync and led by the preferred one, and clients have committed since.
+//! In a secured cluster, every node has also rejected every denied client since.
 
+use super::denied::DeniedClients;
 use super::evidence::Evidence;
+use super::security;
 use crate::programs::Playing;
 use crate::{here, told};
-use it::cluster::{BROKER, CONTROLLER, Cluster, Voters, connect, eventually};
+use it::cluster::{BROKER, CONTROLLER, Cluster, Voters, eventually};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -46,6 +49,8 @@ pub enum End {
 pub struct Stage {
     /// Those that tell histories, then the pipeline.
     clients: Vec<Playing>,
+    /// In a secured cluster.
+    denied: Option<DeniedClients>,
     /// Dropped before the cluster, whose files it copies.
     evidence: Evidence,
     cluster: Cluster,
@@ -54,21 +59,40 @@ pub struct Stage {
 }
 
 impl Stage {
-    pub fn up(word: &str, nodes: &[(&'static str, Program)], voters: Voters) -> Result<Self, String> {
+    pub fn up(
+        word: &str,
+        nodes: &[(&'static str, Program)],
+        voters: Voters,
+        is_secured: bool,
+    ) -> Result<Self, String> {
         let roles: Vec<&str> = nodes.iter().map(|(roles, _)| *roles).collect();
-        let cluster = Cluster::format(word, &roles, voters, &SETTINGS);
+        let mut cluster = Cluster::format(word, &roles, voters, &SETTINGS);
+        if is_secured {
+            security::configure(&mut cluster);
+        }
         let evidence =
             Evidence::new(word, cluster.ids().map(|id| (cluster[id].log_file(), cluster[id].data())));
-        let mut stage =
-            Self { clients: Vec::new(), evidence, cluster, nodes: nodes.to_vec(), kills_count: 0 };
+        let mut stage = Self {
+            clients: Vec::new(),
+            denied: None,
+            evidence,
+            cluster,
+            nodes: nodes.to_vec(),
+            kills_count: 0,
+        };
         stage.cluster.ids().for_each(|id| stage.prepare(id, voters));
         stage.cluster.ids().for_each(|id| stage.start(id));
         stage.settle();
-        let brokers: Vec<String> = stage.cluster.brokers().iter().map(ToString::to_string).collect();
+        let (mut brokers, mut env) = (stage.cluster.brokers(), Vec::new());
+        if is_secured {
+            (brokers, env) = security::add_users(&stage.cluster);
+            stage.denied = Some(DeniedClients::start(&stage.cluster));
+        }
+        let brokers: Vec<String> = brokers.iter().map(ToString::to_string).collect();
         for (name, more) in [("history", None), ("history-librdkafka", None), ("pipeline", Some("classic"))] {
             let words = more.into_iter().chain(["endless"]).map(str::to_owned);
             let words: Vec<String> = [brokers.join(",")].into_iter().chain(words).collect();
-            let client = Playing::start(name, &words)?;
+            let client = Playing::start(name, &words, &env)?;
             stage.evidence.client_errors.push(Arc::clone(&client.errors));
             stage.clients.push(client);
         }
@@ -100,6 +124,12 @@ impl Stage {
         self.settle();
     }
 
+    pub fn rotate_certificates(&mut self) {
+        self.evidence.note("certificates are rotated");
+        security::rotate(&self.cluster, || self.await_commits());
+        self.settle();
+    }
+
     pub fn kill_all(&mut self) {
         self.cluster.ids().for_each(|id| self.end(id, End::Kill));
         self.cluster.ids().for_each(|id| self.start(id));
@@ -116,6 +146,9 @@ impl Stage {
         let is_unnoticed = remarks[1..=2].iter().all(|remark| remark.contains(" 0 failed, 0 restarts"));
         if self.kills_count == 0 && !is_unnoticed {
             return Err(format!("clean stops have caused errors: {}", remarks.join("; ")));
+        }
+        if let Some(denied) = self.denied.take() {
+            remarks.push(denied.finish()?);
         }
         let logs = eventually("all replicas have the same bytes", || {
             let mut all = self.with_role(BROKER).map(|id| logs(&self.cluster[id].data()));
@@ -181,13 +214,14 @@ impl Stage {
     fn settle(&self) {
         for id in self.with_role(CONTROLLER) {
             eventually("every controller answers, and is a voter", || {
-                connect(self.cluster[id].controller()).filter(|_| self.cluster.quorum().voters.contains(&id))
+                let connection = self.cluster.connect(self.cluster[id].controller());
+                connection.filter(|_| self.cluster.quorum().voters.contains(&id))
             });
         }
         let brokers = self.cluster.brokers();
         for address in &brokers {
             eventually("every broker shows all in sync under the preferred leaders", || {
-                let mut connection = connect(*address)?;
+                let mut connection = self.cluster.connect(*address)?;
                 let metadata = connection.metadata(None).ok()?;
                 let rows = || metadata.topics.iter().flat_map(|topic| &topic.partitions);
                 let is_whole =
@@ -203,6 +237,7 @@ impl Stage {
             });
         }
         self.await_commits();
+        self.denied.iter().for_each(DeniedClients::await_rejections);
     }
 
     /// More than can have been under way.
