@@ -35,6 +35,9 @@ pub fn configure(cluster: &mut Cluster) {
             data("ca.crt"),
         );
         append(node, &settings);
+        // No node is killed, and a cold JVM on a busy machine is slow at TLS handshakes.
+        append(node, "broker.session.timeout.ms=30000\ncontroller.quorum.fetch.timeout.ms=10000\n");
+        append(node, "controller.quorum.election.timeout.ms=2000\n");
     }
     cluster.connect_as(&tls("ca.crt", Some(&data("client.pem"))));
 }
