@@ -316,7 +316,9 @@ fn page(results: &Results, known: &[(String, String)]) -> String {
          - **fails**: passes on Apache Kafka and not here, with the reason.\n\
          - **looks inside**: needs an object in Kafka's own JVM, or also fails on an Apache Kafka that runs outside the test.\n\
          - **left out**: needs several nodes, or skips itself.\n\n\
-         One node stands in for every cluster here. For several, see [kafka-tests-cluster.md](kafka-tests-cluster.md).\n\n\
+         One node stands in for every cluster here. For several, see [kafka-tests-cluster.md](kafka-tests-cluster.md).\n\
+         Only tests that were run are listed. Where it can, the harness replaces a test's own principal builder with settings\n\
+         that give the same principals.\n\n\
          | Group | passes | fails | looks inside | left out |\n|---|---|---|---|---|\n",
     );
     let mut by_group: BTreeMap<&str, Classes<'_>> = BTreeMap::new();
