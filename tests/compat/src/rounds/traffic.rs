@@ -122,10 +122,13 @@ impl Traffic {
         Ok(())
     }
 
-    /// The same until it is acknowledged, of a broker that nobody has told to end.
+    /// Retries the step until a running broker acknowledges it.
     pub fn step_patiently(&mut self, broker: &mut Broker) {
         let code = workload::patiently(|| match self.step(broker) {
             Ok(()) => 0,
+            // NOT_LEADER_OR_FOLLOWER: after a start, a partition rejects the producer of an open transaction until
+            // the coordinator has loaded and confirmed that transaction. Every client retries this.
+            Err(error) if error.code() == Some(6) => 14,
             Err(error) => error.code().unwrap_or_else(|| panic!("{error}")),
         });
         assert_eq!(code, 0, "step {} ({:?})", self.steps, self.pending.as_ref().map(std::mem::discriminant));
