@@ -18,12 +18,14 @@ pub struct RequestHeader<'a> {
 
 impl<'a> RequestHeader<'a> {
     /// Reads the first eight bytes: key, version, correlation id. Leaves `r` behind them.
+    #[inline]
     pub fn decode_start(r: &mut Reader<'a>) -> Result<(i16, i16, i32), DecodeError> {
         Ok((r.i16()?, r.i16()?, r.i32()?))
     }
 
     /// Reads the header of a request whose API is known. The version need not be served: the header of an
     /// unknown high version is read as that of the highest.
+    #[inline]
     pub fn decode(r: &mut Reader<'a>) -> Result<Self, DecodeError> {
         let (key, version, correlation_id) = Self::decode_start(r)?;
         let header_version = request_header_version(ApiKey::try_from(key)?, version);
@@ -56,6 +58,7 @@ pub fn put_request_header(
 }
 
 /// Appends the header of a response.
+#[inline]
 pub fn put_response_header(out: &mut Vec<u8>, key: ApiKey, version: i16, correlation_id: i32) {
     put_i32(out, correlation_id);
     if response_header_version(key, version) >= 1 {

@@ -361,9 +361,11 @@ impl<'a> Str<'a> {
     }
 
     /// The string; allocates only when the bytes are no UTF-8.
+    #[inline]
     #[must_use]
     pub fn to_lossy(self) -> Cow<'a, str> {
-        String::from_utf8_lossy(self.0)
+        // Requests that name a topic by its id carry an empty name.
+        if self.0.is_empty() { Cow::Borrowed("") } else { String::from_utf8_lossy(self.0) }
     }
 
     #[cold]

@@ -92,6 +92,7 @@ impl Default for FetchRow<'_> {
 
 impl FetchResponseWriter {
     /// Begins the body behind whatever `out` holds.
+    #[inline]
     pub fn begin(
         out: &mut Vec<u8>,
         version: i16,
@@ -117,6 +118,7 @@ impl FetchResponseWriter {
     }
 
     /// Begins a topic; up to version 12 it is known by its name, from 13 on by its id.
+    #[inline]
     pub fn topic(
         &mut self,
         out: &mut Vec<u8>,
@@ -134,6 +136,7 @@ impl FetchResponseWriter {
 
     /// Writes a partition with `records_size` bytes of records (`None`: null) but without these bytes, which belong
     /// at the place in `out` that is returned. The size of the frame is that of `out` and of all records.
+    #[inline]
     pub fn partition(
         &mut self,
         out: &mut Vec<u8>,
@@ -174,6 +177,7 @@ impl FetchResponseWriter {
     }
 
     /// Ends the body. Endpoints of leaders are carried from version 16 on.
+    #[inline]
     pub fn end(self, out: &mut Vec<u8>, endpoints: &[fetch::NodeEndpoint<'_>]) -> Result<(), EncodeError> {
         debug_assert!(self.open.topics == 0 && self.open.partitions == 0, "all that was announced came");
         if self.open.flexible {
@@ -225,6 +229,7 @@ impl Default for ProduceRow<'_> {
 
 impl ProduceResponseWriter {
     /// Begins the body behind whatever `out` holds.
+    #[inline]
     pub fn begin(out: &mut Vec<u8>, version: i16, topics_count: usize) -> Result<Self, EncodeError> {
         let flexible = version >= 9;
         put_length(out, topics_count, flexible)?;
@@ -232,6 +237,7 @@ impl ProduceResponseWriter {
     }
 
     /// Begins a topic; up to version 12 it is known by its name, from 13 on by its id.
+    #[inline]
     pub fn topic(
         &mut self,
         out: &mut Vec<u8>,
@@ -248,6 +254,7 @@ impl ProduceResponseWriter {
     }
 
     /// Writes a partition.
+    #[inline]
     pub fn partition(&mut self, out: &mut Vec<u8>, row: &ProduceRow<'_>) -> Result<(), EncodeError> {
         let flexible = self.open.flexible;
         put_i32(out, row.index);
@@ -272,6 +279,7 @@ impl ProduceResponseWriter {
     }
 
     /// Ends the body. Endpoints of leaders are carried from version 10 on.
+    #[inline]
     pub fn end(
         self,
         out: &mut Vec<u8>,
@@ -302,6 +310,7 @@ pub struct DescribeConfigsResponseWriter {
 
 impl DescribeConfigsResponseWriter {
     /// Begins the body behind whatever `out` holds.
+    #[inline]
     pub fn begin(
         out: &mut Vec<u8>,
         version: i16,
@@ -336,6 +345,7 @@ impl DescribeConfigsResponseWriter {
     }
 
     /// Ends the body.
+    #[inline]
     pub fn end(self, out: &mut Vec<u8>) {
         debug_assert!(self.results == 0, "all that was announced came");
         self.end_struct(out);

@@ -82,6 +82,7 @@ impl BatchInfo {
 
     /// Reads it from the whole bytes of a format 2 batch; `None` unless they are as long as they say. Checks no CRC.
     #[must_use]
+    #[inline]
     pub fn parse(batch: &[u8]) -> Option<Self> {
         let header = Header::parse(batch).ok()?;
         (header.magic == 2 && header.size as usize == batch.len()).then(|| header.info(batch))
@@ -126,6 +127,7 @@ pub struct Place {
 
 impl Place {
     /// Reads the place of the batch that begins at `bytes`. Says how many bytes are wanted if there are too few.
+    #[inline]
     pub fn parse(bytes: &[u8]) -> Result<Self, Broken> {
         if bytes.len() < FORMAT_BYTES {
             return Err(Broken::Short(PLACE_BYTES));
@@ -188,6 +190,7 @@ pub struct Header {
 
 impl Header {
     /// Reads the header of the batch that begins at `bytes`; they may end before the batch does.
+    #[inline]
     pub fn parse(bytes: &[u8]) -> Result<Self, Broken> {
         let Place { magic, base, last, size } = Place::parse(bytes)?;
         let mut header = Self {
@@ -271,6 +274,7 @@ impl Header {
     }
 
     /// What the log must know of it; `batch` is the whole batch, looked into only for a transaction's marker.
+    #[inline]
     #[must_use]
     pub fn info(&self, batch: &[u8]) -> BatchInfo {
         let marker = if self.control() && self.transactional() && self.count > 0 {
@@ -299,14 +303,17 @@ fn read_marker(records: &[u8]) -> Option<Marker> {
     Some(Marker { commit, coordinator_epoch })
 }
 
+#[inline]
 fn i16_at(bytes: &[u8], at: usize) -> i16 {
     i16::from_be_bytes(bytes[at..at + 2].try_into().expect("two bytes were asked for"))
 }
 
+#[inline]
 fn i32_at(bytes: &[u8], at: usize) -> i32 {
     i32::from_be_bytes(bytes[at..at + 4].try_into().expect("four bytes were asked for"))
 }
 
+#[inline]
 fn i64_at(bytes: &[u8], at: usize) -> i64 {
     i64::from_be_bytes(bytes[at..at + 8].try_into().expect("eight bytes were asked for"))
 }

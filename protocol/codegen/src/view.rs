@@ -88,6 +88,7 @@ fn read(out: &mut String, context: &Context<'_>, one: &Struct) {
             .iter()
             .any(|field| !matches!(field.ty, Type::Primitive(_) | Type::String | Type::Bytes));
     let v = if uses_version { "v" } else { "_v" };
+    w(out, "#[inline]");
     w(out, &format!("fn read(r: &mut Reader<'a>, {v}: i16) -> Result<Self, DecodeError> {{"));
     if is_message {
         let (first, last) = (context.message.versions.first, context.message.versions.last);

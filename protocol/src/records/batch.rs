@@ -99,6 +99,7 @@ pub struct BatchHead {
 
 /// Reads base offset, total length and magic from the first 17 bytes of a batch of any format. More bytes are ignored:
 /// whether the whole batch is there is for the caller to compare.
+#[inline]
 pub fn peek_header(bytes: &[u8]) -> Result<BatchHead, BatchError> {
     let Some(head) = bytes.first_chunk::<HEAD_SIZE>() else {
         return Err(BatchError::Torn { have: bytes.len(), need: HEAD_SIZE });
@@ -124,6 +125,7 @@ pub struct BatchView<'a> {
 
 impl<'a> BatchView<'a> {
     /// The batch at the front of `bytes`; what follows it is left alone. The checksum is not looked at.
+    #[inline]
     pub fn parse(bytes: &'a [u8]) -> Result<Self, BatchError> {
         let head = peek_header(bytes)?;
         if head.magic != 2 {
@@ -381,6 +383,7 @@ impl<'a> Iterator for Batches<'a> {
 ///
 /// # Panics
 /// When `bytes` is shorter than a header: parse first.
+#[inline]
 pub fn stamp(bytes: &mut [u8], base_offset: Offset, leader_epoch: LeaderEpoch) {
     assert!(bytes.len() >= BATCH_OVERHEAD, "a batch was parsed here");
     bytes[..8].copy_from_slice(&base_offset.0.to_be_bytes());

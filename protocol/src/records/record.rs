@@ -184,7 +184,7 @@ impl<'a> Iterator for Records<'a> {
     }
 }
 
-#[inline]
+#[inline(always)]
 fn take_nullable<'a>(rest: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
     let (size, taken) = read_varint(rest)?;
     // Every negative size is null, as Kafka reads it.

@@ -435,6 +435,7 @@ impl Default for FetchRequestView<'_> {
     }
 }
 impl<'a> View<'a> for FetchRequestView<'a> {
+    #[inline]
     fn read(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(4..=18).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -494,6 +495,7 @@ impl Default for ReplicaStateView {
     }
 }
 impl<'a> View<'a> for ReplicaStateView {
+    #[inline]
     fn read(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
         let flex = true;
         let mut x = Self::default();
@@ -513,6 +515,7 @@ pub struct FetchTopicView<'a> {
     pub partitions: Array<'a, FetchPartitionView>,
 }
 impl<'a> View<'a> for FetchTopicView<'a> {
+    #[inline]
     fn read(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 12;
         let mut x = Self::default();
@@ -556,6 +559,7 @@ impl Default for FetchPartitionView {
     }
 }
 impl<'a> View<'a> for FetchPartitionView {
+    #[inline]
     fn read(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 12;
         let mut x = Self::default();
@@ -594,6 +598,7 @@ pub struct ForgottenTopicView<'a> {
     pub partitions: Array<'a, i32>,
 }
 impl<'a> View<'a> for ForgottenTopicView<'a> {
+    #[inline]
     fn read(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 12;
         let mut x = Self::default();

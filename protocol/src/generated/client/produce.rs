@@ -171,6 +171,7 @@ pub struct ProduceRequestView<'a> {
     pub topic_data: Array<'a, TopicProduceDataView<'a>>,
 }
 impl<'a> View<'a> for ProduceRequestView<'a> {
+    #[inline]
     fn read(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         if !(3..=13).contains(&v) {
             return Err(DecodeError::UnsupportedVersion(v));
@@ -202,6 +203,7 @@ pub struct TopicProduceDataView<'a> {
     pub partition_data: Array<'a, PartitionProduceDataView<'a>>,
 }
 impl<'a> View<'a> for TopicProduceDataView<'a> {
+    #[inline]
     fn read(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 9;
         let mut x = Self::default();
@@ -225,6 +227,7 @@ pub struct PartitionProduceDataView<'a> {
     pub records: Option<&'a [u8]>,
 }
 impl<'a> View<'a> for PartitionProduceDataView<'a> {
+    #[inline]
     fn read(r: &mut Reader<'a>, v: i16) -> Result<Self, DecodeError> {
         let flex = v >= 9;
         let mut x = Self::default();
