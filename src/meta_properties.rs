@@ -79,10 +79,10 @@ impl MetaProperties {
     pub fn text(&self, now_ms: i64) -> String {
         let directory = self.directory_id.map(|id| format!("directory.id={id}\n")).unwrap_or_default();
         format!(
-            "#\n#{}\nnode.id={}\n{directory}version=1\ncluster.id={}\n",
+            "#\n#{}\nnode.id={}\n{directory}version=1\n{}",
             java_date(now_ms),
             self.node_id,
-            self.cluster_id
+            properties::line("cluster.id", &self.cluster_id)
         )
     }
 

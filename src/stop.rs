@@ -5,7 +5,7 @@
 //! roles, as its properties file and its overrides name them; of development mode, as its directory does.
 //!
 //! Init scripts start a node as a service user and stop it as root. So under the script's name, root also stops the nodes of
-//! other users, except those in containers.
+//! other users. A node in a container is never stopped from outside, though its user id and path may be those of the host.
 
 use crate::cli::{self, Command, Wanted};
 use crate::{console, container, development, os, settings};
@@ -57,8 +57,10 @@ impl Process {
                 settings::load(&self.folder.join(file).to_string_lossy(), &options.overrides)
             }
             Command::Develop(options) => development::settings(&options.overrides, &self.folder),
-            // A command that runs in the node's container has the node's variables.
-            Command::StartFromEnv(args) => container::load(args),
+            Command::StartFromEnv(args) => {
+                let Ok(environ) = std::fs::read(format!("/proc/{}/environ", self.pid)) else { return false };
+                container::load(args, &self.folder, &String::from_utf8_lossy(&environ))
+            }
             _ => return false,
         };
         let Ok(settings) = settings else { return false };
@@ -124,8 +126,10 @@ impl Program {
             }
             _ => false,
         };
-        let is_init_script = self.is_stop_script && self.user == 0 && self.root == node.root;
-        (self.file == node.file || is_called_alike) && (self.user == node.user || is_init_script)
+        let is_init_script = self.is_stop_script && self.user == 0;
+        self.root == node.root
+            && (self.file == node.file || is_called_alike)
+            && (self.user == node.user || is_init_script)
     }
 }
 
@@ -171,10 +175,31 @@ mod tests {
         let (node, script) = (program(999, "kafka-server-start"), program(0, "kafka-server-stop"));
         assert!(script.may_stop(&node) && program(999, "corelog").may_stop(&node));
         assert!(!program(0, "corelog").may_stop(&node) && !program(7, "kafka-server-stop").may_stop(&node));
-        assert!(!script.may_stop(&Program { root: Some((3, 4)), ..node.clone() }));
+        let contained = Program { root: Some((3, 4)), ..node.clone() };
+        assert!(!script.may_stop(&contained) && !program(999, "corelog").may_stop(&contained));
         let upgraded = Program { file: "/opt/old/bin/corelog".into(), ..node };
         assert!(script.may_stop(&upgraded));
         assert!(!script.may_stop(&Program { called: Some("/opt/kafka/bin/sleep".into()), ..upgraded }));
+    }
+
+    #[test]
+    fn a_node_that_was_started_from_variables_is_found_by_its_own() {
+        use std::io::{Read, Write};
+        use std::process::Stdio;
+        let mut cat = std::process::Command::new("cat");
+        let mut child =
+            cat.env("KAFKA_NODE_ID", "7").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        // Its variables are readable once it runs.
+        child.stdin.as_mut().unwrap().write_all(b"x").unwrap();
+        child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+        let command =
+            cli::parse("corelog", ["start", "--from-env", "/dev/null"].map(str::to_owned).into_iter())
+                .unwrap();
+        let node = Process { pid: child.id() as i32, folder: "/".into(), command };
+        let found =
+            ["1", "7"].map(|id| node.is_wanted(&Wanted { node_id: Some(id.to_owned()), process_role: None }));
+        child.wait().unwrap();
+        assert_eq!(found, [false, true]);
     }
 
     #[test]

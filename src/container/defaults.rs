@@ -5,6 +5,7 @@
 use super::Draft;
 use crate::log::Level;
 use crate::meta_properties;
+use std::path::Path;
 
 const VOTERS: &str = "controller.quorum.voters";
 const PROTOCOL_MAP: &str = "listener.security.protocol.map";
@@ -25,7 +26,9 @@ const POD_SHARDS_MAX: usize = 4;
 pub fn apply(draft: &mut Draft) -> Result<(), String> {
     let roles = draft.list("process.roles");
     let has_role = |role: &str| roles.is_empty() || roles.iter().any(|it| it == role);
-    let has_quorum = draft.get(VOTERS).or(draft.get("controller.quorum.bootstrap.servers")).is_some();
+    // An empty value counts: after a failed substitution, a member of a cluster must not elect itself as the only voter.
+    let has_quorum =
+        [VOTERS, "controller.quorum.bootstrap.servers"].iter().any(|key| draft.props.contains_key(*key));
     if draft.get("listeners").is_none() && draft.get("advertised.listeners").is_some() {
         let on_all_addresses = |listener: &String| match parts(listener) {
             Some((name, _, port)) => format!("{name}://0.0.0.0:{port}"),
@@ -120,9 +123,14 @@ fn parts(listener: &str) -> Option<(&str, &str, u16)> {
     Some((name, host, port.parse().ok()?))
 }
 
-/// Data that one of the images left is found before an empty directory is chosen.
+/// Prefers data that one of the images left, then a volume at another image's path, then this image's own volume.
 fn data_dir(draft: &Draft) -> String {
-    let own = if draft.is_bitnami { BITNAMI_DATA_DIR } else { DATA_DIR };
+    let mounts = std::fs::read(draft.path("/proc/self/mountinfo")).unwrap_or_default();
+    let mounts = String::from_utf8_lossy(&mounts);
+    let mut points = mounts.lines().filter_map(|line| line.split(' ').nth(4));
+    let has_bitnami_volume =
+        points.any(|point| point != "/" && Path::new(BITNAMI_DATA_DIR).starts_with(point));
+    let own = if has_bitnami_volume { BITNAMI_DATA_DIR } else { DATA_DIR };
     let known = [own, DATA_DIR, BITNAMI_DATA_DIR].into_iter().chain(APACHE_DATA_DIRS);
     let formatted = known.map(|dir| draft.path(dir)).find(|dir| dir.join(meta_properties::FILE).exists());
     let mounted = || APACHE_DATA_DIRS.iter().map(|dir| draft.path(dir)).find(|dir| dir.is_dir());

@@ -53,6 +53,8 @@ pub struct Note {
 struct Draft {
     /// The root of the images' well-known paths; `/` except in tests.
     root: PathBuf,
+    /// The node's working directory; empty for that of this process.
+    dir: PathBuf,
     /// The variables that have not been used yet.
     variables: BTreeMap<String, String>,
     props: Props,
@@ -96,21 +98,22 @@ pub fn run(mut args: Args, start: fn(Result<Settings, String>, &StartOptions) ->
         if std::env::current_dir().is_ok_and(|dir| dir == Path::new("/")) {
             let _ = std::env::set_current_dir(OWN_HOME);
         }
-        let settings = load(&args).and_then(|it| storage::check_owner(&it).map(|()| it));
-        return start(settings, &args.options);
+        let settings = settings::load(OWN_FILE, &args.options.overrides);
+        return start(settings.and_then(|it| storage::check_owner(&it).map(|()| it)), &args.options);
     }
     let draft = Draft::of_process();
     args.options.log_level = args.options.log_level.or(variables::log_level(&draft.variables));
     start(prepare(draft, &args), &args.options)
 }
 
-/// The settings that a start with these arguments has in this environment. Writes nothing.
-pub fn load(args: &Args) -> Result<Settings, String> {
+/// The settings of a running node, from its arguments, its working directory and the text of its `/proc/PID/environ`.
+pub fn load(args: &Args, dir: &Path, environ: &str) -> Result<Settings, String> {
     if args.uses_own_file() {
-        settings::load(OWN_FILE, &args.options.overrides)
-    } else {
-        Draft::of_process().resolve(args)
+        return settings::load(OWN_FILE, &args.options.overrides);
     }
+    let pairs = environ.split('\0').filter_map(|pair| pair.split_once('='));
+    let variables = pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    Draft { root: "/".into(), dir: dir.to_owned(), variables, ..Draft::default() }.resolve(args)
 }
 
 fn prepare(mut draft: Draft, args: &Args) -> Result<Settings, String> {
@@ -155,11 +158,12 @@ impl Draft {
     }
 
     fn resolve(&mut self, args: &Args) -> Result<Settings, String> {
+        variables::check_encoding(&self.variables)?;
         let bitnami_file = self.bitnami_file("server.properties");
         self.is_bitnami =
             bitnami_file.is_some() || self.variables.keys().any(|name| name.starts_with(variables::BITNAMI));
         let apache_file = Some(self.path(APACHE_FILE)).filter(|file| file.exists());
-        let file = args.file.as_ref().map(PathBuf::from).or(apache_file).or(bitnami_file);
+        let file = args.file.as_ref().map(|file| self.dir.join(file)).or(apache_file).or(bitnami_file);
         let source = file.as_ref().map_or("the environment".to_owned(), |file| file.display().to_string());
         let text = file.map(std::fs::read).transpose().map_err(|error| format!("{source}: {error}"))?;
         let text = text.unwrap_or_default();

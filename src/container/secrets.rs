@@ -45,6 +45,12 @@ impl Variables {
         for name in USER_VARIABLES.into_iter().chain([CERTIFICATE_PASSWORD]) {
             let of_file = format!("{name}_FILE");
             let contents = draft.take(&of_file).map(|file| read(&of_file, Path::new(&file))).transpose()?;
+            if contents.as_ref().is_some_and(String::is_empty)
+                && name.ends_with("_PASSWORD")
+                && name != CERTIFICATE_PASSWORD
+            {
+                return Err(format!("{of_file} names an empty file"));
+            }
             values.extend(contents.or(draft.take(name)).map(|value| (name.to_owned(), value)));
         }
         let is_own = |name: &&String| {
@@ -236,7 +242,7 @@ impl Variables {
     fn clients(&mut self) -> Result<Vec<User>, String> {
         let [names, passwords] = ["KAFKA_CLIENT_USERS", "KAFKA_CLIENT_PASSWORDS"].map(|variable| {
             let text = self.get(variable).unwrap_or_default();
-            let items = text.split([',', ';', ' ', '\n']).filter(|item| !item.is_empty());
+            let items = text.split([',', ';', ' ', '\r', '\n']).filter(|item| !item.is_empty());
             items.map(str::to_owned).collect::<Vec<_>>()
         });
         if names.len() != passwords.len() {

@@ -59,6 +59,7 @@ fn variables_become_keys_by_the_spelling_of_their_image() {
     for (variable, key, value) in [
         ("KAFKA_NUM_PARTITIONS=3", "num.partitions", "3"),
         ("KAFKA_CFG_NUM_PARTITIONS=3", "num.partitions", "3"),
+        ("KAFKA_A=\\\u{e9}\\\\\u{e9}", "a", "\u{e9}\\\u{e9}"),
         ("KAFKA_A__B___C_D=x", "a_b-c.d", "x"),
         (
             "KAFKA_CFG_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH=none",
@@ -110,6 +111,13 @@ fn a_rejected_setting_names_its_variable_and_formats_nothing() {
     let sasl = "KAFKA_LISTENERS=SASL_PLAINTEXT://:9092|KAFKA_INTER_BROKER_LISTENER_NAME=SASL_PLAINTEXT";
     for (variables, words) in [
         ("KAFKA_NUM_PARTITIONS=many", "KAFKA_NUM_PARTITIONS: Invalid value many"),
+        ("KAFKA_SSL_KEY_PASSWORD=hunter2\u{fffd}", "KAFKA_SSL_KEY_PASSWORD is not valid UTF-8"),
+        (
+            "KAFKA_PROCESS_ROLES=broker,controller|KAFKA_NODE_ID=2|KAFKA_CONTROLLER_LISTENER_NAMES=C|\
+             KAFKA_LISTENERS=PLAINTEXT://:9092,C://:9093|KAFKA_CONTROLLER_QUORUM_VOTERS=",
+            "controller.quorum.voters must contain",
+        ),
+        (&format!("{sasl}|KAFKA_INTER_BROKER_PASSWORD_FILE=/dev/null"), "_FILE names an empty file"),
         ("KAFKA_BROKER_RACK=\\u12", "KAFKA_BROKER_RACK: \\u needs"),
         ("KAFKA_ZOOKEEPER_CONNECT=zk:2181|KAFKA_BROKER_ID=2", "Kafka 4 has no ZooKeeper"),
         (
@@ -172,6 +180,26 @@ fn data_of_another_image_is_found() {
         root.write(&format!("{dir}/meta.properties"), "");
         assert_eq!(Path::new(&root.resolve("").props["log.dirs"]), root.0.join(dir));
     }
+}
+
+#[test]
+fn bitnamis_data_directory_is_used_only_on_a_volume() {
+    for (point, variables, dir) in [
+        ("/bitnami", "KAFKA_CFG_NODE_ID=1", "bitnami/kafka/data"),
+        ("/bitnami/kafka/data", "KAFKA_NODE_ID=1", "bitnami/kafka/data"),
+        ("/bitnami/kafka/config", "KAFKA_CFG_NODE_ID=1", "var/lib/kafka/data"),
+    ] {
+        let root = Root::new();
+        root.write("proc/self/mountinfo", &format!("1 0 0:1 / / rw\n2 1 8:1 /volume {point} rw\n"));
+        assert_eq!(Path::new(&root.resolve(variables).props["log.dirs"]), root.0.join(dir), "{point}");
+    }
+}
+
+#[test]
+fn a_cluster_id_cannot_add_a_line_to_meta_properties() {
+    let root = Root::new();
+    root.start("CLUSTER_ID=a\nnode.id=7").unwrap();
+    assert_eq!(root.cluster_id().as_deref(), Some("a\nnode.id=7"));
 }
 
 #[test]

@@ -47,6 +47,16 @@ pub fn apply(draft: &mut Draft) -> Result<(), String> {
     Ok(())
 }
 
+/// Invalid UTF-8 was replaced when the variables were read, which would change a path or a password.
+pub fn check_encoding(variables: &BTreeMap<String, String>) -> Result<(), String> {
+    let is_read = |name: &str| name.starts_with("KAFKA_") || name == "CLUSTER_ID";
+    match variables.iter().find(|(name, value)| is_read(name) && value.contains(char::REPLACEMENT_CHARACTER))
+    {
+        Some((name, _)) => Err(format!("{name} is not valid UTF-8")),
+        None => Ok(()),
+    }
+}
+
 /// The level that log4j's root logger would have, unless `CORELOG_LOG` is set.
 pub fn log_level(variables: &BTreeMap<String, String>) -> Option<Level> {
     if variables.get("CORELOG_LOG").is_some_and(|level| !level.is_empty()) {
@@ -77,7 +87,11 @@ fn unescape(value: &str) -> Result<String, &'static str> {
         match c {
             '\n' if !is_escaped => line.push_str("\\n"),
             _ if c.is_ascii() => line.push(c),
-            _ => line.extend(c.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}"))),
+            _ => {
+                // A backslash before it has no effect, and must not escape the one that is added here.
+                line.truncate(line.len() - usize::from(is_escaped));
+                line.extend(c.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")));
+            }
         }
         is_escaped = c == '\\' && !is_escaped;
     }
