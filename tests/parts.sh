@@ -61,7 +61,7 @@ crate_test() {
 it() { CORELOG_BIN=$PWD/target/release/corelog crate_test it "$@"; }
 container() {
   need runc busybox nc.openbsd ip kcat openssl python3
-  [ "$(id -u)" = 0 ] || { echo "needs root" > "$REASON_FILE"; exit 77; }
+  unshare --net --mount true 2> /dev/null || { echo "needs root and namespaces" > "$REASON_FILE"; exit 77; }
   tests/container/run "$@"
 }
 lives() { cargo_test --profile lives -p sim --features bugs "$@"; }
@@ -89,7 +89,7 @@ short_part() {
       need valgrind
       PATTERN_BIN=${IS_BUILT:+$PWD/target/release/pattern} cargo_test -p benches -p corelog --test counts instructions;;
     it) it;;
-    container) container -k 40_mb -k read_only_root -k apache_two_listeners -k bitnami_sasl_ssl -k apache_image;;
+    container) container -k 40_mb -k kerberos -k read_only_root -k apache_two_listeners -k bitnami_sasl_ssl -k apache_image;;
     packages)
       need dpkg-deb dpkg-shlibdeps strip python3 git
       [ -n "${IS_BUILT:-}" ] || build || return

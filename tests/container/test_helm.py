@@ -157,9 +157,25 @@ class Helm(Case):
     def test_lint(self):
         for values in ["roles=combined", "roles=separate,tls.secretName=tls,scram.secretName=users"]:
             sh("helm", "lint", "--strict", "--kube-version", "1.30.0", CHART, "--set", values)
-        for values in [{"roles": "both"}, {"controllers": {"replicas": 2}}, {"config": {"a\nb": "c"}}]:
+        for values in [{"roles": "both"}, {"controllers": {"replicas": 2}}, {"config": {"a\nb": "c"}}, {"image": {"tag": 1.10}}]:
             with self.assertRaisesRegex(AssertionError, "schema"):
                 render(**values)
+
+    def test_a_key_that_the_chart_would_override_is_rejected(self):
+        with self.assertRaisesRegex(AssertionError, "advertised.listeners would have no effect"):
+            render(config={"advertised.listeners": "CLIENT://kafka:9092"})
+
+    def test_shards_follow_the_cpu_request_without_a_limit(self):
+        for limits, follows in [(None, True), ({"memory": "1Gi"}, True), ({"cpu": 2}, False)]:
+            manifests = render(controllers={"resources": {"limits": limits}})
+            self.assertEqual("KAFKA_CORELOG_SHARDS" in str(manifests["StatefulSet", "events-node"]), follows, limits)
+
+    def test_a_volume_rejects_an_installation_with_more_voters(self):
+        _, [pod] = self.install(controllers={"replicas": 1})
+        self.assertEqual(pod.container.stop(), 0)
+        pod.start(render(controllers={"replicas": 3}))
+        self.assertEqual(pod.container.wait(), 1)
+        self.assertIn("Invalid cluster.id", pod.container.log())
 
     def test_combined_roles_survive_an_upgrade(self):
         self.upgrade_under_load({})

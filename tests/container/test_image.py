@@ -26,6 +26,11 @@ class Image(Case):
         node.exec("/opt/kafka/bin/kafka-server-stop.sh", "--node-id=1")
         self.assertEqual(node.wait(), 0)
 
+    def test_has_the_kerberos_library(self):
+        # Preloading finds it as dlopen does, and reports a missing file or dependency.
+        shell = Container(self.host, ["bash", "-c", "grep -c -m 1 libgssapi_krb5 /proc/$$/maps; :"], {"LD_PRELOAD": "libgssapi_krb5.so.2"})
+        self.assertEqual((shell.wait(), shell.log()), (0, "1\n"))
+
     def test_the_health_check_fails_without_a_node(self):
         self.assertEqual(Container(self.host, ["corelog-healthcheck"]).wait(), 1)
 

@@ -31,11 +31,11 @@ brokers:
   tolerations: []
   affinity: {}
 
-# Defaults to a hash of the namespace and the release name.
+# Defaults to a hash of the namespace, the release name and controllers.replicas.
 clusterId: ""
 clusterDomain: cluster.local
 
-# Lines of server.properties, for all nodes. They replace the chart's own.
+# Lines of server.properties, for all nodes. They replace the chart's own, except for ids, roles and listeners.
 config: {}
 # More variables for all nodes, as in a container's `env`.
 env: []
@@ -61,6 +61,7 @@ podSecurityContext:
   seccompProfile: {type: RuntimeDefault}
 
 disruptionBudget: true
-# How long a restarted pod must be ready before the next one restarts.
+# How long a restarted pod must be ready before the next one restarts. Some Kubernetes versions ignore it with
+# podManagementPolicy: Parallel, and wait for readiness only.
 minReadySeconds: 10
 terminationGracePeriodSeconds: 330

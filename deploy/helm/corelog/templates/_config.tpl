@@ -40,6 +40,9 @@
   {{- end -}}
 {{- end -}}
 {{- range $key, $value := .Values.config -}}
+  {{- if has $key (list "node.id" "process.roles" "listeners" "advertised.listeners") -}}
+    {{- fail (printf "config: %s would have no effect, because the chart sets it for each pod" $key) -}}
+  {{- end -}}
   {{- /* Helm reads numbers as floats, and would print a large one with an exponent. */ -}}
   {{- $_ := set $config $key (ternary (toJson $value) (toString $value) (kindIs "float64" $value)) -}}
 {{- end -}}

@@ -1,6 +1,7 @@
 {{- $name := include "corelog.name" . -}}
 {{- $host := printf "$(POD_NAME).%s" (include "corelog.domain" .) -}}
-{{- $hash := printf "%s/%s" .Release.Namespace .Release.Name | sha256sum | trunc 21 -}}
+{{- /* With another number of voters, old volumes reject the cluster id instead of following a leader with an empty log. */ -}}
+{{- $hash := printf "%s/%s/%d" .Release.Namespace .Release.Name (int .Values.controllers.replicas) | sha256sum | trunc 21 -}}
 {{- range $suffix, $pool := include "corelog.pools" . | fromYaml }}
 {{- $values := get $.Values $pool.values }}
 {{- $isBroker := contains "broker" $pool.roles }}
@@ -53,7 +54,7 @@ spec:
       {{- end }}
       containers:
         - name: corelog
-          image: {{ printf "%s:%s" $.Values.image.repository (toString ($.Values.image.tag | default $.Chart.AppVersion)) | quote }}
+          image: {{ printf "%s:%s" $.Values.image.repository ($.Values.image.tag | default $.Chart.AppVersion) | quote }}
           imagePullPolicy: {{ $.Values.image.pullPolicy }}
           command: [corelog, start, --from-env, /mnt/shared/config/server.properties]
           env:
@@ -69,7 +70,7 @@ spec:
             {{- if hasKey $.Values.config "corelog.shards" }}
             {{- else if not $isBroker }}
             - {name: KAFKA_CORELOG_SHARDS, value: "1"}
-            {{- else if and (dig "requests" "cpu" "" $resources) (not (dig "limits" "cpu" "" $resources)) }}
+            {{- else if and ($resources.requests).cpu (not ($resources.limits).cpu) }}
             - name: KAFKA_CORELOG_SHARDS
               valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: "1"}}
             {{- end }}
