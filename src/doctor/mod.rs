@@ -170,7 +170,9 @@ pub fn run(options: &Options) -> u8 {
 }
 
 fn read_node(options: &Options) -> Result<Node, String> {
-    let packaged = Some(PACKAGE_FILE).filter(|file| options.dirs.is_empty() && Path::new(file).exists());
+    // The package hides its directory from other users. They get an error, not a report on `./data`.
+    let is_missing = matches!(Path::new(PACKAGE_FILE).try_exists(), Ok(false));
+    let packaged = (options.dirs.is_empty() && !is_missing).then_some(PACKAGE_FILE);
     let mut node = Node::default();
     if let Some(file) = options.file.as_deref().or(packaged) {
         let settings = settings::load(file, &[])?;
