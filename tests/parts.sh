@@ -9,7 +9,7 @@ CPU_BOUND="fmt lint test sim clippy fuzz"
 NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers container budgets
   packages"
 # These have only long parts, which run when they are named or with --full.
-LONG_ONLY="prometheus quotas suites kafka-tests year"
+LONG_ONLY="prometheus quotas suites kafka-tests appliance year"
 
 long_parts() {
   printf '%s\n' \
@@ -26,6 +26,7 @@ long_parts() {
     kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,tools-groups} \
     kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl} \
     packages:{debian,cargo-install,targets} \
+    appliance:qemu \
     year:{test,sim,it}
 }
 
@@ -109,6 +110,7 @@ long_part() {
   case $1 in
     sim | packages) ;;
     it | year | container) build || return;;
+    appliance) need qemu-system-x86_64 apt-get cpio depmod mcopy mkfs.fat sfdisk xz zstd; build || return;;
     suites) need python3 go cc c++ make; build || return;;
     clients | smoke) need python3 node npm go java javac mvn; build || return;;
     *) need python3 java javac mvn; build || return;;
@@ -151,6 +153,8 @@ long_part() {
       build && CORELOG_BIN=$PWD/target/release/corelog tests/packages/debian;;
     packages:cargo-install) need git python3; tests/packages/cargo-install;;
     packages:targets) need rustup aarch64-linux-gnu-gcc musl-gcc; tests/packages/targets;;
+    appliance:*)
+      CORELOG_BIN=$PWD/target/release/corelog cargo_test -p appliance -p corelog --test qemu -- --nocapture --test-threads 1;;
     quotas:*) compat quotas;;
     kafka-tests:*) compat kafka-tests "@$2";;
     # A part as it will run in a year. Cargo and the compiler keep the real time, and elapsed time runs as usual.

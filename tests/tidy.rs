@@ -57,6 +57,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("compat", &["protocol", "client", "it", "history"]),
     ("perf", &["protocol", "tls", "client", "storage", "metadata", "tools"]),
     ("benches", &["protocol", "security", "storage", "raft", "metadata", "broker"]),
+    ("appliance", &["protocol", "metadata", "it"]),
 ];
 
 /// What the tests of any crate may use.
@@ -102,6 +103,7 @@ const EDGE: &[&str] = &[
     "protocol/mechanisms",
     "tests",
     "perf",
+    "deploy",
 ];
 
 const TOP: &[&str] =

@@ -1,0 +1,71 @@
+# shellcheck shell=bash disable=SC2154 # build sets the variables
+# The part of the appliance that comes from Debian's packages. They are unpacked, never installed, and the result is cached.
+
+layer() { (cd "$1" && find . -mindepth 1 | LC_ALL=C sort | cpio --quiet -o -H newc -R 0:0 | zstd -q -3); }
+depends() { apt-cache depends --important "$@" | sed -n 's/^ *\(Pre\)\?Depends: \([a-z]\)/\2/p' | sort -u; }
+debian() { "$base/debian/$LIB/ld-linux-x86-64.so.2" --inhibit-cache --library-path "$base/debian/$LIB" "$@"; }
+LIB=usr/lib/x86_64-linux-gnu
+
+# libraries PROGRAM ROOT: copies the shared libraries of a program that the base layer lacks.
+libraries() {
+  local name names
+  names=$(debian --list "$1" | awk '$2 == "=>" && $1 !~ /ld-linux/ { print $1 }')
+  for name in $names; do [ -e "$base/system/$LIB/$name" ] || install -D "$base/debian/$LIB/$name" "$2/$LIB/$name"; done
+}
+
+# module NAME: copies a kernel module and those that it depends on.
+module() {
+  local path name
+  path=$(grep -m 1 -E "/${1//[-_]/[-_]}\.ko" "$work/modules") || {
+    grep -qE "/${1//[-_]/[-_]}\.ko" "$base"/debian/lib/modules/*/modules.builtin || echo "build: no module $1" >&2
+    return 0
+  }
+  [ ! -e "$base/system/${path%.xz}" ] || return 0
+  install -D -m 644 "$base/debian/$path" "$base/system/$path"
+  # The kernel logs an error for each compressed module that busybox hands it.
+  [[ $path != *.xz ]] || xz -d "$base/system/$path"
+  for name in $(modinfo -F depends "$base/system/${path%.xz}" | tr , ' '); do module "$name"; done
+}
+
+prepare_base() {
+  local image packages name system
+  image=$(depends "$kernel" | grep '^linux-image') || fail "$kernel is not a kernel metapackage; run apt-get update, or use --kernel"
+  mapfile -t packages < <(depends chrony xfsprogs grub-common | grep '^lib' | grep -vE 'icu|fuse|freetype|efi')
+  mapfile -t packages < <(depends --recurse "${packages[@]}" | grep '^lib'; printf '%s\n' "${packages[@]}")
+  packages+=("$image" busybox-static ca-certificates chrony xfsprogs grub-common grub-pc-bin grub-efi-amd64-bin)
+  (cd "$work" && apt-get download --print-uris "${packages[@]}") | cut -d ' ' -f 2 | sort -u > "$work/packages.txt"
+  base=$cache/base-$(cat "$work/packages.txt" "$here"/{base.sh,modules.txt,lease} | sha256sum | cut -c 1-16)
+  system=$base/system
+  [ ! -e "$base/packages.txt" ] || return 0
+
+  rm -rf "$cache"/base-????????????????
+  mkdir -p "$cache/debs" "$base"/{debian,system}/usr/{bin,sbin,lib} "$system"/{boot,data,dev,etc/ssl/certs,lib64,proc,run,sys,tmp}
+  for name in bin sbin lib; do ln -s usr/$name "$base/debian/$name"; ln -s usr/$name "$system/$name"; done
+  (cd "$cache/debs" && apt-get download -qq "${packages[@]}")
+  while read -r name; do
+    dpkg-deb --fsys-tarfile "$cache/debs/$name" | tar -x --keep-directory-symlink -C "$base/debian"
+  done < "$work/packages.txt"
+
+  cp "$base/debian/bin/busybox" "$here/lease" "$system/usr/bin"
+  for name in ip modprobe udhcpc; do ln -s ../bin/busybox "$system/usr/sbin/$name"; done
+  ln -s busybox "$system/usr/bin/sh"
+  cp "$base/debian/$LIB/ld-linux-x86-64.so.2" "$system/lib64"
+  for name in chronyd mkfs.xfs; do cp "$base/debian/sbin/$name" "$system/usr/sbin"; libraries "$system/sbin/$name" "$system"; done
+  cat "$base"/debian/usr/share/ca-certificates/mozilla/*.crt > "$system/etc/ssl/certs/ca-certificates.crt"
+  printf '%s:*:%s::/:/nonexistent\n' root 0:0 _chrony 998:998 corelog 999:999 > "$system/etc/passwd"
+  ln -s ../run/hosts ../run/resolv.conf "$system/etc"
+  cp "$work/packages.txt" "$system/etc/corelog-appliance"
+  (cd "$base/debian" && cp --parents usr/share/doc/*/copyright usr/lib/modules/*/modules.{builtin*,order} "$system")
+
+  (cd "$base/debian" && find usr/lib/modules -name '*.ko*') > "$work/modules"
+  while read -r name; do module "$name"; done < <(sed 's/#.*//' "$here/modules.txt" | xargs -n 1)
+  depmod -b "$system" "${image#linux-image-}"
+  layer "$system" > "$base/layer.zst"
+
+  local grub=(part_gpt fat tar normal linux loadenv probe regexp test echo sleep reboot)
+  debian "$base/debian/usr/bin/grub-mkimage" -d "$base/debian/usr/lib/grub/i386-pc" -O i386-pc -p '(,gpt2)/grub' \
+    -o "$base/core.img" biosdisk serial "${grub[@]}"
+  debian "$base/debian/usr/bin/grub-mkimage" -d "$base/debian/usr/lib/grub/x86_64-efi" -O x86_64-efi -p /grub \
+    -o "$base/core.efi" efi_gop "${grub[@]}"
+  cp "$work/packages.txt" "$base"
+}

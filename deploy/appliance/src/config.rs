@@ -1,0 +1,248 @@
+//! `corelog.properties` on the boot partition: the `appliance.*` keys, and the broker keys that pass through.
+//!
+//! The grammar is that of `server.properties`. Broker keys are validated by `corelog config check`, not here.
+//!
+//! Invariant: an error names the line and the key, never a value, which may be a secret.
+
+use metadata::config::properties::{self, Entry};
+use std::net::Ipv4Addr;
+use std::path::Path;
+
+pub const FILE: &str = "corelog.properties";
+const FILE_SIZE_MAX: u64 = 1 << 20;
+
+#[derive(Debug, Default, PartialEq)]
+pub struct Config {
+    pub hostname: Option<String>,
+    /// A name or a MAC address, in lower case.
+    pub interface: Option<String>,
+    /// With its prefix length. `None` means DHCP.
+    pub address: Option<(Ipv4Addr, u8)>,
+    pub gateway: Option<Ipv4Addr>,
+    pub dns: Vec<Ipv4Addr>,
+    pub mtu: Option<u16>,
+    pub ntp: Vec<String>,
+    pub cluster_id: Option<String>,
+    /// `standalone`, `join`, or the value of `--initial-controllers`.
+    pub initial_quorum: Option<String>,
+    /// Ids of disks that may be erased.
+    pub format: Vec<String>,
+    /// UUIDs of data file systems that may be missing.
+    pub forget: Vec<String>,
+    pub is_untuned: bool,
+    pub sysctls: Vec<(String, String)>,
+    pub update_timeout_seconds: Option<u32>,
+    pub broker: Vec<Entry>,
+}
+
+impl Config {
+    /// Reads the file in `dir`. A missing file gives the defaults, unless an editor has appended an extension to its name.
+    pub fn read(dir: &Path) -> Result<Config, String> {
+        let unreadable = |error: std::io::Error| format!("{FILE}: {error}");
+        let mut misnamed = None;
+        for entry in std::fs::read_dir(dir).map_err(unreadable)? {
+            let entry = entry.map_err(unreadable)?;
+            let name = entry.file_name().to_string_lossy().to_lowercase();
+            if name == FILE {
+                if entry.metadata().map_err(unreadable)?.len() > FILE_SIZE_MAX {
+                    return Err(format!("{FILE} is larger than 1 MiB"));
+                }
+                let text = std::fs::read(entry.path()).map_err(unreadable)?;
+                return Config::parse(&text).map_err(|error| format!("{FILE}: {error}"));
+            }
+            if name.starts_with(FILE) {
+                misnamed = Some(name);
+            }
+        }
+        match misnamed {
+            Some(name) => Err(format!("found {name} but no {FILE}; rename or delete it")),
+            None => Ok(Config::default()),
+        }
+    }
+
+    pub fn parse(text: &[u8]) -> Result<Config, String> {
+        let entries = properties::parse(text).map_err(|error| error.to_string())?;
+        let mut config = Config::default();
+        let mut lines = std::collections::BTreeMap::new();
+        for entry in &entries {
+            let result = match lines.insert(&entry.key, entry.line) {
+                Some(first) => Err(format!("is already set in line {first}")),
+                None => config.set(entry).map_err(String::from),
+            };
+            result.map_err(|error| format!("line {}: {} {error}", entry.line, entry.key))?;
+        }
+        if config.address.is_none() && config.gateway.is_some() {
+            return Err("appliance.network.gateway needs a static appliance.network.address".into());
+        }
+        if config.has_quorum() && (config.cluster_id.is_none() || config.get("node.id").is_none()) {
+            return Err("a node of a cluster needs node.id and appliance.cluster.id".into());
+        }
+        if config.initial_quorum.is_some() && !config.has_dynamic_quorum() {
+            return Err(
+                "appliance.quorum.initial needs controller.quorum.bootstrap.servers, and no voters".into()
+            );
+        }
+        Ok(config)
+    }
+
+    /// The value of a broker key, unless it is empty.
+    pub fn get(&self, key: &str) -> Option<&str> {
+        let entry = self.broker.iter().find(|entry| entry.key == key)?;
+        Some(entry.value.trim()).filter(|value| !value.is_empty())
+    }
+
+    pub fn has_quorum(&self) -> bool {
+        self.get("controller.quorum.voters").is_some() || self.has_dynamic_quorum()
+    }
+
+    pub fn has_dynamic_quorum(&self) -> bool {
+        self.get("controller.quorum.voters").is_none()
+            && self.get("controller.quorum.bootstrap.servers").is_some()
+    }
+
+    fn set(&mut self, entry: &Entry) -> Result<(), &'static str> {
+        let Some(key) = entry.key.strip_prefix("appliance.") else {
+            if matches!(entry.key.as_str(), "log.dir" | "log.dirs" | "metadata.log.dir") {
+                return Err("cannot be set: the data disks are the log directories");
+            }
+            self.broker.push(entry.clone());
+            return Ok(());
+        };
+        let value = entry.value.trim();
+        let items = || value.split(',').map(str::trim).filter(|item| !item.is_empty());
+        let word = |text: &str, extra: &str, error| match is_word(text, extra) {
+            true => Ok(text.to_string()),
+            false => Err(error),
+        };
+        let ip = |text: &str| text.parse::<Ipv4Addr>().map_err(|_| "needs IPv4 addresses, such as 192.0.2.1");
+        match key {
+            "hostname" if value.len() > 64 => return Err("is longer than 64 characters"),
+            "hostname" => self.hostname = Some(word(value, ".-", "is not a host name")?),
+            "network.interface" => {
+                let name = word(value, ":-", "needs a name such as eth0, or a MAC address")?;
+                self.interface = Some(name.to_lowercase().replace('-', ":"));
+            }
+            "network.address" if value.eq_ignore_ascii_case("dhcp") => {}
+            "network.address" => {
+                self.address = Some(cidr(value).ok_or("needs dhcp, or an address such as 192.0.2.11/24")?);
+            }
+            "network.gateway" => self.gateway = Some(ip(value)?),
+            "network.dns" => self.dns = items().map(ip).collect::<Result<_, _>>()?,
+            "network.mtu" => {
+                self.mtu = Some(value.parse().ok().filter(|mtu| *mtu >= 576).ok_or("needs 576 to 65535")?);
+            }
+            "ntp.servers" => {
+                let hosts = items().map(|host| word(host, ".-", "needs host names or addresses"));
+                self.ntp = hosts.collect::<Result<_, _>>()?;
+            }
+            "cluster.id" => {
+                let is_id = value.len() == 22 && is_word(&value.replace('_', "0"), "-");
+                let id = is_id.then(|| value.to_string());
+                self.cluster_id = Some(id.ok_or("needs an id from `corelog storage random-uuid`")?);
+            }
+            "quorum.initial" if matches!(value, "standalone" | "join") || value.contains('@') => {
+                self.initial_quorum = Some(value.to_string());
+            }
+            "quorum.initial" => return Err("needs standalone, join, or id@host:port:directory-id,..."),
+            "disks.format" if items().any(is_device_name) => {
+                return Err("needs the ids that the console shows: device names can change between boots");
+            }
+            "disks.format" => self.format = items().map(String::from).collect(),
+            "disks.forget" => self.forget = items().map(str::to_lowercase).collect(),
+            "tuning" => {
+                self.is_untuned = !value.to_lowercase().parse::<bool>().map_err(|_| "needs true or false")?
+            }
+            "update.timeout.seconds" => {
+                let seconds = value.parse().ok().filter(|seconds| *seconds >= 20);
+                self.update_timeout_seconds = Some(seconds.ok_or("needs a number, at least 20")?);
+            }
+            _ => {
+                let name = key.strip_prefix("sysctl.").ok_or("is not a known key")?;
+                self.sysctls.push((word(name, "._-", "is not the name of a sysctl")?, value.to_string()));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether `text` is safe as one argument of a command, or as one word of another program's config file.
+fn is_word(text: &str, extra: &str) -> bool {
+    text.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && text.chars().all(|c| c.is_ascii_alphanumeric() || extra.contains(c))
+}
+
+fn is_device_name(text: &str) -> bool {
+    let is_lettered = |prefix| {
+        text.strip_prefix(prefix)
+            .is_some_and(|rest: &str| rest.len() <= 2 && rest.chars().all(char::is_lowercase))
+    };
+    let is_nvme =
+        text.strip_prefix("nvme").is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
+    text.starts_with("/dev/") || is_lettered("sd") || is_lettered("vd") || is_nvme
+}
+
+fn cidr(text: &str) -> Option<(Ipv4Addr, u8)> {
+    let (address, prefix) = text.split_once('/')?;
+    let address = address.parse::<Ipv4Addr>().ok().filter(|it| !it.is_unspecified() && !it.is_multicast())?;
+    Some((address, prefix.parse().ok().filter(|prefix| (1..=32).contains(prefix))?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use it::folder::Folder;
+
+    #[test]
+    fn file_with_bom_and_crlf_reads_like_a_plain_one() {
+        let plain = "appliance.network.address=192.0.2.11/24 \nappliance.disks.format=A1, \\\n  B2\nnum.partitions=4\n";
+        let config = Config::parse(format!("\u{feff}{}", plain.replace('\n', "\r\n")).as_bytes()).unwrap();
+        assert_eq!(config, Config::parse(plain.as_bytes()).unwrap());
+        assert_eq!(config.address, Some((Ipv4Addr::new(192, 0, 2, 11), 24)));
+        assert_eq!(config.format, ["A1", "B2"]);
+        assert_eq!(config.get("num.partitions"), Some("4"));
+    }
+
+    #[test]
+    fn bad_values_are_reported_with_line_and_key() {
+        for (text, expected) in [
+            ("\r\nappliance.netwrok=1", "line 2: appliance.netwrok is not a known key"),
+            ("appliance.network.address=192.0.2.11", "needs dhcp, or an address"),
+            ("appliance.network.address=192.0.2.11/33", "needs dhcp, or an address"),
+            ("appliance.network.gateway=192.0.2.1", "needs a static"),
+            ("appliance.network.interface=-x", "needs a name"),
+            ("appliance.ntp.servers=a\\nallow all", "needs host names"),
+            ("appliance.sysctl./etc/x=1", "is not the name of a sysctl"),
+            ("appliance.disks.format=A1,/dev/sdb", "device names can change"),
+            ("appliance.disks.format=nvme0n1", "device names can change"),
+            ("appliance.cluster.id=mine", "random-uuid"),
+            ("appliance.quorum.initial=standalone", "needs controller.quorum.bootstrap.servers"),
+            ("appliance.update.timeout.seconds=0", "at least 20"),
+            ("log.dirs=/x", "cannot be set"),
+            ("node.id=1\nnode.id=2", "line 2: node.id is already set in line 1"),
+            ("node.id=1\ncontroller.quorum.voters=1@a:1", "needs node.id and appliance.cluster.id"),
+            ("n\0o\0d\0e\0", "UTF-16"),
+        ] {
+            let error = Config::parse(text.as_bytes()).unwrap_err();
+            assert!(error.contains(expected), "{text}: {error}");
+        }
+    }
+
+    #[test]
+    fn file_with_a_hidden_extension_is_an_error_and_not_a_single_node() {
+        let folder = Folder::new("appliance");
+        assert_eq!(Config::read(folder.path()), Ok(Config::default()));
+        folder.file("corelog.properties.txt", "");
+        assert!(Config::read(folder.path()).unwrap_err().contains("corelog.properties.txt"));
+        folder.file("Corelog.Properties", "node.id=7");
+        assert_eq!(Config::read(folder.path()).unwrap().get("node.id"), Some("7"));
+    }
+
+    #[test]
+    fn example_is_valid_as_shipped_and_with_every_key_enabled() {
+        let text = include_str!("../example.properties");
+        assert_eq!(Config::parse(text.as_bytes()), Ok(Config::default()));
+        let enabled = text.replace("\n# ", "\n! ").replace("\n#", "\n");
+        let enabled = enabled.replace("cluster.id=", "cluster.id=MkU3OEVBNTcwNTJENDM2Qk");
+        assert!(Config::parse(enabled.as_bytes()).unwrap().has_quorum());
+    }
+}

@@ -1,0 +1,193 @@
+//! The init process of the appliance: the order of a boot, from the first mount to the broker, and the shutdown.
+//!
+//! Invariants:
+//! - outside the appliance image it exits before it touches anything;
+//! - no data disk is written before the config file has been validated;
+//! - on an update's trial boot every failure ends in a reboot, which returns to the active slot.
+
+mod boot_disk;
+mod broker;
+mod config;
+mod console;
+mod cpus;
+mod devices;
+mod disks;
+mod network;
+mod os;
+mod power;
+mod slots;
+mod status;
+mod supervisor;
+mod tuning;
+mod update;
+mod volumes;
+
+use boot_disk::BootDisk;
+use broker::Dirs;
+use config::Config;
+use console::say;
+use devices::Drivers;
+use network::Network;
+use os::Context;
+use std::io::Write;
+use std::net::Ipv4Addr;
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+use supervisor::{PROPERTIES, TICK};
+
+/// Rules out the deep C-states, which take a hundred microseconds or more to leave.
+const WAKE_LATENCY_MICROS_MAX: i32 = 10;
+
+fn main() -> ExitCode {
+    if std::process::id() != 1 || !Path::new("/etc/corelog-appliance").exists() {
+        eprintln!("This is the init process of the Corelog appliance. It runs only inside that image.");
+        return ExitCode::FAILURE;
+    }
+    if let Err(error) = prepare_system() {
+        eprintln!("appliance: {error}");
+        return ExitCode::FAILURE;
+    }
+    if boot_disk::is_trial() {
+        power::begin_trial();
+    }
+    let mut drivers = Drivers::default();
+    let mut boot = BootDisk::open(&mut drivers).unwrap_or_else(|error| {
+        // GRUB counts this as a failed attempt.
+        say!("error: {error}");
+        std::thread::sleep(Duration::from_secs(10));
+        shut_down(power::REBOOT)
+    });
+    power::watch_buttons();
+    if let Err(error) = run(&mut boot, &mut drivers) {
+        let mut printed: Option<Instant> = None;
+        while power::requested().is_none() {
+            if printed.is_none_or(|at| at.elapsed() > Duration::from_secs(300)) {
+                say!("error: {error}\nthe broker is not running");
+                printed = Some(Instant::now());
+            }
+            if boot.is_trial {
+                break;
+            }
+            std::thread::sleep(TICK);
+        }
+    }
+    shut_down(power::requested().unwrap_or(power::REBOOT))
+}
+
+fn prepare_system() -> Result<(), String> {
+    let flags = libc::MS_NOSUID | libc::MS_NOEXEC;
+    os::mount("dev", "/dev", "devtmpfs", flags, "")?;
+    console::open();
+    os::mount("proc", "/proc", "proc", flags, "")?;
+    os::mount("sys", "/sys", "sysfs", flags, "")?;
+    for (dir, mode) in [("/run", "755"), ("/data", "755"), ("/tmp", "1777")] {
+        os::mount("tmpfs", dir, "tmpfs", flags | libc::MS_NODEV, &format!("size=16m,mode={mode}"))?;
+    }
+    os::mount("", "/", "", libc::MS_REMOUNT | libc::MS_RDONLY, "")?;
+    os::raise_limits()?;
+    os::run("modprobe", &["evdev"]).map(drop)
+}
+
+/// Returns `Ok` when the machine is to reboot or power off.
+fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
+    boot.mount_config()?;
+    // An update comes before the config file, which may have keys that only the update knows.
+    if !boot.is_trial {
+        match boot.maybe_update() {
+            Ok(true) => return Ok(()),
+            Ok(false) => {}
+            Err(error) => say!("warning: the update is rejected: {error}"),
+        }
+    }
+    let config = Config::read(Path::new(boot_disk::CONFIG_DIR))?;
+    if let Some(seconds) = config.update_timeout_seconds {
+        power::set_trial_timeout(seconds);
+    }
+    let layout = tuning::layout(Path::new("/"), &config);
+    let cpus = layout.as_ref().map(|layout| cpus::list(&layout.broker));
+    let configure = |address: Ipv4Addr, dirs: &Dirs| {
+        std::fs::write(PROPERTIES, broker::properties(&config, address, dirs, cpus.as_deref()))
+            .context(PROPERTIES)
+    };
+    configure(
+        Ipv4Addr::LOCALHOST,
+        &Dirs { metadata: "/data/metadata".into(), logs: vec!["/data/log".into()] },
+    )?;
+    let are_keys_known = check_properties()?;
+
+    let Some(mut network) = Network::start(&config)? else { return Ok(()) };
+    let address = loop {
+        network.poll();
+        match network.address() {
+            _ if power::requested().is_some() => return Ok(()),
+            Some(address) => break address,
+            None => std::thread::sleep(TICK),
+        }
+    };
+
+    let known = boot.known_disks()?;
+    let mounted = volumes::mount_all(drivers, &boot.disk.name, &known, &config, are_keys_known)?;
+    let (dirs, stored_id) = volumes::locate(Path::new("/data"), &mounted, &config)?;
+    if !are_keys_known && stored_id.is_none() {
+        return Err("no log directory is formatted while the config file has an unknown key".into());
+    }
+    configure(address, &dirs)?;
+    format_log_dirs(&config, stored_id, known.is_empty())?;
+    if mounted != known {
+        boot.save_known_disks(&mounted)?;
+    }
+
+    // Network cards have allocated their interrupts by now.
+    tuning::apply(Path::new("/"), &config, layout.as_ref()).iter().for_each(|line| say!("{line}"));
+    if let Some(layout) = &layout {
+        os::confine_all_threads(&layout.system);
+    }
+    // The limit holds while the file is open.
+    let mut wake_latency = std::fs::File::options().write(true).open("/dev/cpu_dma_latency");
+    if let (Ok(file), false) = (&mut wake_latency, config.is_untuned) {
+        let _ = file.write_all(&WAKE_LATENCY_MICROS_MAX.to_ne_bytes());
+    }
+    supervisor::run(boot, &mut network, drivers, |address| configure(address, &dirs))
+}
+
+/// Returns whether the broker knows every key. An unknown key may be a typo, so it prevents formatting. It does not stop a
+/// formatted node, which may have fallen back to a release that is older than the key.
+fn check_properties() -> Result<bool, String> {
+    let (code, report) = os::output(&mut os::corelog(&["config", "check", PROPERTIES]))?;
+    let report = report.replace(PROPERTIES, config::FILE);
+    match code {
+        Some(0) => Ok(true),
+        Some(2) => {
+            say!("{report}");
+            Ok(false)
+        }
+        _ => Err(format!("the broker rejects {}:\n{report}", config::FILE)),
+    }
+}
+
+/// Formats the directories that are new, and verifies the node id and cluster id of the others.
+fn format_log_dirs(config: &Config, stored_id: Option<String>, is_first_boot: bool) -> Result<(), String> {
+    let quorum = broker::quorum_option(config, is_first_boot && stored_id.is_none());
+    let id = match config.cluster_id.clone().or(stored_id) {
+        Some(id) => id,
+        None => os::succeed(os::corelog(&["storage", "random-uuid"]))?,
+    };
+    let mut command = os::corelog(&["storage", "format", "--ignore-formatted", "-c", PROPERTIES, "-t", &id]);
+    command.args(quorum);
+    os::succeed(command)?;
+    os::sync();
+    say!("cluster id {id}");
+    Ok(())
+}
+
+fn shut_down(how: libc::c_int) -> ! {
+    os::sync();
+    for uuid in os::names("/data") {
+        if let Err(error) = os::unmount(&format!("/data/{uuid}")) {
+            say!("warning: {error}");
+        }
+    }
+    say!("{}", if how == power::OFF { "powering off" } else { "rebooting" });
+    os::reboot(how)
+}

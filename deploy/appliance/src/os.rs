@@ -1,0 +1,165 @@
+//! The system calls of the init process, and small file reads. All unsafe code of the crate is here.
+
+use crate::console;
+use std::ffi::CString;
+use std::fmt::Display;
+use std::io;
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+
+/// The user and group id of the broker.
+pub const BROKER_ID: u32 = 999;
+type CpuMask = [u64; 128];
+
+pub trait Context<T> {
+    fn context(self, subject: &str) -> Result<T, String>;
+}
+
+impl<T, E: Display> Context<T> for Result<T, E> {
+    fn context(self, subject: &str) -> Result<T, String> {
+        self.map_err(|error| format!("{subject}: {error}"))
+    }
+}
+
+/// The trimmed text of a file; empty if it cannot be read.
+pub fn read(path: impl AsRef<Path>) -> String {
+    String::from_utf8_lossy(&std::fs::read(path).unwrap_or_default()).trim().to_string()
+}
+
+/// The entries of a directory, with `eth2` before `eth10`.
+pub fn names(dir: impl AsRef<Path>) -> Vec<String> {
+    let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
+    let mut names: Vec<String> = entries.filter_map(|entry| entry.file_name().into_string().ok()).collect();
+    names.sort_by(|one, other| (one.len(), one).cmp(&(other.len(), other)));
+    names
+}
+
+pub fn command(program: &str, arguments: &[&str]) -> Command {
+    let mut command = Command::new(program);
+    command.args(arguments).env_clear().env("PATH", "/usr/sbin:/usr/bin").stdin(Stdio::null());
+    command
+}
+
+/// `corelog` without privileges, on all CPUs.
+pub fn corelog(arguments: &[&str]) -> Command {
+    let mut command = command("/usr/bin/corelog", arguments);
+    command.uid(BROKER_ID).gid(BROKER_ID);
+    let prepare = || {
+        set_affinity(0, &[u64::MAX; 128])?;
+        // SAFETY: the call takes no pointer.
+        check(unsafe { libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1u64, 0u64, 0u64, 0u64) })
+    };
+    // SAFETY: the closure only makes system calls; it neither allocates nor locks.
+    unsafe { command.pre_exec(prepare) };
+    command
+}
+
+pub fn run(program: &str, arguments: &[&str]) -> Result<String, String> {
+    succeed(command(program, arguments))
+}
+
+/// The output of a command, which is the error if it fails.
+pub fn succeed(mut command: Command) -> Result<String, String> {
+    match output(&mut command)? {
+        (Some(0), text) => Ok(text),
+        (_, text) => Err(format!("{} failed: {text}", command.get_program().display())),
+    }
+}
+
+/// The exit code and both output streams.
+pub fn output(command: &mut Command) -> Result<(Option<i32>, String), String> {
+    let done = command.output().context(&command.get_program().to_string_lossy())?;
+    Ok((done.status.code(), String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).trim().to_string()))
+}
+
+/// Starts a service, with its standard error on the console.
+pub fn spawn(command: &mut Command) -> Result<Child, String> {
+    let mut child =
+        command.stderr(Stdio::piped()).spawn().context(&command.get_program().to_string_lossy())?;
+    child.stderr.take().into_iter().for_each(console::forward);
+    Ok(child)
+}
+
+pub fn terminate(child: &Child) {
+    // SAFETY: the call takes no pointer.
+    unsafe { libc::kill(child.id() as libc::pid_t, libc::SIGTERM) };
+}
+
+pub fn mount(source: &str, dir: &str, kind: &str, flags: libc::c_ulong, options: &str) -> Result<(), String> {
+    std::fs::create_dir_all(dir).context(dir)?;
+    let texts = [text(source)?, text(dir)?, text(kind)?, text(options)?];
+    let [from, to, kind, options] = texts.each_ref().map(|text| text.as_ptr());
+    // SAFETY: the pointers are to C strings in `texts`, which outlives the call.
+    check(unsafe { libc::mount(from, to, kind, flags, options.cast()) })
+        .context(&format!("mount {source} {dir}"))
+}
+
+pub fn unmount(dir: &str) -> Result<(), String> {
+    let path = text(dir)?;
+    // SAFETY: `path` is a C string that outlives the call.
+    check(unsafe { libc::umount(path.as_ptr()) }).context(&format!("unmount {dir}"))
+}
+
+/// Raises the limits that children inherit, to those of `deploy/tuning.tsv`.
+pub fn raise_limits() -> Result<(), String> {
+    let unlimited =
+        [libc::RLIMIT_MEMLOCK, libc::RLIMIT_NPROC].map(|resource| (resource, libc::RLIM_INFINITY));
+    for (resource, limit) in unlimited.into_iter().chain([(libc::RLIMIT_NOFILE, 1_000_000)]) {
+        let limit = libc::rlimit { rlim_cur: limit, rlim_max: limit };
+        // SAFETY: `limit` outlives the call.
+        check(unsafe { libc::setrlimit(resource, &limit) }).context("setrlimit")?;
+    }
+    Ok(())
+}
+
+/// Moves every thread that may run on several CPUs, the kernel's included. New children inherit the set.
+pub fn confine_all_threads(cpus: &[usize]) {
+    let mut mask: CpuMask = [0; 128];
+    cpus.iter().for_each(|cpu| mask[cpu / 64] |= 1 << (cpu % 64));
+    let threads = names("/proc").into_iter().flat_map(|process| names(format!("/proc/{process}/task")));
+    for thread in threads.filter_map(|thread| thread.parse().ok()) {
+        let mut current: CpuMask = [0; 128];
+        // SAFETY: the kernel writes at most the given size.
+        unsafe { libc::sched_getaffinity(thread, size_of::<CpuMask>(), current.as_mut_ptr().cast()) };
+        if current.iter().map(|word| word.count_ones()).sum::<u32>() > 1 {
+            // The kernel rejects this for threads that it places itself.
+            let _ = set_affinity(thread, &mask);
+        }
+    }
+}
+
+/// Turns Ctrl-Alt-Del from an immediate reset into a call of `handler`.
+pub fn on_ctrl_alt_del(handler: extern "C" fn(libc::c_int)) {
+    // SAFETY: neither call takes a pointer to data, and the one handler only stores to an atomic.
+    unsafe {
+        libc::signal(libc::SIGINT, handler as libc::sighandler_t);
+        libc::reboot(libc::RB_DISABLE_CAD);
+    }
+}
+
+pub fn sync() {
+    // SAFETY: the call takes no argument.
+    unsafe { libc::sync() };
+}
+
+/// If the call fails, init exits, and the kernel panics and reboots.
+pub fn reboot(how: libc::c_int) -> ! {
+    console::flush();
+    // SAFETY: the call takes no pointer.
+    unsafe { libc::reboot(how) };
+    std::process::exit(1)
+}
+
+fn set_affinity(thread: libc::pid_t, mask: &CpuMask) -> io::Result<()> {
+    // SAFETY: the kernel reads at most the given size.
+    check(unsafe { libc::sched_setaffinity(thread, size_of::<CpuMask>(), mask.as_ptr().cast()) })
+}
+
+fn text(text: &str) -> Result<CString, String> {
+    CString::new(text).context(text)
+}
+
+fn check(result: libc::c_int) -> io::Result<()> {
+    if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+}

@@ -1,0 +1,149 @@
+//! The state of the two root slots, shared with `grub.cfg` through a GRUB environment block. Pure.
+//!
+//! Invariants:
+//! - `active` changes only to a slot that is running, and an update is never written to it;
+//! - GRUB clears `next` before it boots that slot, so any reset during a trial returns to `active`;
+//! - the variables fit into the block's first sector, so a write cannot be torn.
+
+use std::fmt;
+
+const HEADER: &str = "# GRUB Environment Block\n";
+const BLOCK_SIZE: usize = 1024;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub enum Slot {
+    #[default]
+    A,
+    B,
+}
+
+impl Slot {
+    pub fn parse(text: &str) -> Option<Slot> {
+        match text {
+            "a" => Some(Slot::A),
+            "b" => Some(Slot::B),
+            _ => None,
+        }
+    }
+
+    pub fn other(self) -> Slot {
+        if self == Slot::A { Slot::B } else { Slot::A }
+    }
+
+    pub fn partition(self) -> u32 {
+        if self == Slot::A { 4 } else { 5 }
+    }
+}
+
+impl fmt::Display for Slot {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(if *self == Slot::A { "a" } else { "b" })
+    }
+}
+
+/// GRUB also counts its `attempts` to boot `active`. Writing this state resets them.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct State {
+    pub active: Slot,
+    /// The other slot, while it holds a system that has been active. GRUB boots it when `active` fails three times.
+    pub spare: Option<Slot>,
+    /// The slot that GRUB boots once.
+    pub next: Option<Slot>,
+    /// The slot with an update whose outcome has not been reported.
+    pub trial: Option<Slot>,
+    /// The id of the update that was taken from an attached disk, so that it is tried only once.
+    pub attached: Option<String>,
+}
+
+impl State {
+    pub fn parse(block: &str) -> State {
+        let get = |key: &str| block.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
+        let slot = |key: &str| get(key).and_then(Slot::parse);
+        State {
+            active: slot("active").unwrap_or_default(),
+            spare: slot("spare"),
+            next: slot("next"),
+            trial: slot("trial"),
+            attached: get("attached").filter(|id| id.len() == 64).map(String::from),
+        }
+    }
+
+    pub fn block(&self) -> String {
+        let mut text = format!("{HEADER}active={}\n", self.active);
+        for (key, slot) in [("spare", self.spare), ("next", self.next), ("trial", self.trial)] {
+            if let Some(slot) = slot {
+                text += &format!("{key}={slot}\n");
+            }
+        }
+        if let Some(id) = &self.attached {
+            text += &format!("attached={id}\n");
+        }
+        format!("{text:#<BLOCK_SIZE$}")
+    }
+
+    /// Records a boot that is not a trial. Returns a message if it is a fallback.
+    pub fn on_boot(&mut self, booted: Slot) -> Option<String> {
+        self.next = None;
+        let trial = self.trial.take();
+        if booted != self.active {
+            (self.active, self.spare) = (booted, None);
+            return Some(format!("slot {} does not boot; fell back to slot {booted}", booted.other()));
+        }
+        trial.map(|slot| format!("the update in slot {slot} failed; fell back to slot {booted}"))
+    }
+
+    /// Returns the slot to overwrite. The state must be saved before that.
+    pub fn begin_install(&mut self) -> Slot {
+        self.spare = None;
+        self.active.other()
+    }
+
+    pub fn finish_install(&mut self) {
+        self.next = Some(self.active.other());
+        self.trial = self.next;
+    }
+
+    pub fn commit(&mut self, booted: Slot) {
+        (self.active, self.spare, self.next, self.trial) = (booted, Some(booted.other()), None, None);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn installed() -> State {
+        let mut state = State { spare: Some(Slot::B), attached: Some("0".repeat(64)), ..State::default() };
+        assert_eq!(state.begin_install(), Slot::B);
+        assert_eq!(state.spare, None, "a half-written slot is no fallback");
+        state.finish_install();
+        state
+    }
+
+    #[test]
+    fn block_round_trips_within_one_sector() {
+        let block = installed().block();
+        assert_eq!(State::parse(&block), installed());
+        assert_eq!(block.len(), BLOCK_SIZE);
+        assert!(block.trim_end_matches('#').len() < 400);
+        assert_eq!(State::parse("active=c\nnext=\n\0"), State::default());
+    }
+
+    #[test]
+    fn failed_update_is_reported_once_and_is_no_spare() {
+        let mut state = installed();
+        assert_eq!(state.on_boot(Slot::A).unwrap(), "the update in slot b failed; fell back to slot a");
+        assert_eq!((state.active, state.spare, state.next), (Slot::A, None, None));
+        assert_eq!(state.on_boot(Slot::A), None);
+    }
+
+    #[test]
+    fn committed_update_keeps_the_old_slot_as_the_spare() {
+        let mut state = installed();
+        state.commit(Slot::B);
+        assert_eq!(state.on_boot(Slot::B), None);
+        assert_eq!((state.active, state.spare), (Slot::B, Some(Slot::A)));
+        assert_eq!(state.on_boot(Slot::A).unwrap(), "slot b does not boot; fell back to slot a");
+        assert_eq!(state.begin_install(), Slot::B);
+    }
+}

@@ -1,0 +1,58 @@
+//! The summary on the console when the broker is ready. There is no login, so it shows what an operator would look up.
+
+use crate::console::say;
+use crate::os::{names, read};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+pub fn print(address: Ipv4Addr) {
+    let mounts = read("/proc/mounts");
+    let root =
+        mounts.lines().map(|line| line.split(' ').collect::<Vec<_>>()).find(|it| it.get(1) == Some(&"/"));
+    let is_read_only =
+        root.is_some_and(|fields| fields.get(3).is_some_and(|options| options.starts_with("ro")));
+    say!("root file system: {}", if is_read_only { "read-only" } else { "writable" });
+
+    // Kernel threads have no command line.
+    let is_program =
+        |pid: &String| pid.parse::<u32>().is_ok() && !read(format!("/proc/{pid}/cmdline")).is_empty();
+    let programs = names("/proc").into_iter().filter(is_program).map(|pid| read(format!("/proc/{pid}/comm")));
+    say!("processes: {}", programs.collect::<Vec<_>>().join(", "));
+
+    let mut all = Vec::new();
+    for (table, state) in [("tcp", "0A"), ("tcp6", "0A"), ("udp", "07"), ("udp6", "07")] {
+        let sockets = listeners(&read(format!("/proc/net/{table}")), state);
+        all.extend(sockets.iter().map(|socket| format!("{} {socket}", &table[..3])));
+    }
+    all.sort();
+    say!("listeners: {}", all.join(", "));
+    say!(
+        "ready at {address}, {} s after the kernel started",
+        read("/proc/uptime").split(' ').next().unwrap_or("?")
+    );
+}
+
+/// The local addresses of the sockets in `state`, from a table of `/proc/net`.
+fn listeners(table: &str, state: &str) -> Vec<SocketAddr> {
+    let parse = |line: &str| {
+        let fields: Vec<&str> = line.split_whitespace().collect();
+        let (host, port) = fields.get(1).filter(|_| fields.get(3) == Some(&state))?.split_once(':')?;
+        let mut bytes = Vec::new();
+        for at in (0..host.len()).step_by(8) {
+            bytes.extend(u32::from_str_radix(host.get(at..at + 8)?, 16).ok()?.to_ne_bytes());
+        }
+        let v4 = <[u8; 4]>::try_from(&bytes[..]).map(IpAddr::from);
+        let host = v4.or_else(|_| <[u8; 16]>::try_from(&bytes[..]).map(IpAddr::from)).ok()?;
+        Some(SocketAddr::new(host, u16::from_str_radix(port, 16).ok()?))
+    };
+    table.lines().filter_map(parse).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_listening_sockets_are_listed() {
+        let table = "sl local rem st\n0: 0100007F:2385 00000000:0000 0A\n1: 0100007F:2385 0100007F:9000 01\n\
+                     2: 00000000000000000000000000000000:2384 0:0 0A";
+        assert_eq!(format!("{:?}", super::listeners(table, "0A")), "[127.0.0.1:9093, [::]:9092]");
+    }
+}

@@ -1,0 +1,127 @@
+//! Runs the broker: restarts it with backoff, and follows its health through systemd's notification protocol, which needs
+//! no listener. Commits an update once the broker has stayed healthy.
+
+use crate::boot_disk::BootDisk;
+use crate::console::{self, say};
+use crate::devices::Drivers;
+use crate::network::Network;
+use crate::os::{self, Context};
+use crate::{power, status};
+use std::net::Ipv4Addr;
+use std::os::unix::net::UnixDatagram;
+use std::process::{Child, Stdio};
+use std::time::{Duration, Instant};
+
+pub const PROPERTIES: &str = "/run/server.properties";
+pub const TICK: Duration = Duration::from_millis(250);
+const SOCKET: &str = "/run/notify";
+/// The broker pings four times in this period while all its event loops respond.
+const WATCHDOG: Duration = Duration::from_secs(30);
+/// A trial succeeds with a ping this long after the broker became ready.
+const TRIAL_HEALTHY_MIN: Duration = Duration::from_secs(5);
+const TRIAL_EXITS_MAX: u32 = 3;
+const BACKOFF_MAX: Duration = Duration::from_secs(60);
+const STOP_TIMEOUT: Duration = Duration::from_secs(330);
+const TRIAL_STOP_TIMEOUT: Duration = Duration::from_secs(30);
+
+struct Broker {
+    child: Child,
+    address: Ipv4Addr,
+    /// When it became ready, and its last ping.
+    health: Option<(Instant, Instant)>,
+}
+
+/// Returns when the machine is to stop, with the broker stopped. `configure` writes `PROPERTIES` for an address.
+pub fn run(
+    boot: &mut BootDisk,
+    network: &mut Network,
+    drivers: &mut Drivers,
+    configure: impl Fn(Ipv4Addr) -> Result<(), String>,
+) -> Result<(), String> {
+    let socket = UnixDatagram::bind(SOCKET).context(SOCKET)?;
+    socket.set_read_timeout(Some(TICK)).context(SOCKET)?;
+    std::os::unix::fs::chown(SOCKET, Some(os::BROKER_ID), None).context(SOCKET)?;
+    let (mut running, mut exits, mut start_at) = (None::<Broker>, 0, Instant::now());
+    let mut scanned = Instant::now();
+    while power::requested().is_none() {
+        let mut buffer = [0; 64];
+        let size = socket.recv(&mut buffer).unwrap_or(0);
+        network.poll();
+        if scanned.elapsed() > Duration::from_secs(5) {
+            // A keyboard may be plugged in at any time, for Ctrl-Alt-Del.
+            drivers.load(&["usb".into(), "hid".into()]);
+            scanned = Instant::now();
+        }
+        let Some(broker) = &mut running else {
+            if let Some(address) = network.address().filter(|_| Instant::now() >= start_at) {
+                configure(address)?;
+                running = Some(Broker::start(address)?);
+            }
+            continue;
+        };
+        broker.on_message(&buffer[..size]);
+        let healthy = broker.health.map_or(Duration::ZERO, |(ready, pinged)| pinged - ready);
+        if boot.is_trial && healthy >= TRIAL_HEALTHY_MIN && power::end_trial() {
+            match boot.commit() {
+                Ok(()) => say!("the update succeeded; slot {} is now active", boot.slot),
+                Err(error) => say!("warning: the update cannot be made permanent: {error}"),
+            }
+        }
+        if let Ok(Some(status)) = broker.child.try_wait() {
+            exits = if healthy > BACKOFF_MAX { 1 } else { exits + 1 };
+            if boot.is_trial && exits >= TRIAL_EXITS_MAX {
+                return Err(format!("the broker exited {exits} times"));
+            }
+            let backoff = Duration::from_secs(1 << (exits - 1).min(6)).min(BACKOFF_MAX);
+            say!("the broker exited ({status}); restarting it in {} s", backoff.as_secs());
+            (running, start_at) = (None, Instant::now() + backoff);
+        } else if network.address().is_some_and(|address| address != broker.address) {
+            say!("the address has changed; restarting the broker");
+            broker.stop(STOP_TIMEOUT);
+            running = None;
+        } else if broker.health.take_if(|(_, pinged)| pinged.elapsed() > WATCHDOG).is_some() {
+            say!("the broker has not responded for {} s; killing it", WATCHDOG.as_secs());
+            let _ = broker.child.kill();
+        }
+    }
+    if let Some(mut broker) = running {
+        say!("stopping the broker");
+        broker.stop(if boot.is_trial { TRIAL_STOP_TIMEOUT } else { STOP_TIMEOUT });
+    }
+    Ok(())
+}
+
+impl Broker {
+    fn start(address: Ipv4Addr) -> Result<Broker, String> {
+        let mut command = os::corelog(&["start", PROPERTIES]);
+        command.env("NOTIFY_SOCKET", SOCKET).env("WATCHDOG_USEC", WATCHDOG.as_micros().to_string());
+        let mut child = os::spawn(command.stdout(Stdio::piped()))?;
+        child.stdout.take().into_iter().for_each(console::forward);
+        Ok(Broker { child, address, health: None })
+    }
+
+    fn on_message(&mut self, message: &[u8]) {
+        let now = Instant::now();
+        match message {
+            b"READY=1" => {
+                self.health = Some((now, now));
+                status::print(self.address);
+            }
+            b"WATCHDOG=1" => self.health = self.health.map(|(ready, _)| (ready, now)),
+            _ => {}
+        }
+    }
+
+    fn stop(&mut self, timeout: Duration) {
+        os::terminate(&self.child);
+        let deadline = Instant::now() + timeout;
+        while Instant::now() < deadline {
+            if let Ok(Some(status)) = self.child.try_wait() {
+                return say!("the broker has stopped ({status})");
+            }
+            std::thread::sleep(TICK);
+        }
+        say!("the broker did not stop within {} s; killing it", timeout.as_secs());
+        let _ = self.child.kill().and_then(|()| self.child.wait());
+    }
+}

@@ -1,0 +1,164 @@
+//! One virtual machine with its disks, and one boot of it. QEMU exits at a reboot, so a test sees every boot separately.
+//!
+//! Invariant: a guest can reach nothing outside its QEMU but the loopback sockets that the test gives it.
+
+use it::folder::Folder;
+use it::process::Process;
+use std::fs::{self, File};
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
+
+pub const DISK_SIZE: u64 = 320 << 20;
+pub const VIRTIO: &str = "virtio-blk-pci,ioeventfd=off";
+const TIMEOUT: Duration = Duration::from_secs(600);
+
+/// The output directory of `deploy/appliance/build`.
+pub static BUILT: LazyLock<PathBuf> = LazyLock::new(|| {
+    let out = Path::new(env!("CARGO_TARGET_TMPDIR")).join("appliance");
+    let mut build = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/build"));
+    build
+        .args(["--agent", env!("CARGO_BIN_EXE_appliance"), "--corelog"])
+        .arg(it::binary())
+        .arg("--out")
+        .arg(&out);
+    assert!(build.status().expect("bash runs").success());
+    out
+});
+
+/// The firmware spins on each of a thousand small reads. With io_uring they need not wait for another thread to be scheduled.
+static AIO: LazyLock<&str> = LazyLock::new(|| {
+    let probe = "echo quit | qemu-system-x86_64 -machine none -display none -monitor stdio \
+                 -drive if=none,format=raw,readonly=on,aio=io_uring,file=/bin/sh";
+    let done = Command::new("sh").args(["-c", probe]).output().expect("sh runs");
+    if done.status.success() { "io_uring" } else { "threads" }
+});
+
+pub struct Machine {
+    pub folder: Folder,
+    /// QEMU's options besides the boot disk, as words without spaces.
+    pub options: String,
+    boots: u32,
+}
+
+impl Machine {
+    pub fn new(options: &str) -> Machine {
+        let machine = Machine { folder: Folder::new("appliance"), options: options.into(), boots: 0 };
+        machine.shell("cp --sparse=always \"$BUILT/corelog.img\" boot");
+        machine
+    }
+
+    /// Runs a script in the machine's folder.
+    pub fn shell(&self, script: &str) -> String {
+        let mut command = Command::new("sh");
+        command.args(["-ec", &format!("PATH=$PATH:/usr/sbin:/sbin; {script}")]).env("BUILT", &*BUILT);
+        let done = command.current_dir(self.folder.path()).output().unwrap();
+        assert!(done.status.success(), "{script}: {}", String::from_utf8_lossy(&done.stderr));
+        String::from_utf8(done.stdout).unwrap()
+    }
+
+    /// Attaches the file `serial`, which is created blank unless it exists.
+    pub fn attach(&mut self, serial: &str, device: &str) {
+        if let Ok(file) = File::create_new(self.folder.join(serial)) {
+            file.set_len(DISK_SIZE).unwrap();
+        }
+        self.options += &disk(serial, device);
+    }
+
+    pub fn detach(&mut self, serial: &str, device: &str) {
+        self.options = self.options.replace(&disk(serial, device), "");
+    }
+
+    /// Writes the config file as Notepad does.
+    pub fn configure(&self, text: &str) {
+        self.folder.file("corelog.properties", &format!("\u{feff}{}", text.replace('\n', "\r\n")));
+        self.shell("mcopy -o -i boot@@1M corelog.properties ::");
+    }
+
+    pub fn boot(&mut self, label: &str, more: &str) -> Boot {
+        self.boots += 1;
+        let console = self.folder.file(&format!("console-{}", self.boots), "");
+        let options = format!(
+            "-nodefaults -machine q35 -accel tcg,thread=single -cpu qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt \
+             -m 768 -display none -no-reboot -monitor stdio \
+             -serial file:console-{} -device virtio-rng-pci {},bootindex=0 {} {more}",
+            self.boots,
+            disk("boot", VIRTIO),
+            self.options
+        );
+        let mut command = Command::new("qemu-system-x86_64");
+        command.args(options.split_whitespace()).current_dir(self.folder.path());
+        let qemu = Process::start(command.stdin(Stdio::piped()).stdout(Stdio::null()));
+        Boot { qemu, console, label: label.into(), start: Instant::now() }
+    }
+}
+
+fn disk(serial: &str, device: &str) -> String {
+    let aio = *AIO;
+    format!(
+        " -drive if=none,format=raw,aio={aio},id={serial},file={serial} -device {device},drive={serial},serial={serial}"
+    )
+}
+
+/// Dropping it cuts the power.
+pub struct Boot {
+    qemu: Process,
+    console: PathBuf,
+    label: String,
+    start: Instant,
+}
+
+impl Boot {
+    pub fn console(&self) -> String {
+        String::from_utf8_lossy(&fs::read(&self.console).unwrap()).replace('\r', "")
+    }
+
+    /// Waits for a complete line with `text`, and returns what follows the text.
+    pub fn expect(&mut self, text: &str) -> String {
+        loop {
+            let has_exited = self.qemu.try_wait().unwrap().is_some();
+            let console = self.console();
+            if let Some((rest, _)) = console.split_once(text).and_then(|(_, rest)| rest.split_once('\n')) {
+                return rest.to_string();
+            }
+            let is_over = has_exited || console.contains("the broker is not running\n");
+            assert!(!is_over && self.start.elapsed() < TIMEOUT, "{}: no {text:?} in:\n{console}", self.label);
+            std::thread::sleep(Duration::from_millis(200));
+        }
+    }
+
+    /// Waits until the broker serves, and prints what the boot has cost.
+    pub fn ready(&mut self) {
+        let line = self.expect("appliance: ready at ");
+        let stat = fs::read_to_string(format!("/proc/{}/stat", self.qemu.id())).unwrap();
+        let times = stat.rsplit(") ").next().unwrap().split(' ').skip(11).take(2);
+        let ticks: f64 = times.map(|field| field.parse::<f64>().unwrap()).sum();
+        let elapsed = self.start.elapsed().as_secs_f64();
+        println!("{}: {elapsed:.0} s, {:.1} CPU s; ready at {line}", self.label, ticks / 100.0);
+    }
+
+    /// Waits for a line with `text` and for the guest to reboot or power off.
+    pub fn end_with(&mut self, text: &str) {
+        while self.qemu.try_wait().unwrap().is_none() {
+            assert!(self.start.elapsed() < TIMEOUT, "{}: still running:\n{}", self.label, self.console());
+            std::thread::sleep(Duration::from_millis(200));
+        }
+        self.expect(text);
+    }
+
+    pub fn press_power_button(&mut self) {
+        self.monitor("system_powerdown");
+        self.end_with("appliance: powering off");
+    }
+
+    pub fn press_ctrl_alt_del(&mut self) {
+        self.monitor("sendkey ctrl-alt-delete");
+        self.end_with("appliance: rebooting");
+    }
+
+    fn monitor(&mut self, command: &str) {
+        writeln!(self.qemu.stdin.as_mut().unwrap(), "{command}").unwrap();
+    }
+}
