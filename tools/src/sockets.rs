@@ -22,10 +22,14 @@ pub fn wait(wanted: &[Wanted], at_most: Duration) -> Vec<bool> {
     let events = |one: &Wanted| libc::POLLIN | if one.has_unsent { libc::POLLOUT } else { 0 };
     let mut asked: Vec<libc::pollfd> =
         wanted.iter().map(|one| libc::pollfd { fd: one.socket, events: events(one), revents: 0 }).collect();
-    // Less than a millisecond is one, or a caller would turn in circles until its time has come.
-    let ms = at_most.as_micros().div_ceil(1000).min(i32::MAX as u128) as i32;
-    // SAFETY: the pointer and the length are those of one live vector, which nobody else touches meanwhile.
-    let ready = unsafe { libc::poll(asked.as_mut_ptr(), asked.len() as libc::nfds_t, ms) };
+    // `poll` would round up to a millisecond, which a paced producer would count as latency.
+    let timeout = libc::timespec {
+        tv_sec: at_most.as_secs().min(i32::MAX as u64) as _,
+        tv_nsec: at_most.subsec_nanos().into(),
+    };
+    let count = asked.len() as libc::nfds_t;
+    // SAFETY: the pointer and the count are those of one live vector, and the timeout lives through the call.
+    let ready = unsafe { libc::ppoll(asked.as_mut_ptr(), count, &raw const timeout, std::ptr::null()) };
     asked.iter().map(|one| ready > 0 && one.revents != 0).collect()
 }
 

@@ -114,6 +114,9 @@ impl Consumer {
 
     /// Asks each leader that has no question, about all partitions that have one.
     pub(super) fn ask_leaders(&mut self) -> Result<(), Exception> {
+        if self.is_paused {
+            return Ok(());
+        }
         let mut leaders: Vec<i32> =
             self.assigned.iter().filter(|part| part.has_question()).map(|part| part.leader).collect();
         leaders.sort_unstable();

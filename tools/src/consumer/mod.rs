@@ -96,6 +96,7 @@ pub struct Consumer {
     commit_due: Instant,
     leaders_due: Option<Instant>,
     leaders_asked: Option<Asking>,
+    is_paused: bool,
     /// What has happened to the assignment, for callers who want to know.
     events: VecDeque<Event>,
 }
@@ -160,6 +161,7 @@ impl Consumer {
             queue: VecDeque::new(),
             leaders_due: None,
             leaders_asked: None,
+            is_paused: false,
             events: VecDeque::new(),
         };
         if let Wanted::Partitions(partitions) = &consumer.wanted {
@@ -186,6 +188,11 @@ impl Consumer {
         {
             (part.fetch_at, part.consumed, part.queued) = (Some(offset), Some(offset), 0);
         }
+    }
+
+    /// A paused consumer sends no new Fetch, and `poll` keeps it in its group.
+    pub fn set_paused(&mut self, is_paused: bool) {
+        self.is_paused = is_paused;
     }
 
     /// The next records of some partition; `None` when `until` has passed without any.

@@ -41,6 +41,10 @@ pub struct Sent<M> {
 }
 
 impl<M> Link<M> {
+    pub fn in_flight(&self) -> usize {
+        self.flying.len()
+    }
+
     pub fn is_up(&self) -> bool {
         matches!(self.line, Line::Up(..))
     }

@@ -49,7 +49,7 @@ impl<M> Producer<M> {
         }
         let deadline = Instant::now() + self.config.block_time_max;
         loop {
-            let response = leaders::ask(&mut self.cluster, &[name.to_owned()], true)?;
+            let response = leaders::ask(&mut self.cluster, &[name.to_owned()], self.may_create_topics)?;
             self.metadata.nodes = response.nodes;
             let Some((_, found)) = response.topics.into_iter().next() else {
                 return Err(Exception::of_code(ErrorCode::UnknownTopicOrPartition.code(), None));
@@ -118,7 +118,7 @@ impl<M> Producer<M> {
         let mut cluster = self.cluster.beside(&servers);
         cluster.set_timeout(self.config.request_timeout);
         let names = self.topics.iter().map(|topic| topic.name.clone()).collect();
-        self.metadata.asking = Some(Asking::begin(cluster, names, true));
+        self.metadata.asking = Some(Asking::begin(cluster, names, self.may_create_topics));
     }
 
     /// When metadata is asked for next, if something waits for that.

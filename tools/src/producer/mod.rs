@@ -19,6 +19,7 @@ mod place;
 mod tests;
 
 pub use config::{ProducerConfig, ms, number};
+pub use place::of_key as partition_of_key;
 
 use crate::calendar;
 use crate::cluster::Cluster;
@@ -74,7 +75,10 @@ pub struct Producer<M> {
     closed: u64,
     /// When the oldest batch that is being filled has waited long enough.
     due: Option<Instant>,
+    /// A batch is past `linger.ms` and still open, because it could not be sent yet.
+    has_overdue: bool,
     is_flushing: bool,
+    may_create_topics: bool,
     rng: Rng,
     delivered: VecDeque<Delivered<M>>,
     counts: Counts,
@@ -123,7 +127,9 @@ impl<M> Producer<M> {
             buffered: 0,
             closed: 0,
             due: None,
+            has_overdue: false,
             is_flushing: false,
+            may_create_topics: true,
             rng: Rng::new(calendar::now() as u64),
             delivered: VecDeque::new(),
             counts: Counts::default(),
@@ -139,6 +145,17 @@ impl<M> Producer<M> {
     #[must_use]
     pub fn counts(&self) -> Counts {
         self.counts
+    }
+
+    /// Keeps Metadata requests from auto-creating a topic.
+    pub fn forbid_topic_creation(&mut self) {
+        self.may_create_topics = false;
+    }
+
+    /// Whether `send` takes a record of this size, overhead included, without waiting for `buffer.memory`.
+    #[must_use]
+    pub fn has_room(&self, size: usize) -> bool {
+        self.buffered + size <= self.config.buffer_size_max
     }
 
     /// Puts a record into a batch, and sends what is due. An exception is of this record alone, whose mark is then gone; a transaction
@@ -197,9 +214,11 @@ impl<M> Producer<M> {
         filling.marks.push(mark);
         self.counts.records += 1;
         self.counts.bytes += size as u64;
-        let due = filling.begun + self.config.linger;
-        let due = *self.due.get_or_insert(due);
-        if is_full || now >= due {
+        if filling.marks.len() == 1 {
+            let due = now + self.config.linger;
+            self.due = Some(self.due.map_or(due, |earlier| earlier.min(due)));
+        }
+        if is_full || self.due.is_some_and(|due| now >= due) {
             self.turn(Duration::ZERO);
         }
         Ok(())
@@ -272,19 +291,28 @@ impl<M> Producer<M> {
         due.chain(self.refresh_due()).min()
     }
 
+    /// As in Kafka's producer, a batch that cannot be sent yet keeps filling past `linger.ms`. Otherwise a connection would
+    /// carry only `max.in.flight.requests.per.connection` lingers of records per round trip.
     fn close_due(&mut self, now: Instant) {
-        if !self.is_flushing && self.due.is_none_or(|due| now < due) {
+        const OVERDUE_INTERVAL: Duration = Duration::from_millis(1);
+        if !self.is_flushing && !self.has_overdue && self.due.is_none_or(|due| now < due) {
             return;
         }
-        let (linger, mut next) = (self.config.linger, None::<Instant>);
+        let mut next = None::<Instant>;
+        self.has_overdue = false;
         for partition in self.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
             let Some(filling) = &partition.filling else { continue };
-            let due = filling.begun + linger;
-            if self.is_flushing || due <= now {
+            let due = filling.begun + self.config.linger;
+            let is_busy = |link: &Link<M>| link.in_flight() >= self.config.in_flight_max;
+            let is_blocked =
+                || !partition.full.is_empty() || self.links.get(&partition.leader).is_some_and(is_busy);
+            if self.is_flushing || (due <= now && !is_blocked()) {
                 self.buffered += partition.close(&mut self.closed);
-            } else {
-                next = Some(next.map_or(due, |next| next.min(due)));
+                continue;
             }
+            self.has_overdue |= due <= now;
+            let due = if due <= now { now + OVERDUE_INTERVAL } else { due };
+            next = Some(next.map_or(due, |next| next.min(due)));
         }
         self.due = next;
     }

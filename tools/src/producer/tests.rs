@@ -33,6 +33,28 @@ fn what_a_silent_broker_was_sent_is_sent_again() {
 }
 
 #[test]
+fn a_batch_keeps_filling_past_its_linger_while_it_cannot_be_sent() {
+    let all_sent = std::sync::Arc::new(std::sync::OnceLock::new());
+    let gate = all_sent.clone();
+    let servers = brokers(1, &[0], move |request| {
+        if request.key == ApiKey::Produce {
+            gate.wait();
+        }
+        Reply::Usual
+    });
+    let mut producer =
+        producer(&servers, &[("linger.ms", "0"), ("max.in.flight.requests.per.connection", "1")]);
+    (0..100).for_each(|mark| producer.send(&record(b"v", None), mark).unwrap());
+    all_sent.set(()).unwrap();
+    let mut sizes = Vec::new();
+    while !producer.is_idle() {
+        producer.wait(Instant::now() + Duration::from_secs(1));
+        sizes.extend(std::iter::from_fn(|| producer.delivered()).map(|batch| batch.marks.len()));
+    }
+    assert_eq!(sizes, [1, 99]);
+}
+
+#[test]
 fn what_nobody_answers_is_sent_before_it_is_done() {
     const SIZE: usize = 1 << 20;
     let (told, received) = channel();
@@ -105,20 +127,26 @@ fn a_batch_that_is_too_large_is_sent_in_parts() {
 #[test]
 fn nothing_overtakes_the_first_batch_of_a_producer() {
     const TOO_LARGE: i16 = 10;
+    const OUT_OF_ORDER: i16 = 45;
     let (told, stored) = channel();
-    // As a broker that does not know the producer yet: it takes any sequence number.
+    // As a broker does, it takes any sequence number until it knows the producer.
+    let next = AtomicI32::new(-1);
     let servers = brokers(1, &[0], move |request| match request.key {
         ApiKey::Produce => request.judge(|_, batch| {
             let view = protocol::records::BatchView::parse(batch).unwrap();
             if view.record_count() > 2 {
                 return TOO_LARGE;
             }
+            if ![-1, view.base_sequence()].contains(&next.load(SeqCst)) {
+                return OUT_OF_ORDER;
+            }
+            next.store(view.base_sequence() + view.record_count(), SeqCst);
             told.send(view.base_sequence()).unwrap();
             0
         }),
         _ => Reply::Usual,
     });
-    let settings = [("linger.ms", "0"), ("batch.size", "4000")];
+    let settings = [("linger.ms", "1000"), ("batch.size", "4000")];
     let mut producer = producer(&servers, &settings);
     for mark in 0..8 {
         producer.send(&record(&[b'v'; 1000], None), mark).unwrap();
