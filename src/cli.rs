@@ -30,6 +30,8 @@ pub enum Command {
         takes_over: bool,
     },
     Cluster(cluster::Command),
+    /// `corelog bench`, with its own arguments.
+    Bench(Vec<String>),
     Stop(Wanted),
     Storage(Storage),
     /// One of Kafka's tools, by name, with its own arguments.
@@ -168,6 +170,8 @@ pub fn parse(name: &str, args: impl Iterator<Item = String>) -> Result<Command, 
         Some("inspect") => inspect(rest()),
         Some("doctor") => crate::doctor::parse(rest()),
         Some("generate") => crate::generate::parse(rest()),
+        Some("bench") => Ok(bench::help(rest().as_slice())
+            .map_or_else(|| Command::Bench(rest().collect()), |text| Command::Help(text.into()))),
         Some("stop") => stop(rest()),
         Some("storage") => storage(rest()),
         Some("link-tools") => match rest().as_slice() {

@@ -195,7 +195,7 @@ Existing links are replaced. Other files are left alone and reported, with exit 
 ";
 
 /// Every command of the binary itself, with its help.
-pub const COMMANDS: [(&str, &str); 16] = [
+pub const COMMANDS: [(&str, &str); 19] = [
     ("start", START),
     ("stop", STOP),
     ("config check", CONFIG_CHECK),
@@ -209,14 +209,27 @@ pub const COMMANDS: [(&str, &str); 16] = [
     ("cluster", CLUSTER),
     ("cluster start", CLUSTER_START),
     ("cluster recover", CLUSTER_RECOVER),
+    ("bench", bench::HELP),
+    ("bench compare", bench::HELP_COMPARE),
+    ("bench merge", bench::HELP_MERGE),
     ("link-tools", LINK_TOOLS),
     ("doctor", crate::doctor::HELP),
     ("generate", crate::generate::HELP),
 ];
 
 /// The commands that the overview lists above the tools.
-const LISTED: [&str; 9] =
-    ["start", "stop", "storage", "config check", "inspect", "doctor", "cluster", "link-tools", "generate"];
+const LISTED: [&str; 10] = [
+    "start",
+    "stop",
+    "storage",
+    "config check",
+    "inspect",
+    "doctor",
+    "cluster",
+    "bench",
+    "link-tools",
+    "generate",
+];
 
 /// The help of one of [`COMMANDS`].
 pub fn of(command: &str) -> Option<&'static str> {

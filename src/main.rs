@@ -68,6 +68,7 @@ fn main() -> ExitCode {
         Command::CheckConfig { file, overrides } => config_check::run(&file, &overrides),
         Command::Inspect { dirs, takes_over } => inspect::run(&dirs, takes_over),
         Command::Cluster(command) => cluster::run(&command),
+        Command::Bench(args) => bench::main(&args),
         Command::Stop(wanted) => stop::run(&wanted),
         Command::Storage(command) => storage_tool::run(&command),
         Command::Tool { name, args } => tool(name, &args),

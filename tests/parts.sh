@@ -9,7 +9,7 @@ CPU_BOUND="fmt lint test sim clippy fuzz"
 NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers container budgets
   packages"
 # These have only long parts, which run when they are named or with --full.
-LONG_ONLY="prometheus quotas suites kafka-tests appliance year"
+LONG_ONLY="prometheus quotas suites kafka-tests appliance bench year"
 
 long_parts() {
   printf '%s\n' \
@@ -27,6 +27,7 @@ long_parts() {
     kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl} \
     packages:{debian,cargo-install,targets} \
     appliance:qemu \
+    bench:{kafka,agreement} \
     year:{test,sim,it}
 }
 
@@ -155,6 +156,8 @@ long_part() {
     packages:targets) need rustup aarch64-linux-gnu-gcc musl-gcc; tests/packages/targets;;
     appliance:*)
       CORELOG_BIN=$PWD/target/release/corelog cargo_test -p appliance -p corelog --test qemu -- --nocapture --test-threads 1;;
+    bench:kafka) compat bench;;
+    bench:agreement) compat bench --full;;
     quotas:*) compat quotas;;
     kafka-tests:*) compat kafka-tests "@$2";;
     # A part as it will run in a year. Cargo and the compiler keep the real time, and elapsed time runs as usual.

@@ -49,6 +49,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "metadata",
             "shards",
             "tools",
+            "bench",
         ],
     ),
     ("sim", &["protocol", "security", "storage", "raft", "metadata", "broker", "history"]),
@@ -56,6 +57,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("it", &["protocol", "tls", "client", "bodies", "history"]),
     ("compat", &["protocol", "client", "it", "history"]),
     ("perf", &["protocol", "tls", "client", "storage", "metadata", "tools"]),
+    ("bench", &["protocol", "tools"]),
     ("benches", &["protocol", "security", "storage", "raft", "metadata", "broker"]),
     ("appliance", &["protocol", "metadata", "it"]),
 ];

@@ -6,6 +6,7 @@
 //!   compat consoles the calls of two user interfaces, each answer compared with Apache Kafka 4.4.0's
 //!   compat dashboards a real Prometheus on a node and on Apache Kafka with the JMX exporter
 //!   compat quotas   a quota of 1 MB/s on four shards and on Apache Kafka at the same time
+//!   compat bench    `corelog bench` on Apache Kafka; with `--full` against Kafka's producer perf tool
 //!   compat smoke    kcat and every client library, each step of their smoke programs that needs nothing unbuilt; `smoke scram` and `smoke mtls` over TLS
 //!   compat suites   public test suites of clients, the tests of `suites/`
 //!   compat exchange one directory in the hands of Kafka and of the binary in turn
@@ -24,6 +25,7 @@
 //! `--full` takes every cell. Needs what `peer/README.md` lists; the binary is `CORELOG_BIN`, or the one beside this program.
 
 mod answers;
+mod bench;
 mod books;
 mod cases;
 mod clients;
@@ -78,6 +80,7 @@ fn main() -> ExitCode {
         ["secured"] => secured::run(),
         ["untouched"] => untouched::run(),
         ["exchange"] => exchange::run() + books::run(),
+        ["bench"] => bench::run(is_full),
         ["books"] => books::run(),
         ["rounds", only @ ..] => rounds::run(only, is_full),
         ["kafka-tests", only @ ..] => kafka_tests::run(only),
@@ -88,7 +91,7 @@ fn main() -> ExitCode {
         ["node", what, folder] => return detached::command(what, folder.as_ref()),
         _ => {
             eprintln!(
-                "compat cases|answers|clients|consoles|dashboards|quotas|smoke|suites|exchange|books|rounds|untouched|tools|transactions|programs|cluster|secured|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
+                "compat cases|answers|clients|consoles|dashboards|quotas|bench|smoke|suites|exchange|books|rounds|untouched|tools|transactions|programs|cluster|secured|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
             );
             return ExitCode::from(2);
         }

@@ -1,0 +1,45 @@
+//! What the generator needs of its own machine: the load of a thread, precise timers, file descriptors.
+
+/// Measures the share of time in which the calling thread was running or waiting for a CPU.
+pub struct LoadMeter {
+    since_us: u64,
+    busy_us: u64,
+}
+
+impl LoadMeter {
+    /// Shorter than the second between two collections, so that each has a sample.
+    const PERIOD_US: u64 = 800_000;
+
+    pub fn new(now_us: u64) -> Self {
+        Self { since_us: now_us, busy_us: busy_us() }
+    }
+
+    pub fn maybe_sample(&mut self, now_us: u64) -> Option<f64> {
+        let elapsed_us = now_us.checked_sub(self.since_us).filter(|us| *us >= Self::PERIOD_US)?;
+        let earlier = std::mem::replace(self, Self::new(now_us));
+        Some(self.busy_us.saturating_sub(earlier.busy_us) as f64 / elapsed_us as f64)
+    }
+}
+
+/// A kernel without `schedstat` reports the CPU time alone.
+fn busy_us() -> u64 {
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: `time` lives through the call.
+    unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &raw mut time) };
+    let text = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
+    let waited_ns: u64 = text.split(' ').nth(1).and_then(|ns| ns.parse().ok()).unwrap_or(0);
+    time.tv_sec as u64 * 1_000_000 + (time.tv_nsec as u64 + waited_ns) / 1000
+}
+
+/// Threads started afterwards wake without the default timer slack of 50 µs, and may use all descriptors allowed.
+pub fn prepare() {
+    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+    // SAFETY: `PR_SET_TIMERSLACK` takes a number, and `limit` lives through both calls.
+    unsafe {
+        libc::prctl(libc::PR_SET_TIMERSLACK, 1 as libc::c_ulong);
+        if libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) == 0 {
+            limit.rlim_cur = limit.rlim_max;
+            libc::setrlimit(libc::RLIMIT_NOFILE, &raw const limit);
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! Which records of one partition were acknowledged, and which each subscription has consumed.
+//!
+//! Sequence numbers are kept as ranges, so memory grows with the gaps and not with the records. A record is known
+//! by its stamp, not by its offset: an offset that is reused after a truncation cannot hide a loss.
+
+use crate::payload::Stamp;
+use std::collections::BTreeMap;
+
+#[derive(Debug)]
+pub struct Ledger {
+    /// By producer.
+    acknowledged: BTreeMap<u16, Ranges>,
+    /// The highest offset that a Produce response has reported, exclusive.
+    pub acknowledged_end: i64,
+    pub subscriptions: Vec<Subscription>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Subscription {
+    consumed: BTreeMap<u16, Ranges>,
+    /// The highest offset that a member has reached, exclusive.
+    pub position: i64,
+    /// Records that the log holds at a second offset.
+    pub duplicates: u64,
+    /// Records read again at the same offset, as after a rebalance.
+    pub redelivered: u64,
+}
+
+impl Ledger {
+    pub fn new(subscriptions: usize) -> Self {
+        Self {
+            acknowledged: BTreeMap::new(),
+            acknowledged_end: 0,
+            subscriptions: vec![Subscription::default(); subscriptions],
+        }
+    }
+
+    pub fn acknowledge(&mut self, producer: u16, sequences: impl Iterator<Item = u64>) {
+        let ranges = self.acknowledged.entry(producer).or_default();
+        for sequence in sequences {
+            ranges.insert(sequence);
+        }
+    }
+
+    /// How many acknowledged records this subscription has not consumed.
+    pub fn missing(&self, subscription: &Subscription) -> u64 {
+        let none = Ranges::default();
+        let missing = |(producer, ranges): (&u16, &Ranges)| {
+            ranges.count_outside(subscription.consumed.get(producer).unwrap_or(&none))
+        };
+        self.acknowledged.iter().map(missing).sum()
+    }
+}
+
+impl Subscription {
+    /// How many sequence numbers are behind it, whether it has consumed them or they are missing from the log.
+    pub fn passed(&self) -> u64 {
+        self.consumed.values().filter_map(|ranges| ranges.0.last()).map(|(_, last)| last + 1).sum()
+    }
+
+    /// Returns whether the record is new to the subscription.
+    pub fn consume(&mut self, offset: i64, stamp: Stamp) -> bool {
+        let is_new = self.consumed.entry(stamp.producer).or_default().insert(stamp.sequence);
+        match (is_new, offset < self.position) {
+            (true, _) => {}
+            (false, true) => self.redelivered += 1,
+            (false, false) => self.duplicates += 1,
+        }
+        self.position = self.position.max(offset + 1);
+        is_new
+    }
+}
+
+/// Sorted `(first, last)` pairs that neither overlap nor touch.
+#[derive(Clone, Debug, Default)]
+struct Ranges(Vec<(u64, u64)>);
+
+impl Ranges {
+    /// Returns whether the number is new.
+    fn insert(&mut self, number: u64) -> bool {
+        let ranges = &mut self.0;
+        let next = ranges.partition_point(|&(_, last)| last < number);
+        if ranges.get(next).is_some_and(|&(first, _)| first <= number) {
+            return false;
+        }
+        let joins_previous = next > 0 && ranges[next - 1].1 + 1 == number;
+        let joins_next = ranges.get(next).is_some_and(|&(first, _)| first - 1 == number);
+        match (joins_previous, joins_next) {
+            (true, true) => ranges[next - 1].1 = ranges.remove(next).1,
+            (true, false) => ranges[next - 1].1 = number,
+            (false, true) => ranges[next].0 = number,
+            (false, false) => ranges.insert(next, (number, number)),
+        }
+        true
+    }
+
+    fn count_outside(&self, other: &Self) -> u64 {
+        let outside = |&(first, last): &(u64, u64)| {
+            let from = other.0.partition_point(|range| range.1 < first);
+            let overlapping = other.0[from..].iter().take_while(|range| range.0 <= last);
+            last - first + 1
+                - overlapping.map(|range| range.1.min(last) - range.0.max(first) + 1).sum::<u64>()
+        };
+        self.0.iter().map(outside).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn ranges_agree_with_a_set() {
+        let mut rng = protocol::Rng::new(3);
+        let (mut ranges, mut sets): ([Ranges; 2], [BTreeSet<u64>; 2]) = Default::default();
+        for step in 0..4000 {
+            let number = rng.below(200);
+            assert_eq!(ranges[step % 2].insert(number), sets[step % 2].insert(number));
+            assert_eq!(ranges[0].count_outside(&ranges[1]), sets[0].difference(&sets[1]).count() as u64);
+        }
+        assert_eq!(ranges[0].0, [(0, 199)]);
+    }
+
+    #[test]
+    fn loss_duplicates_and_redelivery_are_told_apart() {
+        let mut ledger = Ledger::new(2);
+        ledger.acknowledge(1, 0..5);
+        // Sequence 2 is truncated and its offset reused, offset 1 is read twice, and 3 is stored twice.
+        for (offset, sequence) in [(0, 0), (1, 1), (2, 3), (1, 1), (3, 3), (4, 4), (5, 9)] {
+            ledger.subscriptions[0].consume(offset, Stamp { intended_us: 0, producer: 1, sequence });
+        }
+        let first = &ledger.subscriptions[0];
+        assert_eq!((ledger.missing(first), first.duplicates, first.redelivered), (1, 1, 1));
+        assert_eq!((first.passed(), ledger.missing(&ledger.subscriptions[1])), (10, 5));
+    }
+}

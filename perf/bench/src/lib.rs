@@ -1,0 +1,196 @@
+//! `corelog bench`: an open-loop load generator for any Kafka-compatible cluster. `docs/bench.md` is its manual.
+//!
+//! Each producer and consumer is a client of `tools` on a thread of its own. `run` drives them; `result` is what they
+//! measured; `summary` and `page` show it. Progress goes to standard error and the summary to standard output.
+
+// They panic where the output cannot be written.
+#![deny(clippy::print_stdout, clippy::print_stderr)]
+
+mod args;
+mod consume;
+mod host;
+mod latency;
+mod ledger;
+mod merge;
+mod page;
+mod payload;
+mod plot;
+mod produce;
+mod result;
+mod run;
+mod shared;
+mod summary;
+mod target;
+mod verdict;
+mod workload;
+mod yaml;
+
+pub use args::{HELP, HELP_COMPARE, HELP_MERGE, help};
+
+use args::{Command, RunArgs};
+use result::Run;
+use std::io::{ErrorKind, Write as _};
+use std::path::Path;
+use target::Target;
+use tools::failure::Exception;
+use tools::signals;
+use workload::{BUILT_IN, Workload};
+
+type Props = std::collections::BTreeMap<String, String>;
+
+/// Runs the command with the arguments after `bench`, and returns the exit code.
+#[must_use]
+pub fn main(args: &[String]) -> u8 {
+    let command = match args::parse(args) {
+        Ok(command) => command,
+        Err(mistake) => {
+            note(&format!("corelog bench: {mistake}"));
+            note("Run `corelog help bench` for usage.");
+            return 1;
+        }
+    };
+    execute(command).unwrap_or_else(|error| {
+        note(&format!("corelog bench: {error}"));
+        if signals::is_stopped() { 130 } else { 1 }
+    })
+}
+
+fn execute(command: Command) -> Result<u8, String> {
+    match command {
+        Command::Workloads(None) => {
+            let summary =
+                |text: &'static str| text.lines().next().unwrap_or_default().trim_start_matches("# ");
+            print(&BUILT_IN.map(|(name, text)| format!("{name:15}{}\n", summary(text))).concat()).map(|()| 0)
+        }
+        Command::Workloads(Some(source)) => {
+            if let Some((_, text)) = BUILT_IN.iter().find(|(name, _)| *name == source) {
+                return print(text).map(|()| 0);
+            }
+            let workload = Workload::load(&source, &[])?;
+            let settings = workload.settings().into_iter().chain(workload.client_config);
+            print(&settings.map(|(key, value)| format!("{key:24} {}\n", visible(&value))).collect::<String>())
+                .map(|()| 0)
+        }
+        Command::Run(args) => benchmark(&args),
+        Command::Compare { files, output } => {
+            let mut runs = read_results(&files)?;
+            let labels: Vec<String> = runs.iter().map(|run| run.label.clone()).collect();
+            for (run, file) in runs.iter_mut().zip(&files) {
+                if labels.iter().filter(|label| **label == run.label).count() > 1 {
+                    run.label.clone_from(file);
+                }
+            }
+            write(&format!("{output}.html"), &page::html(&runs))?;
+            print(&summary::text(&runs)).map(|()| 0)
+        }
+        Command::Merge { files, output, label } => {
+            let run = merge::merge(&read_results(&files)?, label.as_deref())?;
+            let written = std::fs::canonicalize(format!("{output}.json")).ok();
+            if let Some(file) =
+                files.iter().find(|file| written.is_some() && std::fs::canonicalize(file).ok() == written)
+            {
+                return Err(format!("the output would replace {file}; choose another --output"));
+            }
+            report(&run, &output)
+        }
+    }
+}
+
+fn benchmark(args: &RunArgs) -> Result<u8, String> {
+    let workload = Workload::load(&args.workload, &args.overrides)?;
+    // A folder that cannot be written is found now, not after the run.
+    let trial = temporary(args.output.as_deref().unwrap_or("bench"));
+    std::fs::write(&trial, "").and_then(|()| std::fs::remove_file(&trial)).map_err(|error| {
+        format!("cannot write the result {}.json: {error}", args.output.as_deref().unwrap_or("bench-ID"))
+    })?;
+    let mut target = Target::connect(args, &workload).map_err(|error| explain(&error))?;
+    signals::watch();
+    let outcome = create_and_measure(args, &workload, &mut target);
+    target.clean_up(args, &workload);
+    outcome
+}
+
+fn create_and_measure(args: &RunArgs, workload: &Workload, target: &mut Target) -> Result<u8, String> {
+    note(&format!(
+        "Run {} of {}: topics {}, partitions {}, producers {}, consumers {}",
+        target.id,
+        workload.name,
+        workload.topics,
+        workload.topics * workload.partitions_per_topic,
+        workload.producers(),
+        workload.consumers()
+    ));
+    target
+        .create_topics(args, workload)
+        .map_err(|error| format!("cannot create a topic: {}", explain(&error)))?;
+    if signals::is_stopped() {
+        return Err("interrupted before the start".into());
+    }
+    let clients = run::Clients::start(args, workload, target)?;
+    note("Started");
+    let run = clients.measure(args, target);
+    // Before the clients are closed, since a second Ctrl-C ends the process at once.
+    report(&run, &args.output.clone().unwrap_or_else(|| format!("bench-{}", target.id)))
+}
+
+/// Attempts all three outputs, so that one that fails does not cost the others.
+fn report(run: &Run, output: &str) -> Result<u8, String> {
+    let runs = std::slice::from_ref(run);
+    let json = write(&format!("{output}.json"), &run.to_json());
+    let html = write(&format!("{output}.html"), &page::html(runs));
+    print(&summary::text(runs)).and(json).and(html).map(|()| run.exit_code())
+}
+
+fn read_results(files: &[String]) -> Result<Vec<Run>, String> {
+    let read = |file: &String| {
+        if !Path::new(file).exists() {
+            return Err(format!("{file}: no such file"));
+        }
+        let text = tools::files::text(file).map_err(|error| error.message().to_owned())?;
+        Run::from_json(&text).map_err(|error| format!("{file}: {error}"))
+    };
+    files.iter().map(read).collect()
+}
+
+/// Replaces the file in one step, so that a reader never sees half a result.
+fn write(path: &str, text: &str) -> Result<(), String> {
+    let partial = temporary(path);
+    std::fs::write(&partial, text).and_then(|()| std::fs::rename(&partial, path)).map_err(|error| {
+        let _ = std::fs::remove_file(&partial);
+        format!("cannot write {path}: {error}")
+    })?;
+    note(&format!("Wrote {path}"));
+    Ok(())
+}
+
+fn temporary(path: &str) -> String {
+    format!("{path}.{}.tmp", std::process::id())
+}
+
+fn print(text: &str) -> Result<(), String> {
+    let mut out = std::io::stdout().lock();
+    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
+        Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(format!("standard output: {error}")),
+        _ => Ok(()),
+    }
+}
+
+/// One line on standard error.
+fn note(text: &str) {
+    let _ = std::io::stderr().write_all(format!("{}\n", visible(text)).as_bytes());
+}
+
+/// Escapes control characters, which may come from a file or a broker.
+fn visible(text: &str) -> String {
+    text.chars().map(|c| if c.is_control() { c.escape_debug().to_string() } else { c.to_string() }).collect()
+}
+
+/// The messages of an exception and its causes, without Java's class names.
+fn explain(error: &Exception) -> String {
+    let own = if error.class.ends_with("NoSuchFileException") {
+        format!("{}: no such file", error.message())
+    } else {
+        error.message().to_owned()
+    };
+    error.cause.as_deref().map_or(own.clone(), |cause| format!("{own}: {}", explain(cause)))
+}

@@ -1,0 +1,290 @@
+//! One producer thread: sends its share of the schedule and accounts for each response.
+//!
+//! Invariants:
+//! - a record's intended time never depends on a response, so a stalled broker shows in every record that was due;
+//! - a record that cannot be buffered stays a number in the schedule, which takes no memory;
+//! - a transactional record is acknowledged when its transaction has committed.
+
+use crate::host::LoadMeter;
+use crate::payload::{STAMP_HEADER, STAMP_SIZE, Stamp};
+use crate::shared::{Schedule, Shared};
+use crate::workload::Keys;
+use crate::{Props, explain};
+use protocol::Rng;
+use protocol::records::Header;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+use tools::failure::Exception;
+use tools::producer::{Delivered, Outgoing, Producer, partition_of_key};
+
+/// How long after the end a producer still sends records that were due before it.
+pub const CATCH_UP_US: u64 = 2_000_000;
+/// At high rates, records that are due within this time share one wake-up.
+const WAKE_INTERVAL_US_MIN: u64 = 50;
+const WAIT_US_MAX: u64 = 100_000;
+/// An upper bound of what the producer adds to a value: batch, key and header.
+pub const RECORD_OVERHEAD: usize = 128;
+/// At the maximum rate producers wait for a subscription that is this far behind, so the rate is sustainable.
+const BACKLOG_BYTES_MAX: u64 = 128 << 20;
+
+#[derive(Clone, Copy, Default)]
+struct Mark {
+    intended_us: u64,
+    sequence: u64,
+    size: u32,
+}
+
+struct Worker<'a> {
+    shared: &'a Shared,
+    client: usize,
+    topic: usize,
+    producer: Producer<Mark>,
+    rng: Rng,
+    value: Vec<u8>,
+    /// The next of each partition.
+    sequences: Vec<u64>,
+    next_key: usize,
+    /// Records without a key go to one partition until they fill a batch.
+    sticky: usize,
+    sticky_size: usize,
+    /// Sent, and neither acknowledged nor failed.
+    pending: usize,
+    transaction_us: Option<u64>,
+    /// Set while a transaction is open.
+    commit_due_us: Option<u64>,
+    uncommitted: Vec<Delivered<Mark>>,
+    /// When the cluster last kept this producer from sending.
+    blocked_us: u64,
+}
+
+/// Runs producer number `client` until the schedule ends and its records are settled.
+pub fn run(
+    shared: &Shared,
+    client: usize,
+    props: Props,
+    transaction_ms: Option<u64>,
+) -> Result<(), Exception> {
+    let workload = &shared.workload;
+    let mut rng = Rng::new(client as u64);
+    let mut worker = Worker {
+        shared,
+        client,
+        topic: client % workload.topics,
+        producer: Producer::new(props)?,
+        value: Vec::new(),
+        sequences: vec![0; workload.partitions_per_topic],
+        next_key: rng.below(shared.payloads.keys.len() as u64) as usize,
+        sticky: rng.below(workload.partitions_per_topic as u64) as usize,
+        sticky_size: 0,
+        pending: 0,
+        transaction_us: transaction_ms.map(|ms| ms * 1000),
+        commit_due_us: None,
+        uncommitted: Vec::new(),
+        blocked_us: 0,
+        rng,
+    };
+    worker.connect()?;
+    shared.producers_ready.fetch_add(1, Relaxed);
+    while !shared.is_closing.load(Relaxed) {
+        if let Some(schedule) = shared.schedule.get() {
+            return worker.follow(*schedule);
+        }
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    Ok(())
+}
+
+impl Worker<'_> {
+    /// Sends a few records without a value, so that metadata, connections and the producer id exist before the
+    /// clock starts. Consumers skip them.
+    fn connect(&mut self) -> Result<(), Exception> {
+        const PROBES_MAX: usize = 32;
+        self.producer.forbid_topic_creation();
+        if self.transaction_us.is_some() {
+            self.producer.init_transactions()?;
+        }
+        let topic = &self.shared.topics[self.topic];
+        for partition in 0..self.sequences.len().min(PROBES_MAX) {
+            let probe = Outgoing {
+                topic,
+                partition: Some(partition as i32),
+                key: Some(b"probe"),
+                ..Outgoing::default()
+            };
+            self.producer.send(&probe, Mark::default())?;
+        }
+        self.producer.flush();
+        while let Some(delivered) = self.producer.delivered() {
+            delivered.failure.map_or(Ok(()), Err)?;
+        }
+        self.producer.commit()
+    }
+
+    fn follow(&mut self, schedule: Schedule) -> Result<(), Exception> {
+        let (shared, workload) = (self.shared, &self.shared.workload);
+        let size_max = workload.size_max() + RECORD_OVERHEAD;
+        // Compressed records can be smaller than their marks.
+        let pending_max = self.producer.config().buffer_size_max / size_of::<Mark>();
+        let backlog_max = (BACKLOG_BYTES_MAX / workload.size_mean().max(64)).max(16)
+            * workload.subscriptions_per_topic as u64;
+        let (mut number, mut meter, mut woken_us) = (self.client as u64, LoadMeter::new(shared.now_us()), 0);
+        loop {
+            let (now_us, end_us) = (shared.now_us(), shared.end_us.load(Relaxed));
+            let intended_us = schedule.due_us(number).unwrap_or(now_us.max(schedule.start_us));
+            if intended_us >= end_us || now_us.saturating_sub(CATCH_UP_US) >= end_us {
+                break;
+            }
+            if let Some(load) = meter.maybe_sample(now_us) {
+                let mut tally = shared.tally(self.client);
+                tally.producer_load = tally.producer_load.max(load);
+            }
+            if self.commit_due_us.is_some_and(|due_us| due_us <= now_us || self.pending >= pending_max) {
+                self.commit()?;
+                continue;
+            }
+            let wake_us = if intended_us > now_us {
+                intended_us.max(woken_us + WAKE_INTERVAL_US_MIN)
+            } else if !self.producer.has_room(size_max)
+                || self.pending >= pending_max
+                || (schedule.rate == 0 && shared.backlog() > backlog_max)
+            {
+                let mut tally = shared.tally(self.client);
+                tally.send_delay_us_max = tally.send_delay_us_max.max(now_us - intended_us);
+                self.blocked_us = now_us + 1000;
+                self.blocked_us
+            } else {
+                self.send(intended_us, now_us)?;
+                number += workload.producers() as u64;
+                self.take_responses();
+                continue;
+            };
+            let wake_us = wake_us.min(now_us + WAIT_US_MAX).min(self.commit_due_us.unwrap_or(u64::MAX));
+            self.producer.wait(shared.instant(wake_us));
+            woken_us = shared.now_us();
+            self.take_responses();
+        }
+        if self.commit_due_us.is_some() {
+            self.commit()?;
+        }
+        while !self.producer.is_idle() && !shared.is_closing.load(Relaxed) {
+            self.producer.wait(shared.instant(shared.now_us() + WAIT_US_MAX));
+            self.take_responses();
+        }
+        Ok(())
+    }
+
+    fn send(&mut self, intended_us: u64, now_us: u64) -> Result<(), Exception> {
+        let (shared, keys) = (self.shared, &self.shared.payloads.keys);
+        let payload = shared.payloads.pick(&mut self.rng);
+        self.next_key = (self.next_key + 1) % keys.len();
+        let key = match shared.workload.keys {
+            Keys::None => None,
+            Keys::RoundRobin => Some(&keys[self.next_key][..]),
+            Keys::Random => Some(&keys[self.rng.below(keys.len() as u64) as usize][..]),
+        };
+        // The partition is chosen here because the stamp counts per partition.
+        let partition = match key {
+            Some(key) => partition_of_key(key, self.sequences.len()),
+            None => self.sticky_partition(payload.len()),
+        };
+        let sequence = self.sequences[partition];
+        self.sequences[partition] += 1;
+        let stamp = Stamp { intended_us, producer: self.index(), sequence }.encode();
+        let header = [Header { key: STAMP_HEADER, value: Some(&stamp) }];
+        self.value.clear();
+        self.value.extend_from_slice(payload);
+        let headers: &[Header<'_>] = match self.value.first_chunk_mut::<STAMP_SIZE>() {
+            Some(start) => {
+                *start = stamp;
+                &[]
+            }
+            None => &header,
+        };
+        let (topic, value) = (&shared.topics[self.topic], Some(&self.value[..]));
+        let record =
+            Outgoing { topic, partition: Some(partition as i32), timestamp: None, key, value, headers };
+
+        let mut tally = shared.tally(self.client);
+        tally.sent += 1;
+        tally.send_delay_us_max = tally.send_delay_us_max.max(now_us - intended_us);
+        // A transactional producer also waits for its coordinator, inside `send`.
+        if shared.workload.rate > 0 && intended_us > self.blocked_us && self.transaction_us.is_none() {
+            tally.generator_delay.record(now_us - intended_us, 1);
+        }
+        drop(tally);
+        self.pending += 1;
+        self.commit_due_us = self.commit_due_us.or(self.transaction_us.map(|us| now_us + us));
+        match self.producer.send(&record, Mark { intended_us, sequence, size: payload.len() as u32 }) {
+            Err(error) if self.transaction_us.is_some() => {
+                self.fail(1, &error);
+                self.commit()
+            }
+            result => result,
+        }
+    }
+
+    fn sticky_partition(&mut self, size: usize) -> usize {
+        // The producer's own estimates for a record and a batch header, so that each turn fills one batch.
+        let (size, room) = (size + 21, self.producer.config().batch_size.saturating_sub(61));
+        if self.sticky_size > 0 && self.sticky_size + size > room {
+            (self.sticky, self.sticky_size) = ((self.sticky + 1) % self.sequences.len(), 0);
+        }
+        self.sticky_size += size;
+        self.sticky
+    }
+
+    fn index(&self) -> u16 {
+        (self.client / self.shared.workload.topics) as u16
+    }
+
+    fn take_responses(&mut self) {
+        while let Some(delivered) = self.producer.delivered() {
+            match &delivered.failure {
+                Some(error) => self.fail(delivered.marks.len(), error),
+                None if self.transaction_us.is_some() => self.uncommitted.push(delivered),
+                None => self.acknowledge(&delivered),
+            }
+        }
+    }
+
+    fn commit(&mut self) -> Result<(), Exception> {
+        self.commit_due_us = None;
+        let result = self.producer.commit();
+        if result.is_err() {
+            self.producer.abort();
+        }
+        self.take_responses();
+        for delivered in std::mem::take(&mut self.uncommitted) {
+            match &result {
+                Ok(()) => self.acknowledge(&delivered),
+                Err(error) => self.fail(delivered.marks.len(), error),
+            }
+        }
+        // A new epoch ends whatever the coordinator still has open, and restarts the sequence numbers.
+        result.or_else(|_| self.producer.init_transactions())
+    }
+
+    fn acknowledge(&mut self, delivered: &Delivered<Mark>) {
+        let (shared, marks, now_us) = (self.shared, &delivered.marks, self.shared.now_us());
+        self.pending -= marks.len();
+        let sequences = marks.iter().map(|mark| mark.sequence);
+        let mut ledger = shared.ledger(self.topic, delivered.partition as usize);
+        ledger.acknowledge(self.index(), sequences);
+        ledger.acknowledged_end =
+            ledger.acknowledged_end.max(delivered.base_offset.saturating_add(marks.len() as i64));
+        drop(ledger);
+        shared.settled.fetch_add(marks.len() as u64, Relaxed);
+        let mut tally = shared.tally(self.client);
+        for mark in marks {
+            tally.publish.record(now_us - mark.intended_us, 1);
+            tally.published_bytes += u64::from(mark.size);
+        }
+    }
+
+    fn fail(&mut self, count: usize, error: &Exception) {
+        self.pending -= count;
+        self.shared.settled.fetch_add(count as u64, Relaxed);
+        self.shared.first_failure.get_or_init(|| explain(error));
+        self.shared.tally(self.client).failed += count as u64;
+    }
+}

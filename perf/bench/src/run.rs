@@ -1,0 +1,388 @@
+//! The main thread of a run: starts the clients, moves through the phases, collects a tally each second, and checks
+//! the ledgers at the end.
+//!
+//! It never joins a client that has not finished, so every wait ends by a timeout or a signal.
+
+use crate::args::RunArgs;
+use crate::produce::CATCH_UP_US;
+use crate::result::{Check, Interval, Run};
+use crate::shared::{Schedule, Shared, Tally};
+use crate::summary::{count, millis};
+use crate::target::Target;
+use crate::verdict::{self, Observed};
+use crate::workload::Workload;
+use crate::{consume, explain, host, note, produce};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+use tools::failure::Exception;
+use tools::{calendar, signals};
+
+const SECOND_US: u64 = 1_000_000;
+const POLL: Duration = Duration::from_millis(20);
+/// Producers look for the schedule every 20 ms.
+const LEAD_US: u64 = 100_000;
+const SETUP_SECONDS_MIN: u64 = 120;
+/// How long clients get to settle after a signal or a fatal error, and to leave their groups.
+const GRACE: Duration = Duration::from_secs(3);
+const PROGRESS_SECONDS: u64 = 5;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    Warmup,
+    /// Consumers are paused.
+    Filling,
+    CatchingUp,
+    Steady,
+}
+
+/// The client threads of a run, which are told to exit when this is dropped.
+pub struct Clients {
+    shared: Arc<Shared>,
+    producers: Vec<JoinHandle<()>>,
+    consumers: Vec<JoinHandle<()>>,
+}
+
+impl Drop for Clients {
+    fn drop(&mut self) {
+        self.shared.end_us.store(0, Relaxed);
+        self.shared.is_closing.store(true, Relaxed);
+        let deadline = Instant::now() + GRACE;
+        while !self.consumers.iter().all(JoinHandle::is_finished) && Instant::now() < deadline {
+            std::thread::sleep(POLL);
+        }
+    }
+}
+
+impl Clients {
+    /// Returns when every producer is connected and every group has assigned all partitions.
+    pub fn start(args: &RunArgs, workload: &Workload, target: &Target) -> Result<Self, String> {
+        host::prepare();
+        let shared = Arc::new(Shared::new(workload.clone(), target.topics.clone()));
+        let mut clients = Self { shared: shared.clone(), producers: Vec::new(), consumers: Vec::new() };
+        for index in 0..workload.consumers() {
+            let (topic, subscription) = consume::subscription_of(&shared, index);
+            let props = target.consumer_props(topic, subscription);
+            let work = move |shared: &Shared| consume::run(shared, index, props);
+            clients.consumers.push(spawn(&shared, format!("consumer {index}"), work)?);
+        }
+        for index in 0..workload.producers() {
+            let (props, transaction_ms) = (target.producer_props(index), args.transaction_ms);
+            let work = move |shared: &Shared| produce::run(shared, index, props, transaction_ms);
+            clients.producers.push(spawn(&shared, format!("producer {index}"), work)?);
+        }
+        let (members, partitions) =
+            (workload.consumers_per_subscription.max(1), workload.partitions_per_topic);
+        let timeout_s = args.timeout_s.max(SETUP_SECONDS_MIN);
+        loop {
+            let is_stable = shared.assigned.chunks(members).all(|group| {
+                let counts = group.iter().map(|count| count.load(Relaxed)).filter(|count| *count > 0);
+                counts.clone().count() == members.min(partitions) && counts.sum::<usize>() == partitions
+            });
+            let is_connected = shared.producers_ready.load(Relaxed) == workload.producers();
+            if signals::is_stopped() {
+                return Err("interrupted before the start".into());
+            } else if let Some(error) = shared.fatal.get() {
+                return Err(error.clone());
+            } else if is_stable && is_connected {
+                if args.start_at_s.is_none_or(|at_s| calendar::now() as u64 >= at_s * 1000) {
+                    return Ok(clients);
+                }
+            } else if shared.now_us() > timeout_s * SECOND_US {
+                let what = if is_connected {
+                    "the groups had not assigned all partitions"
+                } else {
+                    "a producer could not write"
+                };
+                return Err(format!("{what} after {timeout_s} s"));
+            }
+            std::thread::sleep(POLL);
+        }
+    }
+
+    /// Runs the workload, and returns a result however it ends.
+    pub fn measure(&self, args: &RunArgs, target: &Target) -> Run {
+        let (shared, workload) = (&*self.shared, &self.shared.workload);
+        let mut run = describe(args, workload, target);
+        let schedule = Schedule { start_us: shared.now_us() + LEAD_US, rate: workload.rate };
+        run.started_ms = calendar::now() as u64 + LEAD_US / 1000;
+        if workload.backlog_bytes == 0 && workload.duration_s > 0 {
+            shared
+                .end_us
+                .store(schedule.start_us + (workload.warmup_s + workload.duration_s) * SECOND_US, Relaxed);
+        }
+        shared.collect();
+        shared.schedule.get_or_init(|| schedule);
+        let (mut all, mut observed) = self.load(args, schedule, &mut run);
+
+        let ends = self.settle(args, target);
+        let mut check = audit(shared, &ends);
+        let rest = shared.collect();
+        all.add(&rest);
+        if run.seconds > 0.0 {
+            observed.measured.add(&rest);
+        }
+        check.acknowledged = all.publish.count();
+        (check.failed, check.unexpected) = (all.failed, all.unexpected);
+        check.pending = all.sent.saturating_sub(check.acknowledged + check.failed);
+        check.unsent = schedule.count_before(shared.end_us.load(Relaxed)).saturating_sub(all.sent);
+        run.check = check;
+        run.is_interrupted = signals::is_stopped();
+        run.error = shared.fatal.get().cloned();
+        observed.first_failure = shared.first_failure.get().cloned();
+        observed.producers = workload.producers() as u64;
+        observed.transaction_ms = args.transaction_ms.unwrap_or(0);
+        verdict::judge(&mut run, &observed);
+        (run.publish, run.end_to_end) = (observed.measured.publish, observed.measured.end_to_end);
+        run
+    }
+
+    /// Follows the schedule to its end, and fills in the rates and the timeline. Returns the sum of all tallies, and
+    /// what was observed after the warm-up.
+    fn load(&self, args: &RunArgs, schedule: Schedule, run: &mut Run) -> (Tally, Observed) {
+        let (shared, workload) = (&*self.shared, &self.shared.workload);
+        let (mut all, mut observed, mut line) = (Tally::default(), Observed::default(), Interval::default());
+        let (mut phase, mut tick_us, mut width_s) = (Phase::Warmup, schedule.start_us, 1.0);
+        let (mut is_over, mut acknowledged_us) = (false, tick_us);
+        while !is_over {
+            let second = (tick_us - schedule.start_us) / SECOND_US;
+            let next = next_phase(phase, workload, second, shared.backlog());
+            if next == Phase::Steady && phase == Phase::CatchingUp {
+                shared.end_us.fetch_min(
+                    schedule.start_us + (second + workload.duration_s.max(1)) * SECOND_US,
+                    Relaxed,
+                );
+            }
+            if next != phase && line.seconds > 0.0 {
+                note(&progress(phase, &std::mem::take(&mut line), second as f64, all.failed));
+            }
+            phase = next;
+            shared.is_paused.store(phase == Phase::Filling, Relaxed);
+
+            let due_us = schedule.start_us + (second + 1) * SECOND_US;
+            while !self.is_aborted() && shared.now_us() < due_us {
+                std::thread::sleep(
+                    POLL.min(shared.instant(due_us).saturating_duration_since(Instant::now())),
+                );
+            }
+            let (now_us, tally) = (shared.now_us().max(tick_us + 1), shared.collect());
+            if tally.publish.count() > 0 {
+                acknowledged_us = now_us;
+            } else if phase == Phase::Filling && now_us - acknowledged_us > args.timeout_s * SECOND_US {
+                shared.fatal.get_or_init(|| format!("no record was acknowledged for {} s", args.timeout_s));
+            }
+            if self.is_aborted() {
+                shared.end_us.fetch_min(now_us, Relaxed);
+            }
+            is_over = now_us >= shared.end_us.load(Relaxed);
+
+            let mut interval = Interval {
+                start_s: (tick_us - schedule.start_us) as f64 / 1e6,
+                seconds: (now_us - tick_us) as f64 / 1e6,
+                is_warmup: phase == Phase::Warmup,
+                backlog: shared.backlog(),
+                ..Interval::default()
+            };
+            interval.publish.add(&tally.publish);
+            interval.end_to_end.add(&tally.end_to_end);
+            tick_us = now_us;
+            all.add(&tally);
+            if phase != Phase::Warmup {
+                run.seconds += interval.seconds;
+                observed.add(&tally);
+            }
+            line.append(&interval);
+            if is_over || line.seconds.round() as u64 >= PROGRESS_SECONDS {
+                note(&progress(
+                    phase,
+                    &std::mem::take(&mut line),
+                    interval.start_s + interval.seconds,
+                    all.failed,
+                ));
+            }
+            run.push_interval(interval, &mut width_s);
+        }
+        shared.is_paused.store(false, Relaxed);
+        let (measured, seconds) = (&observed.measured, run.seconds.max(1e-6));
+        run.rates = [
+            measured.publish.count(),
+            measured.published_bytes,
+            measured.end_to_end.count(),
+            measured.consumed_bytes,
+        ]
+        .map(|total| total as f64 / seconds);
+        (all, observed)
+    }
+
+    /// Waits for the last responses, and for the consumers to reach the end of each partition. Returns those ends.
+    fn settle(&self, args: &RunArgs, target: &Target) -> Vec<Option<i64>> {
+        let shared = &*self.shared;
+        note("Waiting for the last records");
+        let timeout = Duration::from_secs(args.timeout_s);
+        let are_sent = || self.producers.iter().all(JoinHandle::is_finished);
+        let are_consumed = || audit(shared, &[]).unread == 0;
+        // Lost records never arrive, so this is short, and the end offsets decide what to wait for.
+        self.wait(timeout + Duration::from_micros(CATCH_UP_US), are_sent);
+        self.wait(timeout.min(GRACE), are_consumed);
+        if self.is_aborted() || self.consumers.is_empty() {
+            return Vec::new();
+        }
+        let ends = target.end_offsets(shared.workload.partitions_per_topic);
+        self.wait(timeout, || {
+            shared.ledgers().zip(&ends).all(|(ledger, end)| {
+                ledger.subscriptions.iter().all(|one| {
+                    Some(one.position) >= *end
+                        && (one.position >= ledger.acknowledged_end || ledger.missing(one) == 0)
+                })
+            })
+        });
+        // A high watermark can trail an acknowledgement with `acks=1`, so a loss is judged by a later one.
+        if are_consumed() || self.is_aborted() {
+            ends
+        } else {
+            target.end_offsets(shared.workload.partitions_per_topic)
+        }
+    }
+
+    /// Waits until `is_done`, or until no record was settled or consumed for `timeout`.
+    fn wait(&self, timeout: Duration, is_done: impl Fn() -> bool) {
+        let progress = || self.shared.settled.load(Relaxed) + self.shared.passed.load(Relaxed);
+        let (mut last, mut deadline, mut grace_end) = (progress(), Instant::now() + timeout, None);
+        while !is_done() && Instant::now() < grace_end.map_or(deadline, |end| deadline.min(end)) {
+            std::thread::sleep(POLL);
+            if self.is_aborted() {
+                grace_end.get_or_insert(Instant::now() + GRACE);
+            }
+            if std::mem::replace(&mut last, progress()) != last {
+                deadline = Instant::now() + timeout;
+            }
+        }
+    }
+
+    fn is_aborted(&self) -> bool {
+        signals::is_stopped() || self.shared.fatal.get().is_some()
+    }
+}
+
+fn spawn(
+    shared: &Arc<Shared>,
+    name: String,
+    work: impl FnOnce(&Shared) -> Result<(), Exception> + Send + 'static,
+) -> Result<JoinHandle<()>, String> {
+    let (shared, builder) = (shared.clone(), std::thread::Builder::new().name(name.clone()));
+    let spawned = builder.spawn(move || {
+        // A signal cuts retries short, and the errors that follow from that are not the cluster's.
+        if let (Err(error), false) = (work(&shared), signals::is_stopped()) {
+            shared.fatal.get_or_init(|| format!("{name}: {}", explain(&error)));
+        }
+    });
+    spawned.map_err(|error| format!("cannot start a client thread: {error}"))
+}
+
+fn next_phase(phase: Phase, workload: &Workload, second: u64, backlog: u64) -> Phase {
+    let full = workload.backlog_bytes / workload.size_mean();
+    // What is in flight at this rate is never drained.
+    let floor = (workload.rate * workload.subscriptions_per_topic as u64 / 10).max(1000);
+    let drained = ((full as f64 * (1.0 - workload.backlog_drain_ratio)) as u64).max(floor);
+    match phase {
+        Phase::Warmup if second < workload.warmup_s => Phase::Warmup,
+        Phase::Warmup if workload.backlog_bytes > 0 => Phase::Filling,
+        Phase::Filling if backlog < full => Phase::Filling,
+        Phase::Filling => Phase::CatchingUp,
+        Phase::CatchingUp if backlog > drained => Phase::CatchingUp,
+        _ => Phase::Steady,
+    }
+}
+
+/// A missing record is lost if its subscription has read the partition to its end, and unread otherwise.
+fn audit(shared: &Shared, ends: &[Option<i64>]) -> Check {
+    let mut check = Check::default();
+    for (index, ledger) in shared.ledgers().enumerate() {
+        for subscription in &ledger.subscriptions {
+            let is_at_end =
+                ends.get(index).copied().flatten().is_some_and(|end| subscription.position >= end);
+            *(if is_at_end { &mut check.lost } else { &mut check.unread }) += ledger.missing(subscription);
+            check.duplicates += subscription.duplicates;
+            check.redelivered += subscription.redelivered;
+        }
+    }
+    check
+}
+
+fn describe(args: &RunArgs, workload: &Workload, target: &Target) -> Run {
+    let own = [
+        ("transactions", args.transaction_ms.map_or("none".into(), |ms| format!("of {ms} ms"))),
+        ("generator", format!("corelog {}", env!("CARGO_PKG_VERSION"))),
+        ("generator CPUs", std::thread::available_parallelism().map_or(1, usize::from).to_string()),
+    ];
+    let mut settings = target.settings.clone();
+    settings.extend(workload.settings());
+    settings.extend(own.map(|(key, value)| (key.to_owned(), value)));
+    Run {
+        ids: vec![target.id.clone()],
+        label: args
+            .label
+            .clone()
+            .unwrap_or_else(|| format!("{} on {}", workload.name, args.bootstrap_server)),
+        settings,
+        target_rate: workload.rate,
+        is_checked: workload.consumers() > 0,
+        ..Run::default()
+    }
+}
+
+fn progress(phase: Phase, line: &Interval, elapsed_s: f64, failed: u64) -> String {
+    let phase = match phase {
+        Phase::Warmup => "warm-up",
+        Phase::Filling => "backlog",
+        Phase::CatchingUp => "catch-up",
+        Phase::Steady => "measure",
+    };
+    let [(published, publish), (consumed, end_to_end)] = [&line.publish, &line.end_to_end].map(|latency| {
+        (count((latency.count() as f64 / line.seconds).round() as u64), millis(latency.percentile_ms(99.0)))
+    });
+    let failed = if failed > 0 { format!("  failed {}", count(failed)) } else { String::new() };
+    format!(
+        "{elapsed_s:5.0} s  {phase:8}  published {published:>9}/s  p99 {publish:>6} ms  consumed {consumed:>9}/s  \
+         p99 {end_to_end:>6} ms  backlog {}{failed}",
+        count(line.backlog)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_backlog_is_built_after_the_warm_up_and_drained_to_its_ratio() {
+        let base = Workload::load("smoke", &[]).unwrap();
+        let workload = Workload {
+            warmup_s: 2,
+            backlog_bytes: 100_000 * base.size_mean(),
+            backlog_drain_ratio: 0.5,
+            ..base
+        };
+        let mut phase = Phase::Warmup;
+        let phases = [(1, 0), (2, 0), (3, 99_999), (4, 100_000), (5, 50_001), (6, 50_000), (7, 200_000)].map(
+            |(second, backlog)| {
+                phase = next_phase(phase, &workload, second, backlog);
+                phase
+            },
+        );
+        use Phase::{CatchingUp, Filling, Steady, Warmup};
+        assert_eq!(phases, [Warmup, Filling, Filling, CatchingUp, CatchingUp, Steady, Steady]);
+    }
+
+    #[test]
+    fn a_missing_record_is_lost_only_once_its_partition_is_read_to_the_end() {
+        let shared = Shared::new(Workload::load("smoke", &[]).unwrap(), Vec::new());
+        for partition in 0..3 {
+            let mut ledger = shared.ledger(0, partition);
+            ledger.acknowledge(0, 0..10);
+            ledger.subscriptions[0].position = 5;
+        }
+        let check = audit(&shared, &[Some(5), Some(6), None]);
+        assert_eq!((check.lost, check.unread), (10, 20));
+    }
+}

@@ -1,0 +1,210 @@
+//! The cluster under test: client configs, and the topics and groups that a run creates and deletes.
+//!
+//! Invariants:
+//! - every name contains the run's random id, and only names that this run has created are deleted;
+//! - a result records only the client configs that [`TUNABLES`] lists, and the security protocol.
+
+use crate::args::RunArgs;
+use crate::produce::RECORD_OVERHEAD;
+use crate::workload::{TUNABLES, Workload};
+use crate::{Props, explain, note};
+use protocol::ErrorCode;
+use std::hash::{BuildHasher, RandomState};
+use std::time::Duration;
+use tools::client_config;
+use tools::cluster::{At, Cluster};
+use tools::consumer::ConsumerConfig;
+use tools::failure::Exception;
+use tools::producer::ProducerConfig;
+use tools::signals;
+use tools::warning::warn;
+
+/// The run sets these itself.
+const RESERVED: [&str; 6] = [
+    "group.id",
+    "group.instance.id",
+    "transactional.id",
+    "auto.offset.reset",
+    "partitioner.class",
+    "partitioner.ignore.keys",
+];
+/// The default `buffer.memory` of all producers together.
+const BUFFERS_BYTES_MAX: usize = 1 << 30;
+const ADMIN_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub struct Target {
+    pub id: String,
+    /// What the result records about the cluster and the clients.
+    pub settings: Props,
+    /// Those that this run has created.
+    pub topics: Vec<String>,
+    name: String,
+    props: Props,
+    is_transactional: bool,
+    replication_factor: i16,
+}
+
+impl Target {
+    /// Checks the configs and finds the brokers. Creates nothing.
+    pub fn connect(args: &RunArgs, workload: &Workload) -> Result<Self, Exception> {
+        let mut props = workload.client_config.clone();
+        props.extend(client_config::load(args.command_config.as_deref(), client_config::ALL)?);
+        props.extend(client_config::checked(args.properties.clone(), client_config::ALL)?);
+        for key in RESERVED.iter().filter(|key| props.remove(**key).is_some()) {
+            warn(&format!("ignoring {key:?}: the benchmark chooses it."));
+        }
+        let recorded = TUNABLES.iter().chain(&["security.protocol", "sasl.mechanism"]);
+        let mut settings: Props =
+            recorded.filter_map(|key| Some(((*key).into(), props.get(*key)?.clone()))).collect();
+        client_config::resolve(&mut props)?;
+
+        let record_size = workload.size_max() + RECORD_OVERHEAD;
+        let buffer_size = (BUFFERS_BYTES_MAX / workload.producers()).min(32 << 20).max(2 * record_size);
+        props.entry("buffer.memory".into()).or_insert(buffer_size.to_string());
+        props.entry("max.request.size".into()).or_insert(record_size.max(1 << 20).to_string());
+        props.entry("client.id".into()).or_insert("corelog-bench".into());
+        props.insert("auto.offset.reset".into(), "earliest".into());
+        props.insert("allow.auto.create.topics".into(), "false".into());
+        if args.transaction_ms.is_some() {
+            props.insert("isolation.level".into(), "read_committed".into());
+        }
+        let id = format!("{:016x}", RandomState::new().hash_one(std::process::id()));
+        let mut target = Self {
+            name: format!("{}-{id}", args.prefix),
+            id,
+            settings: Props::new(),
+            topics: Vec::new(),
+            props,
+            is_transactional: args.transaction_ms.is_some(),
+            replication_factor: 0,
+        };
+        ConsumerConfig::new(&target.props)?;
+        let producer = ProducerConfig::new(&target.producer_props(0))?;
+        if record_size > producer.buffer_size_max.min(producer.request_size_max) {
+            let cause = format!(
+                "buffer.memory and max.request.size must be at least {record_size} for this workload"
+            );
+            return Err(Exception::terse(cause));
+        }
+
+        let mut cluster = Cluster::new(&args.bootstrap_server, false, target.props.clone())?;
+        cluster.set_timeout(Duration::from_secs(args.timeout_s));
+        let nodes = cluster.nodes()?;
+        // With every broker in the list, clients outlive the one that was named.
+        let servers = nodes.iter().map(|node| format!(",{}:{}", node.host, node.port));
+        target
+            .props
+            .insert("bootstrap.servers".into(), args.bootstrap_server.clone() + &servers.collect::<String>());
+        target.replication_factor = args.replication_factor.unwrap_or(nodes.len().clamp(1, 3) as i16);
+        let effective = [
+            ("bootstrap.servers", args.bootstrap_server.clone()),
+            ("cluster id", cluster.id()?),
+            ("brokers", nodes.len().to_string()),
+            ("replication factor", target.replication_factor.to_string()),
+            ("acks", if producer.acks < 0 { "all".into() } else { producer.acks.to_string() }),
+            ("enable.idempotence", producer.is_idempotent.to_string()),
+            ("linger.ms", producer.linger.as_millis().to_string()),
+            ("batch.size", producer.batch_size.to_string()),
+        ];
+        settings.extend(effective.map(|(key, value)| (key.to_owned(), value)));
+        settings
+            .extend(args.topic_configs.iter().map(|(key, value)| (format!("topic {key}"), value.clone())));
+        target.settings = settings;
+        Ok(target)
+    }
+
+    pub fn producer_props(&self, index: usize) -> Props {
+        let mut props = self.props.clone();
+        if self.is_transactional {
+            props.insert("transactional.id".into(), format!("{}-producer-{index}", self.name));
+        }
+        props
+    }
+
+    pub fn consumer_props(&self, topic: usize, subscription: usize) -> Props {
+        let mut props = self.props.clone();
+        props.insert("group.id".into(), self.group(topic, subscription));
+        props
+    }
+
+    pub fn create_topics(&mut self, args: &RunArgs, workload: &Workload) -> Result<(), Exception> {
+        let mut cluster = self.admin()?;
+        cluster.set_timeout(Duration::from_secs(args.timeout_s));
+        let configs: Vec<(&str, &str)> =
+            args.topic_configs.iter().map(|(key, value)| (&**key, &**value)).collect();
+        for index in (0..workload.topics).take_while(|_| !signals::is_stopped()) {
+            let (name, mut attempts) = (format!("{}-{index}", self.name), 0);
+            let result = cluster.ask("createTopics", At::Controller, |connection| {
+                attempts += 1;
+                let partitions = workload.partitions_per_topic as i32;
+                match connection.create_topic(&name, partitions, self.replication_factor, &configs) {
+                    // An earlier attempt has created it.
+                    Err(error)
+                        if attempts > 1 && error.code() == Some(ErrorCode::TopicAlreadyExists.code()) =>
+                    {
+                        Ok(())
+                    }
+                    result => result.map(drop),
+                }
+            });
+            // A request that timed out may have been applied.
+            if result.as_ref().err().is_none_or(|error| error.is("Timeout") && attempts > 0) {
+                self.topics.push(name);
+            }
+            result?;
+        }
+        Ok(())
+    }
+
+    /// The high watermarks by topic and partition; `None` where the cluster does not report one.
+    pub fn end_offsets(&self, partitions: usize) -> Vec<Option<i64>> {
+        let of_topic = |topic: &String| {
+            let topic = topic.clone();
+            (0..partitions).map(move |index| ((topic.clone(), index as i32), tools::admin::offsets::LATEST))
+        };
+        let wanted: Vec<_> = self.topics.iter().flat_map(of_topic).collect();
+        let offsets = self.admin().and_then(|mut cluster| cluster.offsets(&wanted)).unwrap_or_default();
+        wanted.iter().map(|(partition, _)| offsets.get(partition)?.as_ref().ok().copied()).collect()
+    }
+
+    /// Deletes the run's groups and topics, and says what is left.
+    pub fn clean_up(&self, args: &RunArgs, workload: &Workload) {
+        if self.topics.is_empty() {
+            return;
+        }
+        if args.keeps_topics {
+            return note(&format!("Kept the topics {}-*", self.name));
+        }
+        let delete = || {
+            let mut cluster = self.admin()?;
+            for topics in self.topics.chunks(100) {
+                cluster
+                    .delete_topics(topics)
+                    .or_else(|error| if error.is("UnknownTopicOrPartition") { Ok(()) } else { Err(error) })?;
+            }
+            // A group that is left has no offsets any more, and the coordinator expires it.
+            let subscriptions = workload.subscriptions_per_topic;
+            let _ = (0..self.topics.len() * subscriptions).try_for_each(|index| {
+                cluster.delete_group(&self.group(index / subscriptions, index % subscriptions))
+            });
+            Ok::<_, Exception>(())
+        };
+        // After a signal the admin client makes one attempt only.
+        if let Err(error) =
+            delete().or_else(|error| if signals::is_stopped() { delete() } else { Err(error) })
+        {
+            warn(&format!("the topics {}-* were not deleted: {}", self.name, explain(&error)));
+        }
+    }
+
+    fn group(&self, topic: usize, subscription: usize) -> String {
+        format!("{}-{topic}-group-{subscription}", self.name)
+    }
+
+    /// With new connections and metadata, since brokers may have changed during the run.
+    fn admin(&self) -> Result<Cluster, Exception> {
+        let mut cluster = Cluster::new(&self.props["bootstrap.servers"], false, self.props.clone())?;
+        cluster.set_timeout(ADMIN_TIMEOUT);
+        Ok(cluster)
+    }
+}

@@ -1,0 +1,114 @@
+//! Decides whether a run held its rate and whether the generator limited it, and words the warnings.
+
+use crate::result::Run;
+use crate::shared::Tally;
+use crate::summary::{count, millis};
+
+/// A thread with this load has no headroom.
+const SATURATED: f64 = 0.9;
+const RATE_HELD_MIN: f64 = 0.98;
+const BEHIND_US_MAX: u64 = 1_000_000;
+
+/// The seconds after the warm-up.
+#[derive(Debug, Default)]
+pub struct Observed {
+    pub measured: Tally,
+    pub first_failure: Option<String>,
+    pub producers: u64,
+    pub transaction_ms: u64,
+    ticks: u64,
+    /// Those with a saturated producer thread, and with a saturated consumer thread.
+    saturated_ticks: [u64; 2],
+}
+
+impl Observed {
+    pub fn add(&mut self, tally: &Tally) {
+        self.measured.add(tally);
+        self.ticks += 1;
+        self.saturated_ticks[0] += u64::from(tally.producer_load >= SATURATED);
+        self.saturated_ticks[1] += u64::from(tally.consumer_load >= SATURATED);
+    }
+}
+
+pub fn judge(run: &mut Run, observed: &Observed) {
+    let (measured, target, mut warnings) = (&observed.measured, run.target_rate, Vec::new());
+    for (ticks, (client, key)) in observed
+        .saturated_ticks
+        .into_iter()
+        .zip([("producer", "producersPerTopic"), ("consumer", "consumerPerSubscription")])
+    {
+        if ticks * 4 > observed.ticks {
+            warnings.push(format!(
+                "The generator was the limit: a {client} thread was busy or waiting for a CPU in {ticks} of {} seconds. \
+                 Raise {key}, or use more CPUs or machines.",
+                observed.ticks
+            ));
+        }
+    }
+    if let (Some(delay_ms), Some(publish_ms)) =
+        (measured.generator_delay.percentile_ms(99.0), measured.publish.percentile_ms(99.0))
+        && delay_ms > (publish_ms / 4.0).max(1.0)
+    {
+        warnings.push(format!(
+            "The generator was the limit: it sent late by {} ms at p99, which the latencies include.",
+            millis(Some(delay_ms))
+        ));
+    }
+    run.is_generator_limit = !warnings.is_empty();
+
+    // The last record of each producer, and its open transaction, may be acknowledged just after the end.
+    let due =
+        target as f64 * (run.seconds - observed.transaction_ms as f64 / 1000.0) - observed.producers as f64;
+    let is_slow = run.rates[0] * run.seconds < RATE_HELD_MIN * due;
+    let is_behind = measured.send_delay_us_max > BEHIND_US_MAX;
+    run.is_rate_held = !(is_slow || is_behind || run.check.unsent > 0);
+    if !run.is_rate_held {
+        warnings.push(format!(
+            "The rate was not held: {} of {} records a second, with producers up to {:.1} s behind the schedule.",
+            count(run.rates[0].round() as u64),
+            count(target),
+            measured.send_delay_us_max as f64 / 1e6
+        ));
+    }
+    let omitted = run.check.unsent + run.check.pending + run.check.failed;
+    if omitted > 0 {
+        warnings.push(format!(
+            "{} records were due and never acknowledged. They have no latency, so the percentiles are too low.",
+            count(omitted)
+        ));
+    }
+    if target == 0 {
+        warnings.push("At the maximum rate, latency is mostly time in the producers' buffers. Measure it at a fixed rate.".into());
+    }
+    if run.seconds == 0.0 {
+        warnings.push("The run ended during the warm-up, so only the plots have data.".into());
+    }
+    warnings
+        .extend(observed.first_failure.iter().map(|error| format!("The first send that failed: {error}")));
+    run.warnings = warnings;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn judged(rate: f64, change: impl Fn(&mut Tally)) -> (bool, bool, usize) {
+        let (mut observed, mut tally) = (Observed::default(), Tally::default());
+        tally.publish.record(8000, 100);
+        change(&mut tally);
+        (0..10).for_each(|_| observed.add(&tally));
+        let mut run = Run { target_rate: 1000, seconds: 10.0, rates: [rate; 4], ..Run::default() };
+        judge(&mut run, &observed);
+        (run.is_rate_held, run.is_generator_limit, run.warnings.len())
+    }
+
+    #[test]
+    fn a_slow_cluster_and_a_slow_generator_are_told_apart() {
+        assert_eq!(judged(999.0, |tally| tally.producer_load = 0.5), (true, false, 0));
+        assert_eq!(judged(900.0, |_| {}), (false, false, 1));
+        assert_eq!(judged(1000.0, |tally| tally.send_delay_us_max = 3_000_000), (false, false, 1));
+        assert_eq!(judged(900.0, |tally| tally.producer_load = 0.99), (false, true, 2));
+        assert_eq!(judged(1000.0, |tally| tally.consumer_load = 0.95), (true, true, 1));
+        assert_eq!(judged(1000.0, |tally| tally.generator_delay.record(5000, 1)), (true, true, 1));
+    }
+}
