@@ -13,9 +13,10 @@ use std::time::{Duration, Instant};
 /// A node and its folder: `server.properties`, `data`, `server.log`.
 #[derive(Debug)]
 pub struct Node {
+    /// First, so that the process is gone before its folder is removed.
+    child: Option<Process>,
     folder: Folder,
     file: PathBuf,
-    child: Option<Process>,
     ports: [u16; 3],
 }
 
