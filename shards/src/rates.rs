@@ -11,7 +11,7 @@ use std::net::IpAddr;
 use std::os::fd::OwnedFd;
 use std::time::Duration;
 
-use broker::node::quotas::{Rate, Window};
+use broker::messages::meter::{Meter, Window};
 use protocol::{Map, Mono};
 
 use crate::quotas::Resolve;
@@ -36,7 +36,7 @@ pub struct AddressRates {
     window: Window,
     by_address: Map<IpAddr, f64>,
     others: Option<f64>,
-    used: Map<IpAddr, Rate>,
+    used: Map<IpAddr, Meter>,
     /// Those that are over are looked for when there are so many.
     used_count_max: usize,
     /// When each is to be closed, not in order.
@@ -61,17 +61,16 @@ impl AddressRates {
     pub fn connected(&mut self, now: Mono, address: IpAddr) -> Option<Duration> {
         let per_second = self.by_address.get(&address).copied().or(self.others)?;
         if self.used.len() >= self.used_count_max.max(KNOWN_COUNT_MAX) {
-            let window = self.window;
-            self.used.retain(|_, rate| rate.is_used(window, now));
+            self.used.retain(|_, rate| rate.is_used(now));
             self.used_count_max = 2 * self.used.len();
         }
-        let rate = self.used.entry(address).or_default();
-        rate.add(self.window, now, 1.0);
-        let wait_ms = rate.excess_ms(self.window, now, per_second);
+        let rate = self.used.entry(address).or_insert_with(|| Meter::new(self.window, now));
+        rate.add(now, 1.0);
+        let wait_ms = rate.excess_ms(now, per_second);
         if wait_ms == 0 {
             return None;
         }
-        rate.add(self.window, now, -1.0);
+        rate.add(now, -1.0);
         // With a rate of 0 it would be for ever.
         Some(Duration::from_millis(wait_ms.min(self.window.longest_ms())))
     }

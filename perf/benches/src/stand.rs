@@ -333,6 +333,7 @@ fn identity(dir: &Path, has_authorizer: bool) -> Identity {
     };
     Identity {
         secret_seed: Default::default(),
+        throttles: Default::default(),
         id: ID,
         cluster: "bench".to_owned(),
         listeners: vec![

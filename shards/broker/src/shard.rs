@@ -323,7 +323,7 @@ impl Machine for Shard {
         self.links.finish(now.mono, &mut self.node, effects);
         self.node.audit.flush(now.mono, effects);
         self.node.loggers.filter(effects);
-        self.tell_used(effects);
+        self.share_meters(effects);
     }
 
     fn is_timed(&self) -> bool {

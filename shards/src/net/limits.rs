@@ -5,7 +5,7 @@
 use std::net::IpAddr;
 
 use broker::messages::effect::AddressRate;
-use broker::node::quotas::Window;
+use broker::messages::meter::Window;
 use metadata::config::broker_config::BrokerConfig;
 use metadata::config::dynamic::Layers;
 

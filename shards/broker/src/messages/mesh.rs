@@ -16,7 +16,7 @@ use super::coordinator::{CoordinatorRequest, InterBrokerRequest};
 use super::fetch_session::SessionTransfer;
 use super::ids::{PartitionKey, Requester, Token};
 use super::partition::{PartitionRequest, ShardResponse};
-use super::quota::QuotaUsage;
+use super::quota::QuotaMeter;
 
 pub enum Mesh {
     /// To the shard that owns the partition.
@@ -92,10 +92,8 @@ pub enum Mesh {
     ReplicaPlaced(PartitionKey, Option<u16>, Offset),
     /// Log dirs for replicas that do not exist here yet: topic, partition index, log dir.
     PreferLogDirs(Arc<[(Arc<str>, i32, u16)]>),
-    /// The quota usage of the sender's clients.
-    QuotaUsed(Vec<QuotaUsage>),
-    /// Bytes that the sender's throttled replicas sent as leaders, received as followers, and copied between log dirs.
-    ThrottledBytes([u64; 3]),
+    /// To every other shard.
+    QuotaMeters(Arc<[QuotaMeter]>),
     /// Sets a logger's level; `None` makes it inherit again.
     SetLogLevel {
         logger: u8,

@@ -18,6 +18,7 @@ pub mod io;
 pub mod job;
 pub mod log;
 pub mod mesh;
+pub mod meter;
 pub mod partition;
 pub mod peer;
 pub mod quorum;

@@ -1,6 +1,10 @@
-//! Client quota usage, as each core reports it to the others.
+//! The kinds of client quotas, and how a shard hands a new meter to the others.
+
+use std::sync::Arc;
 
 use metadata::access::Payer;
+
+use super::meter::Meter;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum QuotaKind {
@@ -25,10 +29,10 @@ impl QuotaKind {
     }
 }
 
-/// Usage on the sending core since its last report.
+/// The meter in which the sender has begun to count a payer's usage.
 #[derive(Clone, Debug)]
-pub struct QuotaUsage {
+pub struct QuotaMeter {
     pub(crate) kind: QuotaKind,
     pub(crate) payer: Payer,
-    pub(crate) amount: f64,
+    pub(crate) meter: Arc<Meter>,
 }

@@ -203,6 +203,7 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
         cluster: origin.cluster,
         takes_telemetry: origin.config.originals().get(TELEMETRY).is_some_and(|text| text.trim() == "true"),
         slices: super::Slices::DEFAULT,
+        throttles: Default::default(),
         config: origin.config,
     })
 }

@@ -5,6 +5,7 @@
 
 pub mod audit;
 pub mod authentication;
+pub mod bucket;
 pub mod edge;
 pub mod found;
 pub mod identity;
@@ -41,14 +42,16 @@ use storage::names::DirKind;
 
 use crate::messages::ids::{CoreId, Issuer, ListenerId, PartitionKey, Token};
 use crate::messages::mesh::{Mesh, MetadataUpdate};
+use crate::messages::meter::Window;
 use crate::messages::security::SecurityValidator;
 use crate::messages::timer::{Timer, Wheel};
 use crate::metrics::{Metrics, TopicPlace};
 use crate::node::authentication::Authentication;
+use crate::node::bucket::Bucket;
 use crate::node::found::FoundPartitions;
 use crate::node::log_dirs::LogDirs;
 use crate::node::loggers::Loggers;
-use crate::node::quotas::{Quotas, Window};
+use crate::node::quotas::Quotas;
 
 /// What a listener is for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -160,7 +163,7 @@ impl LogDir {
     }
 }
 
-/// What does not change while the node runs.
+/// What does not change while the node runs, and the little that all shards share.
 pub struct Identity {
     /// `node.id`
     pub id: BrokerId,
@@ -206,6 +209,8 @@ pub struct Identity {
     /// Seeds the nonces of SASL.
     pub secret_seed: security::secret::Secret,
     pub slices: Slices,
+    /// The replication throttles, by `Side`. All shards count in the same ones.
+    pub throttles: [Bucket; 3],
 }
 
 impl Identity {
@@ -343,7 +348,7 @@ impl Node {
             core,
             dirs: LogDirs::new(&identity.dirs),
             quotas: Quotas::new(
-                identity.shards,
+                core,
                 Window::new(
                     layers.settings.read("quota.window.num"),
                     layers.settings.read("quota.window.size.seconds"),

@@ -5,23 +5,22 @@
 //!
 //! Where static quotas are configured, all clients share them, and those that are set for users and client ids hold for nobody.
 //!
-//! Every core counts what is used on all of them, and decides alone and at once. It tells the others what its clients have used
-//! whenever that has come to one part in [`TOLD_PART`] of what the window allows, shared out over the cores; and at once when a sample
-//! begins or a client has to wait. So samples begin and end together on all cores. Otherwise one core lets a new burst in while
-//! another still counts the last one, and has its clients wait for both.
+//! All shards count a payer's usage in one [`Meter`], and each decides alone and at once. The shard that first meets a payer creates
+//! the meter and sends it to the others; no message follows until the payer has been idle for a window. If two shards create one at the
+//! same time, every shard keeps the later one and moves the other's usage into it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::messages::quota::{QuotaKind, QuotaUsage};
+use crate::messages::ids::CoreId;
+use crate::messages::meter::{Meter, Window};
+use crate::messages::quota::{QuotaKind, QuotaMeter};
 use metadata::access::{self, Payer};
 use metadata::config::static_quotas::{LeastFree, StaticQuotas};
 use metadata::image::Image;
 use protocol::{Map, Mono};
 use storage::Room;
 
-/// How exact what the cores know of one another is.
-const TOLD_PART: f64 = 64.0;
 /// About how many bytes the quotas of clients may take before they are looked up anew, and what one takes besides its names.
 const LIMITS_SIZE_MAX: usize = 4 << 20;
 const LIMITS_ENTRY_SIZE: usize = 400;
@@ -60,10 +59,9 @@ impl Together {
 type Limits = [Option<Limit>; QuotaKind::ALL.len()];
 
 /// See the module's comment.
-#[derive(Default)]
 pub struct Quotas {
     window: Window,
-    shards: u16,
+    core: CoreId,
     /// The kinds that anybody has a quota for. Mostly none, and then nothing is counted.
     are_set: [bool; QuotaKind::ALL.len()],
     /// In place of all others.
@@ -73,42 +71,34 @@ pub struct Quotas {
     /// By user and client id.
     limits: Map<Arc<str>, Map<Arc<str>, Limits>>,
     limits_size: usize,
-    usages: Map<(QuotaKind, Payer), Usage>,
+    usages: Map<(QuotaKind, Payer), Arc<Meter>>,
     /// When those that are over are looked for next.
     forget_at: Mono,
     /// How often something was used on this core and not counted, for want of room.
     pub uncounted: u64,
-    /// What the other cores are to hear.
-    told: Vec<QuotaUsage>,
-}
-
-/// How usage is sampled.
-#[derive(Clone, Copy, PartialEq, Debug)]
-pub struct Window {
-    samples_count: usize,
-    sample_ms: u64,
-}
-
-impl Default for Window {
-    fn default() -> Self {
-        Self { samples_count: 11, sample_ms: 1000 }
-    }
-}
-
-#[derive(Default)]
-struct Usage {
-    rate: Rate,
-    /// What the other cores have not heard of.
-    untold: f64,
+    /// Meters that the other shards do not have yet.
+    pub(crate) created: Vec<QuotaMeter>,
 }
 
 impl Quotas {
     /// None is set but the static ones.
     #[must_use]
-    pub fn new(shards: u16, window: Window, quotas: Option<StaticQuotas>) -> Self {
+    pub fn new(core: CoreId, window: Window, quotas: Option<StaticQuotas>) -> Self {
         let payer = Payer { user: "".into(), client_id: "".into() };
         let together = quotas.map(|quotas| Box::new(Together { quotas, payer, full_dirs: BTreeSet::new() }));
-        let mut this = Self { window, shards: shards.max(1), together, ..Self::default() };
+        let mut this = Self {
+            window,
+            core,
+            are_set: Default::default(),
+            together,
+            have_been: false,
+            limits: Map::default(),
+            limits_size: 0,
+            usages: Map::default(),
+            forget_at: Mono(0),
+            uncounted: 0,
+            created: Vec::new(),
+        };
         this.together_changed();
         this
     }
@@ -171,22 +161,21 @@ impl Quotas {
         amount: f64,
     ) -> i32 {
         let Some(Limit { payer, per_second }) = self.limit(image, kind, client) else { return 0 };
-        let key = (kind, payer.clone());
+        let key = (kind, payer);
         if !self.has_room(now, &key) {
             self.uncounted += 1;
             return 0;
         }
-        let allowed = per_second * self.window.seconds();
-        let usage = self.usages.entry(key).or_default();
-        let sample = usage.rate.sample_begin_ms();
-        usage.rate.add(self.window, now, amount);
-        usage.untold += amount;
-        let wait_ms = usage.rate.excess_ms(self.window, now, per_second);
-        // What is given back was told when its client had to wait.
-        let is_urgent = wait_ms > 0 || amount < 0.0 || sample != usage.rate.sample_begin_ms();
-        if self.shards > 1 && (is_urgent || usage.untold >= allowed / TOLD_PART / f64::from(self.shards)) {
-            self.told.push(QuotaUsage { kind, payer, amount: std::mem::take(&mut usage.untold) });
-        }
+        let meter = match self.usages.get(&key).filter(|meter| !meter.is_retired()) {
+            Some(meter) => meter,
+            None => {
+                let meter = Arc::new(Meter::on_shard(self.window, now, self.core));
+                self.created.push(QuotaMeter { kind, payer: key.1.clone(), meter: Arc::clone(&meter) });
+                self.usages.entry(key).insert_entry(meter).into_mut()
+            }
+        };
+        meter.add(now, amount);
+        let wait_ms = meter.excess_ms(now, per_second);
         let longest = if kind == QuotaKind::Request { self.window.sample_ms } else { i32::MAX as u64 };
         wait_ms.min(longest) as i32
     }
@@ -194,7 +183,10 @@ impl Quotas {
     /// Whether a usage can be counted. Once in a window those that are over are forgotten.
     fn has_room(&mut self, now: Mono, key: &(QuotaKind, Payer)) -> bool {
         if self.forget_at <= now {
-            self.usages.retain(|_, usage| usage.rate.is_used(self.window, now));
+            self.usages.retain(|_, meter| {
+                meter.maybe_retire(now);
+                !meter.is_retired()
+            });
             self.forget_at = now.after_ms(self.window.longest_ms() as i64);
         }
         // Client ids can be made up, users cannot.
@@ -208,19 +200,20 @@ impl Quotas {
         most.map_or(f64::INFINITY, |most| most * self.window.sample_ms as f64 / 1000.0)
     }
 
-    /// Clients of another core have used something.
-    pub fn heard(&mut self, now: Mono, used: Vec<QuotaUsage>) {
-        for QuotaUsage { kind, payer, amount } in used {
-            let key = (kind, payer);
-            if self.has_room(now, &key) {
-                self.usages.entry(key).or_default().rate.add(self.window, now, amount);
+    /// Another shard has created these meters.
+    pub fn adopt(&mut self, now: Mono, meters: &[QuotaMeter]) {
+        for QuotaMeter { kind, payer, meter } in meters {
+            let key = (*kind, payer.clone());
+            if meter.is_retired() || !self.has_room(now, &key) {
+                continue;
+            }
+            let own = self.usages.entry(key).or_insert_with(|| Arc::clone(meter));
+            if own.is_retired() || own.origin < meter.origin {
+                // This shard adds nothing to the old one from here on, and each of the others empties it in its turn.
+                let amount = std::mem::replace(own, Arc::clone(meter)).take(now);
+                meter.add(now, amount);
             }
         }
-    }
-
-    /// Takes out what the other cores are to hear.
-    pub fn take_told(&mut self) -> Vec<QuotaUsage> {
-        std::mem::take(&mut self.told)
     }
 
     /// The quota that a client has to keep to, if there is one.
@@ -248,98 +241,6 @@ impl Quotas {
         self.limits.entry(user.into()).or_default().insert(client_id.into(), limits);
         self.limits_size += LIMITS_ENTRY_SIZE + user.len() + client_id.len();
         limit
-    }
-}
-
-impl Window {
-    /// By `quota.window.num` and `quota.window.size.seconds`.
-    #[must_use]
-    pub fn new(samples_count: i32, sample_seconds: i32) -> Self {
-        Self { samples_count: samples_count.max(1) as usize, sample_ms: sample_seconds.max(1) as u64 * 1000 }
-    }
-
-    /// After so long everything is forgotten.
-    #[must_use]
-    pub fn longest_ms(self) -> u64 {
-        self.samples_count as u64 * self.sample_ms
-    }
-
-    fn seconds(self) -> f64 {
-        (self.samples_count as u64 * self.sample_ms) as f64 / 1000.0
-    }
-}
-
-/// What was used in the last samples.
-#[derive(Default)]
-pub struct Rate {
-    /// One more than the window has: the oldest may lie across its beginning.
-    samples: Vec<Sample>,
-    current: usize,
-}
-
-#[derive(Clone, Copy)]
-struct Sample {
-    begin_ms: u64,
-    last_ms: u64,
-    amount: f64,
-}
-
-impl Sample {
-    fn new(now_ms: u64) -> Self {
-        Self { begin_ms: now_ms, last_ms: now_ms, amount: 0.0 }
-    }
-}
-
-impl Rate {
-    /// So much is used.
-    pub fn add(&mut self, window: Window, now: Mono, amount: f64) {
-        let now_ms = now.0 / 1_000_000;
-        if self.samples.is_empty() {
-            self.samples.push(Sample::new(now_ms));
-        }
-        if now_ms - self.samples[self.current].begin_ms >= window.sample_ms {
-            self.current = (self.current + 1) % (window.samples_count + 1);
-            match self.samples.get_mut(self.current) {
-                Some(oldest) => *oldest = Sample::new(now_ms),
-                None => self.samples.push(Sample::new(now_ms)),
-            }
-        }
-        let sample = &mut self.samples[self.current];
-        sample.amount += amount;
-        sample.last_ms = now_ms;
-    }
-
-    fn sample_begin_ms(&self) -> Option<u64> {
-        self.samples.get(self.current).map(|sample| sample.begin_ms)
-    }
-
-    /// How long nothing may be used until the rate is no more than that.
-    pub fn excess_ms(&mut self, window: Window, now: Mono, per_second: f64) -> u64 {
-        let (rate, measured_ms) = self.measure(window, now);
-        if rate > per_second { ((rate - per_second) / per_second * measured_ms).round() as u64 } else { 0 }
-    }
-
-    /// How much was used a second, and over how many milliseconds that was measured: never fewer than all samples but the one that
-    /// is being taken.
-    fn measure(&mut self, window: Window, now: Mono) -> (f64, f64) {
-        let now_ms = now.0 / 1_000_000;
-        let window_ms = window.samples_count as u64 * window.sample_ms;
-        for sample in self.samples.iter_mut().filter(|sample| now_ms - sample.last_ms >= window_ms) {
-            *sample = Sample::new(now_ms);
-        }
-        let begin_ms = self.samples.iter().map(|sample| sample.begin_ms).min().unwrap_or(now_ms);
-        let elapsed_ms = now_ms - begin_ms;
-        let missing = (window.samples_count as u64 - 1).saturating_sub(elapsed_ms / window.sample_ms);
-        let measured_ms = (elapsed_ms + missing * window.sample_ms).max(1) as f64;
-        let amount: f64 = self.samples.iter().map(|sample| sample.amount).sum();
-        (amount / measured_ms * 1000.0, measured_ms)
-    }
-
-    /// Whether anything of it counts still.
-    #[must_use]
-    pub fn is_used(&self, window: Window, now: Mono) -> bool {
-        let window_ms = window.samples_count as u64 * window.sample_ms;
-        self.samples.iter().any(|sample| now.0 / 1_000_000 - sample.last_ms < window_ms)
     }
 }
 
@@ -372,7 +273,7 @@ mod tests {
     #[test]
     fn whoever_uses_more_waits_until_the_rate_is_right_again() {
         let image = image(&[(&[("user", None)], 100.0)]);
-        let mut quotas = Quotas::new(1, Window::default(), None);
+        let mut quotas = Quotas::new(CoreId(0), Window::default(), None);
         assert_eq!(
             quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(0), 1e9),
             0,
@@ -400,7 +301,7 @@ mod tests {
     #[test]
     fn made_up_client_ids_take_bounded_room() {
         let image = image(&[(&[("client-id", None)], 100.0)]);
-        let mut quotas = Quotas::new(1, Window::default(), None);
+        let mut quotas = Quotas::new(CoreId(0), Window::default(), None);
         quotas.changed(&image);
         let charge = |quotas: &mut Quotas, number: usize, ms| {
             quotas.charge(&image, QuotaKind::Produce, ("u", &format!("{number:32000}")), at(ms), 1100.0)
@@ -409,12 +310,13 @@ mod tests {
         assert!(quotas.limits["u"].len() * 32_000 <= LIMITS_SIZE_MAX);
         assert!(quotas.usages.keys().all(|(_, payer)| payer.client_id.len() <= 128));
 
-        let payers = (0..USAGES_COUNT_MAX)
-            .map(|number| Payer { user: "".into(), client_id: number.to_string().into() });
-        quotas.heard(
-            at(0),
-            payers.map(|payer| QuotaUsage { kind: QuotaKind::Produce, payer, amount: 1.0 }).collect(),
-        );
+        let meter = Arc::new(Meter::on_shard(Window::default(), at(0), CoreId(1)));
+        let others = (0..USAGES_COUNT_MAX).map(|number| QuotaMeter {
+            kind: QuotaKind::Produce,
+            payer: Payer { user: "".into(), client_id: number.to_string().into() },
+            meter: Arc::clone(&meter),
+        });
+        quotas.adopt(at(0), &others.collect::<Vec<_>>());
         assert_eq!([charge(&mut quotas, 0, 0), charge(&mut quotas, 200, 0)], [12_000, 0]);
         assert_eq!((quotas.usages.len(), quotas.uncounted), (USAGES_COUNT_MAX, 1));
         assert_eq!((charge(&mut quotas, 200, 11_000), quotas.usages.len()), (1000, 1));
@@ -430,7 +332,7 @@ mod tests {
             excluded: vec!["e".to_owned()],
             least_free: Some(LeastFree::Part(0.1)),
         };
-        let mut quotas = Quotas::new(1, Window::default(), Some(together));
+        let mut quotas = Quotas::new(CoreId(0), Window::default(), Some(together));
         quotas.changed(&image);
         assert!(quotas.may_throttle() && !quotas.are_set(QuotaKind::Fetch));
         assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(0), 1000.0), 0);
@@ -445,46 +347,85 @@ mod tests {
         assert_eq!(quotas.charge(&image, QuotaKind::Produce, ("u", "c"), at(20_000), 0.0), 0);
     }
 
+    /// Shards on which every client id has a quota of 100 a second.
+    struct Shards {
+        image: Image,
+        quotas: Vec<Quotas>,
+    }
+
+    impl Shards {
+        fn new(count: u16) -> Self {
+            let image = image(&[(&[("client-id", None)], 100.0)]);
+            let mut quotas: Vec<_> =
+                (0..count).map(|core| Quotas::new(CoreId(core), Window::default(), None)).collect();
+            quotas.iter_mut().for_each(|quotas| quotas.changed(&image));
+            Self { image, quotas }
+        }
+
+        fn charge(&mut self, shard: usize, client_id: &str, ms: u64, amount: f64) -> i32 {
+            self.quotas[shard].charge(&self.image, QuotaKind::Produce, ("u", client_id), at(ms), amount)
+        }
+
+        /// Delivers the meters that a shard has created, and counts them.
+        fn share(&mut self, from: usize, ms: u64) -> usize {
+            let meters = std::mem::take(&mut self.quotas[from].created);
+            for to in (0..self.quotas.len()).filter(|to| *to != from) {
+                self.quotas[to].adopt(at(ms), &meters);
+            }
+            meters.len()
+        }
+    }
+
     /// Four connections that always have something to send, for two minutes.
     #[test]
-    fn a_client_waits_no_longer_on_four_cores_than_on_one() {
-        let image = image(&[(&[("client-id", None)], 1e6)]);
+    fn a_client_waits_as_long_on_four_shards_as_on_one_for_one_message() {
         let [on_one, on_four] = [1, 4].map(|count| {
-            let mut cores: Vec<_> = (0..count).map(|_| Quotas::new(count, Window::default(), None)).collect();
-            cores.iter_mut().for_each(|quotas| quotas.changed(&image));
-            let (mut next, mut longest) = (BTreeSet::from([(0, 0), (1, 1), (2, 2), (3, 3)]), 0);
+            let mut shards = Shards::new(count);
+            let mut next = BTreeSet::from([(0, 0), (1, 1), (2, 2), (3, 3)]);
+            let (mut waits, mut shared_count) = (Vec::new(), 0);
             let mut rng = protocol::Rng::new(1);
             while let Some((ms, conn)) = next.pop_first().filter(|(ms, _)| *ms < 120_000) {
-                let core = conn % cores.len();
-                let wait_ms =
-                    cores[core].charge(&image, QuotaKind::Produce, ("u", "c"), at(ms), 16_100.0) as u64;
-                let told = cores[core].take_told();
-                (0..cores.len())
-                    .filter(|other| *other != core)
-                    .for_each(|other| cores[other].heard(at(ms), told.clone()));
+                let shard = conn % usize::from(count);
+                let wait_ms = shards.charge(shard, "c", ms, 1.61) as u64;
+                shared_count += shards.share(shard, ms);
                 next.insert((ms + wait_ms + 1 + rng.below(3), conn));
-                longest = longest.max(wait_ms);
+                waits.push(wait_ms);
             }
-            longest
+            assert_eq!(shared_count, 1);
+            waits
         });
-        assert!(on_four <= on_one * 11 / 10, "{on_four} ms, on one core {on_one}");
+        assert!(on_one.iter().any(|wait_ms| *wait_ms > 0));
+        assert_eq!(on_four, on_one);
     }
 
     #[test]
-    fn what_is_used_on_one_core_counts_on_all() {
-        let image = image(&[(&[("client-id", None)], 100.0)]);
-        let mut cores = [(); 4].map(|()| Quotas::new(4, Window::default(), None));
-        cores.iter_mut().for_each(|quotas| quotas.changed(&image));
-        let mut waits = Vec::new();
-        for step in 0..100 {
-            waits.push(cores[step % 4].charge(&image, QuotaKind::Produce, ("u", "c"), at(0), 11.0));
-            for used in cores[step % 4].take_told() {
-                for other in (0..4).filter(|core| *core != step % 4) {
-                    cores[other].heard(at(0), vec![used.clone()]);
-                }
+    fn shards_that_meet_a_payer_at_once_end_with_one_meter_and_all_usage() {
+        for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
+            let mut shards = Shards::new(4);
+            (0..3).for_each(|shard| assert_eq!(shards.charge(shard, "c", 0, 100.0), 0));
+            for from in order {
+                shards.share(from, 0);
+                (0..4).for_each(|shard| _ = shards.charge(shard, "c", 0, 100.0));
             }
+            // 1,500 in ten seconds.
+            assert_eq!([0, 1, 2, 3].map(|shard| shards.charge(shard, "c", 0, 0.0)), [5000; 4], "{order:?}");
         }
-        let first = waits.iter().position(|wait| *wait > 0).expect("the quota ends");
-        assert!((90..95).contains(&first), "{first} of 91 pass");
+    }
+
+    #[test]
+    fn a_meter_that_one_shard_has_dropped_is_replaced_on_all() {
+        let mut shards = Shards::new(2);
+        shards.charge(1, "other", 0, 1.0);
+        shards.share(1, 0);
+        shards.charge(0, "c", 1, 1.0);
+        shards.share(0, 1);
+        // Shard 1 looks for idle meters just before that of `c` is idle, and shard 0 just after.
+        shards.charge(1, "other", 11_000, 1.0);
+        shards.share(1, 10_999);
+        shards.charge(0, "other", 11_001, 1.0);
+        assert_eq!(shards.quotas.iter().map(|quotas| quotas.usages.len()).collect::<Vec<_>>(), [1, 2]);
+        assert_eq!(shards.charge(1, "c", 11_002, 1000.0), 0);
+        assert_eq!(shards.share(1, 11_002), 1);
+        assert_eq!(shards.charge(0, "c", 11_002, 100.0), 1000);
     }
 }

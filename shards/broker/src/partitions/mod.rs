@@ -190,7 +190,7 @@ impl Partitions {
             in_doubt: Vec::new(),
             stirred: Vec::new(),
             proposed: Vec::new(),
-            throttles: throttle::Throttles::default(),
+            throttles: throttle::Throttles::new(Arc::clone(identity)),
             cuts: Vec::new(),
             admission: Admission::new(Patience::of(identity)),
             core,
@@ -615,7 +615,6 @@ impl Partitions {
                 self.operations.insert(token, (key, Operation::Append));
             }
         }
-        self.throttles.tell(node, effects);
         if !self.leaving.is_empty() {
             self.rename_leaving(node, effects);
         }

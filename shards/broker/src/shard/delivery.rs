@@ -194,8 +194,7 @@ impl Shard {
             Mesh::DirsClosed | Mesh::MetadataStalled(_) | Mesh::LogsOpened(_) | Mesh::ReplicaPlaced(..) => {
                 self.on_lifecycle(now, message, effects);
             }
-            Mesh::QuotaUsed(used) => self.node.quotas.heard(now.mono, used),
-            Mesh::ThrottledBytes(bytes) => self.partitions.throttles.heard(now.mono, bytes),
+            Mesh::QuotaMeters(meters) => self.node.quotas.adopt(now.mono, &meters),
             Mesh::SetLogLevel { logger, level } => self.node.loggers.set(logger, level),
             Mesh::Stop => effects.push(Effect::Stopped),
             Mesh::BatchLocated { key, outcome } => self.partitions.learn(key, &outcome),
@@ -223,14 +222,14 @@ impl Shard {
         }
     }
 
-    /// Tells the other cores what clients have used here of their quotas.
-    pub(super) fn tell_used(&mut self, effects: &mut Effects) {
-        let used = self.node.quotas.take_told();
-        if used.is_empty() {
+    /// Hands the quota meters that this pass has created to the other shards.
+    pub(super) fn share_meters(&mut self, effects: &mut Effects) {
+        if self.node.quotas.created.is_empty() {
             return;
         }
+        let meters: Arc<[_]> = std::mem::take(&mut self.node.quotas.created).into();
         for to in (0..self.node.identity.shards).map(CoreId).filter(|core| *core != self.node.core) {
-            effects.push(Effect::Mesh { to, message: Mesh::QuotaUsed(used.clone()) });
+            effects.push(Effect::Mesh { to, message: Mesh::QuotaMeters(Arc::clone(&meters)) });
         }
     }
 }

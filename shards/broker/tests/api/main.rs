@@ -22,6 +22,7 @@ mod offsets;
 mod producers;
 mod quiet;
 mod quotas;
+mod scaling;
 mod settings;
 mod starting;
 mod stopping;

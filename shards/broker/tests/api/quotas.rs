@@ -15,13 +15,13 @@ use sim::rig::clients::{ConnRef, PLAIN, encode};
 
 use crate::trouble::fetch_from;
 
-fn quota(key: &str, value: f64) -> Record {
+pub fn quota(key: &str, value: f64) -> Record {
     let entity = QuotaEntity::new([("client-id".to_owned(), None)]);
     Record::ClientQuota { entity, key: key.to_owned(), value: Some(value) }
 }
 
 /// A request with a record of that size.
-fn record(size: usize) -> ProduceRequest<'static> {
+pub fn record(size: usize) -> ProduceRequest<'static> {
     let mut batch = BatchBuilder::new(Offset(0));
     batch.append(Timestamp(1_700_000_000_000), None, Some(&vec![b'v'; size]), []);
     let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.finish().into()) }];
@@ -30,7 +30,7 @@ fn record(size: usize) -> ProduceRequest<'static> {
 }
 
 /// Sends one, and says how long the client is to wait.
-fn produce(rig: &mut Rig, conn: ConnRef, size: usize) -> Option<i32> {
+pub fn produce(rig: &mut Rig, conn: ConnRef, size: usize) -> Option<i32> {
     let sent = rig.send_over(conn, 9, &record(size));
     rig.answer(sent).map(|answer| answer.throttle_time_ms)
 }

@@ -1,0 +1,193 @@
+//! How much one payer has used of one quota, sampled as Kafka samples a rate. All shards count in the same [`Meter`], so a request
+//! costs no message.
+//!
+//! No shard ever waits for another here. The price is a bounded error: a shard that is preempted inside [`Meter::add`] for longer than
+//! a sample may miscount one sample. Knows nothing of who pays, or of how shards come to hold the same meter.
+//!
+//! Invariant: the slot after the current one is empty, so nothing is cleared while shards add to it.
+
+use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64};
+
+use protocol::Mono;
+
+use super::ids::CoreId;
+
+/// A window of more samples is measured in this many longer ones, which bounds the size of a meter.
+const SAMPLES_COUNT_MAX: u64 = 62;
+
+/// How usage is sampled.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub struct Window {
+    pub(crate) samples_count: u64,
+    pub(crate) sample_ms: u64,
+}
+
+/// See the module's comment.
+#[derive(Debug)]
+pub struct Meter {
+    /// When and where it was created. Of two meters for the same usage, every shard keeps the later one.
+    pub(crate) origin: (Mono, CoreId),
+    window: Window,
+    /// A shard has found it idle and dropped it, so the others must not go on with it.
+    is_retired: AtomicBool,
+    /// Counts the samples; the current one is in this slot, modulo their number.
+    current: AtomicU64,
+    /// Two more than the window has: the oldest may lie across its beginning, and one is empty.
+    slots: Box<[Sample]>,
+}
+
+#[derive(Default, Debug)]
+struct Sample {
+    begin_ms: AtomicU64,
+    /// A window after its last use; 0 in an empty slot.
+    expires_ms: AtomicU64,
+    /// The bits of an `f64`.
+    amount: AtomicU64,
+}
+
+impl Default for Window {
+    fn default() -> Self {
+        Self { samples_count: 11, sample_ms: 1000 }
+    }
+}
+
+impl Window {
+    /// By `quota.window.num` and `quota.window.size.seconds`.
+    #[must_use]
+    pub fn new(samples_count: i32, sample_seconds: i32) -> Self {
+        Self { samples_count: samples_count.max(1) as u64, sample_ms: sample_seconds.max(1) as u64 * 1000 }
+    }
+
+    /// After so long everything is forgotten.
+    #[must_use]
+    pub fn longest_ms(self) -> u64 {
+        self.samples_count.saturating_mul(self.sample_ms)
+    }
+}
+
+impl Meter {
+    /// A meter whose first sample begins now.
+    #[must_use]
+    pub fn new(window: Window, now: Mono) -> Self {
+        Self::on_shard(window, now, CoreId(0))
+    }
+
+    /// The same, for a shard that will share it.
+    pub(crate) fn on_shard(window: Window, now: Mono, core: CoreId) -> Self {
+        let slots_count = window.samples_count.min(SAMPLES_COUNT_MAX) + 2;
+        let slots: Box<[Sample]> = (0..slots_count).map(|_| Sample::default()).collect();
+        slots[0].begin_ms.store(ms(now), Relaxed);
+        Self { origin: (now, core), window, is_retired: false.into(), current: 0.into(), slots }
+    }
+
+    /// Counts usage. `now` may be a little behind that of another shard.
+    pub fn add(&self, now: Mono, amount: f64) {
+        let (now_ms, window_ms) = (ms(now), self.window.longest_ms());
+        let slot = |number: u64| &self.slots[(number % self.slots.len() as u64) as usize];
+        let mut number = self.current.load(Acquire);
+        let length_ms = self.window.sample_ms.max(window_ms.div_ceil(SAMPLES_COUNT_MAX));
+        if now_ms.saturating_sub(slot(number).begin_ms.load(Relaxed)) >= length_ms {
+            slot(number + 1).begin_ms.fetch_max(now_ms, Relaxed);
+            number = match self.current.compare_exchange(number, number + 1, AcqRel, Acquire) {
+                Ok(_) => {
+                    slot(number + 2).expires_ms.store(0, Relaxed);
+                    slot(number + 2).amount.store(0, Relaxed);
+                    number + 1
+                }
+                Err(newer) => newer,
+            };
+        }
+        let sample = slot(number);
+        sample.expires_ms.fetch_max(now_ms.saturating_add(window_ms), Relaxed);
+        let added = |bits| Some((f64::from_bits(bits) + amount).to_bits());
+        sample.amount.fetch_update(Relaxed, Relaxed, added).expect("there is always a new value");
+    }
+
+    /// How long nothing may be used until the rate is no more than `per_second`. The rate is measured over at least all samples but
+    /// the current one.
+    #[must_use]
+    pub fn excess_ms(&self, now: Mono, per_second: f64) -> u64 {
+        let (mut begin_ms, mut amount) = (ms(now), 0.0);
+        for sample in self.live(now) {
+            begin_ms = begin_ms.min(sample.begin_ms.load(Relaxed));
+            amount += f64::from_bits(sample.amount.load(Relaxed));
+        }
+        let Window { samples_count, sample_ms } = self.window;
+        let elapsed_ms = ms(now) - begin_ms;
+        let missing = (samples_count - 1).saturating_sub(elapsed_ms / sample_ms);
+        let measured_ms = elapsed_ms.saturating_add(missing.saturating_mul(sample_ms)).max(1) as f64;
+        let rate = amount / measured_ms * 1000.0;
+        if rate > per_second { ((rate - per_second) / per_second * measured_ms).round() as u64 } else { 0 }
+    }
+
+    /// Takes out all usage that still counts. Several shards may do so: each amount goes to one of them.
+    pub(crate) fn take(&self, now: Mono) -> f64 {
+        self.live(now).map(|sample| f64::from_bits(sample.amount.swap(0, Relaxed))).sum()
+    }
+
+    /// Whether any of its usage still counts.
+    #[must_use]
+    pub fn is_used(&self, now: Mono) -> bool {
+        self.live(now).next().is_some()
+    }
+
+    /// Retires it if it is idle.
+    pub(crate) fn maybe_retire(&self, now: Mono) {
+        if !self.is_used(now) {
+            self.is_retired.store(true, Relaxed);
+        }
+    }
+
+    pub(crate) fn is_retired(&self) -> bool {
+        self.is_retired.load(Relaxed)
+    }
+
+    fn live(&self, now: Mono) -> impl Iterator<Item = &Sample> {
+        self.slots.iter().filter(move |sample| ms(now) < sample.expires_ms.load(Relaxed))
+    }
+}
+
+fn ms(now: Mono) -> u64 {
+    now.0 / 1_000_000
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(ms: u64) -> Mono {
+        Mono(ms * 1_000_000)
+    }
+
+    #[test]
+    fn a_steady_rate_is_measured_whatever_the_number_of_samples() {
+        for samples_count in [2, 11, 62, 63, 1000] {
+            let meter = Meter::new(Window::new(samples_count, 1), at(0));
+            assert!(meter.slots.len() <= 64);
+            let end_ms = samples_count as u64 * 3500;
+            (0..=end_ms).step_by(50).for_each(|ms| meter.add(at(ms), 5.0));
+            assert_eq!(meter.excess_ms(at(end_ms), 104.0), 0, "{samples_count} samples");
+            assert!(meter.excess_ms(at(end_ms), 99.0) > 0, "{samples_count} samples");
+        }
+    }
+
+    #[test]
+    fn a_shard_whose_clock_is_behind_counts_in_the_current_sample() {
+        let meter = Meter::new(Window::default(), at(5000));
+        meter.add(at(5000), 1000.0);
+        meter.add(at(4990), 100.0);
+        assert_eq!(meter.excess_ms(at(4990), 100.0), 1000);
+    }
+
+    #[test]
+    fn threads_that_add_at_once_lose_nothing() {
+        let meter = Meter::new(Window::default(), at(0));
+        std::thread::scope(|scope| {
+            for _ in 0..4 {
+                scope.spawn(|| (0..10_000).for_each(|ms| meter.add(at(ms), 1.0)));
+            }
+        });
+        assert_eq!([meter.take(at(10_000)), meter.take(at(10_000))], [40_000.0, 0.0]);
+    }
+}

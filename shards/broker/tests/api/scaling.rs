@@ -1,0 +1,99 @@
+//! What requests cost on a node of many shards, counted in turns of all its loops.
+
+use ::metadata::records::{Record, Resource};
+use protocol::BrokerId;
+use protocol::client::fetch::FetchRequest;
+use sim::assemble::Shape;
+use sim::rig::clients::{ConnRef, PLAIN, encode};
+use sim::rig::{Rig, records};
+
+use crate::quotas::{produce, quota, record};
+use crate::trouble::fetch_from;
+
+const SHARDS: u16 = 32;
+
+/// A node with the topic `t` of one partition, and a connection to each shard.
+fn many_shards() -> (Rig, Vec<ConnRef>) {
+    let mut rig = Rig::shards_of(Shape { shards: SHARDS, ..Shape::default() });
+    rig.topic("t", 1, 1);
+    let conns = (0..SHARDS).map(|shard| rig.connect(shard, PLAIN)).collect();
+    rig.pass(1);
+    (rig, conns)
+}
+
+fn assert_adds_a_tenth_at_most(what: &str, without: u64, with: u64) {
+    println!("{what}: {with} turns, {without} without");
+    assert!(with * 10 <= without * 11, "{what}: {with} turns, {without} without");
+}
+
+/// The client uses 500 kB a second of a quota of 600.
+#[test]
+fn a_quota_adds_at_most_a_tenth_to_the_turns_of_a_produce() {
+    for conns_count in [1, usize::from(SHARDS)] {
+        let [without, with] = [false, true].map(|has_quota| {
+            let (mut rig, conns) = many_shards();
+            if has_quota {
+                rig.apply(&[quota("producer_byte_rate", 600_000.0)]);
+            }
+            let before = rig.running().turns;
+            for conn in conns[..conns_count].iter().cycle().take(400) {
+                assert_eq!(produce(&mut rig, *conn, 6_000), Some(0));
+                rig.pass(12);
+            }
+            rig.running().turns - before
+        });
+        assert_adds_a_tenth_at_most(&format!("400 produces over {conns_count} connections"), without, with);
+    }
+}
+
+#[test]
+fn a_quota_is_used_up_by_the_same_request_on_many_shards_as_on_one() {
+    let (mut rig, conns) = many_shards();
+    // Ten seconds of it are 50 requests and a half, with their headers.
+    let size = encode(9, &record(10_000)).len() as f64;
+    rig.apply(&[quota("producer_byte_rate", size * 5.05)]);
+    let first = conns.iter().cycle().take(64).position(|conn| produce(&mut rig, *conn, 10_000) != Some(0));
+    assert_eq!(first, Some(50));
+}
+
+/// Broker 2 fetches the same batch 100 times at once, through each shard in turn. Returns the turns that this took,
+/// and how many responses had the batch.
+fn catch_up(isr: &[i32], rate: Option<u32>) -> (u64, usize) {
+    let (mut rig, conns) = many_shards();
+    (0..2).for_each(|_| rig.produce_sized("t", 0, 10_000));
+    let topic = Resource::topic("t");
+    let mut changes: Vec<Record> = vec![
+        records::broker(2, false),
+        records::partition_in(6, 1, 0, &[1, 2], isr, 1),
+        records::config(topic, "leader.replication.throttled.replicas", "*"),
+    ];
+    let broker = Resource::broker(BrokerId(1));
+    changes.extend(
+        rate.map(|rate| records::config(broker, "leader.replication.throttled.rate", &rate.to_string())),
+    );
+    rig.apply(&changes);
+    let request = FetchRequest { replica_id: 2, max_wait_ms: 0, ..fetch_from(0, 1) };
+    let before = rig.running().turns;
+    let served = conns.iter().cycle().take(100).filter(|conn| {
+        let sent = rig.send_over(**conn, 11, &request);
+        let response = rig.answer(sent).expect("it does not wait");
+        let partition = &response.responses[0].partitions[0];
+        assert_eq!(partition.error_code, 0);
+        partition.records.as_ref().is_some_and(|records| !records.is_empty())
+    });
+    let served_count = served.count();
+    (rig.running().turns - before, served_count)
+}
+
+#[test]
+fn a_replication_throttle_adds_at_most_a_tenth_to_the_turns_of_a_fetch() {
+    // The bytes of a replica in sync count, but it is never held back.
+    let [(without, all), (with, served)] = [None, Some(1)].map(|rate| catch_up(&[1, 2], rate));
+    assert_eq!((all, served), (100, 100));
+    assert_adds_a_tenth_at_most("100 fetches", without, with);
+}
+
+#[test]
+fn what_one_shard_sends_to_a_throttled_replica_counts_on_all() {
+    assert_eq!([None, Some(1)].map(|rate| catch_up(&[1], rate).1), [100, 1]);
+}
