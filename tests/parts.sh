@@ -89,7 +89,8 @@ short_part() {
     build) build;;
     budgets)
       need valgrind
-      PATTERN_BIN=${IS_BUILT:+$PWD/target/release/pattern} cargo_test -p benches -p corelog --test counts instructions;;
+      PATTERN_BIN=${IS_BUILT:+$PWD/target/release/pattern} cargo_test -p benches -p corelog --test counts instructions &&
+        cargo_test -p shards -p corelog --test instructions;;
     it) it;;
     container) container -k 40_mb -k kerberos -k read_only_root -k apache_two_listeners -k bitnami_sasl_ssl -k apache_image;;
     packages)

@@ -5,11 +5,18 @@
 //! added, those of one turn and those that wait in connections. It goes on draining its own lanes meanwhile, so two
 //! cores that send to each other never wait for each other.
 //!
-//! Knows nothing of what the messages mean.
+//! A turn looks only at the channels that have something, so its cost does not grow with the number of cores. The sender sets a bit in
+//! the receiver's [`Arrivals`] after it has pushed, and the receiver clears the bits before it pops. Knows nothing of what the messages
+//! mean.
+//!
+//! Invariants:
+//! - every push is followed by setting the bit, and that by a look at the bell, before the sender's turn ends;
+//! - a receiver that leaves parcels in a channel sets its bit again;
+//! - `backlogged` lists exactly the channels for which parcels wait.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering, fence};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering, fence};
 
 use broker::messages::event::Event;
 use broker::messages::ids::{CoreId, Token};
@@ -41,13 +48,63 @@ const BACKLOG_PARCELS_MAX: usize = 4096;
 /// Parcels taken from one lane in one turn.
 const TURN_PARCELS_MAX: usize = 1024;
 
+/// Which channels to a core may hold parcels: bit `n` stands for the senders `n`, `n + 64` and so on.
+#[derive(Default)]
+#[repr(align(128))]
+struct Arrivals(AtomicU64);
+
+const ARRIVAL_BITS: usize = u64::BITS as usize;
+
+impl Arrivals {
+    /// Always a write, also where the bit is set: only so does whoever takes the bits next see the pushes before it.
+    fn set(&self, from: usize) {
+        self.0.fetch_or(1 << (from % ARRIVAL_BITS), Ordering::SeqCst);
+    }
+
+    fn any(&self) -> bool {
+        self.0.load(Ordering::Relaxed) != 0
+    }
+
+    fn take(&self) -> u64 {
+        if self.any() { self.0.swap(0, Ordering::SeqCst) } else { 0 }
+    }
+}
+
+/// What a channel has got in the sender's turn.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pushed {
+    Nothing,
+    /// Its bit was set at once, for a receiver that is awake.
+    One,
+    /// Its bit has to be set again when the turn ends.
+    More,
+}
+
 struct Outgoing {
     sender: Sender<Parcel>,
     waiting: VecDeque<Parcel>,
     /// Tells the receiver to ring back once it has made room.
     wants_room: Arc<AtomicBool>,
     bell: Arc<Bell>,
-    used_in_turn: bool,
+    arrivals: Arc<Arrivals>,
+    pushed: Pushed,
+}
+
+impl Outgoing {
+    /// Gives the parcel back if the channel is full. Adds `to` to `used` for the turn's first parcel.
+    fn push(&mut self, from: CoreId, to: u16, parcel: Parcel, used: &mut Vec<u16>) -> Option<Parcel> {
+        if let Err(parcel) = self.sender.push(parcel) {
+            return Some(parcel);
+        }
+        if self.pushed == Pushed::Nothing {
+            self.arrivals.set(usize::from(from.0));
+            used.push(to);
+            self.pushed = Pushed::One;
+        } else {
+            self.pushed = Pushed::More;
+        }
+        None
+    }
 }
 
 struct Incoming {
@@ -61,7 +118,11 @@ pub struct Channels {
     me: CoreId,
     outgoing: Vec<Option<Outgoing>>,
     incoming: Vec<Option<Incoming>>,
+    arrivals: Arc<Arrivals>,
+    /// The cores that got a parcel in this turn.
     used: Vec<u16>,
+    /// The cores for which parcels wait.
+    backlogged: Vec<u16>,
     backlog_max: usize,
 }
 
@@ -75,7 +136,9 @@ impl Channels {
                 me: CoreId(me as u16),
                 outgoing: (0..count).map(|_| None).collect(),
                 incoming: (0..count).map(|_| None).collect(),
+                arrivals: Arc::default(),
                 used: Vec::with_capacity(count),
+                backlogged: Vec::with_capacity(count),
                 backlog_max: 0,
             })
             .collect();
@@ -83,12 +146,14 @@ impl Channels {
             for to in (0..count).filter(|&to| to != from) {
                 let (sender, receiver) = spsc::channel(parcels);
                 let wants_room = Arc::new(AtomicBool::new(false));
+                let arrivals = Arc::clone(&all[to].arrivals);
                 all[from].outgoing[to] = Some(Outgoing {
                     sender,
                     waiting: VecDeque::new(),
                     wants_room: wants_room.clone(),
                     bell: bells[to].clone(),
-                    used_in_turn: false,
+                    arrivals,
+                    pushed: Pushed::Nothing,
                 });
                 all[to].incoming[from] = Some(Incoming { receiver, wants_room, bell: bells[from].clone() });
             }
@@ -99,104 +164,118 @@ impl Channels {
     /// Puts a parcel into the lane to another core. False when there is no such core; the parcel is dropped then.
     pub fn send(&mut self, to: CoreId, parcel: Parcel) -> bool {
         let Some(Some(lane)) = self.outgoing.get_mut(usize::from(to.0)) else { return false };
-        if !lane.used_in_turn {
-            lane.used_in_turn = true;
-            self.used.push(to.0);
-        }
         if !lane.waiting.is_empty() {
             lane.waiting.push_back(parcel);
-        } else if let Err(parcel) = lane.sender.push(parcel) {
+        } else if let Some(parcel) = lane.push(self.me, to.0, parcel, &mut self.used) {
             lane.waiting.push_back(parcel);
+            self.backlogged.push(to.0);
         }
         self.backlog_max = self.backlog_max.max(lane.waiting.len());
         true
     }
 
-    /// Turns what has arrived into events; says whether a lane still holds some.
-    pub fn drain<B: Backend>(&mut self, events: &mut Vec<Event>, backend: &mut B) -> bool {
-        let mut more = false;
-        for (from, lane) in self.incoming.iter_mut().enumerate() {
-            let Some(lane) = lane else { continue };
-            let from = CoreId(from as u16);
-            let mut taken = 0;
-            while taken < TURN_PARCELS_MAX
-                && let Some(parcel) = lane.receiver.pop()
-            {
-                taken += 1;
-                events.push(match parcel {
-                    Parcel::Mesh(message) => Event::Mesh { from, message },
-                    Parcel::PeerRequest(token, request) => Event::PeerRequest { from, token, request },
-                    Parcel::PeerResponse(token, result) => Event::PeerResponse { token, result },
-                });
-            }
-            more |= taken == TURN_PARCELS_MAX;
-            if taken > 0 {
-                fence(Ordering::SeqCst);
-                if lane.wants_room.load(Ordering::Relaxed) && lane.wants_room.swap(false, Ordering::SeqCst) {
-                    backend.wake(&lane.bell);
-                }
+    /// Turns what has arrived into events.
+    pub fn drain<B: Backend>(&mut self, events: &mut Vec<Event>, backend: &mut B) {
+        self.drain_with(events, |bell| backend.wake(bell));
+    }
+
+    fn drain_with(&mut self, events: &mut Vec<Event>, mut wake: impl FnMut(&Bell)) {
+        let mut bits = self.arrivals.take();
+        while bits != 0 {
+            let mut from = bits.trailing_zeros() as usize;
+            bits &= bits - 1;
+            while from < self.incoming.len() {
+                self.drain_from(from, events, &mut wake);
+                from += ARRIVAL_BITS;
             }
         }
-        more
+    }
+
+    fn drain_from(&mut self, index: usize, events: &mut Vec<Event>, wake: &mut impl FnMut(&Bell)) {
+        let Some(lane) = &mut self.incoming[index] else { return };
+        let from = CoreId(index as u16);
+        let mut taken = 0;
+        while taken < TURN_PARCELS_MAX
+            && let Some(parcel) = lane.receiver.pop()
+        {
+            taken += 1;
+            events.push(match parcel {
+                Parcel::Mesh(message) => Event::Mesh { from, message },
+                Parcel::PeerRequest(token, request) => Event::PeerRequest { from, token, request },
+                Parcel::PeerResponse(token, result) => Event::PeerResponse { token, result },
+            });
+        }
+        if taken == TURN_PARCELS_MAX {
+            self.arrivals.set(index);
+        }
+        if taken > 0 {
+            fence(Ordering::SeqCst);
+            if lane.wants_room.load(Ordering::Relaxed) && lane.wants_room.swap(false, Ordering::SeqCst) {
+                wake(&lane.bell);
+            }
+        }
     }
 
     /// Whether something has arrived, or there is room now for what waits. Who made the room rings once, and nobody hears that who is
     /// still awake: so both are looked at again before a core sleeps.
     pub fn has_work(&mut self) -> bool {
-        self.incoming.iter_mut().flatten().any(|lane| !lane.receiver.is_empty())
+        self.arrivals.any()
             || self
-                .outgoing
-                .iter_mut()
-                .flatten()
-                .any(|lane| !lane.waiting.is_empty() && !lane.sender.is_full())
+                .backlogged
+                .iter()
+                .any(|to| self.outgoing[usize::from(*to)].as_mut().is_some_and(|lane| !lane.sender.is_full()))
     }
 
     /// Moves on what waits for room, as far as there is room now. Called once a turn, before [`Channels::ring`].
     pub fn move_on(&mut self) {
-        for (to, lane) in self.outgoing.iter_mut().enumerate() {
-            let Some(lane) = lane else { continue };
-            if lane.waiting.is_empty() {
-                continue;
-            }
+        self.backlogged.retain(|&to| {
+            let Some(lane) = &mut self.outgoing[usize::from(to)] else { return false };
             // Asked for before trying, so that room made in between is either seen here or rung for.
             lane.wants_room.store(true, Ordering::SeqCst);
             fence(Ordering::SeqCst);
             while let Some(parcel) = lane.waiting.pop_front() {
-                if let Err(parcel) = lane.sender.push(parcel) {
+                if let Some(parcel) = lane.push(self.me, to, parcel, &mut self.used) {
                     lane.waiting.push_front(parcel);
                     // Room may have been made, rung for and filled meanwhile: then it is asked for once more.
                     if lane.wants_room.swap(true, Ordering::SeqCst) {
                         break;
                     }
                     fence(Ordering::SeqCst);
-                    continue;
-                }
-                if !lane.used_in_turn {
-                    lane.used_in_turn = true;
-                    self.used.push(to as u16);
                 }
             }
-        }
+            !lane.waiting.is_empty()
+        });
     }
 
     /// Wakes every core that got something in this turn, at most once each.
     pub fn ring<B: Backend>(&mut self, backend: &mut B) {
+        self.ring_with(|bell| backend.wake(bell));
+    }
+
+    fn ring_with(&mut self, mut wake: impl FnMut(&Bell)) {
         for to in self.used.drain(..) {
             if let Some(Some(lane)) = self.outgoing.get_mut(usize::from(to)) {
-                lane.used_in_turn = false;
-                backend.wake(&lane.bell);
+                if std::mem::replace(&mut lane.pushed, Pushed::Nothing) == Pushed::More {
+                    lane.arrivals.set(usize::from(self.me.0));
+                }
+                wake(&lane.bell);
             }
         }
     }
 
     /// Parcels that wait for room.
     pub fn waiting_count(&self) -> usize {
-        self.outgoing.iter().flatten().map(|lane| lane.waiting.len()).sum()
+        self.backlogs().sum()
     }
 
     /// Whether so much waits for room that nothing more should be begun.
     pub fn is_backed_up(&self) -> bool {
-        self.outgoing.iter().flatten().any(|lane| lane.waiting.len() > BACKLOG_PARCELS_MAX)
+        self.backlogs().any(|count| count > BACKLOG_PARCELS_MAX)
+    }
+
+    fn backlogs(&self) -> impl Iterator<Item = usize> {
+        let lanes = self.backlogged.iter().filter_map(|to| self.outgoing[usize::from(*to)].as_ref());
+        lanes.map(|lane| lane.waiting.len())
     }
 
     /// The most parcels that have waited for room in one lane.
@@ -226,5 +305,96 @@ mod tests {
         let lane = there.incoming[0].as_mut().expect("there is one from each core");
         assert!(lane.receiver.pop().is_some());
         assert!(here.has_work(), "nobody will ring for it again");
+    }
+
+    fn ends(count: usize) -> (Vec<Arc<Bell>>, Vec<Channels>) {
+        let bells: Vec<_> = (0..count).map(|_| Arc::new(Bell::new().expect("a descriptor"))).collect();
+        let ends = Channels::between(&bells);
+        (bells, ends)
+    }
+
+    fn numbered(number: u32) -> Parcel {
+        Parcel::Mesh(Mesh::LogsOpened(number))
+    }
+
+    /// The sender and the number of each parcel that has arrived.
+    fn drained(end: &mut Channels, wake: impl FnMut(&Bell)) -> Vec<(u16, u32)> {
+        let mut events = Vec::new();
+        end.drain_with(&mut events, wake);
+        let number = |event| match event {
+            Event::Mesh { from, message: Mesh::LogsOpened(number) } => (from.0, number),
+            _ => panic!("nobody sent that"),
+        };
+        events.into_iter().map(number).collect()
+    }
+
+    #[test]
+    fn senders_that_share_a_bit_are_all_heard() {
+        let (_, mut ends) = ends(131);
+        for from in [2, 66, 130, 64] {
+            ends[from].send(CoreId(0), numbered(7));
+        }
+        assert_eq!(drained(&mut ends[0], |_| {}), [(64, 7), (2, 7), (66, 7), (130, 7)]);
+        assert!(!ends[0].has_work());
+    }
+
+    #[test]
+    fn a_parcel_pushed_after_the_receiver_took_the_bit_is_announced_before_the_bell_rings() {
+        let (_, mut ends) = ends(2);
+        let (mut there, mut here) = (ends.remove(1), ends.remove(0));
+        here.send(CoreId(1), numbered(1));
+        assert_eq!(drained(&mut there, |_| {}), [(0, 1)]);
+        here.send(CoreId(1), numbered(2));
+        let mut rings = Vec::new();
+        here.ring_with(|_| rings.push(there.has_work()));
+        assert_eq!((rings, drained(&mut there, |_| {})), (vec![true], vec![(0, 2)]));
+    }
+
+    /// Each core sends bursts to all others, some larger than a channel, and goes on when it has had theirs. A lost wake-up leaves all
+    /// asleep, and the watchdog fails the test.
+    #[test]
+    fn cores_that_sleep_whenever_they_may_get_every_parcel_in_order() {
+        const CORES: u16 = 3;
+        const ROUNDS: u32 = 2_000;
+        let burst = |round: u32| if round.is_multiple_of(100) { 700 } else { 1 + round % 3 };
+        let (bells, ends) = ends(usize::from(CORES));
+        let (raisers, sleepers): (Vec<_>, Vec<_>) = bells.iter().map(|_| std::sync::mpsc::channel()).unzip();
+        let wake = |bell: &Bell| {
+            let core = bells.iter().position(|other| std::ptr::eq(&**other, bell)).expect("one of them");
+            // A core that has finished no longer listens.
+            _ = bell.must_wake() && raisers[core].send(()).is_ok();
+        };
+        std::thread::scope(|scope| {
+            for ((mut end, bell), sleeper) in ends.into_iter().zip(&bells).zip(sleepers) {
+                scope.spawn(move || {
+                    let me = end.me().0;
+                    let others = || (0..CORES).filter(move |core| *core != me);
+                    let (mut round, mut sent, mut heard) = (0, 0, [0; CORES as usize]);
+                    loop {
+                        for (from, number) in drained(&mut end, wake) {
+                            assert_eq!(number, heard[usize::from(from)]);
+                            heard[usize::from(from)] += 1;
+                        }
+                        while round < ROUNDS && others().all(|core| heard[usize::from(core)] >= sent) {
+                            for number in sent..sent + burst(round) {
+                                others().for_each(|to| assert!(end.send(CoreId(to), numbered(number))));
+                            }
+                            (sent, round) = (sent + burst(round), round + 1);
+                        }
+                        end.move_on();
+                        end.ring_with(wake);
+                        let has_all = others().all(|core| heard[usize::from(core)] == sent);
+                        if round == ROUNDS && has_all && end.waiting_count() == 0 {
+                            return;
+                        }
+                        bell.lie_down();
+                        if !end.has_work() {
+                            sleeper.recv_timeout(std::time::Duration::from_secs(120)).expect("a wake-up");
+                        }
+                        bell.get_up();
+                    }
+                });
+            }
+        });
     }
 }

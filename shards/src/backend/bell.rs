@@ -9,7 +9,8 @@ use std::sync::atomic::{AtomicBool, AtomicI32, Ordering, fence};
 
 use crate::sys::wait;
 
-/// A core's doorbell, shared by everybody who may ring it.
+/// A core's doorbell, shared by everybody who may ring it. Its core writes it in every turn, so it has its cache lines to itself.
+#[repr(align(128))]
 pub struct Bell {
     sleeping: AtomicBool,
     event: OwnedFd,
