@@ -13,6 +13,7 @@ pub mod log_dirs;
 pub mod log_limiter;
 mod logger_names;
 pub mod loggers;
+pub mod owners;
 pub mod quotas;
 pub mod token_credentials;
 
@@ -51,6 +52,7 @@ use crate::node::bucket::Bucket;
 use crate::node::found::FoundPartitions;
 use crate::node::log_dirs::LogDirs;
 use crate::node::loggers::Loggers;
+use crate::node::owners::Owners;
 use crate::node::quotas::Quotas;
 
 /// What a listener is for.
@@ -211,6 +213,7 @@ pub struct Identity {
     pub slices: Slices,
     /// The replication throttles, by `Side`. All shards count in the same ones.
     pub throttles: [Bucket; 3],
+    pub owners: Owners,
 }
 
 impl Identity {
@@ -231,9 +234,7 @@ impl Identity {
     /// The shard that owns a partition.
     #[must_use]
     pub fn owner(&self, key: PartitionKey) -> CoreId {
-        let id = u128::from_be_bytes(key.topic.0);
-        let mixed = (id as u64 ^ (id >> 64) as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
-        CoreId((mixed.wrapping_add(key.partition.0 as u64) % u64::from(self.shards.max(1))) as u16)
+        self.owners.of(key)
     }
 
     /// The shard that owns the checkpoint files of a log dir.

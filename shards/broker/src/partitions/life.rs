@@ -146,6 +146,10 @@ impl Partitions {
         for topic in &published.delta.topics {
             for change in &topic.partitions {
                 let key = PartitionKey { topic: topic.topic.id, partition: change.key };
+                if self.identity.owners.assigned(key).is_none() && !is_wanted(node, key) {
+                    // It has never been on this broker. Its owner is chosen if it comes.
+                    continue;
+                }
                 if self.identity.owner(key) != self.core {
                     // Whoever owns it has it begin where it was wanted.
                     self.take_preferred(&topic.topic.name, key);

@@ -15,6 +15,7 @@ mod forward;
 mod log;
 mod markers;
 pub mod offline;
+pub mod placement;
 mod probes;
 mod publish;
 mod recovery;
@@ -218,6 +219,7 @@ pub struct Quorum {
     registration: registration::Registration,
     probes: probes::Probes,
     feed: publish::Feed,
+    placement: placement::Placement,
     stall: stall::Stall,
     /// Until when a leader that stops waits for its successor.
     hand_over_by: Option<Mono>,
@@ -233,6 +235,7 @@ impl Quorum {
         Self {
             node: Node::new(identity.quorum(), Arc::clone(&identity), node_rng),
             path: identity.metadata_dir.clone(),
+            placement: placement::Placement::new(identity.id, identity.shards),
             identity,
             rng,
             connections: Connections::default(),

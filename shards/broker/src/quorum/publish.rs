@@ -149,12 +149,13 @@ impl Quorum {
     }
 
     /// Sends `image` to the shards, which have `shown`.
-    pub(super) fn replace_image(&self, shown: &Image, image: Arc<Image>, effects: &mut Effects) {
+    pub(super) fn replace_image(&mut self, shown: &Image, image: Arc<Image>, effects: &mut Effects) {
         let (delta, offset) = (Delta::between(shown, &image), image.provenance.last);
         self.send_to_shards(MetadataUpdate { image, delta, offset }, effects);
     }
 
-    fn send_to_shards(&self, update: MetadataUpdate, effects: &mut Effects) {
+    fn send_to_shards(&mut self, update: MetadataUpdate, effects: &mut Effects) {
+        self.placement.place(&self.identity.owners, &update.delta);
         let update = Arc::new(update);
         for to in (0..self.identity.shards).map(CoreId) {
             effects.push(Effect::Mesh { to, message: Mesh::MetadataPublished(Arc::clone(&update)) });

@@ -107,7 +107,7 @@ impl Quorum {
         effects.log(Level::Error, message, fields);
         effects.push(Effect::Mesh { to: CoreId(0), message: Mesh::MetadataStalled(true) });
         let image = Arc::new(without_leaderships(&self.node.image, self.identity.id));
-        self.replace_image(&self.node.image, Arc::clone(&image), effects);
+        self.replace_image(&Arc::clone(&self.node.image), Arc::clone(&image), effects);
         self.feed = Feed::SteppedDown(image);
     }
 }

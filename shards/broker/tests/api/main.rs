@@ -19,6 +19,7 @@ mod metadata;
 mod moving;
 mod odd;
 mod offsets;
+mod placement;
 mod producers;
 mod quiet;
 mod quotas;

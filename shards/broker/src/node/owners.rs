@@ -1,0 +1,72 @@
+//! Which shard owns a partition: a table that all shards share, indexed by a hash of the topic id plus the partition's index.
+//!
+//! The quorum fills the slots of this broker's new replicas before any shard hears of them (`quorum/placement.rs`). A slot that is
+//! still empty when a shard needs it takes the shard that the hash names. Partitions that share a slot share the owner.
+//!
+//! Invariant: a slot is written once in a run. So all shards agree on every owner, whatever image each holds, and no owner changes,
+//! not even after the topic is deleted.
+
+use std::sync::atomic::AtomicU16;
+use std::sync::atomic::Ordering::Relaxed;
+
+use crate::messages::ids::{CoreId, PartitionKey};
+
+/// Every `u16` is an index, so a lookup needs no bounds check.
+const SLOTS_COUNT: usize = 1 << 16;
+const EMPTY: u16 = u16::MAX;
+
+/// See the module's comment.
+pub struct Owners {
+    slots: Box<[AtomicU16; SLOTS_COUNT]>,
+    shards: u16,
+}
+
+impl Owners {
+    /// No partition has an owner yet.
+    #[must_use]
+    pub fn new(shards: u16) -> Self {
+        Self { slots: Box::new([const { AtomicU16::new(EMPTY) }; SLOTS_COUNT]), shards: shards.max(1) }
+    }
+
+    /// The owner, which from now on is fixed.
+    #[inline]
+    #[must_use]
+    pub fn of(&self, key: PartitionKey) -> CoreId {
+        self.assigned(key).unwrap_or_else(|| self.assign_by_hash(key))
+    }
+
+    /// The owner, if it is fixed already.
+    #[inline]
+    #[must_use]
+    pub fn assigned(&self, key: PartitionKey) -> Option<CoreId> {
+        let shard = self.slot(key).load(Relaxed);
+        (shard != EMPTY).then_some(CoreId(shard))
+    }
+
+    /// Makes `shard` the owner unless there is one, and returns the owner.
+    pub(crate) fn assign(&self, key: PartitionKey, shard: CoreId) -> CoreId {
+        self.slot(key).compare_exchange(EMPTY, shard.0, Relaxed, Relaxed).map_or_else(CoreId, |_| shard)
+    }
+
+    /// The shard that the hash names, which is the same on all nodes with as many shards.
+    pub(crate) fn by_hash(&self, key: PartitionKey) -> CoreId {
+        CoreId((hash(key) % u64::from(self.shards)) as u16)
+    }
+
+    #[cold]
+    fn assign_by_hash(&self, key: PartitionKey) -> CoreId {
+        self.assign(key, self.by_hash(key))
+    }
+
+    #[inline]
+    fn slot(&self, key: PartitionKey) -> &AtomicU16 {
+        &self.slots[usize::from(hash(key) as u16)]
+    }
+}
+
+#[inline]
+fn hash(key: PartitionKey) -> u64 {
+    let id = u128::from_be_bytes(key.topic.0);
+    let mixed = (id as u64 ^ (id >> 64) as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
+    mixed.wrapping_add(key.partition.0 as u64)
+}

@@ -1,0 +1,149 @@
+//! Which shard owns which partition.
+
+use ::metadata::delta::Delta;
+use ::metadata::image::Image;
+use ::metadata::records::Record;
+use broker::messages::ids::{CoreId, PartitionKey};
+use broker::node::owners::Owners;
+use broker::quorum::placement::Placement;
+use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
+use protocol::{BrokerId, PartitionIndex, Rng, Uuid};
+use sim::assemble::Shape;
+use sim::rig::{Rig, records};
+
+const OWN: BrokerId = BrokerId(1);
+
+/// Broker 1 of a cluster, as far as owners go.
+struct Broker {
+    image: Image,
+    owners: Owners,
+    placement: Placement,
+    shards: u16,
+    rng: Rng,
+}
+
+impl Broker {
+    fn new(shards: u16, seed: u64) -> Self {
+        let (owners, placement) = (Owners::new(shards), Placement::new(OWN, shards));
+        Self { image: Image::empty(), owners, placement, shards, rng: Rng::new(seed) }
+    }
+
+    fn apply(&mut self, records: impl IntoIterator<Item = Record>) {
+        let before = self.image.clone();
+        for record in records {
+            self.image.apply(&record).expect("the record fits");
+        }
+        self.placement.place(&self.owners, &Delta::between(&before, &self.image));
+    }
+
+    /// The preferred leader goes round `brokers`.
+    fn assign(&mut self, topic: Uuid, partitions: i32, brokers: &[i32]) {
+        let mut replicas = brokers.to_vec();
+        self.apply((0..partitions).map(|index| {
+            replicas.rotate_left(1);
+            let Record::Partition { index, partition, .. } = records::partition(0, index, &replicas, &[], -1)
+            else {
+                unreachable!("it is a partition")
+            };
+            Record::Partition { topic, index, partition }
+        }));
+    }
+
+    fn create(&mut self, partitions: i32, brokers: &[i32]) -> Uuid {
+        let id = Uuid::random(&mut self.rng);
+        self.apply([Record::Topic { name: format!("t{id}").into(), id }]);
+        self.assign(id, partitions, brokers);
+        id
+    }
+
+    /// The most replicas on one shard, of those that `counts` by their position among the partition's replicas.
+    fn fullest(&self, owners: &Owners, counts: impl Fn(usize) -> bool) -> usize {
+        let mut by_shard = vec![0; usize::from(self.shards)];
+        for (topic, partition, state) in self.image.partitions() {
+            if state.replicas.iter().position(|id| *id == OWN).is_some_and(&counts) {
+                by_shard[usize::from(owners.of(PartitionKey { topic: topic.id, partition }).0)] += 1;
+            }
+        }
+        by_shard.into_iter().max().expect("there is a shard")
+    }
+}
+
+fn keys(topic: Uuid, count: i32) -> impl Iterator<Item = PartitionKey> {
+    (0..count).map(move |index| PartitionKey { topic, partition: PartitionIndex(index) })
+}
+
+/// The mean is 3.17 leaders and 9.5 replicas.
+#[test]
+fn of_200_leaders_on_63_shards_the_fullest_has_at_most_1_3_times_the_mean() {
+    for seed in 0..10 {
+        let mut broker = Broker::new(63, seed);
+        (0..50).for_each(|_| _ = broker.create(12, &[1, 2, 3]));
+        let [placed, hashed] = [&broker.owners, &Owners::new(63)]
+            .map(|owners| (broker.fullest(owners, |index| index == 0), broker.fullest(owners, |_| true)));
+        println!(
+            "seed {seed}: leaders and replicas of the fullest: {placed:?}, by the hash alone {hashed:?}"
+        );
+        assert!(placed.0 <= 4 && placed.1 <= 12, "seed {seed}: {placed:?}");
+    }
+}
+
+#[test]
+fn replicas_that_are_reassigned_to_the_broker_are_spread_too() {
+    let mut broker = Broker::new(63, 1);
+    let topics: Vec<_> = (0..20).map(|_| broker.create(10, &[2, 3])).collect();
+    topics.into_iter().for_each(|topic| broker.assign(topic, 10, &[1, 2, 3]));
+    assert_eq!(broker.fullest(&broker.owners, |_| true), 4);
+}
+
+#[test]
+fn new_partitions_fill_the_room_of_deleted_ones_but_a_topic_is_still_spread() {
+    let mut broker = Broker::new(4, 1);
+    let topics: Vec<_> = (0..20).map(|_| broker.create(1, &[1])).collect();
+    for id in topics {
+        if keys(id, 1).all(|key| broker.owners.of(key) == CoreId(2)) {
+            broker.apply([Record::RemoveTopic { id }]);
+        }
+    }
+    let wide = broker.create(4, &[1]);
+    let mut owners: Vec<_> = keys(wide, 4).map(|key| broker.owners.of(key).0).collect();
+    owners.sort_unstable();
+    assert_eq!(owners, [0, 1, 2, 3]);
+    (0..5).for_each(|_| _ = broker.create(1, &[1]));
+    assert_eq!(broker.fullest(&broker.owners, |_| true), 6);
+}
+
+/// A shard with an older image may ask for an owner before the replica is assigned here, or after its topic is deleted.
+#[test]
+fn an_owner_that_was_once_looked_up_never_changes() {
+    let mut broker = Broker::new(8, 1);
+    (0..5).for_each(|_| _ = broker.create(1, &[1]));
+    let id = broker.create(8, &[2, 3]);
+    let owners = |broker: &Broker| keys(id, 8).map(|key| broker.owners.of(key)).collect::<Vec<_>>();
+    let first = owners(&broker);
+    for brokers in [&[1][..], &[2], &[3, 1, 2]] {
+        broker.assign(id, 8, brokers);
+        assert_eq!(owners(&broker), first);
+    }
+    broker.apply([Record::RemoveTopic { id }]);
+    assert_eq!(owners(&broker), first);
+}
+
+#[test]
+fn a_node_of_63_shards_opens_at_most_4_of_200_partitions_on_one_also_after_a_restart() {
+    let mut rig = Rig::node(Shape { shards: 63, ..Shape::default() });
+    for number in 0..20 {
+        let name = format!("t{number}").into();
+        let topic = CreatableTopic { name, num_partitions: 10, replication_factor: 1, ..Default::default() };
+        rig.ask(7, &CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, validate_only: false });
+    }
+    let open = |rig: &Rig| {
+        let shards = (0..63).map(|core| rig.running().shard(core).expect("a shard"));
+        let counts: Vec<_> = shards.map(|shard| shard.partitions().open().count()).collect();
+        (counts.iter().sum::<usize>(), counts.into_iter().max())
+    };
+    rig.pass(100);
+    assert_eq!(open(&rig), (200, Some(4)));
+    rig.restart();
+    rig.pass(100);
+    assert_eq!(open(&rig), (200, Some(4)));
+}
