@@ -39,11 +39,13 @@ pub struct Stores {
     inter_broker: Option<Arc<ListenerTls>>,
     controller: Option<Arc<ListenerTls>>,
     published: Arc<Published>,
-    /// The thread ends when the sender is dropped.
-    renewal: Option<(Arc<Mutex<Renewal>>, Sender<Arc<Layers>>)>,
+    renewal: Option<RenewalThread>,
     /// The last config that was sent to the thread.
     layers: Mutex<Option<Arc<Layers>>>,
 }
+
+/// The state of the renewal thread, and its channel. The thread ends when the sender is dropped.
+type RenewalThread = (Arc<Mutex<Renewal>>, Sender<Arc<Layers>>);
 
 /// What the renewal has made of the newest config.
 #[derive(Default)]

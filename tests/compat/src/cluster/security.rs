@@ -67,13 +67,14 @@ pub fn add_users(cluster: &Cluster) -> (Vec<SocketAddr>, Vec<(&'static str, Stri
 pub fn rotate(cluster: &Cluster, after_each: impl Fn()) {
     let admin = |trusted: &str| tls(trusted, Some(&data("client.pem")));
     let app = |trusted: &str| scram(trusted, "app", "app");
+    type Properties<'a> = &'a dyn Fn(&str) -> String;
     // A client that trusts one certificate alone shows which one the listener has.
-    let serves = |address, client: &dyn Fn(&str) -> String, certificate| {
+    let serves = |address, client: Properties<'_>, certificate| {
         connect(address, &client("ca.crt")).expect("a new connection succeeds during the rotation");
         connect(address, &client(certificate)).is_ok()
     };
     for node in cluster.ids().map(|id| &cluster[id]) {
-        let listeners: [(_, &dyn Fn(&str) -> String); 3] =
+        let listeners: [(_, Properties<'_>); 3] =
             [(node.address(), &admin), (node.controller(), &admin), (node.external(), &app)];
         let renewed = || listeners.map(|(address, client)| serves(address, client, "renewed.crt"));
         assert_eq!(renewed(), [false; 3]);
