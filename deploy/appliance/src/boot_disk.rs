@@ -15,6 +15,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 pub const CONFIG_DIR: &str = "/boot";
+pub const DUPLICATE: &str = "two disks hold this image; power off and detach one";
 const LOADER_DIR: &str = "/run/loader";
 const STATE: &str = "/run/loader/grub/grubenv";
 const KNOWN: &str = "/run/loader/disks";
@@ -45,7 +46,7 @@ impl BootDisk {
                 0 if Instant::now() < deadline => {}
                 0 => return Err("the boot disk was not found; its controller may have no driver".into()),
                 1 => break found.remove(0),
-                _ => return Err("two disks hold this image; detach one".into()),
+                _ => return Err(DUPLICATE.into()),
             }
         };
         os::mount(&partition(&disk, 2)?, LOADER_DIR, "vfat", FLAGS | libc::MS_RDONLY, "umask=077")?;

@@ -13,6 +13,7 @@ const FILE_SIZE_MAX: u64 = 1 << 20;
 
 #[derive(Debug, Default, PartialEq)]
 pub struct Config {
+    pub is_from_file: bool,
     pub hostname: Option<String>,
     /// A name or a MAC address, in lower case.
     pub interface: Option<String>,
@@ -36,7 +37,7 @@ pub struct Config {
 }
 
 impl Config {
-    /// Reads the file in `dir`. A missing file gives the defaults, unless an editor has appended an extension to its name.
+    /// Reads the file in `dir`. A missing file gives the defaults, unless settings were saved under another name.
     pub fn read(dir: &Path) -> Result<Config, String> {
         let unreadable = |error: std::io::Error| format!("{FILE}: {error}");
         let mut misnamed = None;
@@ -48,9 +49,17 @@ impl Config {
                     return Err(format!("{FILE} is larger than 1 MiB"));
                 }
                 let text = std::fs::read(entry.path()).map_err(unreadable)?;
-                return Config::parse(&text).map_err(|error| format!("{FILE}: {error}"));
+                let config = Config::parse(&text).map_err(|error| format!("{FILE}: {error}"))?;
+                return Ok(Config { is_from_file: true, ..config });
             }
-            if name.starts_with(FILE) {
+            let has_settings = || {
+                let text = std::fs::read(entry.path()).unwrap_or_default();
+                !properties::parse(&text).is_ok_and(|entries| entries.is_empty())
+            };
+            // macOS keeps a file's attributes in `._NAME`.
+            if name.starts_with(FILE)
+                || (name.contains(".properties") && !name.starts_with('.') && has_settings())
+            {
                 misnamed = Some(name);
             }
         }
@@ -235,6 +244,19 @@ mod tests {
         assert!(Config::read(folder.path()).unwrap_err().contains("corelog.properties.txt"));
         folder.file("Corelog.Properties", "node.id=7");
         assert_eq!(Config::read(folder.path()).unwrap().get("node.id"), Some("7"));
+    }
+
+    #[test]
+    fn settings_under_another_name_are_an_error_and_not_a_single_node() {
+        let folder = Folder::new("appliance");
+        folder.file("example.properties", include_str!("../example.properties"));
+        folder.file("._example.properties", "\0\u{5}\u{16}\u{7}");
+        assert_eq!(Config::read(folder.path()), Ok(Config::default()));
+        for name in ["example.properties", "server.properties"] {
+            let path = folder.file(name, "node.id=2");
+            assert!(Config::read(folder.path()).unwrap_err().starts_with(&format!("found {name} but no")));
+            std::fs::remove_file(path).unwrap();
+        }
     }
 
     #[test]

@@ -20,6 +20,7 @@ mod status;
 mod supervisor;
 mod tuning;
 mod update;
+mod usage;
 mod volumes;
 
 use boot_disk::BootDisk;
@@ -53,26 +54,36 @@ fn main() -> ExitCode {
     }
     let mut drivers = Drivers::default();
     let mut boot = BootDisk::open(&mut drivers).unwrap_or_else(|error| {
-        // GRUB counts this as a failed attempt.
-        say!("error: {error}");
-        std::thread::sleep(Duration::from_secs(10));
-        shut_down(power::REBOOT)
+        // GRUB counts each reboot as a failure of this slot, which is not to blame for a second disk.
+        if error == boot_disk::DUPLICATE {
+            power::watch_buttons();
+            report_until_stopped(&error, boot_disk::is_trial());
+        } else {
+            say!("error: {error}");
+            std::thread::sleep(Duration::from_secs(10));
+        }
+        shut_down()
     });
     power::watch_buttons();
     if let Err(error) = run(&mut boot, &mut drivers) {
-        let mut printed: Option<Instant> = None;
-        while power::requested().is_none() {
-            if printed.is_none_or(|at| at.elapsed() > Duration::from_secs(300)) {
-                say!("error: {error}\nthe broker is not running");
-                printed = Some(Instant::now());
-            }
-            if boot.is_trial {
-                break;
-            }
-            std::thread::sleep(TICK);
-        }
+        report_until_stopped(&error, boot.is_trial);
     }
-    shut_down(power::requested().unwrap_or(power::REBOOT))
+    shut_down()
+}
+
+/// A trial does not wait: it reboots into the active slot.
+fn report_until_stopped(error: &str, is_trial: bool) {
+    let mut printed: Option<Instant> = None;
+    while power::requested().is_none() {
+        if printed.is_none_or(|at| at.elapsed() > Duration::from_secs(300)) {
+            say!("error: {error}\nthe broker is not running");
+            printed = Some(Instant::now());
+        }
+        if is_trial {
+            break;
+        }
+        std::thread::sleep(TICK);
+    }
 }
 
 fn prepare_system() -> Result<(), String> {
@@ -128,12 +139,16 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
 
     let known = boot.known_disks()?;
     let mounted = volumes::mount_all(drivers, &boot.disk.name, &known, &config, are_keys_known)?;
-    let (dirs, stored_id) = volumes::locate(Path::new("/data"), &mounted, &config)?;
+    let data = Path::new("/data");
+    let previous_usage = usage::check(data, &mounted, &config)?;
+    let (dirs, stored_id) = volumes::locate(data, &mounted, &config)?;
     if !are_keys_known && stored_id.is_none() {
         return Err("no log directory is formatted while the config file has an unknown key".into());
     }
     configure(address, &dirs)?;
-    format_log_dirs(&config, stored_id, known.is_empty())?;
+    format_log_dirs(&config, stored_id, known.is_empty() && previous_usage.is_none())?;
+    usage::record(data, &mounted, &config)?;
+    os::sync();
     if mounted != known {
         boot.save_known_disks(&mounted)?;
     }
@@ -167,8 +182,8 @@ fn check_properties() -> Result<bool, String> {
 }
 
 /// Formats the directories that are new, and verifies the node id and cluster id of the others.
-fn format_log_dirs(config: &Config, stored_id: Option<String>, is_first_boot: bool) -> Result<(), String> {
-    let quorum = broker::quorum_option(config, is_first_boot && stored_id.is_none());
+fn format_log_dirs(config: &Config, stored_id: Option<String>, is_new: bool) -> Result<(), String> {
+    let quorum = broker::quorum_option(config, is_new);
     let id = match config.cluster_id.clone().or(stored_id) {
         Some(id) => id,
         None => os::succeed(os::corelog(&["storage", "random-uuid"]))?,
@@ -176,12 +191,14 @@ fn format_log_dirs(config: &Config, stored_id: Option<String>, is_first_boot: bo
     let mut command = os::corelog(&["storage", "format", "--ignore-formatted", "-c", PROPERTIES, "-t", &id]);
     command.args(quorum);
     os::succeed(command)?;
+    // The directories must be durable before the disks are recorded as used.
     os::sync();
     say!("cluster id {id}");
     Ok(())
 }
 
-fn shut_down(how: libc::c_int) -> ! {
+fn shut_down() -> ! {
+    let how = power::requested().unwrap_or(power::REBOOT);
     os::sync();
     for uuid in os::names("/data") {
         if let Err(error) = os::unmount(&format!("/data/{uuid}")) {

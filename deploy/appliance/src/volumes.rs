@@ -78,7 +78,11 @@ pub fn locate(data: &Path, mounted: &[Known], config: &Config) -> Result<(Dirs, 
     let (logs, candidates) = (all("log"), all("metadata"));
     let has_partitions =
         |dir: &String| fs::read_dir(dir).into_iter().flatten().flatten().any(|entry| entry.path().is_dir());
-    let existing: Vec<&String> = candidates.iter().filter(|dir| Path::new(dir).exists()).collect();
+    let mut existing = Vec::new();
+    for dir in &candidates {
+        // A metadata log that cannot be read must not be replaced by an empty one.
+        existing.extend(Path::new(dir).try_exists().context(dir)?.then_some(dir));
+    }
     let metadata = match existing[..] {
         [dir] => dir,
         [one, other, ..] => {
@@ -186,6 +190,15 @@ mod tests {
 
         create("a/metadata");
         assert!(locate("a\nb").unwrap_err().contains("other node"));
+    }
+
+    #[test]
+    fn unreadable_metadata_log_is_not_taken_for_a_missing_one() {
+        let folder = Folder::new("appliance");
+        fs::create_dir(folder.join("b")).unwrap();
+        std::os::unix::fs::symlink("metadata", folder.join("b/metadata")).unwrap();
+        let error = locate(folder.path(), &Known::parse("a\nb"), &Config::default()).unwrap_err();
+        assert!(error.contains("b/metadata: "), "{error}");
     }
 
     #[test]
