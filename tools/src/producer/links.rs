@@ -15,7 +15,7 @@ use client::Error;
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::{ApiKey, ErrorCode};
 use std::collections::VecDeque;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 /// The last version of Produce that names topics and leaves it to the client to add partitions to its transaction.
 const PRODUCE_VERSION_MAX: i16 = 11;
@@ -185,10 +185,9 @@ impl<M> Producer<M> {
         }
     }
 
-    /// Takes the answers that are there or come within `at_most`.
-    pub(super) fn take_answers(&mut self, at_most: Duration) {
-        let now = Instant::now();
-        let (mut waiting, mut wanted, mut until) = (Vec::new(), Vec::new(), now + at_most);
+    /// Takes the answers that are there or come by `until`. `now` is when the turn began.
+    pub(super) fn take_answers(&mut self, now: Instant, mut until: Instant) {
+        let (mut waiting, mut wanted) = (Vec::new(), Vec::new());
         if self.metadata.is_asking() {
             until = until.min(now + DIALLING_SLICE);
         }
@@ -207,7 +206,7 @@ impl<M> Producer<M> {
                 until = until.min(oldest.sent + self.config.request_timeout);
             }
         }
-        let ready = sockets::wait(&wanted, until.saturating_duration_since(now));
+        let ready = sockets::wait(&wanted, until.saturating_duration_since(Instant::now()));
         let now = Instant::now();
         for (node, is_ready) in waiting.into_iter().zip(ready) {
             let done = if is_ready { self.serve(node) } else { Ok(()) };

@@ -260,18 +260,24 @@ impl<M> Producer<M> {
 
     /// One round: answers that are there, or that come within `at_most`; then batches that are due.
     fn turn(&mut self, at_most: Duration) {
-        let before = self.delivered.len();
-        self.advance();
-        let now = Instant::now();
-        let next = self.next_due(now).filter(|_| !at_most.is_zero());
-        let at_most = next.map_or(at_most, |next| at_most.min(next.saturating_duration_since(now)));
-        // What has failed by now is not waited for.
-        self.take_answers(if self.delivered.len() > before { Duration::ZERO } else { at_most });
-        self.advance();
+        self.turn_from(Instant::now(), at_most);
     }
 
-    fn advance(&mut self) {
-        let now = Instant::now();
+    /// One `now` decides both what is due and what to wait for. With two, a deadline between them would be in neither.
+    fn turn_from(&mut self, now: Instant, at_most: Duration) {
+        let before = self.delivered.len();
+        self.advance(now);
+        // What has failed by now is not waited for.
+        let until = if at_most.is_zero() || self.delivered.len() > before {
+            now
+        } else {
+            self.next_due(now).map_or(now + at_most, |next| next.min(now + at_most))
+        };
+        self.take_answers(now, until);
+        self.advance(Instant::now());
+    }
+
+    fn advance(&mut self, now: Instant) {
         self.close_due(now);
         self.refresh(now);
         self.expire(now);

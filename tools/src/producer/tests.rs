@@ -55,6 +55,18 @@ fn a_batch_keeps_filling_past_its_linger_while_it_cannot_be_sent() {
 }
 
 #[test]
+fn a_linger_that_ends_during_a_turn_is_not_slept_through() {
+    let servers = brokers(1, &[0], |_| Reply::Usual);
+    let mut producer = producer(&servers, &[("linger.ms", "1")]);
+    producer.send(&record(b"v", None), 1).unwrap();
+    let begun = producer.topics[0].partitions[0].filling.as_ref().unwrap().begun;
+    std::thread::sleep(Duration::from_millis(2));
+    // Nothing is in flight, so only the linger can end this wait.
+    producer.turn_from(begun, Duration::from_secs(86_400));
+    assert!(producer.topics[0].partitions[0].filling.is_none());
+}
+
+#[test]
 fn what_nobody_answers_is_sent_before_it_is_done() {
     const SIZE: usize = 1 << 20;
     let (told, received) = channel();
