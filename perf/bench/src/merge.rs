@@ -30,8 +30,8 @@ pub fn merge(runs: &[Run], label: Option<&str>) -> Result<Run, String> {
                 "files 1 and {number} differ in their {key}; use `corelog bench compare` for such runs"
             ));
         }
-        for (key, value) in &run.settings {
-            if first.settings.get(key) != Some(value) {
+        for key in run.settings.keys().chain(first.settings.keys()) {
+            if first.settings.get(key) != run.settings.get(key) {
                 sum.settings.insert(key.clone(), "(differs)".into());
             }
         }
@@ -115,6 +115,16 @@ mod tests {
         let counts: Vec<u64> = sum.intervals.iter().map(|one| one.publish.count()).collect();
         assert_eq!(counts, [&[2; 6][..], &[3; 4], &[1; 6]].concat());
         assert!(sum.warnings[0].contains("only 4 of 10 s"));
+    }
+
+    #[test]
+    fn a_setting_of_one_run_alone_is_not_shown_as_that_of_all() {
+        let mut runs = [sample("a", 1, 1), sample("b", 1, 1)];
+        runs[0].settings.insert("compression.type".into(), "zstd".into());
+        for _ in 0..2 {
+            assert_eq!(merge(&runs, None).unwrap().settings["compression.type"], "(differs)");
+            runs.reverse();
+        }
     }
 
     #[test]
