@@ -327,7 +327,8 @@ pub fn partition_questions(image: &Image, identity: &Identity) -> Vec<(CoreId, Q
     let own = image.partitions().filter(|(_, _, partition)| partition.replicas.contains(&identity.id));
     for (topic, partition, _) in own {
         let key = PartitionKey { topic: topic.id, partition };
-        let core = identity.owner(key);
+        // The quorum's image may have replicas that are not placed yet. No shard has them, and a lookup would place them by the hash.
+        let Some(core) = identity.owners.assigned(key) else { continue };
         let slice = &mut slices[usize::from(core.0)];
         slice.push(key);
         if slice.len() == SLICE_COUNT {

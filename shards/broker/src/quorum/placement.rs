@@ -10,11 +10,17 @@ use protocol::BrokerId;
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::node::owners::Owners;
 
+/// How many more slots a shard may get than the one with the fewest. A slot outlives its partition and binds later ones, so the shard
+/// that is the emptiest while topics come and go must not collect them all.
+const SLOTS_LEAD_MAX: u32 = 64;
+
 /// See the module's comment.
 pub struct Placement {
     broker: BrokerId,
     /// The replicas of the last image, by shard and [`Rank`].
     counts: Vec<[u32; 2]>,
+    /// By shard: the slots of [`Owners`] that it was given in this run.
+    slots: Vec<u32>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -27,7 +33,8 @@ impl Placement {
     /// Of a broker without replicas.
     #[must_use]
     pub fn new(broker: BrokerId, shards: u16) -> Self {
-        Self { broker, counts: vec![[0; 2]; usize::from(shards.max(1))] }
+        let shards = usize::from(shards.max(1));
+        Self { broker, counts: vec![[0; 2]; shards], slots: vec![0; shards] }
     }
 
     /// Gives an owner to each new replica. Takes every delta that the shards get, in the same order and before they do.
@@ -62,12 +69,19 @@ impl Placement {
         let mut of_topic = vec![0u32; shards];
         for key in keys {
             let first = usize::from(owners.by_hash(key).0);
+            let slots_max = self.slots.iter().min().expect("there is a shard") + SLOTS_LEAD_MAX;
             let emptiest = (first..shards).chain(0..first).min_by_key(|shard| {
                 let counts = self.counts[*shard];
-                (of_topic[*shard], counts[rank as usize], counts[0] + counts[1])
+                (
+                    of_topic[*shard],
+                    self.slots[*shard] >= slots_max,
+                    counts[rank as usize],
+                    counts[0] + counts[1],
+                )
             });
             let owner = owners.assign(key, CoreId(emptiest.expect("there is a shard") as u16));
             of_topic[usize::from(owner.0)] += 1;
+            self.slots[usize::from(owner.0)] += 1;
             *self.count(owner, rank) += 1;
         }
     }

@@ -6,6 +6,7 @@ use ::metadata::records::Record;
 use broker::messages::ids::{CoreId, PartitionKey};
 use broker::node::owners::Owners;
 use broker::quorum::placement::Placement;
+use broker::report::partition_questions;
 use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
 use protocol::{BrokerId, PartitionIndex, Rng, Uuid};
 use sim::assemble::Shape;
@@ -112,6 +113,20 @@ fn new_partitions_fill_the_room_of_deleted_ones_but_a_topic_is_still_spread() {
     assert_eq!(broker.fullest(&broker.owners, |_| true), 6);
 }
 
+/// One shard is the emptiest whenever a short-lived topic is created, and the slots of deleted topics keep their owners.
+#[test]
+fn short_lived_topics_do_not_crowd_later_partitions_onto_one_shard() {
+    let mut broker = Broker::new(16, 1);
+    broker.create(15, &[1]);
+    for _ in 0..5_000 {
+        let id = broker.create(1, &[1]);
+        broker.apply([Record::RemoveTopic { id }]);
+    }
+    (0..25).for_each(|_| _ = broker.create(64, &[1]));
+    let fullest = broker.fullest(&broker.owners, |_| true);
+    assert!(fullest <= 115, "{fullest} replicas on one shard, and the mean is 101");
+}
+
 /// A shard with an older image may ask for an owner before the replica is assigned here, or after its topic is deleted.
 #[test]
 fn an_owner_that_was_once_looked_up_never_changes() {
@@ -126,6 +141,18 @@ fn an_owner_that_was_once_looked_up_never_changes() {
     }
     broker.apply([Record::RemoveTopic { id }]);
     assert_eq!(owners(&broker), first);
+}
+
+/// While a broker starts, a scrape goes by the quorum's image, whose replicas have not been placed yet.
+#[test]
+fn a_scrape_of_metrics_does_not_fix_owners() {
+    let rig = Rig::shards_of(Shape { shards: 4, ..Shape::default() });
+    let identity = &rig.running().identity;
+    let mut broker = Broker::new(4, 1);
+    let id = broker.create(8, &[1]);
+    let questions = partition_questions(&broker.image, identity);
+    assert!(keys(id, 8).all(|key| identity.owners.assigned(key).is_none()));
+    assert!(questions.is_empty());
 }
 
 #[test]
