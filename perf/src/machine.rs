@@ -245,33 +245,9 @@ impl Drop for PageCache {
     }
 }
 
-/// Year, month, day, hour and minute in UTC.
-#[must_use]
-pub fn date(seconds: i64) -> (i64, i64, i64, i64, i64) {
-    // Days from civil, backwards: eras of 400 years that begin in March.
-    let days = seconds.div_euclid(86_400) + 719_468;
-    let era = days.div_euclid(146_097);
-    let day_of_era = days.rem_euclid(146_097);
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted_month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * shifted_month + 2) / 5 + 1;
-    let month = if shifted_month < 10 { shifted_month + 3 } else { shifted_month - 9 };
-    let year = year_of_era + era * 400 + i64::from(month <= 2);
-    let second_of_day = seconds.rem_euclid(86_400);
-    (year, month, day, second_of_day / 3600, second_of_day / 60 % 60)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn dates_are_those_of_the_calendar() {
-        assert_eq!(date(0), (1970, 1, 1, 0, 0));
-        assert_eq!(date(951_782_400), (2000, 2, 29, 0, 0));
-        assert_eq!(date(1_767_225_540), (2025, 12, 31, 23, 59));
-    }
 
     #[test]
     fn time_of_this_process_is_counted() {

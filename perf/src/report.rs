@@ -55,9 +55,8 @@ pub trait Report {
 
     /// The same into a text.
     fn put_markdown(&self, out: &mut String) -> std::fmt::Result {
-        let Frame { began_ms, environment, note } = self.frame();
-        let (year, month, day, hour, minute) = machine::date(began_ms / 1000);
-        writeln!(out, "# {}, {year}-{month:02}-{day:02} {hour:02}:{minute:02} UTC\n", Self::TITLE)?;
+        let Frame { environment, note, .. } = self.frame();
+        writeln!(out, "# {}\n", Self::TITLE)?;
         if !note.is_empty() {
             writeln!(out, "{note}\n")?;
         }
