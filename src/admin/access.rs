@@ -54,7 +54,9 @@ impl Users {
             return Ok(Self::default());
         }
         let users = text.split(',').map(|user| match user.trim().split_once(':') {
-            _ if user.contains("${") => Err("No config provider has a value for a variable in it"),
+            _ if user.contains("${") => {
+                Err("A variable in it has no value, or its provider is not listed in config.providers")
+            }
             Some((name, password)) if !name.is_empty() && !password.is_empty() => {
                 Ok(Secret::new(user.trim()))
             }

@@ -184,6 +184,11 @@ impl Draft {
         let mut settings = settings::from_props(self.props.clone(), &[], Some(&source)).map_err(|error| {
             let is_of_key = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
             let keys = error.message.split(|c| !is_of_key(c)).map(|word| word.trim_end_matches('.'));
+            // Kafka's message for a malformed endpoint says "listeners" of the advertised ones too.
+            let advertised = format!("listeners from '[{}]'", self.list("advertised.listeners").join(", "));
+            let is_advertised = error.message.contains(&advertised);
+            let keys = keys
+                .map(|key| if is_advertised && key == "listeners" { "advertised.listeners" } else { key });
             let mut names: Vec<&str> = keys.filter_map(|key| self.origins.get(key)).map(|it| &**it).collect();
             names.sort_unstable();
             names.dedup();

@@ -55,6 +55,20 @@ fn ineffective(draft: &Draft) -> Vec<&str> {
 }
 
 #[test]
+fn a_malformed_endpoint_names_its_own_variable() {
+    for (variables, name) in [
+        (
+            "KAFKA_LISTENERS=PLAINTEXT://:9092|KAFKA_ADVERTISED_LISTENERS=host:9092",
+            "KAFKA_ADVERTISED_LISTENERS: ",
+        ),
+        ("KAFKA_LISTENERS=host:9092|KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://host:9092", "KAFKA_LISTENERS: "),
+    ] {
+        let error = Root::new().start(variables).err().unwrap();
+        assert!(error.starts_with(name), "{error}");
+    }
+}
+
+#[test]
 fn variables_become_keys_by_the_spelling_of_their_image() {
     for (variable, key, value) in [
         ("KAFKA_NUM_PARTITIONS=3", "num.partitions", "3"),

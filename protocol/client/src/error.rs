@@ -91,6 +91,10 @@ impl fmt::Display for Error {
             Self::Closed => f.write_str("the broker closed the connection"),
             Self::Tls(cause) => write!(f, "TLS failed: {cause}"),
             Self::Sasl(cause) => write!(f, "SASL authentication failed: {cause}"),
+            // The first bytes of a TLS alert: its record type and the major version.
+            Self::FrameSize(size) if size >> 16 == 0x1503 => f.write_str(
+                "the listener expects TLS: set security.protocol to SSL or SASL_SSL in the client properties",
+            ),
             Self::FrameSize(size) => write!(f, "the broker announced a frame of {size} bytes"),
             Self::NothingPending => f.write_str("no request waits for an answer"),
             Self::Correlation { expected, found } => {

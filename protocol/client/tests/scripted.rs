@@ -127,6 +127,18 @@ fn an_answer_to_another_request_is_an_error() {
 }
 
 #[test]
+fn a_tls_alert_on_a_plaintext_connection_names_the_setting() {
+    let (address, broker) = broker(|mut stream| {
+        read_frame(&mut stream);
+        stream.write_all(&[0x15, 3, 3, 0, 2, 2, 50]).unwrap();
+        let _ = stream.read(&mut [0]);
+    });
+    let error = connect(address).call(&MetadataRequest::default(), 9).unwrap_err();
+    assert!(error.to_string().starts_with("the listener expects TLS: set security.protocol"), "{error}");
+    broker.join().unwrap();
+}
+
+#[test]
 fn announced_lengths_are_bounded_and_allocate_nothing() {
     for (announced, bound) in [(-1, 1000), (i32::MIN, 1000), (1001, 1000), (i32::MAX, 128 << 20)] {
         let (address, broker) = broker(move |mut stream| {

@@ -156,7 +156,8 @@ impl<'a> Source<'a> {
         }
         let entries = self.entries(JAAS, &["KafkaClient"])?;
         if !Mechanism::WITH_PASSWORD.contains(&mechanism) {
-            return self.spec(None, mechanism, &entries).map(Method::External);
+            let hint = self.value("sasl.mechanism").map_or(" (sasl.mechanism is not set)", |_| "");
+            return self.spec(None, mechanism, &entries).map(Method::External).map_err(|error| error + hint);
         }
         login(mechanism, &entries)
             .ok_or_else(|| "the JAAS entry needs the options username and password".to_owned())

@@ -162,6 +162,13 @@ fn with_source<T>(properties: &str, file: &str, read: impl FnOnce(Source<'_>) ->
 }
 
 #[test]
+fn a_client_without_a_mechanism_is_told_which_key_to_set() {
+    let properties = "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;";
+    let error = with_source(properties, "", |source| source.client_login().err()).unwrap();
+    assert!(error.ends_with("Krb5LoginModule (sasl.mechanism is not set)"), "{error}");
+}
+
+#[test]
 fn listener_settings_override_general_ones_and_the_jaas_file() {
     let properties = format!(
         "sasl.enabled.mechanisms=PLAIN\nlistener.name.a.sasl.enabled.mechanisms=SCRAM-SHA-512, PLAIN\n\
