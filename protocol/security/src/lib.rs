@@ -7,6 +7,7 @@
 //! - no error text and no `Debug` output contains a password or a key.
 
 pub mod jaas;
+pub mod pattern;
 pub mod sasl;
 pub mod secret;
 pub mod token;

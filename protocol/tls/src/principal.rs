@@ -5,6 +5,7 @@
 use std::fmt::Write;
 
 use fancy_regex::{Captures, Regex};
+use security::pattern::with_ascii_classes;
 use x509_parser::asn1_rs::{Tag, ToDer};
 use x509_parser::x509::{AttributeTypeAndValue, X509Name};
 
@@ -47,8 +48,9 @@ impl MappingRules {
                     rest.strip_prefix("RULE:").and_then(until_slash).ok_or_else(malformed)?;
                 let (replacement, after) = until_slash(after).ok_or_else(malformed)?;
                 let case = after.chars().next().filter(|flag| matches!(flag, 'L' | 'U'));
-                let compile =
-                    |text: &str| Regex::new(text).map_err(|error| format!("rule {number}: {error}"));
+                let compile = |text: &str| {
+                    Regex::new(&with_ascii_classes(text)).map_err(|error| format!("rule {number}: {error}"))
+                };
                 let (pattern, whole) = (compile(pattern)?, compile(&format!("\\A(?:{pattern})\\z"))?);
                 rules.push(Some(Rule { whole, pattern, replacement: replacement.to_owned(), case }));
                 rest = &after[usize::from(case.is_some())..];
@@ -194,6 +196,9 @@ mod tests {
             ("RULE:^CN=(.*)$/$1$4$12/", "CN=a", Some("a$4a2")),
             ("RULE:^CN=a\\/(?<rest>.*)$/${rest}\\/\\$/", "CN=a/b", Some("b/$")),
             ("RULE:^(?!CN=root)CN=(.*)$/$1/", "CN=root", None),
+            (r"RULE:^CN=(\w+)$/$1/L", "CN=\u{212a}afka", None),
+            (r"RULE:^CN=([\w.]+)\s\D\W$/$1/L", "CN=A.b xü", Some("a.b")),
+            (r"RULE:^CN=\\w(\d)$/$1/", r"CN=\w7", Some("7")),
             ("", "CN=a", None),
         ] {
             assert_eq!(MappingRules::parse(rules).unwrap().apply(subject).as_deref(), name, "{rules}");

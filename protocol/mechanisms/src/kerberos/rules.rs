@@ -3,6 +3,7 @@
 //! A rule is `DEFAULT` or `RULE:[n:format](match)s/from/to/g/L`, where all behind the brackets is optional. The first that fits counts.
 
 use fancy_regex::Regex;
+use security::pattern::with_ascii_classes;
 
 pub struct Rules {
     /// `None` is `DEFAULT`.
@@ -66,12 +67,12 @@ impl Rule {
         let (mut filter, mut substitution) = (None, None);
         if let Some(tail) = rest.strip_prefix('(') {
             let (pattern, tail) = tail.split_once(')')?;
-            (filter, rest) = (Some(Regex::new(&format!("^(?:{pattern})$")).ok()?), tail);
+            (filter, rest) = (Some(Regex::new(&with_ascii_classes(&format!("^(?:{pattern})$"))).ok()?), tail);
         }
         if let Some(tail) = rest.strip_prefix("s/") {
             let (from, tail) = tail.split_once('/')?;
             let (to, tail) = tail.split_once('/')?;
-            let from = Regex::new(from).ok()?;
+            let from = Regex::new(&with_ascii_classes(from)).ok()?;
             let to = replacement(to, from.captures_len())?;
             rest = tail.strip_prefix('g').unwrap_or(tail);
             substitution = Some((from, to, usize::from(!tail.starts_with('g'))));
@@ -159,6 +160,7 @@ mod tests {
             (r"RULE:[1:$1@$0](.*@B\.ORG)s/@.*//,DEFAULT", "app@B.ORG.EVIL", None),
             ("RULE:[1:$1](App.*)s/App-(.*)/$1x/g/L", "App-One@B.ORG", Some("onex")),
             ("RULE:[2:$1_$2]/U, DEFAULT", "a/b@A.ORG", Some("A_B")),
+            (r"RULE:[1:$1](\w+)/L", "\u{212a}afka@A.ORG", None),
             ("RULE:[2:$1_$2]/U, DEFAULT", "a@A.ORG", Some("a")),
             ("RULE:[1:$1]s/a/b/", "aa@A.ORG", Some("ba")),
             ("RULE:[1:$1]s/a/b/g", "aa@A.ORG", Some("bb")),
