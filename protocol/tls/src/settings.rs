@@ -4,8 +4,8 @@ use std::path::Path;
 
 use security::secret::Secret;
 
-/// `ssl.client.auth`
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+/// `ssl.client.auth`, from the weakest to the strictest.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum ClientAuth {
     None,
     Requested,
@@ -74,6 +74,11 @@ impl Settings {
     pub fn with_stores_of(&self, new: Self) -> Self {
         let Self { key_store, key_password, trust_store, .. } = new;
         Self { key_store, key_password, trust_store, ..self.clone() }
+    }
+
+    #[must_use]
+    pub fn has_stricter_client_auth(&self, other: &Self) -> bool {
+        self.client_auth > other.client_auth
     }
 
     /// Whether a client certificate of any public CA authenticates a user.

@@ -9,14 +9,15 @@ use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpStream};
 use std::os::fd::AsFd;
-use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::{self, Receiver, Sender, TryRecvError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use broker::messages::ids::ListenerId;
 use tls::{Context, Session};
 
-use super::stores::ListenerTls;
+use super::stores::{ListenerTls, lock};
 use super::transport::Transport;
 use crate::backend::Bell;
 use crate::inbox::Command;
@@ -46,6 +47,7 @@ pub struct Accepted {
 pub struct Handshakes {
     queue: Option<Sender<Accepted>>,
     bell: Arc<Bell>,
+    is_closed: Arc<Mutex<bool>>,
 }
 
 struct Pending {
@@ -66,6 +68,8 @@ struct Worker {
     pending: VecDeque<Pending>,
     /// Everything that clients had sent by then has been handled. Time spent on other handshakes since is not a client's delay.
     polled_at: Instant,
+    /// Locked during a hand-over, so that no connection reaches a loop after its listener was removed there.
+    is_closed: Arc<Mutex<bool>>,
 }
 
 /// What a handshake waits for. It reads nothing while it has bytes to send, so input must not wake it then.
@@ -77,11 +81,11 @@ impl Handshakes {
     pub fn start(tls: Arc<ListenerTls>, releases: Arc<Releases>) -> io::Result<Self> {
         let ((queue, accepted), bell) = (mpsc::channel(), Arc::new(Bell::new()?));
         let worker = Worker::new(tls, releases, PENDING_COUNT_MAX);
-        let own_bell = Arc::clone(&bell);
+        let (own_bell, is_closed) = (Arc::clone(&bell), Arc::clone(&worker.is_closed));
         std::thread::Builder::new()
             .name("tls-handshakes".into())
             .spawn(move || worker.run(&accepted, &own_bell))?;
-        Ok(Self { queue: Some(queue), bell })
+        Ok(Self { queue: Some(queue), bell, is_closed })
     }
 
     pub fn push(&self, accepted: Accepted) {
@@ -93,6 +97,7 @@ impl Handshakes {
 
 impl Drop for Handshakes {
     fn drop(&mut self) {
+        *lock(&self.is_closed) = true;
         self.queue = None;
         self.bell.raise();
     }
@@ -100,7 +105,14 @@ impl Drop for Handshakes {
 
 impl Worker {
     fn new(tls: Arc<ListenerTls>, releases: Arc<Releases>, slots_count: usize) -> Self {
-        Self { tls, releases, slots_count, pending: VecDeque::new(), polled_at: Instant::now() }
+        Self {
+            tls,
+            releases,
+            slots_count,
+            pending: VecDeque::new(),
+            polled_at: Instant::now(),
+            is_closed: Arc::default(),
+        }
     }
 
     fn run(mut self, queue: &Receiver<Accepted>, bell: &Bell) {
@@ -145,6 +157,13 @@ impl Worker {
                 Ok(accepted) => accepted,
                 Err(error) => return error == TryRecvError::Empty,
             };
+            if self.tls.rejects_clients.load(Ordering::SeqCst) {
+                self.fail(
+                    accepted,
+                    Some("the dynamic settings that check client certificates have not loaded"),
+                );
+                continue;
+            }
             if self.pending.len() == self.slots_count
                 && let Some(oldest) = self.pending.pop_front()
             {
@@ -181,6 +200,10 @@ impl Worker {
         };
         match user {
             Ok(user) => {
+                let is_closed = lock(&self.is_closed);
+                if *is_closed {
+                    return self.fail(pending.accepted, None);
+                }
                 let Accepted { socket, listener, address, host, .. } = pending.accepted;
                 let transport = Transport { socket: socket.into(), tls: Some(pending.session) };
                 host.inbox.put(Command::Open { transport, listener, address, user });
@@ -202,7 +225,6 @@ impl Worker {
 mod tests {
     use std::io::{Read, Write};
     use std::net::TcpListener;
-    use std::sync::atomic::Ordering;
 
     use super::*;
     use crate::inbox::Inbox;
@@ -246,6 +268,22 @@ mod tests {
         let mut released = Vec::new();
         releases.take(false, &mut released);
         released.len()
+    }
+
+    #[test]
+    fn a_handshake_that_ends_after_its_listener_is_closed_is_released() {
+        let mut rig = Rig::new(1);
+        let mut client = rig.connect();
+        client.set_nonblocking(true).unwrap();
+        rig.admitted();
+        *lock(&rig.worker.is_closed) = true;
+        let mut session = rig.worker.tls.context().connect("localhost").unwrap();
+        while !rig.worker.pending.is_empty() {
+            let _ = session.handshake(&mut client);
+            rig.worker.poll(&rig.bell, 10);
+        }
+        assert_eq!(rig.worker.tls.failures.load(Ordering::Relaxed), 0);
+        assert_eq!(released_count(&rig.worker.releases), 1);
     }
 
     #[test]

@@ -6,7 +6,8 @@
 //! Invariants:
 //! - a listener always has stores that loaded; new ones that do not load are logged and leave the old ones in use;
 //! - a listener whose TLS or SASL settings cannot be used is not opened, and is retried;
-//! - a dynamic `ssl.client.auth` applies from the start even if the dynamic stores do not load;
+//! - a dynamic `ssl.client.auth` applies from the start even if the dynamic stores do not load; where it cannot, every
+//!   client is rejected;
 //! - no response quotes a value that came from a config provider.
 
 use std::os::unix::fs::MetadataExt;
@@ -224,7 +225,9 @@ impl Renewal {
         }
         let mut all = std::mem::take(&mut self.tracked);
         for tracked in &mut all {
-            let Err(cause) = tracked.maybe_reload(&self.props, self.is_dynamic) else { continue };
+            let result = tracked.maybe_reload(&self.props, self.is_dynamic);
+            tracked.tls.rejects_clients.store(tracked.is_too_weak(&self.props), Ordering::SeqCst);
+            let Err(cause) = result else { continue };
             let cause = self.layers.iter().fold(cause, |cause, layers| redact(cause, layers, &self.props));
             let message = "failed to reload the TLS stores; keeping the old ones";
             tracked.tls.log(Level::Error, message, vec![("error", cause)]);
@@ -370,6 +373,21 @@ impl Tracked {
             self.opened_with.get_or_insert_with(|| settings.clone());
         }
         Ok(())
+    }
+
+    /// Whether a listener that still runs on the file's settings would admit clients that these reject.
+    fn is_too_weak(&self, props: &Props) -> bool {
+        if self.opened_with.is_some() || self.usage.role != Role::Listener {
+            return false;
+        }
+        // The other settings may be what does not load.
+        let mut client_auth = props.clone();
+        client_auth.retain(|key, _| key.ends_with("ssl.client.auth"));
+        let context = self.tls.context();
+        let used = context.settings();
+        self.usage.settings(&client_auth).is_ok_and(|wanted| wanted.has_stricter_client_auth(used))
+            || (used.trusts_public_clients()
+                && !self.settings(props).is_ok_and(|wanted| wanted.trusts_public_clients()))
     }
 
     /// Applies all of these settings but their stores. Only the first dynamic config can differ in those.

@@ -75,6 +75,8 @@ pub struct ListenerTls {
     pub name: String,
     /// Handshakes that have failed, accepted and dialed.
     pub failures: AtomicU64,
+    /// The context would admit clients that the dynamic config, which has not loaded, rejects.
+    pub(super) rejects_clients: AtomicBool,
     context: Mutex<Arc<Context>>,
     log_window: Mutex<LogWindow>,
     notify: Notify,
@@ -186,6 +188,7 @@ impl ListenerTls {
         let tls = Self {
             name: name.to_owned(),
             failures: AtomicU64::new(0),
+            rejects_clients: AtomicBool::new(false),
             context: Mutex::new(Arc::new(context)),
             log_window: Mutex::default(),
             notify,

@@ -278,6 +278,40 @@ fn client_certificates_stay_required_when_the_dynamic_stores_do_not_load_at_the_
 }
 
 #[test]
+fn a_listener_rejects_clients_while_its_dynamic_client_auth_cannot_apply() {
+    let (own, ca) = (data("server.pem"), data("ca.crt"));
+    let anonymous = format!("security.protocol=SSL\nssl.truststore.location={ca}\n");
+    let certified = format!("{anonymous}ssl.keystore.location={}", data("client.pem"));
+    for (lost, client) in [("types", &anonymous), ("ca.crt", &certified)] {
+        let folder = Folder::new("weak");
+        let kind = format!("${{file:{}:type}}", folder.file("types", "type=PEM\n").display());
+        let trust = folder.join("ca.crt").display().to_string();
+        std::fs::copy(&ca, &trust).unwrap();
+        let settings = [("ssl.keystore.location", own.as_str()), ("ssl.truststore.location", &ca)];
+        let mut node = started(crate::node("SSL", &settings));
+        let changes = [
+            ("listener.name.external.ssl.client.auth", "required"),
+            ("listener.name.external.ssl.keystore.type", &kind),
+            ("listener.name.external.ssl.truststore.location", &trust),
+        ];
+        alter(&node, &[&PROVIDER[..], &changes].concat());
+        assert!(node.stop().success());
+        let file = std::fs::read_to_string(node.properties()).unwrap();
+        std::fs::write(node.properties(), file.replace("ssl.truststore.location", "#")).unwrap();
+        let (lost, content) = (folder.join(lost), std::fs::read(folder.join(lost)).unwrap());
+        std::fs::remove_file(&lost).unwrap();
+        // The test CA stands for a public one.
+        node.start_with(|command| _ = command.env("SSL_CERT_FILE", &ca));
+        node.wait_until_it_serves();
+        let is_served = |client: &str| connect(&node, client).is_ok_and(|mut it| it.metadata(None).is_ok());
+        assert!(!is_served(client), "without {lost:?}");
+        std::fs::write(&lost, content).unwrap();
+        eventually("the listener serves again", || is_served(&certified).then_some(()));
+        assert!(!is_served(&anonymous));
+    }
+}
+
+#[test]
 fn a_listener_that_checks_client_certificates_cannot_lose_its_trust_store() {
     let (own, ca) = (data("server.pem"), data("ca.crt"));
     let settings = [
