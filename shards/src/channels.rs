@@ -56,7 +56,7 @@ struct Arrivals(AtomicU64);
 const ARRIVAL_BITS: usize = u64::BITS as usize;
 
 impl Arrivals {
-    /// Always a write, also where the bit is set: only so does whoever takes the bits next see the pushes before it.
+    /// Always a write, also where the bit is set: that makes the earlier pushes visible to the next reader of the bits.
     fn set(&self, from: usize) {
         self.0.fetch_or(1 << (from % ARRIVAL_BITS), Ordering::SeqCst);
     }

@@ -194,7 +194,7 @@ fn choose_interface(config: &Config) -> Result<Option<String>, String> {
     if let Some(wanted) = &config.interface {
         all.retain(|name| name == wanted || attribute(name, "address") == *wanted);
     }
-    // The appliance is IPv4 only: an interface must not pick up an address that nobody configured.
+    // The appliance is IPv4 only: an interface must not pick up an address that was not configured.
     all.iter()
         .for_each(|name| drop(std::fs::write(format!("/proc/sys/net/ipv6/conf/{name}/disable_ipv6"), "1")));
     all.retain(|name| {

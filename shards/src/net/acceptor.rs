@@ -363,7 +363,7 @@ impl Acceptor {
         self.controls.turned_away.evicted.fetch_add(told, Ordering::Relaxed);
     }
 
-    /// Opens and closes listeners until those are there that are wanted. One whose port cannot be bound is tried again with the
+    /// Opens and closes listeners to match the config. One whose port cannot be bound is retried at the
     /// next change of the config.
     fn follow(&mut self, wanted: &[ListenerSetup]) {
         let usable = self.stores.listeners();

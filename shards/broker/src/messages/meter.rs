@@ -23,7 +23,7 @@ pub struct Window {
     pub(crate) sample_ms: u64,
 }
 
-/// See the module's comment.
+/// One payer's usage of one quota.
 #[derive(Debug)]
 pub struct Meter {
     /// When and where it was created. Of two meters for the same usage, every shard keeps the later one.

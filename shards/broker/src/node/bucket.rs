@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use protocol::Mono;
 
-/// See the module's comment. It has its cache lines to itself, because what lies beside it is read for every request.
+/// A shared rate limit. It has its cache lines to itself, because what lies beside it is read for every request.
 #[derive(Default)]
 #[repr(align(128))]
 pub struct Bucket {

@@ -15,7 +15,7 @@ use crate::messages::ids::{CoreId, PartitionKey};
 const SLOTS_COUNT: usize = 1 << 16;
 const EMPTY: u16 = u16::MAX;
 
-/// See the module's comment.
+/// The owning shard of each slot, written once.
 pub struct Owners {
     slots: Box<[AtomicU16; SLOTS_COUNT]>,
     shards: u16,

@@ -14,7 +14,7 @@ use crate::node::owners::Owners;
 /// that is the emptiest while topics come and go must not collect them all.
 const SLOTS_LEAD_MAX: u32 = 64;
 
-/// See the module's comment.
+/// Chooses the owners of new replicas.
 pub struct Placement {
     broker: BrokerId,
     /// The replicas of the last image, by shard and [`Rank`].
