@@ -125,6 +125,15 @@ fn partitions(dir: &Path) -> Vec<String> {
     entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect()
 }
 
+/// Waits until the partition's folder is gone, also under the name that it has during its deletion.
+fn wait_until_removed(dir: &Path, partition: &str) {
+    let end = Instant::now() + Duration::from_secs(60);
+    while partitions(dir).iter().any(|name| name.starts_with(partition)) {
+        assert!(Instant::now() < end, "{:?}", partitions(dir));
+        std::thread::sleep(Duration::from_millis(20));
+    }
+}
+
 fn full_and_back(runtime: &str) {
     let Some(mount) = Mount::new(&format!("full-{runtime}"), 48) else { return };
     let dir = mount.at.join("data");
@@ -159,7 +168,8 @@ fn full_and_back(runtime: &str) {
     assert_eq!(produce_once_there_is_room(&mut connection, "a", end), end);
     assert_eq!(produce_once_there_is_room(&mut connection, "c", 0), 0);
     read(&mut connection, "a", end + 1);
-    assert!(!partitions(&dir).iter().any(|name| name == "b-0"));
+    // Those two may have fitted into the last free pages. A clean shutdown needs space for its checkpoint files.
+    wait_until_removed(&dir, "b-0");
     drop(connection);
     assert!(node.stop().success());
     let log = node.log();
