@@ -2,13 +2,13 @@
 
 use std::net::TcpStream;
 
-use client::{Connection, Error, Security};
+use client::Connection;
 use it::cluster::eventually;
 use it::folder::Folder;
 use it::node::{Node, free_ports};
 use protocol::client::{alter_configs as whole, incremental_alter_configs as incremental};
 
-use crate::{PLAIN_MODULE, TIMEOUT, connect, data, login, started, wait_for_line};
+use crate::{PLAIN_MODULE, TIMEOUT, connect, connect_to, data, login, started, wait_for_line};
 
 const KEY_STORE: &str = "listener.name.external.ssl.keystore.location";
 const BROKER: i8 = 4;
@@ -58,12 +58,6 @@ fn described(node: &Node) -> String {
 
 pub fn presents(node: &Node, certificate: &str) -> bool {
     connect(node, &format!("security.protocol=SSL\nssl.truststore.location={}", data(certificate))).is_ok()
-}
-
-fn connect_to(port: u16, properties: &str) -> Result<Connection, Error> {
-    let pairs = properties.lines().filter_map(|line| line.split_once('='));
-    let security = Security::from_properties(&pairs.map(|(key, value)| (key.into(), value.into())).collect());
-    Connection::connect_with(&format!("127.0.0.1:{port}"), "test", TIMEOUT, &security.unwrap())
 }
 
 #[test]

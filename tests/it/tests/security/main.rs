@@ -53,10 +53,14 @@ fn started(mut node: Node) -> Node {
 
 /// Connects to EXTERNAL with the lines of a client's properties file.
 fn connect(node: &Node, properties: &str) -> Result<Connection, Error> {
+    connect_to(node.external().port(), properties)
+}
+
+fn connect_to(port: u16, properties: &str) -> Result<Connection, Error> {
     let pairs = properties.lines().filter_map(|line| line.split_once('='));
     let security = Security::from_properties(&pairs.map(|(key, value)| (key.into(), value.into())).collect());
     Connection::connect_with(
-        &node.external().to_string(),
+        &format!("127.0.0.1:{port}"),
         "test",
         TIMEOUT,
         &security.expect("the stores load"),

@@ -10,6 +10,7 @@ use it::cluster::{BOTH, BROKER, Cluster, Voters, eventually};
 use it::folder::Folder;
 use it::kdc::Kdc;
 use it::node::Node;
+use it::wire::frame;
 use protocol::client::metadata::MetadataRequest;
 use protocol::client::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use protocol::client::sasl_handshake::SaslHandshakeRequest;
@@ -52,10 +53,6 @@ fn message(token: &str) -> SaslAuthenticateRequest<'static> {
     SaslAuthenticateRequest {
         auth_bytes: format!("n,,\u{1}auth=Bearer {token}\u{1}\u{1}").into_bytes().into(),
     }
-}
-
-fn frame(body: &[u8]) -> Vec<u8> {
-    [&(body.len() as u32).to_be_bytes(), body].concat()
 }
 
 fn read_frame(socket: &mut TcpStream) -> Option<Vec<u8>> {
