@@ -10,6 +10,7 @@
 //! - a consumer in a group goes back after a rebalance: only readers that choose their partitions themselves belong here.
 
 mod check;
+pub mod share;
 #[cfg(test)]
 mod tests;
 
