@@ -20,6 +20,7 @@ use crate::machine::Machine;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::event::Event;
 use crate::messages::ids::{CoreId, Issuer, RequestRef, Requester, Token};
+use crate::messages::io::IoResult;
 use crate::messages::job::JobResult;
 use crate::messages::peer::PeerError;
 use crate::messages::quota::QuotaKind;
@@ -199,6 +200,28 @@ impl Shard {
         }
     }
 
+    fn on_read(&mut self, now: Now, token: Token, result: IoResult<Bytes>, effects: &mut Effects) {
+        match token.issuer() {
+            Issuer::Partition => self.partitions.read(&mut self.node, token, result, effects),
+            Issuer::Request => {
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.read(&mut turn, token, result);
+            }
+            // These start no reads on a shard.
+            Issuer::Coordinator
+            | Issuer::CommitVerification
+            | Issuer::InDoubt
+            | Issuer::Untracked
+            | Issuer::Lifecycle
+            | Issuer::Assignments
+            | Issuer::AutoCreate
+            | Issuer::ProducerIds
+            | Issuer::Quorum
+            | Issuer::Replicas
+            | Issuer::Links => {}
+        }
+    }
+
     fn on_answer(&mut self, now: Now, token: Token, result: Result<Bytes, PeerError>, effects: &mut Effects) {
         match token.issuer() {
             Issuer::Lifecycle | Issuer::Assignments => {
@@ -219,7 +242,12 @@ impl Shard {
                 let (replicas, mut turn) = self.replicas(now, effects);
                 replicas.answered(&mut turn, token, &result);
             }
-            Issuer::Untracked | Issuer::Partition | Issuer::Quorum | Issuer::Links => {}
+            Issuer::Untracked
+            | Issuer::Partition
+            | Issuer::Quorum
+            | Issuer::Links
+            | Issuer::CommitVerification
+            | Issuer::InDoubt => {}
         }
     }
 }
@@ -248,13 +276,7 @@ impl Machine for Shard {
             Event::Synced { token, result } => {
                 self.partitions.synced(now, &mut self.node, token, result, effects);
             }
-            Event::Read { token, result } if token.issuer() == Issuer::Partition => {
-                self.partitions.read(&mut self.node, token, result, effects);
-            }
-            Event::Read { token, result } => {
-                let (requests, mut turn) = self.requests(now, effects);
-                requests.read(&mut turn, token, result);
-            }
+            Event::Read { token, result } => self.on_read(now, token, result, effects),
             Event::Job(done) => self.on_job(now, done, effects),
             Event::Mesh { from, message } => self.on_mesh(now, from, message, effects),
             Event::PeerRequest { from, token, .. } => {

@@ -12,27 +12,22 @@
 
 use std::sync::Arc;
 
-use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnResult, AddPartitionsToTxnTransaction};
 use protocol::client::consumer_group_describe as consumer_describe;
 use protocol::client::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
 };
 use protocol::client::delete_groups::DeletableGroupResult;
 use protocol::client::describe_groups::DescribedGroup;
-use protocol::client::describe_transactions::TransactionState;
-use protocol::client::end_txn::{EndTxnRequest, EndTxnResponse};
 use protocol::client::heartbeat::{HeartbeatRequest, HeartbeatResponse};
-use protocol::client::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use protocol::client::join_group::{JoinGroupRequest, JoinGroupResponse};
 use protocol::client::leave_group::{LeaveGroupRequest, LeaveGroupResponse};
 use protocol::client::list_groups::ListGroupsResponse;
-use protocol::client::list_transactions::{ListTransactionsRequest, ListTransactionsResponse};
 use protocol::client::offset_commit::{OffsetCommitRequest, OffsetCommitResponse};
 use protocol::client::offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
 use protocol::client::offset_fetch::{OffsetFetchRequestGroup, OffsetFetchResponseGroup};
 use protocol::client::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use protocol::client::txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
-use protocol::{ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId};
+use protocol::{EncodeError, ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId};
 
 use crate::log::LogEvent;
 use crate::overview::GroupFilter;
@@ -84,20 +79,6 @@ pub enum Request {
     CommitInTransaction(TxnOffsetCommitRequest<'static>),
     /// A transaction has ended that has written to this partition: its marker is to be written, and its offsets hold or go. Of all groups.
     Mark(Marker),
-
-    /// InitProducerId with a transactional id.
-    InitProducer(InitProducerIdRequest<'static>),
-    /// One transaction of an AddPartitionsToTxn. AddOffsetsToTxn asks it too, with the partition that the group lives in, and whoever leads a
-    /// partition, before a batch is taken (KIP-890).
-    AddPartitions(AddPartitionsToTxnTransaction<'static>),
-    EndTransaction(EndTxnRequest<'static>),
-    /// DescribeTransactions of one transactional id.
-    DescribeTransaction(String),
-    /// ListTransactions, of all transactional ids of the partition. The host applies its pattern
-    /// ([`pattern`](crate::transactions::overview::pattern)) to what all partitions say.
-    ListTransactions(ListTransactionsRequest<'static>),
-    /// What became of transactions that are open in the logs of partitions.
-    Resolve(Arc<[OpenTransaction]>),
 }
 
 impl Request {
@@ -106,7 +87,6 @@ impl Request {
     pub fn reads_committed(&self) -> bool {
         match self {
             Self::List(_) | Self::Describe(_) | Self::ConsumerDescribe(_) => true,
-            Self::DescribeTransaction(_) | Self::ListTransactions(_) => true,
             // The epoch of a KIP-848 member is checked against the newest state.
             Self::Fetch { group, require_stable } => {
                 !require_stable && group.member_id.is_none() && group.member_epoch < 0
@@ -115,7 +95,7 @@ impl Request {
         }
     }
 
-    /// The group or the transactional id that it is about; none where it is about all of a partition.
+    /// The group that it is about; none where it is about all of a partition.
     #[must_use]
     pub fn group(&self) -> Option<&str> {
         match self {
@@ -129,11 +109,7 @@ impl Request {
             Self::ConsumerHeartbeat(request) => Some(&request.group_id),
             Self::Describe(group) | Self::Delete(group) | Self::ConsumerDescribe(group) => Some(group),
             Self::CommitInTransaction(request) => Some(&request.group_id),
-            Self::InitProducer(request) => request.transactional_id.as_deref(),
-            Self::AddPartitions(transaction) => Some(&transaction.transactional_id),
-            Self::EndTransaction(request) => Some(&request.transactional_id),
-            Self::DescribeTransaction(id) => Some(id),
-            Self::List(_) | Self::Mark(_) | Self::ListTransactions(..) | Self::Resolve(_) => None,
+            Self::List(_) | Self::Mark(_) => None,
         }
     }
 }
@@ -155,13 +131,6 @@ pub enum Response {
     ConsumerDescribe(consumer_describe::DescribedGroup<'static>),
     CommitInTransaction(TxnOffsetCommitResponse<'static>),
     Mark(ErrorCode),
-    InitProducer(InitProducerIdResponse),
-    AddPartitions(AddPartitionsToTxnResult<'static>),
-    EndTransaction(EndTxnResponse),
-    DescribeTransaction(TransactionState<'static>),
-    ListTransactions(ListTransactionsResponse<'static>),
-    /// For each one that was asked about: none where its producer is not known here.
-    Resolve(Result<Vec<Option<Fate>>, ErrorCode>),
 }
 
 /// A transaction as a partition has it that it has written to.
@@ -214,19 +183,38 @@ pub enum Kind {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default, Debug)]
 pub struct WriteId(pub u64);
 
-/// Records that stand or fall together.
-#[derive(Clone, PartialEq, Debug)]
-pub struct Write {
-    pub id: WriteId,
-    pub kind: Kind,
-    pub records: Vec<Record>,
+/// A record of a coordinator's topic, as the host appends it.
+pub trait LogRecord {
+    /// Appends the key to one buffer and the value to the other. Returns whether there is a value.
+    fn encode_to(&self, key: &mut Vec<u8>, value: &mut Vec<u8>) -> Result<bool, EncodeError>;
+
+    /// The group or the transactional id that it is about.
+    fn subject(&self) -> &str;
 }
 
-/// What comes out of a coordinator, in order.
+impl LogRecord for Record {
+    fn encode_to(&self, key: &mut Vec<u8>, value: &mut Vec<u8>) -> Result<bool, EncodeError> {
+        self.encode(key, value)
+    }
+
+    fn subject(&self) -> &str {
+        self.group()
+    }
+}
+
+/// Records that stand or fall together.
 #[derive(Clone, PartialEq, Debug)]
-pub enum Output {
-    Write(Write),
-    Answer(Asker, Response),
+pub struct Write<R = Record> {
+    pub id: WriteId,
+    pub kind: Kind,
+    pub records: Vec<R>,
+}
+
+/// What comes out of a coordinator, in order. `R` and `A` are the records and the responses of its kind.
+#[derive(Clone, PartialEq, Debug)]
+pub enum Output<R = Record, A = Response> {
+    Write(Write<R>),
+    Answer(Asker, A),
     /// To be run beside the core; [`Groups::computed`](crate::groups::Groups::computed) takes what comes of it.
     Compute(Box<Work>),
     /// A partition is owed the end of a transaction. Leaves as an answer does, when all that came out before it is committed. The host

@@ -251,14 +251,7 @@ impl Groups {
             Request::CommitInTransaction(commit) => {
                 transactional::commit(self, world, asker, client, commit, out);
             }
-            Request::List(_)
-            | Request::Mark(_)
-            | Request::InitProducer(_)
-            | Request::AddPartitions(_)
-            | Request::EndTransaction(_)
-            | Request::DescribeTransaction(_)
-            | Request::ListTransactions(..)
-            | Request::Resolve(_) => unreachable!("the host asks transactions of that"),
+            Request::List(_) | Request::Mark(_) => unreachable!("they name no group"),
         }
         if !was_held {
             self.uncommitted.mark_created(first_write, &name);

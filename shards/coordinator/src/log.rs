@@ -60,7 +60,7 @@ impl LogEvent {
     }
 }
 
-impl From<LogEvent> for Output {
+impl<R, A> From<LogEvent> for Output<R, A> {
     fn from(event: LogEvent) -> Self {
         Self::Log(event)
     }

@@ -1,4 +1,4 @@
-//! The records of `__consumer_offsets` and of `__transaction_state`, as Apache Kafka 4.4 writes them.
+//! The records of `__consumer_offsets`, as Apache Kafka 4.4 writes them.
 //!
 //! Every record says what now holds under its key; without a value, nothing does. So a record can be taken back by the one that
 //! held before, and a log that compaction has thinned out gives the same state. Of share and streams groups, which are not served yet,
@@ -29,8 +29,6 @@ use protocol::group::legacy_offset_commit::LegacyOffsetCommitKey;
 use protocol::group::offset_commit::{OffsetCommitKey, OffsetCommitValue};
 use protocol::group::share_group_metadata::ShareGroupMetadataKey;
 use protocol::group::streams_group_metadata::StreamsGroupMetadataKey;
-use protocol::transaction;
-use protocol::transaction::transaction_log::{TransactionLogKey, TransactionLogValue};
 use protocol::wire::{DecodeError, EncodeError, Reader, put_string};
 
 /// Declares the record types that belong to groups of consumers: `Name(Key, Value: its decoder, and how it stops to borrow) in version`.
@@ -40,8 +38,6 @@ macro_rules! records {
         #[derive(Clone, PartialEq, Debug)]
         pub enum Record {
             $($(#[$doc])* $name($key, Option<$type>),)*
-            /// Of `__transaction_state`: what the producer with a transactional id is at, and the version that it is written in.
-            Transaction(TransactionLogKey<'static>, Option<TransactionLogValue<'static>>, i16),
             /// The epoch of a share or a streams group, by the type of its key: as long as it has one, its name is taken.
             Unserved { kind: i16, group: String, value: Option<Vec<u8>> },
         }
@@ -90,14 +86,6 @@ macro_rules! records {
                         }
                         Ok(v.is_some())
                     })*
-                    Self::Transaction(k, v, version) => {
-                        transaction::Key::from(k.clone()).encode_framed(key)?;
-                        if let Some(v) = v {
-                            value.extend_from_slice(&i16::to_be_bytes(*version));
-                            v.encode(value, *version)?;
-                        }
-                        Ok(v.is_some())
-                    }
                     Self::Unserved { kind, group, value: v } => {
                         key.extend_from_slice(&kind.to_be_bytes());
                         put_string(key, group, false)?;
@@ -112,17 +100,15 @@ macro_rules! records {
             pub fn is_tombstone(&self) -> bool {
                 match self {
                     $(Self::$name(_, value) => value.is_none(),)*
-                    Self::Transaction(_, value, _) => value.is_none(),
                     Self::Unserved { value, .. } => value.is_none(),
                 }
             }
 
-            /// The group or the transactional id that it is about.
+            /// The group that it is about.
             #[must_use]
             pub fn group(&self) -> &str {
                 match self {
                     $(Self::$name(key, _) => group_of!($name, key),)*
-                    Self::Transaction(key, ..) => &key.transactional_id,
                     Self::Unserved { group, .. } => group,
                 }
             }
@@ -151,21 +137,6 @@ macro_rules! version_of {
     ($name:ident, $value:ident, $version:literal) => {
         $version
     };
-}
-
-impl Record {
-    /// Reads a record of `__transaction_state`; `None` where it is of a type that is not known.
-    pub fn decode_transaction(key: &[u8], value: Option<&[u8]>) -> Result<Option<Self>, DecodeError> {
-        if !key.starts_with(&i16::to_be_bytes(TransactionLogKey::TYPE)) {
-            return Ok(None);
-        }
-        let transaction::Key::TransactionLog(key) = transaction::Key::decode_framed(key)?.into_owned();
-        let Some(bytes) = value else { return Ok(Some(Self::Transaction(key, None, 0))) };
-        let mut reader = Reader::new(bytes);
-        let version = reader.i16()?;
-        let value = TransactionLogValue::decode(&mut reader, version)?.into_owned();
-        Ok(Some(Self::Transaction(key, Some(value), version)))
-    }
 }
 
 /// The types of `__consumer_offsets` that [`Record`] knows. Type 0 is the offset commit of Kafka 0.8, whose value is read as the same.

@@ -9,13 +9,13 @@
 //! (KIP-890); 6 two-phase commit (KIP-939), unstable.
 
 use bytes::BytesMut;
-use coordinator::{Request, Response};
+use coordinator::transactions::{Request, Response};
 use protocol::ErrorCode;
 use protocol::client::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 
-use super::groups::{Part, ask_all};
+use super::transactions::{Part, ask_all, take_responses};
 use super::{Cx, Outcome};
 use crate::api::gather::Gather;
 use crate::api::waiting::Wait;
@@ -59,7 +59,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 
 /// The coordinator of the transactional id has answered.
 fn begun(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    match gather.take_responses().pop() {
+    match take_responses(gather).pop() {
         Some(Response::InitProducer(answer)) => cx.answer(answer),
         _ => Outcome::Close,
     }

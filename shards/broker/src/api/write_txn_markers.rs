@@ -10,8 +10,8 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use bytes::BytesMut;
+use coordinator::Request;
 use coordinator::ask::{Client, Marker};
-use coordinator::{Request, Response};
 use metadata::config::java;
 use protocol::client::write_txn_markers::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
@@ -24,9 +24,7 @@ use protocol::{ErrorCode, PartitionIndex, ProducerEpoch, ProducerId, Set, Uuid};
 use super::{Cx, Outcome, list_offsets};
 use crate::api::gather::Gather;
 use crate::coordinators;
-use crate::messages::coordinator::CoordinatorRequest;
 use crate::messages::ids::{PartitionKey, Requester};
-use crate::messages::mesh::Mesh;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 
 /// Of one producer, by topic and partition.
@@ -86,9 +84,8 @@ fn mark(cx: &mut Cx<'_>, row: u32, key: PartitionKey, topic: &str, marker: Marke
         return cx.ask_owner(row, key, PartitionRequest::WriteMarker { marker });
     }
     let client = Client { version: cx.head.version, ..Client::default() };
-    let question = Box::new(CoordinatorRequest { client, request: Request::Mark(marker) });
     let requester = Requester::row_of(cx.node.core, cx.request, row);
-    cx.node.send(cx.node.identity.owner(key), Mesh::CoordinatorRequest { requester, key, request: question });
+    coordinators::send_request(cx.node, requester, key, client, Request::Mark(marker));
     None
 }
 
@@ -139,12 +136,7 @@ fn by_topic(results: Results<'_>) -> Vec<WritableTxnMarkerTopicResult<'static>> 
 
 /// What became of a marker. A coordinator that is not ready counts as a leader that is elsewhere: whoever asks tries again.
 fn result(answer: Option<&ShardResponse>) -> ErrorCode {
-    let code = match answer {
-        Some(ShardResponse::WriteMarker(code)) => *code,
-        Some(ShardResponse::Coordinator(response)) if let Response::Mark(code) = **response => code,
-        _ => ErrorCode::UnknownServerError,
-    };
-    match code {
+    match answer.and_then(coordinators::markers::result).unwrap_or(ErrorCode::UnknownServerError) {
         ErrorCode::CoordinatorNotAvailable
         | ErrorCode::CoordinatorLoadInProgress
         | ErrorCode::NotCoordinator => ErrorCode::NotLeaderOrFollower,

@@ -4,18 +4,17 @@
 //! Without that a commit that was late on its way would begin a transaction that nobody ends, and whoever wants stable offsets would come back for
 //! ever. Where the transaction is open in the partition already, nothing waits.
 
-use coordinator::Request;
 use coordinator::ask::Marker;
 use coordinator::log::LogEvent;
-use protocol::client::add_partitions_to_txn::{
-    AddPartitionsToTxnResult, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
-};
+use coordinator::{Request, transactions};
+use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
 use protocol::{ErrorCode, ProducerEpoch, ProducerId};
 
 use super::{Coordinators, State, TOPIC, ask_transaction, guest};
 use crate::admission::{Decided, Place, verdict};
-use crate::messages::coordinator::CoordinatorRequest;
+use crate::messages::coordinator::{AnyRequest, CoordinatorRequest};
 use crate::messages::ids::{Issuer, PartitionKey, Requester, Token};
+use crate::messages::partition::ShardResponse;
 use crate::messages::timer::Timer;
 use crate::turn::Turn;
 
@@ -35,7 +34,7 @@ impl Coordinators {
         key: PartitionKey,
         question: &CoordinatorRequest,
     ) -> bool {
-        let Request::CommitInTransaction(commit) = &question.request else { return false };
+        let AnyRequest::Group(Request::CommitInTransaction(commit)) = &question.request else { return false };
         // The group's coordinator refuses a group without a name.
         if commit.group_id.is_empty() {
             return false;
@@ -59,7 +58,7 @@ impl Coordinators {
         question: &CoordinatorRequest,
         code: ErrorCode,
     ) {
-        let (Request::CommitInTransaction(commit), ErrorCode::InvalidProducerEpoch) =
+        let (AnyRequest::Group(Request::CommitInTransaction(commit)), ErrorCode::InvalidProducerEpoch) =
             (&question.request, code)
         else {
             return;
@@ -73,7 +72,7 @@ impl Coordinators {
             .with("client.id", &question.client.id)
             .with("client.host", &question.client.host);
         if let Some(State::Serving(served)) = self.hosts.get_mut(&key).map(|host| &mut host.state) {
-            served.act(turn, &self.view, |_, _, out| out.push(event.into()));
+            served.act(turn, &self.view, |_, _, out| out.groups.push(event.into()));
             self.settle(turn, key);
         }
     }
@@ -85,7 +84,7 @@ impl Coordinators {
         key: PartitionKey,
         (asker, question): (Requester, CoordinatorRequest),
     ) {
-        let Request::CommitInTransaction(commit) = &question.request else { return };
+        let AnyRequest::Group(Request::CommitInTransaction(commit)) = &question.request else { return };
         let place = Place { partition: key, producer: ProducerId(commit.producer_id) };
         let epoch = ProducerEpoch(commit.producer_epoch);
         let transaction = AddPartitionsToTxnTransaction {
@@ -108,18 +107,15 @@ impl Coordinators {
         place: Place,
         transaction: AddPartitionsToTxnTransaction<'static>,
     ) {
-        let token = turn.node.token(Issuer::Coordinator);
+        let token = turn.node.token(Issuer::CommitVerification);
         self.admission.ask(turn.now.mono, place, token, &transaction);
         ask_transaction(turn.node, guest(self.core, token, 0), transaction);
     }
 
-    /// The coordinator of a transaction has answered.
-    pub(super) fn coordinated(
-        &mut self,
-        turn: &mut Turn<'_>,
-        token: Token,
-        result: &AddPartitionsToTxnResult<'_>,
-    ) {
+    /// Handles a response to `Issuer::CommitVerification`.
+    pub fn on_verification(&mut self, turn: &mut Turn<'_>, token: Token, response: ShardResponse) {
+        let ShardResponse::Transaction(response) = response else { return };
+        let transactions::Response::AddPartitions(result) = &*response else { return };
         let mut decided = Vec::new();
         let answered = self.admission.answered(turn.now.mono, token, verdict(result), &mut decided);
         let Some((place, again)) = answered else { return };

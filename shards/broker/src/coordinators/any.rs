@@ -1,19 +1,80 @@
-//! A coordinator of either kind, as its host meets it: the groups of a partition of `__consumer_offsets`, or the transactional ids of one of
-//! `__transaction_state`.
+//! A coordinator of any kind behind one interface for its host, with the outputs and responses of all kinds.
 
 use coordinator::ask::Client;
 use coordinator::topics::Topic;
 use coordinator::work::Computed;
-use coordinator::{Asker, Groups, Output, Record, Request, Transactions, WriteId};
-use protocol::{Mono, Now, Rng};
+use coordinator::{Asker, Groups, Output, Record, Response, Transactions, WriteId, transactions};
+use protocol::{ErrorCode, Mono, Now, Rng};
 
+use super::kind::CoordinatorKind;
 use super::world::View;
-use crate::messages::coordinator::{Decode, ReplayEntry};
+use super::{refusal, transaction_errors};
+use crate::messages::coordinator::{AnyRecord, AnyRequest, Decode, ReplayEntry};
+use crate::messages::partition::ShardResponse;
+use crate::node::Node;
+
+const MISROUTED: &str = "a request goes to a partition of its own kind's topic";
 
 /// See the module's comment.
 pub enum AnyCoordinator {
     Groups(Box<Groups>),
     Transactions(Box<Transactions>),
+}
+
+/// What has come out of a coordinator. Only the list of its own kind is filled.
+#[derive(Default)]
+pub struct Outputs {
+    pub groups: Vec<Output>,
+    pub transactions: Vec<transactions::Output>,
+}
+
+/// A response of a coordinator of any kind.
+pub enum AnyResponse {
+    Group(Box<Response>),
+    Transaction(Box<transactions::Response>),
+}
+
+impl AnyResponse {
+    /// The response if the coordinator is not here, or not loaded.
+    #[must_use]
+    pub fn without_coordinator(node: &Node, request: &AnyRequest, version: i16, code: ErrorCode) -> Self {
+        match request {
+            AnyRequest::Group(request) => refusal::without_coordinator(node, request, version, code).into(),
+            AnyRequest::Transaction(request) => {
+                transaction_errors::without_coordinator(node, request, code).into()
+            }
+        }
+    }
+
+    /// The error that replaces this response if its write is not committed.
+    #[must_use]
+    pub fn into_error(self, version: i16, code: ErrorCode) -> Self {
+        match self {
+            Self::Group(response) => refusal::instead_of(*response, version, code).into(),
+            Self::Transaction(response) => transaction_errors::instead_of(*response, code).into(),
+        }
+    }
+}
+
+impl From<Response> for AnyResponse {
+    fn from(response: Response) -> Self {
+        Self::Group(Box::new(response))
+    }
+}
+
+impl From<transactions::Response> for AnyResponse {
+    fn from(response: transactions::Response) -> Self {
+        Self::Transaction(Box::new(response))
+    }
+}
+
+impl From<AnyResponse> for ShardResponse {
+    fn from(response: AnyResponse) -> Self {
+        match response {
+            AnyResponse::Group(response) => Self::Coordinator(response),
+            AnyResponse::Transaction(response) => Self::Transaction(response),
+        }
+    }
 }
 
 /// What a coordinator looks at while it acts.
@@ -26,11 +87,18 @@ pub struct Sight<'a> {
 impl AnyCoordinator {
     /// One that has read nothing yet.
     #[must_use]
-    pub fn new(is_of_groups: bool, rng: Rng) -> Self {
-        if is_of_groups {
-            Self::Groups(Box::new(Groups::new(rng)))
-        } else {
-            Self::Transactions(Box::new(Transactions::new()))
+    pub fn new(kind: CoordinatorKind, rng: Rng) -> Self {
+        match kind {
+            CoordinatorKind::Group => Self::Groups(Box::new(Groups::new(rng))),
+            CoordinatorKind::Transaction => Self::Transactions(Box::new(Transactions::new())),
+        }
+    }
+
+    #[must_use]
+    pub fn kind(&self) -> CoordinatorKind {
+        match self {
+            Self::Groups(_) => CoordinatorKind::Group,
+            Self::Transactions(_) => CoordinatorKind::Transaction,
         }
     }
 
@@ -38,8 +106,10 @@ impl AnyCoordinator {
     #[must_use]
     pub fn decoder(&self) -> Decode {
         match self {
-            Self::Groups(_) => Record::decode,
-            Self::Transactions(_) => Record::decode_transaction,
+            Self::Groups(_) => |key, value| Ok(Record::decode(key, value)?.map(AnyRecord::Group)),
+            Self::Transactions(_) => {
+                |key, value| Ok(transactions::Record::decode(key, value)?.map(AnyRecord::Transaction))
+            }
         }
     }
 
@@ -54,25 +124,30 @@ impl AnyCoordinator {
 
     /// While it is loaded.
     pub fn replay(&mut self, entry: ReplayEntry) {
-        match (self, entry) {
-            (Self::Groups(groups), ReplayEntry::Record(record)) => groups.replay(record),
-            (Self::Groups(groups), ReplayEntry::Transactional(producer, record)) => {
-                groups.replay_in_transaction(producer, record);
+        use ReplayEntry::{EndTransaction, Record, Transactional};
+        match self {
+            Self::Groups(groups) => match entry {
+                Record(AnyRecord::Group(record)) => groups.replay(record),
+                Transactional(producer, AnyRecord::Group(record)) => {
+                    groups.replay_in_transaction(producer, record);
+                }
+                EndTransaction(producer, is_committed) => groups.end_transaction(producer, is_committed),
+                Record(_) | Transactional(..) => unreachable!("its own decoder has read the record"),
+            },
+            // Only `__consumer_offsets` is written in transactions.
+            Self::Transactions(transactions) => {
+                if let Record(AnyRecord::Transaction(record)) = entry {
+                    transactions.replay(record);
+                }
             }
-            (Self::Groups(groups), ReplayEntry::EndTransaction(producer, is_committed)) => {
-                groups.end_transaction(producer, is_committed);
-            }
-            (Self::Transactions(transactions), ReplayEntry::Record(record)) => transactions.replay(record),
-            // Nobody writes there in transactions.
-            (Self::Transactions(_), ReplayEntry::Transactional(..) | ReplayEntry::EndTransaction(..)) => {}
         }
     }
 
-    pub fn loaded(&mut self, sight: Sight<'_>, out: &mut Vec<Output>) {
+    pub fn loaded(&mut self, sight: Sight<'_>, out: &mut Outputs) {
         match self {
-            Self::Groups(groups) => sight.of_groups(|world| groups.loaded(world, out)),
+            Self::Groups(groups) => sight.of_groups(|world| groups.loaded(world, &mut out.groups)),
             Self::Transactions(transactions) => {
-                sight.of_transactions(|world| transactions.loaded(world, out));
+                sight.of_transactions(|world| transactions.loaded(world, &mut out.transactions));
             }
         }
     }
@@ -82,15 +157,19 @@ impl AnyCoordinator {
         sight: Sight<'_>,
         asker: Asker,
         client: &Client,
-        request: Request,
-        out: &mut Vec<Output>,
+        request: AnyRequest,
+        out: &mut Outputs,
     ) {
         match self {
             Self::Groups(groups) => {
-                sight.of_groups(|world| groups.request(world, asker, client, request, out));
+                let AnyRequest::Group(request) = request else { unreachable!("{MISROUTED}") };
+                sight.of_groups(|world| groups.request(world, asker, client, request, &mut out.groups));
             }
             Self::Transactions(transactions) => {
-                sight.of_transactions(|world| transactions.request(world, asker, client, request, out));
+                let AnyRequest::Transaction(request) = request else { unreachable!("{MISROUTED}") };
+                sight.of_transactions(|world| {
+                    transactions.request(world, asker, client, request, &mut out.transactions)
+                });
             }
         }
     }
@@ -103,42 +182,51 @@ impl AnyCoordinator {
     }
 
     /// Returns the waiting requests that depend on these writes.
-    pub fn taken_back(&mut self, sight: Sight<'_>, from: WriteId, out: &mut Vec<Output>) -> Vec<Asker> {
+    pub fn taken_back(&mut self, sight: Sight<'_>, from: WriteId, out: &mut Outputs) -> Vec<Asker> {
         match self {
-            Self::Groups(groups) => sight.of_groups(|world| groups.taken_back(world, from, out)),
+            Self::Groups(groups) => sight.of_groups(|world| groups.taken_back(world, from, &mut out.groups)),
             Self::Transactions(transactions) => {
-                sight.of_transactions(|world| transactions.taken_back(world, from, out));
+                sight.of_transactions(|world| transactions.taken_back(world, from, &mut out.transactions));
                 Vec::new()
             }
         }
     }
 
     /// What groups have committed of them goes. Of transactions nobody is owed a marker any more; the host sees to that.
-    pub fn topics_deleted(&mut self, sight: Sight<'_>, topics: &[Topic], out: &mut Vec<Output>) {
-        if let Self::Groups(groups) = self {
-            sight.of_groups(|world| groups.topics_deleted(world, topics, out));
+    pub fn topics_deleted(&mut self, sight: Sight<'_>, topics: &[Topic], out: &mut Outputs) {
+        match self {
+            Self::Groups(groups) => {
+                sight.of_groups(|world| groups.topics_deleted(world, topics, &mut out.groups))
+            }
+            Self::Transactions(_) => {}
         }
     }
 
-    pub fn computed(&mut self, sight: Sight<'_>, computed: Computed, out: &mut Vec<Output>) {
-        if let Self::Groups(groups) = self {
-            sight.of_groups(|world| groups.computed(world, computed, out));
+    pub fn computed(&mut self, sight: Sight<'_>, computed: Computed, out: &mut Outputs) {
+        match self {
+            Self::Groups(groups) => {
+                sight.of_groups(|world| groups.computed(world, computed, &mut out.groups))
+            }
+            Self::Transactions(_) => {}
         }
     }
 
     /// A partition has got the marker of that number, or is gone.
-    pub fn marked(&mut self, sight: Sight<'_>, number: u64, out: &mut Vec<Output>) {
-        if let Self::Transactions(transactions) = self {
-            sight.of_transactions(|world| transactions.marked(world, number, out));
+    pub fn marked(&mut self, sight: Sight<'_>, number: u64, out: &mut Outputs) {
+        match self {
+            Self::Transactions(transactions) => {
+                sight.of_transactions(|world| transactions.marked(world, number, &mut out.transactions))
+            }
+            Self::Groups(_) => {}
         }
     }
 
     /// Carries out a part of what is due. Returns whether more of it may follow in this turn.
-    pub fn tick(&mut self, sight: Sight<'_>, out: &mut Vec<Output>) -> bool {
+    pub fn tick(&mut self, sight: Sight<'_>, out: &mut Outputs) -> bool {
         match self {
-            Self::Groups(groups) => sight.of_groups(|world| groups.tick(world, out)),
+            Self::Groups(groups) => sight.of_groups(|world| groups.tick(world, &mut out.groups)),
             Self::Transactions(transactions) => {
-                sight.of_transactions(|world| transactions.tick(world, out));
+                sight.of_transactions(|world| transactions.tick(world, &mut out.transactions));
                 false
             }
         }

@@ -1,21 +1,24 @@
-//! What a coordinator has written and the log has not committed yet, and the answers and markers that wait for it.
+//! What a coordinator has written and the log has not committed yet, and the answers and actions that wait for it.
 //!
 //! Packs writes of one kind into as few batches as the topic allows, each write whole in one. Knows no log and no group: its owner
 //! appends the batches and says what became of them.
 //!
 //! Invariants:
-//! - answers leave in the order in which they came out, each when everything that came out before it is committed; so do markers
-//!   for other partitions;
+//! - answers leave in the order in which they came out, each when everything that came out before it is committed; so do deferred
+//!   actions, such as markers for other partitions;
 //! - writes are numbered upwards, and so are the batches that hold them; a number that was taken back does not come again.
 
 use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
-use coordinator::ask::{Kind, Owed, Write};
-use coordinator::{Asker, Response, WriteId};
+use coordinator::ask::{Kind, LogRecord, Write};
+use coordinator::{Asker, WriteId};
 use protocol::compress::{Codec, Compression};
 use protocol::records::{BatchBuilder, EndTxnMarker};
 use protocol::{ErrorCode, Mono, Offset, ProducerId, Timestamp};
+
+use super::any::AnyResponse;
+use super::markers::PendingMarker;
 
 /// More than a record needs beside its key and its value.
 const RECORD_OVERHEAD: usize = 40;
@@ -35,7 +38,12 @@ struct Parked {
     /// And no longer than this.
     deadline: Mono,
     asker: Asker,
-    response: Response,
+    response: AnyResponse,
+}
+
+/// What a coordinator wants done once its earlier writes are committed. The numbers are the coordinator's own.
+pub enum Deferred {
+    Marker(u64, PendingMarker),
 }
 
 /// What batches may take.
@@ -58,8 +66,8 @@ pub struct Journal {
     /// The newest write that stands.
     newest: WriteId,
     parked: VecDeque<Parked>,
-    /// Markers that other partitions are owed, each with the write that it waits for.
-    owed: VecDeque<(WriteId, Owed)>,
+    /// Each with the write that it waits for.
+    deferred: VecDeque<(WriteId, Deferred)>,
 }
 
 impl Journal {
@@ -74,16 +82,17 @@ impl Journal {
             appended: VecDeque::new(),
             newest: WriteId(0),
             parked: VecDeque::new(),
-            owed: VecDeque::new(),
+            deferred: VecDeque::new(),
         }
     }
 
     /// Takes a write in. One that no batch can hold is refused; nothing of it is kept.
-    pub fn write(&mut self, now: Timestamp, write: &Write) -> Result<(), ErrorCode> {
+    pub fn write(&mut self, now: Timestamp, write: &Write<impl LogRecord>) -> Result<(), ErrorCode> {
         let (mut records, mut size) = (Vec::with_capacity(write.records.len()), 0);
         for record in &write.records {
             let (mut key, mut value) = (Vec::new(), Vec::new());
-            let has_value = record.encode(&mut key, &mut value).map_err(|_| ErrorCode::UnknownServerError)?;
+            let has_value =
+                record.encode_to(&mut key, &mut value).map_err(|_| ErrorCode::UnknownServerError)?;
             size += key.len() + value.len() + RECORD_OVERHEAD;
             records.push((key, has_value.then_some(value)));
         }
@@ -143,7 +152,7 @@ impl Journal {
     }
 
     /// Gives an answer back that can leave at once, and keeps one that has to wait.
-    pub fn answer(&mut self, asker: Asker, response: Response, deadline: Mono) -> Option<Response> {
+    pub fn answer(&mut self, asker: Asker, response: AnyResponse, deadline: Mono) -> Option<AnyResponse> {
         if self.is_committed() {
             return Some(response);
         }
@@ -151,12 +160,12 @@ impl Journal {
         None
     }
 
-    /// The same for a marker.
-    pub fn owe(&mut self, owed: Owed) -> Option<Owed> {
+    /// The same for a deferred action.
+    pub fn defer(&mut self, action: Deferred) -> Option<Deferred> {
         if self.is_committed() {
-            return Some(owed);
+            return Some(action);
         }
-        self.owed.push_back((self.newest, owed));
+        self.deferred.push_back((self.newest, action));
         None
     }
 
@@ -199,8 +208,8 @@ impl Journal {
         self.ready.front().expect("it was given out").first
     }
 
-    /// Everything before `upto` is committed. Says which write is the last of it; [`Journal::due`] has the answers, [`Journal::due_marker`]
-    /// the markers.
+    /// Everything before `upto` is committed. Says which write is the last of it; [`Journal::due`] has the answers, [`Journal::due_action`]
+    /// the deferred actions.
     pub fn committed(&mut self, upto: Offset) -> Option<WriteId> {
         let mut last = None;
         while let Some(batch) = self.appended.pop_front_if(|batch| batch.body <= upto) {
@@ -210,16 +219,16 @@ impl Journal {
     }
 
     /// An answer whose time to leave has come.
-    pub fn due(&mut self) -> Option<(Asker, Response)> {
+    pub fn due(&mut self) -> Option<(Asker, AnyResponse)> {
         let first = self.first_open();
         let parked = self.parked.pop_front_if(|parked| parked.behind < first)?;
         Some((parked.asker, parked.response))
     }
 
-    /// A marker whose time to leave has come.
-    pub fn due_marker(&mut self) -> Option<Owed> {
+    /// A deferred action whose time to leave has come.
+    pub fn due_action(&mut self) -> Option<Deferred> {
         let first = self.first_open();
-        self.owed.pop_front_if(|(behind, _)| *behind < first).map(|(_, owed)| owed)
+        self.deferred.pop_front_if(|(behind, _)| *behind < first).map(|(_, action)| action)
     }
 
     /// The first write that is not committed.
@@ -235,10 +244,10 @@ impl Journal {
         self.appended.iter().find(|batch| batch.body > from).map(|batch| batch.first)
     }
 
-    /// A write and all behind it are taken back; [`Journal::undone`] has the answers that have waited for them. Nobody is owed the markers
-    /// that have.
+    /// A write and all behind it are taken back; [`Journal::undone`] has the answers that have waited for them. The deferred actions
+    /// that have are dropped.
     pub fn take_back(&mut self, from: WriteId) {
-        self.owed.retain(|(behind, _)| *behind < from);
+        self.deferred.retain(|(behind, _)| *behind < from);
         self.growing.take_if(|batch| batch.first >= from);
         self.ready.retain(|batch| batch.first < from);
         self.appended.retain(|batch| batch.first < from);
@@ -249,14 +258,14 @@ impl Journal {
     }
 
     /// An answer that has waited for `from` or for what came behind it, and for which write.
-    pub fn undone(&mut self, from: WriteId) -> Option<(WriteId, Asker, Response)> {
+    pub fn undone(&mut self, from: WriteId) -> Option<(WriteId, Asker, AnyResponse)> {
         self.parked
             .pop_back_if(|parked| parked.behind >= from)
             .map(|parked| (parked.behind, parked.asker, parked.response))
     }
 
     /// An answer that has waited too long. What it waits for stays in the log.
-    pub fn late(&mut self, now: Mono) -> Option<(Asker, Response)> {
+    pub fn late(&mut self, now: Mono) -> Option<(Asker, AnyResponse)> {
         self.parked
             .pop_front_if(|parked| parked.deadline <= now)
             .map(|parked| (parked.asker, parked.response))
@@ -271,7 +280,7 @@ impl Journal {
     /// Panics where something does not hold that must between two turns.
     pub fn check(&self) {
         assert!(!self.is_committed() || self.parked.is_empty(), "answers wait for nothing");
-        assert!(!self.is_committed() || self.owed.is_empty(), "markers wait for nothing");
+        assert!(!self.is_committed() || self.deferred.is_empty(), "actions wait for nothing");
         assert!(self.parked.iter().is_sorted_by_key(|parked| parked.behind), "answers out of order");
         assert!(self.appended.iter().is_sorted_by_key(|batch| (batch.first, batch.body)), "batches too");
     }
@@ -288,7 +297,7 @@ pub fn compression(id: i32) -> Compression {
 mod tests {
     use std::fmt::Write as _;
 
-    use coordinator::Record;
+    use coordinator::{Record, Response};
     use protocol::client::heartbeat::HeartbeatResponse;
     use protocol::group::offset_commit::OffsetCommitKey;
     use protocol::records::BatchView;
@@ -321,7 +330,7 @@ mod tests {
                 "a" => {
                     asked += 1;
                     let answer = Response::Heartbeat(HeartbeatResponse::default());
-                    if journal.answer(Asker(asked), answer, Mono::NEVER).is_some() {
+                    if journal.answer(Asker(asked), answer.into(), Mono::NEVER).is_some() {
                         write!(log, "{asked}! ").expect("a string takes all");
                     }
                 }

@@ -10,7 +10,7 @@ use protocol::{ErrorCode, Mono};
 
 use super::any::AnyCoordinator;
 use super::{Coordinators, State};
-use crate::messages::coordinator::CoordinatorRequest;
+use crate::messages::coordinator::{AnyRequest, CoordinatorRequest};
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
@@ -65,7 +65,7 @@ impl Coordinators {
                 Some(State::Serving(served)) => Some(served.coordinator()),
                 _ => None,
             };
-            let (Some(AnyCoordinator::Groups(groups)), Request::List(filter)) =
+            let (Some(AnyCoordinator::Groups(groups)), AnyRequest::Group(Request::List(filter))) =
                 (coordinator, &question.request)
             else {
                 self.listings.looked_at += coordinator.map_or(0, AnyCoordinator::held_count);

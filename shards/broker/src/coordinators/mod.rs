@@ -12,30 +12,28 @@
 mod admitted;
 pub mod any;
 mod event_log;
-mod in_doubt;
 mod journal;
+pub mod kind;
 mod listing;
 pub mod load;
-mod owed;
+pub mod markers;
 pub mod refusal;
 pub mod remote;
 mod report;
 mod served;
+pub mod transaction_errors;
 mod world;
 
 use coordinator::ask::{Client, Kind};
 use coordinator::topics::Topic;
-use coordinator::{Request, Response};
+use coordinator::{Request, transactions};
 use metadata::config::java;
 use metadata::delta::TopicChange;
 use protocol::client::add_partitions_to_txn::AddPartitionsToTxnTransaction;
-use protocol::compress::Compression;
-use protocol::{
-    ErrorCode, LeaderEpoch, Map, Mono, Offset, PartitionIndex, ProducerEpoch, ProducerId, Rng, Uuid,
-};
+use protocol::{ErrorCode, LeaderEpoch, Map, Mono, Offset, PartitionIndex, ProducerEpoch, ProducerId, Rng};
 
 use crate::admission::{Admission, Patience};
-use crate::messages::coordinator::{ComputedWork, CoordinatorRequest, InterBrokerRequest, LoadedChunk};
+use crate::messages::coordinator::{AnyRequest, ComputedWork, CoordinatorRequest, LoadedChunk};
 use crate::messages::ids::{CoreId, Issuer, PartitionKey, Requester, RequesterKind, Token};
 use crate::messages::io::io_result;
 use crate::messages::job::{JobQueue, JobResult};
@@ -47,11 +45,12 @@ use crate::messages::partition::{
 use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::turn::Turn;
-use any::AnyCoordinator;
-use in_doubt::InDoubt;
-use journal::{Journal, Limits};
+use any::{AnyCoordinator, AnyResponse};
+use journal::Journal;
+use kind::CoordinatorKind;
 use listing::Listings;
 use load::{Load, PIECE_BYTES_MAX};
+use markers::in_doubt::InDoubt;
 use remote::Remote;
 use served::Served;
 use world::View;
@@ -82,17 +81,10 @@ pub fn transactions_of(node: &Node, id: &str) -> Option<PartitionKey> {
     place_of(node, TRANSACTION_TOPIC, id)
 }
 
-/// The partition whose coordinator a request is for, if it is for one and the topic is there.
+/// The partition of the group that a request is about, if it is about one and the topic is there.
 #[must_use]
 pub fn of_request(node: &Node, request: &Request) -> Option<PartitionKey> {
-    let topic = match request {
-        Request::InitProducer(_)
-        | Request::AddPartitions(_)
-        | Request::EndTransaction(_)
-        | Request::DescribeTransaction(_) => TRANSACTION_TOPIC,
-        _ => TOPIC,
-    };
-    place_of(node, topic, request.group()?)
+    place_of(node, TOPIC, request.group()?)
 }
 
 /// The partition of a coordinators' topic that a name belongs to, if the topic is there. As in Kafka, partitions that are added to the
@@ -103,7 +95,17 @@ pub fn place_of(node: &Node, topic: &str, name: &str) -> Option<PartitionKey> {
     Some(PartitionKey { topic: topic.id, partition: partition_of(name, topic.initial_partitions) })
 }
 
-/// Asks the coordinator of a transaction whether partitions belong to it, or has them added (KIP-890). An [`ShardResponse::Coordinator`] comes for it.
+/// The partitions of a coordinators' topic that this broker leads.
+#[must_use]
+pub fn led_here(node: &Node, topic: &str) -> Vec<PartitionKey> {
+    let Some(topic) = node.topic_named(topic) else { return Vec::new() };
+    let keys =
+        (0..topic.partitions).map(|index| PartitionKey { topic: topic.id, partition: PartitionIndex(index) });
+    let leader = |key: &PartitionKey| Some(node.image.partition(key.topic, key.partition)?.leader);
+    keys.filter(|key| leader(key) == Some(node.identity.id)).collect()
+}
+
+/// Asks the coordinator of a transaction whether partitions belong to it, or has them added (KIP-890). A [`ShardResponse::Transaction`] comes for it.
 pub fn ask_transaction(
     node: &mut Node,
     asker: Requester,
@@ -111,23 +113,28 @@ pub fn ask_transaction(
 ) {
     let coordinator = transactions_of(node, &transaction.transactional_id);
     if let Some(broker) = coordinator.and_then(|key| remote::leader_elsewhere(node, key)) {
-        return remote::send(node, asker, broker, InterBrokerRequest::AddPartition(transaction));
+        let transaction = Box::new(transaction);
+        return node.send(node.core, Mesh::RemoteVerification { requester: asker, broker, transaction });
     }
-    let request = Request::AddPartitions(transaction);
+    let request = transactions::Request::AddPartitions(transaction);
     let Some(key) = coordinator else {
-        let code = ErrorCode::CoordinatorNotAvailable;
-        let refusal = refusal::to_request(&request, ADD_PARTITIONS_VERSION, code);
-        return node.send(
-            asker.core,
-            Mesh::Response { requester: asker, response: ShardResponse::Coordinator(Box::new(refusal)) },
-        );
+        let response = transaction_errors::to_request(&request, ErrorCode::CoordinatorNotAvailable);
+        let response = ShardResponse::Transaction(Box::new(response));
+        return node.send(asker.core, Mesh::Response { requester: asker, response });
     };
-    let client = Client { version: ADD_PARTITIONS_VERSION, ..Client::default() };
-    let question = Box::new(CoordinatorRequest { client, request });
-    node.send(
-        node.identity.owner(key),
-        Mesh::CoordinatorRequest { requester: asker, key, request: question },
-    );
+    send_request(node, asker, key, Client { version: ADD_PARTITIONS_VERSION, ..Client::default() }, request);
+}
+
+/// Sends a request to the coordinator of a partition on this broker. The partition must be of the topic of the request's kind.
+pub fn send_request(
+    node: &mut Node,
+    requester: Requester,
+    key: PartitionKey,
+    client: Client,
+    request: impl Into<AnyRequest>,
+) {
+    let request = Box::new(CoordinatorRequest { client, request: request.into() });
+    node.send(node.identity.owner(key), Mesh::CoordinatorRequest { requester, key, request });
 }
 
 /// See the module's comment.
@@ -145,7 +152,6 @@ pub struct Coordinators {
     pub remote: Remote,
     listings: Listings,
     view: View,
-    compression: Compression,
     rng: Rng,
     /// What transactional producers ask who need an id, while the next block is on its way.
     awaiting_ids: Vec<(Requester, PartitionKey, CoordinatorRequest)>,
@@ -153,8 +159,7 @@ pub struct Coordinators {
 
 /// The place of a partition's coordinator, whether it is there or not.
 struct Host {
-    /// Or of transactions.
-    is_of_groups: bool,
+    kind: CoordinatorKind,
     /// Under which the partition is followed and read.
     token: Token,
     /// Counts coordinators: what was begun for an earlier one is of no use to the next.
@@ -186,7 +191,6 @@ impl Coordinators {
             remote: Remote::default(),
             listings: Listings::default(),
             view: View::new(node),
-            compression: journal::compression(node.identity.config.fixed.offsets_topic_compression_codec),
             rng,
             awaiting_ids: Vec::new(),
         }
@@ -212,11 +216,8 @@ impl Coordinators {
             if is_deleted {
                 deleted.push(world::of_topic(&topic.topic));
             }
-            let is_of_groups = &*topic.topic.name == TOPIC;
-            if !is_of_groups && &*topic.topic.name != TRANSACTION_TOPIC {
-                continue;
-            }
-            if !is_of_groups && topic.kind == TopicChange::Created {
+            let Some(kind) = CoordinatorKind::of_topic(&topic.topic.name) else { continue };
+            if kind == CoordinatorKind::Transaction && topic.kind == TopicChange::Created {
                 self.doubt_all(turn);
             }
             if let Some(grown) = turn.node.topic(topic.topic.id)
@@ -238,14 +239,14 @@ impl Coordinators {
                 if is_deleted {
                     self.forget(turn, key);
                 } else if turn.node.identity.owner(key) == self.core && !self.hosts.contains_key(&key) {
-                    self.follow(turn, key, is_of_groups);
+                    self.follow(turn, key, kind);
                 }
             }
         }
         if !published.delta.configs.is_empty() {
             for (key, host) in &mut self.hosts {
                 if let State::Serving(served) = &mut host.state {
-                    served.journal.limits = limits(turn.node, key.topic, host.is_of_groups);
+                    served.journal.limits = host.kind.limits(turn.node, key.topic);
                 }
             }
         }
@@ -273,9 +274,9 @@ impl Coordinators {
         }
     }
 
-    fn follow(&mut self, turn: &mut Turn<'_>, key: PartitionKey, is_of_groups: bool) {
+    fn follow(&mut self, turn: &mut Turn<'_>, key: PartitionKey, kind: CoordinatorKind) {
         let token = turn.node.token(Issuer::Coordinator);
-        let host = Host { is_of_groups, token, life: 0, state: State::Away, timer: Mono::NEVER };
+        let host = Host { kind, token, life: 0, state: State::Away, timer: Mono::NEVER };
         self.hosts.insert(key, host);
         self.followers.insert(token, key);
         let asker = guest(self.core, token, 0);
@@ -302,8 +303,31 @@ impl Coordinators {
         key: PartitionKey,
         question: CoordinatorRequest,
     ) {
+        match &question.request {
+            AnyRequest::Group(_) => self.ask_groups(turn, asker, key, question),
+            // Nothing is committed, and a broker that waited for this row would ask for no other.
+            AnyRequest::Transaction(transactions::Request::AddPartitions(_))
+                if self.is_serving(key) && turn.partitions.is_under_min_isr(key) =>
+            {
+                Self::refuse(turn, asker, &question, ErrorCode::CoordinatorNotAvailable);
+            }
+            AnyRequest::Transaction(transactions::Request::ListTransactions(_)) => {
+                self.list(turn, asker, key, question);
+            }
+            AnyRequest::Transaction(_) => self.ask_here(turn, asker, key, question),
+        }
+    }
+
+    fn ask_groups(
+        &mut self,
+        turn: &mut Turn<'_>,
+        asker: Requester,
+        key: PartitionKey,
+        question: CoordinatorRequest,
+    ) {
+        let AnyRequest::Group(request) = &question.request else { return };
         // What the log refuses takes along what was written behind it, which is mostly of others.
-        let objection = match &question.request {
+        let objection = match request {
             Request::Mark(marker) => turn.partitions.objects_to(key, Kind::Marker(*marker)),
             Request::CommitInTransaction(commit) => {
                 let producer = (ProducerId(commit.producer_id), ProducerEpoch(commit.producer_epoch));
@@ -315,19 +339,15 @@ impl Coordinators {
             self.log_if_fenced(turn, key, &question, code);
             return Self::refuse(turn, asker, &question, code);
         }
-        match &question.request {
+        match request {
             // It comes again, and finds it decided.
             Request::CommitInTransaction(commit)
                 if turn.partitions.is_in_doubt(key, ProducerId(commit.producer_id)) =>
             {
                 return Self::refuse(turn, asker, &question, ErrorCode::CoordinatorLoadInProgress);
             }
-            // Nothing is committed, and a broker that waited for this row would ask for no other.
-            Request::AddPartitions(_) if self.is_serving(key) && turn.partitions.is_under_min_isr(key) => {
-                return Self::refuse(turn, asker, &question, ErrorCode::CoordinatorNotAvailable);
-            }
             Request::Mark(marker) => self.ended(turn, key, marker),
-            Request::List(_) | Request::ListTransactions(..) => return self.list(turn, asker, key, question),
+            Request::List(_) => return self.list(turn, asker, key, question),
             Request::CommitInTransaction(_)
                 if self.is_serving(key) && self.must_be_let_in(turn, key, &question) =>
             {
@@ -351,7 +371,9 @@ impl Coordinators {
     ) {
         let code = match self.hosts.get_mut(&key).map(|host| &mut host.state) {
             Some(State::Serving(served)) => {
-                if served.awaits_id(turn, &self.view, Some(&question.request)) {
+                if let AnyRequest::Transaction(request) = &question.request
+                    && served.awaits_id(turn, &self.view, Some(request))
+                {
                     return self.awaiting_ids.push((asker, key, question));
                 }
                 served.ask(turn, &self.view, asker, question);
@@ -371,37 +393,20 @@ impl Coordinators {
     }
 
     fn refuse(turn: &mut Turn<'_>, asker: Requester, question: &CoordinatorRequest, code: ErrorCode) {
-        let refusal =
-            refusal::without_coordinator(turn.node, &question.request, question.client.version, code);
-        let answer = ShardResponse::Coordinator(Box::new(refusal));
-        turn.node.send(asker.core, Mesh::Response { requester: asker, response: answer });
+        let response =
+            AnyResponse::without_coordinator(turn.node, &question.request, question.client.version, code);
+        turn.node.send(asker.core, Mesh::Response { requester: asker, response: response.into() });
     }
 
-    /// A partition says something to its coordinator, or another coordinator does.
-    pub fn answered(&mut self, turn: &mut Turn<'_>, token: Token, row: u32, answer: ShardResponse) {
-        if let ShardResponse::Coordinator(response) = &answer
-            && let Response::AddPartitions(result) = &**response
-        {
-            return self.coordinated(turn, token, result);
-        }
-        let answer = match answer {
-            ShardResponse::Coordinator(response) => match *response {
-                Response::Resolve(fates) => return self.resolved(turn, (token, row), fates),
-                Response::Mark(code) => ShardResponse::WriteMarker(code),
-                _ => return,
-            },
-            answer => answer,
-        };
-        if let ShardResponse::WriteMarker(code) = answer
-            && self.ended_in_doubt(turn, token, code)
-        {
-            return;
-        }
+    /// Handles a response or a notification to `Issuer::Coordinator`.
+    pub fn on_response(&mut self, turn: &mut Turn<'_>, token: Token, row: u32, response: ShardResponse) {
         let Some(key) = self.followers.get(&token).copied() else { return };
-        match answer {
+        if let Some(code) = markers::result(&response) {
+            return self.marked(turn, key, row, code);
+        }
+        match response {
             ShardResponse::Notification(change) => self.changed(turn, key, change),
             ShardResponse::Fetch(fetched) if self.hosts[&key].life == row => self.located(turn, key, fetched),
-            ShardResponse::WriteMarker(code) => self.marked(turn, key, row, code),
             _ => {}
         }
     }
@@ -421,7 +426,7 @@ impl Coordinators {
             (_, PartitionChange::Resigned) => return self.stop(turn, key),
             (State::Away, PartitionChange::BecameLeader { epoch, end }) => {
                 host.life += 1;
-                let coordinator = AnyCoordinator::new(host.is_of_groups, Rng::new(self.rng.next_u64()));
+                let coordinator = AnyCoordinator::new(host.kind, Rng::new(self.rng.next_u64()));
                 host.state = State::Loading(Box::new(Load::new(turn.now.mono, epoch, end, coordinator)));
             }
             (State::Loading(load), PartitionChange::BecameLeader { epoch, end }) => {
@@ -548,25 +553,21 @@ impl Coordinators {
             turn.effects.log(Level::Error, "skipped unreadable records while loading a coordinator", fields);
         }
         let ms = turn.now.mono.since(load.begun).as_millis() as u64;
-        turn.node.metrics.loads[usize::from(host.is_of_groups)].record(ms);
+        turn.node.metrics.loads[host.kind as usize].record(ms);
         let fields = vec![
-            ("of", if host.is_of_groups { "groups" } else { "transactions" }.to_owned()),
+            ("of", host.kind.label().to_owned()),
             ("partition", key.partition.0.to_string()),
             ("records", load.taken_in.to_string()),
             ("ms", ms.to_string()),
         ];
         turn.effects.log(Level::Debug, "loaded coordinator", fields);
         let Load { epoch, coordinator, deleted, .. } = *load;
-        let fixed = &turn.node.identity.config.fixed;
-        let (compression, timeout_ms) = match coordinator {
-            AnyCoordinator::Groups(_) => (self.compression, fixed.offsets_commit_timeout_ms),
-            AnyCoordinator::Transactions(_) => (Compression::NONE, fixed.request_timeout_ms),
-        };
-        let journal = Journal::new(compression, limits(turn.node, key.topic, host.is_of_groups));
+        let timeout_ms = host.kind.write_timeout_ms(turn.node);
+        let journal = Journal::new(host.kind.compression(turn.node), host.kind.limits(turn.node, key.topic));
         let token = turn.node.token(Issuer::Coordinator);
         self.followers.insert(token, key);
         let place = (key, host.life, token);
-        let mut served = Box::new(Served::new(place, epoch, coordinator, journal, i64::from(timeout_ms)));
+        let mut served = Box::new(Served::new(place, epoch, coordinator, journal, timeout_ms));
         served.act(turn, &self.view, AnyCoordinator::loaded);
         if !deleted.is_empty() {
             served.act(turn, &self.view, |coordinator, sight, out| {
@@ -622,7 +623,7 @@ impl Coordinators {
     /// A coordinator has acted: the markers that it owes leave, what it wrote is appended at the end of the pass, and its timer is set.
     fn settle(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
         let Some(Host { state: State::Serving(served), .. }) = self.hosts.get_mut(&key) else { return };
-        served.send_markers(turn, &self.view);
+        served.send_markers(turn, &self.view, &mut self.remote);
         if served.may_append(turn.now.mono) && !std::mem::replace(&mut served.is_dirty, true) {
             self.dirty.push(key);
         }
@@ -659,15 +660,4 @@ fn fetch(offset: Offset, leader_epoch: LeaderEpoch) -> FetchParams {
         watch_below: 0,
         by: FetchedBy::LeaderOnly,
     }
-}
-
-/// What the topic takes of `max.message.bytes`. A transaction is written even if it is larger: it could not be ended otherwise once the topic takes
-/// less than before, and those that come behind it in the coordinator's upkeep would wait for it.
-fn limits(node: &Node, topic: Uuid, is_of_groups: bool) -> Limits {
-    let config = node.topic(topic).map(|topic| &topic.config);
-    let segment_size_max = config.map_or(0, |config| config.segment_bytes().max(0) as usize);
-    let batch_size_max = config.map_or(0, |config| config.max_message_bytes.max(0) as usize);
-    let batch_size_max = batch_size_max.min(segment_size_max);
-    let write_size_max = if is_of_groups { batch_size_max } else { segment_size_max };
-    Limits { batch_size_max, write_size_max }
 }

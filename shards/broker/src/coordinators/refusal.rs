@@ -1,21 +1,14 @@
 //! What whoever asked a coordinator is told when it cannot answer: Kafka's codes, in the shape of the answer that was owed.
 
-use coordinator::{Request, Response, checks, classic, transactions};
+use coordinator::{Request, Response, checks, classic};
 use protocol::ErrorCode;
-use protocol::client::add_partitions_to_txn::{
-    AddPartitionsToTxnPartitionResult, AddPartitionsToTxnResult, AddPartitionsToTxnTopicResult,
-};
 use protocol::client::consumer_group_describe as consumer_describe;
 use protocol::client::consumer_group_heartbeat::ConsumerGroupHeartbeatResponse;
 use protocol::client::delete_groups::DeletableGroupResult;
 use protocol::client::describe_groups::DescribedGroup;
-use protocol::client::describe_transactions::TransactionState;
-use protocol::client::end_txn::EndTxnResponse;
 use protocol::client::heartbeat::HeartbeatResponse;
-use protocol::client::init_producer_id::InitProducerIdResponse;
 use protocol::client::leave_group::LeaveGroupResponse;
 use protocol::client::list_groups::ListGroupsResponse;
-use protocol::client::list_transactions::ListTransactionsResponse;
 use protocol::client::offset_commit::{
     OffsetCommitRequestTopic, OffsetCommitResponse, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
@@ -68,7 +61,6 @@ pub fn of_others(code: ErrorCode) -> ErrorCode {
 #[must_use]
 pub fn without_coordinator(node: &Node, request: &Request, version: i16, code: ErrorCode) -> Response {
     let code = if checks::lacks_name(request) { ErrorCode::InvalidGroupId } else { code };
-    let code = transactions::objection(&world::of_transactions(node), request).unwrap_or(code);
     // The settings of groups take a while to read, and a request has at most one of these.
     let needs_settings = matches!(request, Request::Join(_) | Request::ConsumerHeartbeat(_));
     let refusal = needs_settings.then(|| checks::refusal(version, &world::settings(node), request));
@@ -144,46 +136,6 @@ pub fn to_request(request: &Request, version: i16, code: ErrorCode) -> Response 
             })
         }
         Request::Mark(_) => Response::Mark(code),
-        Request::InitProducer(_) => Response::InitProducer(no_producer(code)),
-        Request::AddPartitions(transaction) => {
-            let partition = |index: &i32| AddPartitionsToTxnPartitionResult {
-                partition_index: *index,
-                partition_error_code: number,
-            };
-            let topics = transaction.topics.iter().map(|topic| AddPartitionsToTxnTopicResult {
-                name: topic.name.clone(),
-                results_by_partition: topic.partitions.iter().map(partition).collect(),
-            });
-            Response::AddPartitions(AddPartitionsToTxnResult {
-                transactional_id: transaction.transactional_id.clone(),
-                topic_results: topics.collect(),
-            })
-        }
-        Request::EndTransaction(_) => {
-            Response::EndTransaction(EndTxnResponse { error_code: number, ..Default::default() })
-        }
-        Request::DescribeTransaction(id) => Response::DescribeTransaction(TransactionState {
-            error_code: number,
-            transactional_id: id.clone().into(),
-            ..Default::default()
-        }),
-        // Another broker has these, and tells of them itself.
-        Request::ListTransactions(..) if code == ErrorCode::NotCoordinator => {
-            Response::ListTransactions(ListTransactionsResponse::default())
-        }
-        Request::ListTransactions(..) => {
-            Response::ListTransactions(ListTransactionsResponse { error_code: number, ..Default::default() })
-        }
-        Request::Resolve(_) => Response::Resolve(Err(code)),
-    }
-}
-
-fn no_producer(code: ErrorCode) -> InitProducerIdResponse {
-    InitProducerIdResponse {
-        error_code: code.code(),
-        producer_id: -1,
-        producer_epoch: -1,
-        ..Default::default()
     }
 }
 
@@ -244,26 +196,6 @@ pub fn instead_of(response: Response, version: i16, code: ErrorCode) -> Response
             Response::CommitInTransaction(response)
         }
         Response::Mark(_) => Response::Mark(code),
-        Response::InitProducer(_) => Response::InitProducer(no_producer(code)),
-        Response::AddPartitions(mut result) => {
-            for partition in result.topic_results.iter_mut().flat_map(|topic| &mut topic.results_by_partition)
-            {
-                partition.partition_error_code = number;
-            }
-            Response::AddPartitions(result)
-        }
-        Response::EndTransaction(_) => {
-            Response::EndTransaction(EndTxnResponse { error_code: number, ..Default::default() })
-        }
-        Response::DescribeTransaction(state) => Response::DescribeTransaction(TransactionState {
-            error_code: number,
-            transactional_id: state.transactional_id,
-            ..Default::default()
-        }),
-        Response::ListTransactions(_) => {
-            Response::ListTransactions(ListTransactionsResponse { error_code: number, ..Default::default() })
-        }
-        Response::Resolve(_) => Response::Resolve(Err(code)),
     }
 }
 

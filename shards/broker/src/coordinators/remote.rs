@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use coordinator::Response;
+use coordinator::transactions::Response;
 use protocol::client::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResult,
     AddPartitionsToTxnTopic, AddPartitionsToTxnTopicResult, AddPartitionsToTxnTransaction,
@@ -21,7 +21,7 @@ use protocol::client::write_txn_markers::{
 };
 use protocol::{BrokerId, ErrorCode, Map};
 
-use crate::messages::coordinator::{InterBrokerRequest, MarkerRequest};
+use super::markers::PendingMarker;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{Issuer, PartitionKey, Requester, Token};
 use crate::messages::mesh::Mesh;
@@ -42,25 +42,34 @@ pub fn leader_elsewhere(node: &Node, key: PartitionKey) -> Option<BrokerId> {
     (leader != node.identity.id && leader != BrokerId::NONE).then_some(leader)
 }
 
-/// Has an errand run; a `Mesh::Response` comes for it.
-pub fn send(node: &mut Node, asker: Requester, broker: BrokerId, errand: InterBrokerRequest) {
-    node.send(node.core, Mesh::InterBrokerRequest { requester: asker, broker, request: Box::new(errand) });
-}
-
 /// See the module's comment.
 #[derive(Default)]
 pub struct Remote {
-    marks: Queues<MarkerRequest>,
+    marks: Queues<PendingMarker>,
     adds: Queues<AddPartitionsToTxnTransaction<'static>>,
 }
 
 impl Remote {
-    /// It leaves at the end of the pass at the earliest.
-    pub fn push(&mut self, node: &mut Node, asker: Requester, broker: BrokerId, errand: InterBrokerRequest) {
-        match errand {
-            InterBrokerRequest::WriteMarker(mark) => self.marks.push(node, asker, broker, mark),
-            InterBrokerRequest::AddPartition(add) => self.adds.push(node, asker, broker, add),
-        }
+    /// Queues a marker until the end of the pass at least. A `Mesh::Response` comes for it.
+    pub fn push_marker(
+        &mut self,
+        node: &mut Node,
+        requester: Requester,
+        broker: BrokerId,
+        marker: PendingMarker,
+    ) {
+        self.marks.push(node, requester, broker, marker);
+    }
+
+    /// The same for a verification.
+    pub fn push_verification(
+        &mut self,
+        node: &mut Node,
+        requester: Requester,
+        broker: BrokerId,
+        transaction: AddPartitionsToTxnTransaction<'static>,
+    ) {
+        self.adds.push(node, requester, broker, transaction);
     }
 
     /// Whether a request can leave.
@@ -188,7 +197,7 @@ fn by_topic<T: Row>(rows: &[(Requester, T)]) -> impl Iterator<Item = (&str, Vec<
     topics.into_iter()
 }
 
-impl Row for MarkerRequest {
+impl Row for PendingMarker {
     type Name = i64;
 
     fn name(&self) -> i64 {
@@ -305,6 +314,6 @@ impl Row for AddPartitionsToTxnTransaction<'static> {
         });
         let topic_results = topics.collect();
         let result = AddPartitionsToTxnResult { transactional_id: self.transactional_id, topic_results };
-        ShardResponse::Coordinator(Box::new(Response::AddPartitions(result)))
+        ShardResponse::Transaction(Box::new(Response::AddPartitions(result)))
     }
 }

@@ -1,24 +1,27 @@
 //! A coordinator that is loaded: it is asked, what it writes is appended, and its answers leave when that is committed.
 //!
-//! What it owes other partitions leaves in the same way (`owed`).
+//! What it owes other partitions leaves in the same way (`markers`).
 //!
 //! What the log does not take, or loses, the coordinator takes back, and those who have waited for it are refused. Then nothing
 //! is appended for a moment, so that a full disk is not asked again and again; where one producer alone was refused, all others go on.
 
-use coordinator::ask::Kind;
+use coordinator::ask::{Kind, LogRecord};
 use coordinator::log::LogEvent;
 use coordinator::work::Task;
-use coordinator::{Asker as Number, Output, Request, Response, WriteId};
+use coordinator::{Asker as Number, Output, Request, Response, WriteId, transactions};
 use protocol::{ErrorCode, LeaderEpoch, Map, Mono, Offset, ProducerId};
 use storage::producers::Origin;
 
-use super::any::{AnyCoordinator, Sight};
+use super::any::{AnyCoordinator, AnyResponse, Outputs, Sight};
 use super::event_log::EventLog;
-use super::journal::Journal;
-use super::owed::OwedMarkers;
-use super::refusal;
+use super::journal::{Deferred, Journal};
+use super::kind::CoordinatorKind;
+use super::markers::PendingMarker;
+use super::markers::queue::MarkerQueue;
+use super::remote::Remote;
 use super::world::View;
-use crate::messages::coordinator::{ComputedWork, CoordinatorRequest};
+use super::{refusal, transaction_errors};
+use crate::messages::coordinator::{AnyRequest, ComputedWork, CoordinatorRequest};
 use crate::messages::ids::{PartitionKey, Requester, Token};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::mesh::Mesh;
@@ -35,7 +38,7 @@ struct Asked {
     version: i16,
     /// What they are told if the coordinator goes while it lets them wait: only members that join or wait for what they
     /// are to own are let wait, in either protocol, and who ends a transaction.
-    refusal: Option<Response>,
+    refusal: Option<AnyResponse>,
     /// The response waits for no write: see [`Request::reads_committed`].
     reads_committed: bool,
 }
@@ -53,13 +56,15 @@ pub struct Served {
     /// Whether it is in the list of those that have something to append at the end of the pass.
     pub is_dirty: bool,
     coordinator: AnyCoordinator,
-    markers: OwedMarkers,
+    /// Names it in its requests to others.
+    token: Token,
+    markers: MarkerQueue,
     event_log: EventLog,
     asked: Map<Number, Asked>,
     next: u64,
     /// Nothing is appended before.
     again_at: Mono,
-    /// `offsets.commit.timeout.ms`
+    /// How long a response waits for its write.
     commit_timeout_ms: i64,
 }
 
@@ -85,7 +90,8 @@ impl Served {
             journal,
             is_dirty: false,
             coordinator,
-            markers: OwedMarkers::new(token),
+            token,
+            markers: MarkerQueue::default(),
             event_log: EventLog::default(),
             asked: Map::default(),
             next: 0,
@@ -97,24 +103,29 @@ impl Served {
     /// Names it in what it asks others.
     #[must_use]
     pub fn token(&self) -> Token {
-        self.markers.token
+        self.token
     }
 
     /// Somebody asks.
     pub fn ask(&mut self, turn: &mut Turn<'_>, view: &View, asker: Requester, question: CoordinatorRequest) {
         let CoordinatorRequest { client, request } = question;
-        let may_wait = matches!(
-            request,
-            Request::Join(_) | Request::Sync(_) | Request::ConsumerHeartbeat(_) | Request::EndTransaction(_)
-        );
-        let refusal =
-            may_wait.then(|| refusal::to_request(&request, client.version, ErrorCode::NotCoordinator));
+        let code = ErrorCode::NotCoordinator;
+        let (refusal, reads_committed) = match &request {
+            AnyRequest::Group(request) => {
+                let may_wait =
+                    matches!(request, Request::Join(_) | Request::Sync(_) | Request::ConsumerHeartbeat(_));
+                let refusal = may_wait.then(|| refusal::to_request(request, client.version, code).into());
+                (refusal, request.reads_committed())
+            }
+            AnyRequest::Transaction(request) => {
+                let may_wait = matches!(request, transactions::Request::EndTransaction(_));
+                let refusal = may_wait.then(|| transaction_errors::to_request(request, code).into());
+                (refusal, request.reads_committed())
+            }
+        };
         self.next += 1;
         let number = Number(self.next);
-        self.asked.insert(
-            number,
-            Asked { asker, version: client.version, refusal, reads_committed: request.reads_committed() },
-        );
+        self.asked.insert(number, Asked { asker, version: client.version, refusal, reads_committed });
         self.act(turn, view, |coordinator, sight, out| {
             coordinator.request(sight, number, &client, request, out);
         });
@@ -122,7 +133,12 @@ impl Served {
 
     /// Has a producer id at hand where a coordinator of transactions may take one for a request, or for what time brings. Returns whether
     /// one is on its way instead.
-    pub fn awaits_id(&self, turn: &mut Turn<'_>, view: &View, request: Option<&Request>) -> bool {
+    pub fn awaits_id(
+        &self,
+        turn: &mut Turn<'_>,
+        view: &View,
+        request: Option<&transactions::Request>,
+    ) -> bool {
         let AnyCoordinator::Transactions(transactions) = &self.coordinator else { return false };
         if view.fresh_producer_id.get().is_some() || !transactions.needs_producer_id(request) {
             return false;
@@ -137,16 +153,19 @@ impl Served {
         &mut self,
         turn: &mut Turn<'_>,
         view: &View,
-        act: impl FnOnce(&mut AnyCoordinator, Sight<'_>, &mut Vec<Output>),
+        act: impl FnOnce(&mut AnyCoordinator, Sight<'_>, &mut Outputs),
     ) {
         let sight = Sight { now: turn.now, view };
-        let mut out = Vec::new();
+        let mut out = Outputs::default();
         act(&mut self.coordinator, sight, &mut out);
         self.carry_out_all(turn, sight, out);
     }
 
-    fn carry_out_all(&mut self, turn: &mut Turn<'_>, sight: Sight<'_>, mut out: Vec<Output>) {
-        while let Some((refused, code)) = self.carry_out(turn, &mut out) {
+    fn carry_out_all(&mut self, turn: &mut Turn<'_>, sight: Sight<'_>, mut out: Outputs) {
+        while let Some((refused, code)) = match self.coordinator.kind() {
+            CoordinatorKind::Group => self.carry_out(turn, &mut out.groups),
+            CoordinatorKind::Transaction => self.carry_out(turn, &mut out.transactions),
+        } {
             self.roll_back(turn, sight, refused, code, &mut out);
         }
     }
@@ -158,7 +177,7 @@ impl Served {
         sight: Sight<'_>,
         from: WriteId,
         code: ErrorCode,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         for number in self.coordinator.taken_back(sight, from, out) {
             if let Some(response) = self.asked.get_mut(&number).and_then(|asked| asked.refusal.take()) {
@@ -169,27 +188,30 @@ impl Served {
 
     /// The fields that name this coordinator's partition, and the error of a write.
     fn with_partition(&self, event: LogEvent, code: ErrorCode) -> LogEvent {
-        let is_of_groups = matches!(self.coordinator, AnyCoordinator::Groups(_));
-        let topic = if is_of_groups { super::TOPIC } else { super::TRANSACTION_TOPIC };
+        let topic = self.coordinator.kind().topic();
         event.with("partition", format_args!("{topic}-{}", self.key.partition.0)).with("error", code.name())
     }
 
     /// Sends the markers that may leave.
-    pub fn send_markers(&mut self, turn: &mut Turn<'_>, view: &View) {
-        while let Some(number) = self.markers.send(turn.node, turn.now.mono, self.epoch) {
+    pub fn send_markers(&mut self, turn: &mut Turn<'_>, view: &View, remote: &mut Remote) {
+        while let Some(number) = self.markers.send(turn.node, remote, turn.now.mono, self.token, self.epoch) {
             self.act(turn, view, |coordinator, sight, out| coordinator.marked(sight, number, out));
         }
     }
 
     /// A partition says what became of a marker.
     pub fn marked(&mut self, turn: &mut Turn<'_>, view: &View, row: u32, code: ErrorCode) {
-        if let Some(number) = self.markers.answered(row, code, turn.now.mono) {
+        if let Some(number) = self.markers.on_response(row, code, turn.now.mono) {
             self.act(turn, view, |coordinator, sight, out| coordinator.marked(sight, number, out));
         }
     }
 
     /// Empties `out`. If no batch can hold a write, that and everything behind it is refused; says which it was.
-    fn carry_out(&mut self, turn: &mut Turn<'_>, out: &mut Vec<Output>) -> Option<(WriteId, ErrorCode)> {
+    fn carry_out<R: LogRecord, A: Into<AnyResponse>>(
+        &mut self,
+        turn: &mut Turn<'_>,
+        out: &mut Vec<Output<R, A>>,
+    ) -> Option<(WriteId, ErrorCode)> {
         let deadline = turn.now.mono.after_ms(self.commit_timeout_ms);
         let mut refused: Option<(WriteId, ErrorCode)> = None;
         for output in out.drain(..) {
@@ -200,27 +222,25 @@ impl Served {
                     refused = Some((write.id, refusal::of_append(code)));
                     let event =
                         LogEvent::warn("coordinator records do not fit in a batch; rejecting the change")
-                            .maybe_with("id", write.records.first().map(coordinator::Record::group));
+                            .maybe_with("id", write.records.first().map(R::subject));
                     self.event_log.write(turn.now.mono, self.with_partition(event, code), turn.effects);
                 }
                 (Output::Write(_), Some(_)) => {}
                 (Output::Answer(number, response), _)
                     if self.asked.get(&number).is_some_and(|asked| asked.reads_committed) =>
                 {
-                    self.answer(turn, number, response);
+                    self.answer(turn, number, response.into());
                 }
                 (Output::Answer(number, response), None) => {
-                    if let Some(response) = self.journal.answer(number, response, deadline) {
+                    if let Some(response) = self.journal.answer(number, response.into(), deadline) {
                         self.answer(turn, number, response);
                     }
                 }
                 (Output::Answer(number, response), Some((_, code))) => {
-                    self.refuse(turn, number, response, code);
+                    self.refuse(turn, number, response.into(), code);
                 }
                 (Output::Mark(owed), None) => {
-                    if let Some(owed) = self.journal.owe(owed) {
-                        self.markers.add(owed);
-                    }
+                    self.defer(turn, Deferred::Marker(owed.number, PendingMarker::new(owed, self.epoch)));
                 }
                 (Output::Log(event), None) => self.event_log.write(turn.now.mono, event, turn.effects),
                 (Output::Mark(_) | Output::Log(_), Some(_)) => {}
@@ -241,16 +261,28 @@ impl Served {
         refused
     }
 
-    fn answer(&mut self, turn: &mut Turn<'_>, number: Number, response: Response) {
+    /// Performs the action once all earlier writes are committed.
+    fn defer(&mut self, turn: &mut Turn<'_>, action: Deferred) {
+        if let Some(action) = self.journal.defer(action) {
+            self.perform(turn, action);
+        }
+    }
+
+    fn perform(&mut self, _turn: &mut Turn<'_>, action: Deferred) {
+        match action {
+            Deferred::Marker(number, marker) => self.markers.add(number, marker),
+        }
+    }
+
+    fn answer(&mut self, turn: &mut Turn<'_>, number: Number, response: AnyResponse) {
         let Some(Asked { asker, .. }) = self.asked.remove(&number) else { return };
-        let answer = ShardResponse::Coordinator(Box::new(response));
-        turn.node.send(asker.core, Mesh::Response { requester: asker, response: answer });
+        turn.node.send(asker.core, Mesh::Response { requester: asker, response: response.into() });
     }
 
     /// Refuses what the coordinator has granted.
-    fn refuse(&mut self, turn: &mut Turn<'_>, number: Number, response: Response, code: ErrorCode) {
+    fn refuse(&mut self, turn: &mut Turn<'_>, number: Number, response: AnyResponse, code: ErrorCode) {
         let version = self.asked.get(&number).map_or(0, |asked| asked.version);
-        self.answer(turn, number, refusal::instead_of(response, version, code));
+        self.answer(turn, number, response.into_error(version, code));
     }
 
     /// Whether something is to be appended now.
@@ -285,8 +317,8 @@ impl Served {
         if let Some(last) = self.journal.committed(upto) {
             self.coordinator.committed(last);
         }
-        while let Some(owed) = self.journal.due_marker() {
-            self.markers.add(owed);
+        while let Some(action) = self.journal.due_action() {
+            self.perform(turn, action);
         }
         while let Some((number, response)) = self.journal.due() {
             self.answer(turn, number, response);
@@ -309,12 +341,13 @@ impl Served {
         }
         let code = refusal::of_append(code);
         while let Some((behind, number, response)) = self.journal.undone(from) {
-            let is_of_producer = matches!(response, Response::CommitInTransaction(_) | Response::Mark(_));
+            let is_of_producer = matches!(&response, AnyResponse::Group(response)
+                if matches!(**response, Response::CommitInTransaction(_) | Response::Mark(_)));
             let is_to_blame = behind == from && is_of_producer;
             let code = if is_to_blame { code } else { refusal::of_others(code) };
             self.refuse(turn, number, response, code);
         }
-        let (sight, mut out) = (Sight { now: turn.now, view }, Vec::new());
+        let (sight, mut out) = (Sight { now: turn.now, view }, Outputs::default());
         self.roll_back(turn, sight, from, refusal::of_others(code), &mut out);
         self.carry_out_all(turn, sight, out);
     }

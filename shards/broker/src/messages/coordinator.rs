@@ -1,9 +1,8 @@
-//! Requests to the group and transaction coordinators, their requests to other brokers, and the results of their jobs.
+//! Requests to the coordinators, and the results of their jobs.
 
-use coordinator::ask::{Client, Marker};
+use coordinator::ask::Client;
 use coordinator::work::Computed;
-use coordinator::{Record, Request};
-use protocol::client::add_partitions_to_txn::AddPartitionsToTxnTransaction;
+use coordinator::{Record, Request, transactions};
 use protocol::wire::DecodeError;
 use protocol::{Offset, ProducerId};
 use storage::SegmentId;
@@ -13,19 +12,31 @@ use super::io::IoResult;
 
 pub struct CoordinatorRequest {
     pub client: Client,
-    pub request: Request,
+    pub request: AnyRequest,
 }
 
-/// Part of a request to another broker: one partition of a WriteTxnMarkers, or one transaction of an AddPartitionsToTxn.
-pub enum InterBrokerRequest {
-    WriteMarker(MarkerRequest),
-    AddPartition(AddPartitionsToTxnTransaction<'static>),
+/// A request to a coordinator of any kind.
+pub enum AnyRequest {
+    Group(Request),
+    Transaction(transactions::Request),
 }
 
-pub struct MarkerRequest {
-    pub topic: String,
-    pub partition: i32,
-    pub marker: Marker,
+impl From<Request> for AnyRequest {
+    fn from(request: Request) -> Self {
+        Self::Group(request)
+    }
+}
+
+impl From<transactions::Request> for AnyRequest {
+    fn from(request: transactions::Request) -> Self {
+        Self::Transaction(request)
+    }
+}
+
+/// A record of any coordinator's topic.
+pub enum AnyRecord {
+    Group(Record),
+    Transaction(transactions::Record),
 }
 
 /// The result of a job that reads part of a coordinator's log.
@@ -48,13 +59,13 @@ pub struct DecodedChunk {
 }
 
 /// Decodes a record from its key and value; `None` for a record that the coordinator ignores.
-pub type Decode = fn(&[u8], Option<&[u8]>) -> Result<Option<Record>, DecodeError>;
+pub type Decode = fn(&[u8], Option<&[u8]>) -> Result<Option<AnyRecord>, DecodeError>;
 
 /// An entry of the log that a coordinator replays.
 pub enum ReplayEntry {
-    Record(Record),
+    Record(AnyRecord),
     /// Takes effect when the producer's transaction commits.
-    Transactional(ProducerId, Record),
+    Transactional(ProducerId, AnyRecord),
     /// A marker; `true` for a commit.
     EndTransaction(ProducerId, bool),
 }

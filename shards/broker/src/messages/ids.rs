@@ -34,7 +34,12 @@ pub enum Issuer {
     ProducerIds,
     /// The metadata log.
     Quorum,
+    /// The coordinators' host: loads, appends and transaction markers.
     Coordinator,
+    /// The verification of a TxnOffsetCommit.
+    CommitVerification,
+    /// Transactions that were open in a log when it was opened.
+    InDoubt,
     /// Replica fetchers and AlterPartition.
     Replicas,
     /// Connections to other nodes.
@@ -59,7 +64,7 @@ impl Token {
 
     #[must_use]
     pub fn issuer(self) -> Issuer {
-        const ALL: [Issuer; 11] = [
+        const ALL: &[Issuer] = &[
             Issuer::Untracked,
             Issuer::Partition,
             Issuer::Request,
@@ -69,6 +74,8 @@ impl Token {
             Issuer::ProducerIds,
             Issuer::Quorum,
             Issuer::Coordinator,
+            Issuer::CommitVerification,
+            Issuer::InDoubt,
             Issuer::Replicas,
             Issuer::Links,
         ];

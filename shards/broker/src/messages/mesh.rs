@@ -8,11 +8,12 @@ use std::sync::Arc;
 
 use metadata::delta::Delta;
 use metadata::image::Image;
+use protocol::client::add_partitions_to_txn::AddPartitionsToTxnTransaction;
 use protocol::{BrokerEpoch, BrokerId, Offset};
 use storage::lookup::Outcome;
 
 use super::checkpoint::CheckpointEntries;
-use super::coordinator::{CoordinatorRequest, InterBrokerRequest};
+use super::coordinator::CoordinatorRequest;
 use super::fetch_session::SessionTransfer;
 use super::ids::{PartitionKey, Requester, Token};
 use super::partition::{PartitionRequest, ShardResponse};
@@ -31,11 +32,11 @@ pub enum Mesh {
         key: PartitionKey,
         request: Box<CoordinatorRequest>,
     },
-    /// From a core to itself, to be batched into a request to another broker.
-    InterBrokerRequest {
+    /// From a core to itself, to be batched into an AddPartitionsToTxn to another broker.
+    RemoteVerification {
         requester: Requester,
         broker: BrokerId,
-        request: Box<InterBrokerRequest>,
+        transaction: Box<AddPartitionsToTxnTransaction<'static>>,
     },
     /// For DescribeLogDirs: the sizes of these logs, or of all logs of the shard.
     LogSizesRequest {

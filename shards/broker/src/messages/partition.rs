@@ -190,7 +190,10 @@ pub enum ShardResponse {
         offset: Offset,
         leader_epoch: LeaderEpoch,
     },
+    /// From a group coordinator.
     Coordinator(Box<Response>),
+    /// From a transaction coordinator.
+    Transaction(Box<coordinator::transactions::Response>),
     LogSizes(Vec<LogSize>),
     DeleteRecords {
         error: ErrorCode,

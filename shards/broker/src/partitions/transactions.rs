@@ -7,8 +7,8 @@
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use coordinator::Response;
 use coordinator::ask::{Kind, Marker, OpenTransaction};
+use coordinator::transactions::Response;
 use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
 use protocol::client::describe_producers::ProducerState;
 use protocol::{ErrorCode, LeaderEpoch, Now, Offset, ProducerEpoch, ProducerId, Timestamp};
@@ -235,7 +235,7 @@ impl Partitions {
 
     /// The coordinator of a transaction has answered.
     pub fn coordinated(&mut self, now: Now, node: &mut Node, token: Token, answer: ShardResponse) {
-        let ShardResponse::Coordinator(response) = answer else { return };
+        let ShardResponse::Transaction(response) = answer else { return };
         let Response::AddPartitions(result) = *response else { return };
         let mut retry_at = None;
         for (token, code) in self.verifications.on_response(token, &result) {

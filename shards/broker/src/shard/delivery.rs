@@ -47,7 +47,7 @@ impl Shard {
             std::mem::swap(&mut answers, &mut self.partitions.answers);
             for (requester, answer) in answers.drain(..) {
                 if requester.core == self.node.core {
-                    self.on_partition_answer(now, requester, answer, effects);
+                    self.on_response(now, requester, answer, effects);
                 } else {
                     effects.push(Effect::Mesh {
                         to: requester.core,
@@ -83,26 +83,38 @@ impl Shard {
         self.deliver(now, effects);
     }
 
-    /// An answer about a partition finds whoever asked.
-    fn on_partition_answer(
-        &mut self,
-        now: Now,
-        requester: Requester,
-        answer: ShardResponse,
-        effects: &mut Effects,
-    ) {
+    /// Routes a response or a notification to its requester.
+    fn on_response(&mut self, now: Now, requester: Requester, answer: ShardResponse, effects: &mut Effects) {
         match requester.kind {
             RequesterKind::Client { conn, sequence } => {
                 self.wake(now, RequestRef { conn, sequence }, Wake::Answer(requester.row, answer), effects);
             }
             RequesterKind::FetchSession { .. } => {}
-            RequesterKind::Internal(token) if token.issuer() == Issuer::Partition => {
-                self.partitions.coordinated(now, &mut self.node, token, answer);
-            }
-            RequesterKind::Internal(token) => {
-                let (coordinators, mut turn) = self.coordinators(now, effects);
-                coordinators.answered(&mut turn, token, requester.row, answer);
-            }
+            RequesterKind::Internal(token) => match token.issuer() {
+                Issuer::Partition => self.partitions.coordinated(now, &mut self.node, token, answer),
+                Issuer::Coordinator => {
+                    let (coordinators, mut turn) = self.coordinators(now, effects);
+                    coordinators.on_response(&mut turn, token, requester.row, answer);
+                }
+                Issuer::CommitVerification => {
+                    let (coordinators, mut turn) = self.coordinators(now, effects);
+                    coordinators.on_verification(&mut turn, token, answer);
+                }
+                Issuer::InDoubt => {
+                    let (coordinators, mut turn) = self.coordinators(now, effects);
+                    coordinators.on_in_doubt_response(&mut turn, token, requester.row, answer);
+                }
+                // These send no requests to shards.
+                Issuer::Request
+                | Issuer::Untracked
+                | Issuer::Lifecycle
+                | Issuer::Assignments
+                | Issuer::AutoCreate
+                | Issuer::ProducerIds
+                | Issuer::Quorum
+                | Issuer::Replicas
+                | Issuer::Links => {}
+            },
         }
     }
 
@@ -115,7 +127,22 @@ impl Shard {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.rouse(&mut turn, id, topic, requester.row as i32);
             }
-            RequesterKind::Internal(_) => {}
+            RequesterKind::Internal(token) => match token.issuer() {
+                // These leave no watches.
+                Issuer::Partition
+                | Issuer::Request
+                | Issuer::Coordinator
+                | Issuer::CommitVerification
+                | Issuer::InDoubt
+                | Issuer::Untracked
+                | Issuer::Lifecycle
+                | Issuer::Assignments
+                | Issuer::AutoCreate
+                | Issuer::ProducerIds
+                | Issuer::Quorum
+                | Issuer::Replicas
+                | Issuer::Links => {}
+            },
         }
     }
 
@@ -145,8 +172,8 @@ impl Shard {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.ask(&mut turn, requester, key, *question);
             }
-            Mesh::InterBrokerRequest { requester, broker, request: errand } => {
-                self.coordinators.remote.push(&mut self.node, requester, broker, *errand);
+            Mesh::RemoteVerification { requester, broker, transaction } => {
+                self.coordinators.remote.push_verification(&mut self.node, requester, broker, *transaction);
             }
             Mesh::LogSizesRequest { requester, partitions: wanted } => {
                 let answer = ShardResponse::LogSizes(self.partitions.sizes(wanted.as_deref()));
@@ -154,7 +181,7 @@ impl Shard {
                     .push(Effect::Mesh { to: from, message: Mesh::Response { requester, response: answer } });
             }
             Mesh::Response { requester, response: answer } => {
-                self.on_partition_answer(now, requester, answer, effects)
+                self.on_response(now, requester, answer, effects)
             }
             Mesh::WatchFired(requester) => self.fired(now, requester, effects),
             Mesh::CancelWatch { requester, key } => self.partitions.unwatch(requester, key),

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use broker::coordinators::markers::PendingMarker;
 use broker::coordinators::remote::Remote;
-use broker::messages::coordinator::{InterBrokerRequest, MarkerRequest};
 use broker::messages::effect::{Effect, Effects};
 use broker::messages::ids::{CoreId, Issuer, Requester, RequesterKind};
 use broker::messages::mesh::Mesh;
@@ -64,11 +64,11 @@ fn a_marker_behind_too_many_for_one_broker_is_refused_and_counted() {
         transaction_version: 2,
     };
     for partition in 0..=65_536 {
-        remote.push(
+        remote.push_marker(
             &mut node,
             asker,
             BrokerId(2),
-            InterBrokerRequest::WriteMarker(MarkerRequest { topic: "t".to_owned(), partition, marker }),
+            PendingMarker { topic: "t".into(), partition, marker },
         );
     }
     assert_eq!(node.metrics.refused.transaction_requests, 1);

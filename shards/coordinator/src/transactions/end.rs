@@ -9,8 +9,8 @@ use protocol::client::end_txn::{EndTxnRequest, EndTxnResponse};
 use protocol::{ErrorCode, ProducerEpoch, ProducerId};
 
 use super::state::{State, Transaction, is_last};
-use super::{Transactions, World};
-use crate::ask::{Asker, Client, Output, Response};
+use super::{Output, Response, Transactions, World};
+use crate::ask::{Asker, Client};
 
 /// How long the end of a transaction waits for its markers. On a machine that is well they take less; a client that does not wait asks
 /// again after 20 ms.

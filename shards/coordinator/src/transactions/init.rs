@@ -8,8 +8,8 @@ use protocol::client::init_producer_id::{InitProducerIdRequest, InitProducerIdRe
 use protocol::{ErrorCode, ProducerEpoch, ProducerId};
 
 use super::state::{NO_TIMEOUT_MS, State, Transaction, is_last};
-use super::{Settings, Transactions, World, events};
-use crate::ask::{Client, Output};
+use super::{Output, Settings, Transactions, World, events};
+use crate::ask::Client;
 
 impl Transactions {
     /// What is to be answered behind all that came out.

@@ -19,6 +19,8 @@ mod events;
 mod init;
 pub mod overview;
 mod partitions;
+mod record;
+mod request;
 mod resolve;
 pub mod state;
 mod upkeep;
@@ -31,11 +33,15 @@ use protocol::client::end_txn::EndTxnResponse;
 use protocol::transaction::transaction_log::TransactionLogKey;
 use protocol::{ErrorCode, Mono, Now, ProducerId, Timestamp};
 
-use crate::ask::{Asker, Client, Decision, Kind, Output, Owed, Request, Response, Write, WriteId};
-use crate::record::Record;
+use crate::ask::{Asker, Client, Decision, Kind, Owed, Write, WriteId};
 use crate::timers::Timers;
+pub use record::Record;
+pub use request::{Request, Response};
 use state::{State, Transaction};
 use upkeep::Upkeep;
+
+/// What comes out of a transaction coordinator.
+pub type Output = crate::ask::Output<Record, Response>;
 
 /// What holds for all transactions of a broker.
 #[derive(Clone, PartialEq, Debug)]
@@ -60,9 +66,9 @@ pub fn objection(settings: &Settings, request: &Request) -> Option<ErrorCode> {
     match request {
         Request::InitProducer(request) => init::check(settings, request).err(),
         Request::AddPartitions(_) | Request::EndTransaction(_) | Request::DescribeTransaction(_) => {
-            (request.group() == Some("")).then_some(ErrorCode::InvalidRequest)
+            (request.transactional_id() == Some("")).then_some(ErrorCode::InvalidRequest)
         }
-        _ => None,
+        Request::ListTransactions(_) | Request::Resolve(_) => None,
     }
 }
 
@@ -145,7 +151,7 @@ impl Transactions {
     /// Takes in a record of the log, while it is loaded. Nothing comes out.
     pub fn replay(&mut self, record: Record) {
         assert!(!self.is_loaded, "records are replayed before the coordinator runs");
-        let Record::Transaction(key, value, _) = record else { return };
+        let Record::Transaction(key, value, _) = record;
         let transaction = match value.map(Transaction::from_value) {
             Some(None) => return,
             transaction => transaction.flatten(),
@@ -195,7 +201,6 @@ impl Transactions {
             Request::Resolve(open) => {
                 out.push(Output::Answer(asker, Response::Resolve(Ok(self.resolve(&open)))));
             }
-            _ => unreachable!("the host asks groups of that"),
         }
     }
 

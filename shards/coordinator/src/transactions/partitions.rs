@@ -13,8 +13,8 @@ use protocol::client::add_partitions_to_txn::{
 use protocol::{ErrorCode, ProducerEpoch, ProducerId};
 
 use super::state::{State, Transaction};
-use super::{Transactions, World};
-use crate::ask::{Client, Output};
+use super::{Output, Transactions, World};
+use crate::ask::Client;
 
 /// From this version on the partition's leader asks.
 const VERSION_OF_LEADERS: i16 = 4;

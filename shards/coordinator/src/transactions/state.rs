@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use protocol::transaction::transaction_log::{PartitionsSchema, TransactionLogKey, TransactionLogValue};
 use protocol::{ErrorCode, ProducerEpoch, ProducerId, Timestamp};
 
-use crate::record::Record;
+use super::Record;
 
 /// From this epoch on, a producer id gets no further: the one above it is for fencing.
 const EPOCH_LAST: ProducerEpoch = ProducerEpoch(i16::MAX - 1);

@@ -7,8 +7,7 @@ use std::sync::Arc;
 
 use protocol::Mono;
 
-use super::{Transactions, World, events};
-use crate::ask::Output;
+use super::{Output, Transactions, World, events};
 
 /// How many transactions are ended before others have their turn. Each writes a record, and puts out markers.
 const SLICE_ENDS_COUNT: usize = 50;

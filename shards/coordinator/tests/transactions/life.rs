@@ -7,10 +7,10 @@
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use coordinator::ask::{Client, Decision, Output, Owed, Request, Response, Write};
+use coordinator::Asker;
+use coordinator::ask::{Client, Decision, LogRecord, Owed, Write};
 use coordinator::transactions::state::{State, Transaction};
-use coordinator::transactions::{Settings, Transactions, World};
-use coordinator::{Asker, Record};
+use coordinator::transactions::{Output, Record, Request, Response, Settings, Transactions, World};
 use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
 use protocol::client::end_txn::EndTxnRequest;
 use protocol::client::init_producer_id::InitProducerIdRequest;
@@ -63,7 +63,7 @@ struct Life {
     settings: Settings,
     now: Now,
     log: Vec<Record>,
-    uncommitted: Vec<Write>,
+    uncommitted: Vec<Write<Record>>,
     /// Answers and markers that wait, each for the write that came out last.
     parked: Vec<(u64, Output)>,
     written: u64,
@@ -133,7 +133,7 @@ impl Life {
 
     /// Some of what was written last is committed, and lets go what waits for it.
     fn commit(&mut self, count: usize) {
-        let committed: Vec<Write> = self.uncommitted.drain(..count).collect();
+        let committed: Vec<Write<Record>> = self.uncommitted.drain(..count).collect();
         if let Some(last) = committed.last() {
             self.transactions.committed(last.id);
         }
@@ -456,8 +456,8 @@ fn load(log: &[Record]) -> Transactions {
     let mut transactions = Transactions::new();
     for record in log {
         let (mut key, mut value) = (Vec::new(), Vec::new());
-        let has_value = record.encode(&mut key, &mut value).expect("what was written can be");
-        let read = Record::decode_transaction(&key, has_value.then_some(&value)).expect("it can be read");
+        let has_value = record.encode_to(&mut key, &mut value).expect("what was written can be");
+        let read = Record::decode(&key, has_value.then_some(&value)).expect("it can be read");
         transactions.replay(read.expect("it is about a transaction"));
     }
     transactions
@@ -465,8 +465,8 @@ fn load(log: &[Record]) -> Transactions {
 
 /// What compaction leaves of a log at worst: the last record of each key.
 fn compacted(log: &[Record]) -> Vec<Record> {
-    let last: BTreeMap<&str, &Record> = log.iter().map(|record| (record.group(), record)).collect();
-    last.into_values().filter(|record| !record.is_tombstone()).cloned().collect()
+    let last: BTreeMap<&str, &Record> = log.iter().map(|record| (record.subject(), record)).collect();
+    last.into_values().filter(|record| !matches!(record, Record::Transaction(_, None, _))).cloned().collect()
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! Records of `__transaction_state`, byte by byte.
 
-use coordinator::Record;
-use coordinator::transactions::Transactions;
+use coordinator::ask::LogRecord;
 use coordinator::transactions::state::Transaction;
+use coordinator::transactions::{Record, Transactions};
 use protocol::{ProducerId, Timestamp};
 
 /// The older format knows one producer id, and not what the client can do.
@@ -13,17 +13,17 @@ fn records_are_written_as_the_cluster_has_finalised_it() {
     for (version, format) in [(0, 0), (1, 1), (2, 1)] {
         let record = new.record("x", version);
         let (mut key, mut value) = (Vec::new(), Vec::new());
-        assert!(record.encode(&mut key, &mut value).expect("it can be written"));
+        assert!(record.encode_to(&mut key, &mut value).expect("it can be written"));
         assert_eq!(key, [0, 0, 0, 1, b'x']);
         assert_eq!(value[..2], [0, format]);
-        let read = Record::decode_transaction(&key, Some(&value)).expect("it can be read");
+        let read = Record::decode(&key, Some(&value)).expect("it can be read");
         assert_eq!(read, Some(record));
     }
 }
 
 #[test]
 fn what_nobody_writes_is_passed_over() {
-    assert_eq!(Record::decode_transaction(&[0, 7, 0, 0], None), Ok(None));
+    assert_eq!(Record::decode(&[0, 7, 0, 0], None), Ok(None));
     let record = Transaction::new(ProducerId(5)).record("x", 2);
     let Record::Transaction(key, Some(mut value), version) = record else { panic!("it has a value") };
     value.transaction_status = 7;

@@ -13,10 +13,9 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use coordinator::ask::{Output, Owed, Request, Response, Write};
+use coordinator::ask::{self, Owed, Write};
 use coordinator::transactions::state::Transaction;
-use coordinator::transactions::{Settings, Transactions, World};
-use coordinator::{Record, ask};
+use coordinator::transactions::{Output, Record, Request, Response, Settings, Transactions, World};
 use expect_test::Expect;
 use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
 use protocol::client::end_txn::EndTxnRequest;
@@ -42,7 +41,7 @@ pub struct Host {
     pub settings: Settings,
     /// All that was committed.
     pub log: Vec<Record>,
-    uncommitted: Vec<Write>,
+    uncommitted: Vec<Write<Record>>,
     is_held: bool,
     /// Markers that may be written; none of them is while there is a lag.
     owed: Vec<Owed>,
@@ -59,7 +58,7 @@ pub struct Host {
 
 /// A record: what is held, by whom, of which partitions.
 fn shown(record: &Record) -> String {
-    let Record::Transaction(key, value, _) = record else { panic!("no record of a transaction: {record:?}") };
+    let Record::Transaction(key, value, _) = record;
     let id = &key.transactional_id;
     let Some(held) = value.clone().and_then(Transaction::from_value) else { return format!("{id} gone") };
     let mut text = format!("{id} {:?} {}/{}", held.state, held.producer_id.0, held.producer_epoch.0);

@@ -1,6 +1,6 @@
 //! What clients ask about groups. A request is taken apart into questions, one a group, each for the group's coordinator on the
 //! core that owns its partition; what a client may not do, and topics that are not there, are answered here. The
-//! answer is put together from what comes back, row by row. Questions about transactions go the same way.
+//! answer is put together from what comes back, row by row.
 //!
 //! `membership` has who belongs to a group, `offsets` and `offset_fetch` what it has committed, `administration` what tools ask;
 //! `sliced` spreads requests that name many groups over turns.
@@ -17,14 +17,12 @@ use std::net::IpAddr;
 use coordinator::ask::Client;
 use coordinator::{Request, Response};
 use protocol::enums::{AclOperation, ResourceType};
-use protocol::{ApiKey, ErrorCode, PartitionIndex, Set, Uuid};
+use protocol::{ErrorCode, Set, Uuid};
 
 use super::{Cx, Outcome};
 use crate::api::gather::{Finish, Gather};
 use crate::coordinators::{self, refusal};
-use crate::messages::coordinator::CoordinatorRequest;
 use crate::messages::ids::{PartitionKey, Requester};
-use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
 
 /// How often a request may ask for all of a group again: that can be a million times as long as the group's name.
@@ -100,14 +98,9 @@ pub fn ask_all_led(
     finish: Finish,
 ) -> Box<Gather> {
     let mut gather = begin(cx, finish);
-    let topic = cx.node.topic_named(topic).map(|topic| (topic.id, topic.partitions));
-    for (topic, index) in topic.into_iter().flat_map(|(id, count)| (0..count).map(move |index| (id, index))) {
-        let key = PartitionKey { topic, partition: PartitionIndex(index) };
-        let partition = cx.node.image.partition(key.topic, key.partition);
-        if partition.is_some_and(|partition| partition.leader == cx.node.identity.id) {
-            let row = gather.row(index);
-            ask(cx, row, key, request());
-        }
+    for key in coordinators::led_here(cx.node, topic) {
+        let row = gather.row(key.partition.0);
+        ask(cx, row, key, request());
     }
     gather
 }
@@ -128,22 +121,9 @@ fn ask(cx: &mut Cx<'_>, row: u32, key: PartitionKey, request: Request) {
         }
         _ => (String::new(), String::new(), None),
     };
-    let version = match cx.head.key {
-        // It has versions of its own: to the coordinator it is what older clients add.
-        ApiKey::AddOffsetsToTxn => cx.head.version.min(3),
-        _ => cx.head.version,
-    };
-    let client = Client { version, id, host, describable };
+    let client = Client { version: cx.head.version, id, host, describable };
     let requester = Requester::row_of(cx.node.core, cx.request, row);
-    let to = cx.node.identity.owner(key);
-    cx.node.send(
-        to,
-        Mesh::CoordinatorRequest {
-            requester,
-            key,
-            request: Box::new(CoordinatorRequest { client, request }),
-        },
-    );
+    coordinators::send_request(cx.node, requester, key, client, request);
 }
 
 /// An address as Java writes it.

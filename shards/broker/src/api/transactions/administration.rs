@@ -7,18 +7,18 @@
 use bytes::BytesMut;
 use coordinator::transactions::overview::pattern;
 use coordinator::transactions::state::State;
-use coordinator::{Request, Response};
+use coordinator::transactions::{Request, Response};
 use protocol::ErrorCode;
 use protocol::client::describe_transactions::{DescribeTransactionsRequest, DescribeTransactionsResponse};
 use protocol::client::list_transactions::{ListTransactionsRequest, ListTransactionsResponse};
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 
-use super::allows;
+use super::{Part, allows, ask_all, begin, send, take_responses};
 use crate::api::gather::Gather;
-use crate::api::groups::{Part, REPEATS_COUNT_MAX, ask_all, ask_all_led, repeats_count};
+use crate::api::groups::{REPEATS_COUNT_MAX, repeats_count};
 use crate::api::{Cx, Outcome};
-use crate::coordinators::{TRANSACTION_TOPIC, refusal};
+use crate::coordinators::{self, TRANSACTION_TOPIC, transaction_errors};
 use crate::messages::job::JobQueue;
 
 /// How much a ListTransactions may name: the coordinator of each partition gets what there is of it.
@@ -38,7 +38,7 @@ pub fn describe(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         let code = ErrorCode::TransactionalIdAuthorizationFailed;
         match is_allowed {
             true => Part::Ask(request),
-            false => Part::Told(refusal::to_request(&request, cx.head.version, code)),
+            false => Part::Told(transaction_errors::to_request(&request, code)),
         }
     });
     let parts = parts.collect();
@@ -46,7 +46,7 @@ pub fn describe(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 }
 
 fn described(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let states = gather.take_responses().into_iter().filter_map(|response| {
+    let states = take_responses(gather).into_iter().filter_map(|response| {
         let Response::DescribeTransaction(mut state) = response else { return None };
         state.topics.retain(|topic| {
             cx.client.allows_quietly(cx.node, AclOperation::Describe, ResourceType::Topic, &topic.topic)
@@ -88,8 +88,11 @@ pub fn list(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         transactional_id_pattern: None,
     };
     let mut whole = Some(request.into_owned());
-    let request = || Request::ListTransactions(whole.take().unwrap_or_else(|| known.clone()));
-    let mut gather = ask_all_led(cx, TRANSACTION_TOPIC, request, listed);
+    let mut gather = begin(cx, listed);
+    for key in coordinators::led_here(cx.node, TRANSACTION_TOPIC) {
+        let request = Request::ListTransactions(whole.take().unwrap_or_else(|| known.clone()));
+        send(cx, gather.row(key.partition.0), key, request);
+    }
     gather.pattern = pattern.map(Box::new);
     cx.wait_for(gather)
 }
@@ -97,7 +100,7 @@ pub fn list(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 fn listed(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let pattern = gather.pattern.take();
     let mut all = ListTransactionsResponse::default();
-    for response in gather.take_responses() {
+    for response in take_responses(gather) {
         let Response::ListTransactions(response) = response else { return Outcome::Close };
         if response.error_code != ErrorCode::None.code() {
             return cx.answer(response);

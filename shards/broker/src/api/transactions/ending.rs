@@ -4,17 +4,16 @@
 //! (KIP-890).
 
 use bytes::BytesMut;
-use coordinator::{Request, Response};
+use coordinator::transactions::{Request, Response};
 use protocol::ErrorCode;
 use protocol::client::end_txn::EndTxnRequest;
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
 
-use super::allows;
+use super::{Part, allows, ask_all, take_responses};
 use crate::api::gather::Gather;
-use crate::api::groups::{Part, ask_all};
 use crate::api::{Cx, Outcome};
-use crate::coordinators::refusal;
+use crate::coordinators::transaction_errors;
 
 /// Starts a request.
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
@@ -26,13 +25,13 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let code = ErrorCode::TransactionalIdAuthorizationFailed;
     let part = match may_end {
         true => Part::Ask(request),
-        false => Part::Told(refusal::to_request(&request, cx.head.version, code)),
+        false => Part::Told(transaction_errors::to_request(&request, code)),
     };
     ask_all(cx, vec![part], finish)
 }
 
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    match gather.take_responses().pop() {
+    match take_responses(gather).pop() {
         Some(Response::EndTransaction(answer)) => cx.answer(answer),
         _ => Outcome::Close,
     }

@@ -9,9 +9,69 @@ pub mod ending;
 pub mod offsets;
 pub mod partitions;
 
+use coordinator::ask::Client;
+use coordinator::transactions::{Request, Response};
 use protocol::enums::{AclOperation, ResourceType};
+use protocol::{ApiKey, ErrorCode, Uuid};
 
-use super::Cx;
+use super::gather::{Finish, Gather};
+use super::{Cx, Outcome};
+use crate::coordinators::{self, TRANSACTION_TOPIC, transaction_errors};
+use crate::messages::ids::{PartitionKey, Requester};
+use crate::messages::partition::ShardResponse;
+
+/// The part of a request that is about one transactional id.
+pub enum Part {
+    /// For its coordinator.
+    Ask(Request),
+    /// Rejected here.
+    Told(Response),
+}
+
+/// Sends each part to its coordinator. `finish` gets the responses in the order of the parts.
+pub fn ask_all(cx: &mut Cx<'_>, parts: Vec<Part>, finish: Finish) -> Outcome {
+    let mut gather = begin(cx, finish);
+    for part in parts {
+        let row = gather.row(0);
+        let response = match part {
+            Part::Told(response) => response,
+            Part::Ask(request) => {
+                let key =
+                    request.transactional_id().and_then(|id| coordinators::transactions_of(cx.node, id));
+                if let Some(key) = key {
+                    send(cx, row, key, request);
+                    continue;
+                }
+                transaction_errors::without_coordinator(cx.node, &request, ErrorCode::NotCoordinator)
+            }
+        };
+        gather.fill(row, ShardResponse::Transaction(Box::new(response)));
+    }
+    cx.wait_for(gather)
+}
+
+/// Takes the coordinators' responses out of a complete gather.
+pub fn take_responses(gather: &mut Gather) -> Vec<Response> {
+    let response =
+        |answer| if let ShardResponse::Transaction(response) = answer { Some(*response) } else { None };
+    gather.take_answers().filter_map(response).collect()
+}
+
+fn begin(cx: &mut Cx<'_>, finish: Finish) -> Box<Gather> {
+    let mut gather = cx.waiting.gather(cx.head, finish);
+    gather.topic(TRANSACTION_TOPIC, Uuid::ZERO);
+    gather
+}
+
+fn send(cx: &mut Cx<'_>, row: u32, key: PartitionKey, request: Request) {
+    let version = match cx.head.key {
+        // To the coordinator it is an AddPartitionsToTxn of an older client.
+        ApiKey::AddOffsetsToTxn => cx.head.version.min(3),
+        _ => cx.head.version,
+    };
+    let requester = Requester::row_of(cx.node.core, cx.request, row);
+    coordinators::send_request(cx.node, requester, key, Client { version, ..Client::default() }, request);
+}
 
 /// Whether the client may do this to a transactional id.
 fn allows(cx: &Cx<'_>, operation: AclOperation, id: &str) -> bool {

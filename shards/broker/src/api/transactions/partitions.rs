@@ -7,7 +7,7 @@
 //! AddOffsetsToTxn: 2 PRODUCER_FENCED (KIP-588); 3 flexible; 4 TRANSACTION_ABORTABLE (KIP-890).
 
 use bytes::BytesMut;
-use coordinator::{Request, Response};
+use coordinator::transactions::{Request, Response};
 use metadata::topics::is_internal;
 use protocol::ErrorCode;
 use protocol::client::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
@@ -18,11 +18,10 @@ use protocol::client::add_partitions_to_txn::{
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 
-use super::allows;
+use super::{Part, allows, ask_all, take_responses};
 use crate::api::gather::Gather;
-use crate::api::groups::{Part, ask_all};
 use crate::api::{Cx, Outcome};
-use crate::coordinators::{self, refusal};
+use crate::coordinators::{self, transaction_errors};
 
 /// Starts an AddPartitionsToTxn.
 pub fn add(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
@@ -67,12 +66,12 @@ fn part(cx: &Cx<'_>, transaction: AddPartitionsToTxnTransaction<'static>) -> Par
     let request = Request::AddPartitions(transaction);
     if is_denied {
         let code = ErrorCode::TransactionalIdAuthorizationFailed;
-        return Part::Told(refusal::to_request(&request, cx.head.version, code));
+        return Part::Told(transaction_errors::to_request(&request, code));
     }
     if codes.iter().all(|code| code.is_none()) {
         return Part::Ask(request);
     }
-    let mut response = refusal::to_request(&request, cx.head.version, ErrorCode::OperationNotAttempted);
+    let mut response = transaction_errors::to_request(&request, ErrorCode::OperationNotAttempted);
     if let Response::AddPartitions(result) = &mut response {
         let rows = result.topic_results.iter_mut().flat_map(|topic| &mut topic.results_by_partition);
         for (row, code) in rows.zip(codes).filter(|(_, code)| !code.is_none()) {
@@ -96,7 +95,7 @@ fn check(cx: &Cx<'_>, is_client: bool, topic: &str, indexes: &[i32]) -> Vec<Erro
 }
 
 fn added(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let mut results = gather.take_responses().into_iter().filter_map(|response| match response {
+    let mut results = take_responses(gather).into_iter().filter_map(|response| match response {
         Response::AddPartitions(result) => Some(result),
         _ => None,
     });
@@ -145,7 +144,7 @@ pub fn add_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 }
 
 fn offsets_added(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let Some(Response::AddPartitions(result)) = gather.take_responses().pop() else { return Outcome::Close };
+    let Some(Response::AddPartitions(result)) = take_responses(gather).pop() else { return Outcome::Close };
     let mut rows = result.topic_results.iter().flat_map(|topic| &topic.results_by_partition);
     let Some(row) = rows.next() else { return Outcome::Close };
     cx.answer(AddOffsetsToTxnResponse { error_code: row.partition_error_code, ..Default::default() })

@@ -14,32 +14,26 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use coordinator::Request;
-use coordinator::ask::{Client, Fate, Marker, OpenTransaction};
+use coordinator::ask::{Client, Fate, OpenTransaction};
+use coordinator::transactions::{Request, Response};
 use protocol::{ErrorCode, Mono, PartitionIndex, ProducerEpoch};
 
-use super::{Coordinators, TRANSACTION_TOPIC, guest, owed, remote};
-use crate::messages::coordinator::CoordinatorRequest;
+use super::{PendingMarker, RETRY_MS, is_over};
+use crate::coordinators::{Coordinators, TRANSACTION_TOPIC, guest, remote, send_request};
 use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::log::Level;
-use crate::messages::mesh::Mesh;
+use crate::messages::partition::ShardResponse;
 use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::turn::Turn;
 
-/// How long to wait before a coordinator that is being read is asked again, or a marker tried.
-const AGAIN_MS: i64 = 100;
 /// Below `min.insync.replicas` a coordinator may not be read for long, and the producers that wait are mostly those of others.
 const PARTIAL_MS: i64 = 10_000;
 /// How many markers are sent before others have their turn.
 const SLICE_COUNT: usize = 200;
 
 /// A transaction of a partition of this core, and the marker that would abort it.
-struct Doubt {
-    key: PartitionKey,
-    open: OpenTransaction,
-    marker: Marker,
-}
+type Doubt = (PartitionKey, PendingMarker);
 
 /// Questions to all coordinators about some transactions. The token that names it is that of the questions; a row is a partition of `__transaction_state`.
 struct Round {
@@ -66,53 +60,57 @@ pub struct InDoubt {
 
 impl Coordinators {
     /// The coordinators are new, and know of nothing that is open.
-    pub(super) fn doubt_all(&mut self, turn: &mut Turn<'_>) {
+    pub(in crate::coordinators) fn doubt_all(&mut self, turn: &mut Turn<'_>) {
         self.in_doubt.rounds.clear();
         turn.partitions.doubt_all();
     }
 
     /// Partitions begin to lead with transactions in doubt.
     pub fn resolve(&mut self, turn: &mut Turn<'_>, partitions: Vec<PartitionKey>) {
-        let mut doubts = Vec::new();
+        let (mut doubts, mut open) = (Vec::new(), Vec::new());
         for key in partitions {
-            let found = turn.partitions.doubts_of(key).into_iter();
-            doubts.extend(found.map(|(open, marker)| Doubt { key, open, marker }));
+            for (transaction, marker) in turn.partitions.doubts_of(key) {
+                let topic = Arc::clone(&transaction.topic);
+                doubts.push((key, PendingMarker { topic, partition: transaction.partition, marker }));
+                open.push(transaction);
+            }
         }
         let count = turn.node.topic_named(TRANSACTION_TOPIC).map_or(0, |topic| topic.partitions);
         let is_here = |partition: &u32| !is_elsewhere(turn.node, *partition);
         let waiting: BTreeSet<u32> = (0..count as u32).filter(is_here).collect();
         if waiting.is_empty() {
             // Whoever has begun them does without the coordinators of this broker.
-            doubts.iter().for_each(|doubt| turn.partitions.trust(doubt.key, doubt.open.producer_id));
+            doubts.iter().for_each(|(key, pending)| turn.partitions.trust(*key, pending.marker.producer_id));
             return;
         }
         if doubts.is_empty() {
             return;
         }
         let round = Round {
-            open: doubts.iter().map(|doubt| doubt.open.clone()).collect(),
+            open: open.into(),
             doubts: doubts.into_iter().map(Some).collect(),
             again: waiting.clone(),
             deadline: turn.now.mono.after_ms(PARTIAL_MS),
             is_partial: waiting.len() < count as usize,
             waiting,
         };
-        self.in_doubt.rounds.insert(turn.node.token(Issuer::Coordinator), round);
+        self.in_doubt.rounds.insert(turn.node.token(Issuer::InDoubt), round);
         self.go_on_in_doubt(turn);
     }
 
     /// Asks whoever is to be asked, and sends the markers that are due.
-    pub(super) fn go_on_in_doubt(&mut self, turn: &mut Turn<'_>) {
+    pub(in crate::coordinators) fn go_on_in_doubt(&mut self, turn: &mut Turn<'_>) {
         if let Some(topic) = turn.node.topic_named(TRANSACTION_TOPIC).map(|topic| topic.id) {
             for (token, round) in &mut self.in_doubt.rounds {
                 for partition in std::mem::take(&mut round.again) {
                     let key = PartitionKey { topic, partition: PartitionIndex(partition as i32) };
                     let request = Request::Resolve(Arc::clone(&round.open));
-                    let question = Box::new(CoordinatorRequest { client: Client::default(), request });
-                    let asker = guest(self.core, *token, partition);
-                    turn.node.send(
-                        turn.node.identity.owner(key),
-                        Mesh::CoordinatorRequest { requester: asker, key, request: question },
+                    send_request(
+                        turn.node,
+                        guest(self.core, *token, partition),
+                        key,
+                        Client::default(),
+                        request,
                     );
                 }
             }
@@ -130,8 +128,25 @@ impl Coordinators {
         due.into_iter().for_each(|(_, (doubt, _))| self.end_in_doubt(turn, doubt));
     }
 
+    /// Handles a response to `Issuer::InDoubt`.
+    pub fn on_in_doubt_response(
+        &mut self,
+        turn: &mut Turn<'_>,
+        token: Token,
+        row: u32,
+        response: ShardResponse,
+    ) {
+        if let Some(code) = super::result(&response) {
+            self.ended_in_doubt(turn, token, code);
+        } else if let ShardResponse::Transaction(response) = response
+            && let Response::Resolve(fates) = *response
+        {
+            self.resolved(turn, (token, row), fates);
+        }
+    }
+
     /// A coordinator says what it knows of the transactions of a round. What is known is decided at once: another coordinator may never come.
-    pub(super) fn resolved(
+    fn resolved(
         &mut self,
         turn: &mut Turn<'_>,
         (token, row): (Token, u32),
@@ -148,7 +163,7 @@ impl Coordinators {
             }
             Err(_) => {
                 round.again.insert(row);
-                return turn.node.timers.insert(turn.now.mono.after_ms(AGAIN_MS), Timer::RetryVerification);
+                return turn.node.timers.insert(turn.now.mono.after_ms(RETRY_MS), Timer::RetryVerification);
             }
         };
         round.waiting.remove(&row);
@@ -162,53 +177,52 @@ impl Coordinators {
             let fate = if round.is_partial { Fate::Open } else { Fate::Aborted };
             decided.extend(round.doubts.into_iter().flatten().map(|doubt| (doubt, fate)));
         }
-        for (mut doubt, fate) in decided {
+        for ((key, mut pending), fate) in decided {
             match fate {
                 Fate::Open => {
-                    turn.partitions.trust(doubt.key, doubt.open.producer_id);
+                    turn.partitions.trust(key, pending.marker.producer_id);
                     continue;
                 }
-                Fate::Committed => doubt.marker.is_committed = true,
+                Fate::Committed => pending.marker.is_committed = true,
                 Fate::Fenced => {
-                    let epoch = &mut doubt.marker.producer_epoch;
+                    let epoch = &mut pending.marker.producer_epoch;
                     *epoch = ProducerEpoch(epoch.0.saturating_add(1));
                 }
                 Fate::Aborted => {}
             }
-            let token = turn.node.token(Issuer::Coordinator);
-            self.in_doubt.ending.insert(token, (doubt, Some(turn.now.mono)));
+            let token = turn.node.token(Issuer::InDoubt);
+            self.in_doubt.ending.insert(token, ((key, pending), Some(turn.now.mono)));
         }
         self.go_on_in_doubt(turn);
     }
 
     fn end_in_doubt(&mut self, turn: &mut Turn<'_>, doubt: Doubt) {
-        let Doubt { key, open, marker } = &doubt;
-        if !turn.partitions.is_in_doubt(*key, open.producer_id) {
+        let (key, pending) = &doubt;
+        if !turn.partitions.is_in_doubt(*key, pending.marker.producer_id) {
             return;
         }
-        let token = turn.node.token(Issuer::Coordinator);
-        owed::send(turn.node, guest(self.core, token, 0), *key, &open.topic, *marker);
+        let token = turn.node.token(Issuer::InDoubt);
+        pending.send_local(turn.node, guest(self.core, token, 0), *key);
         self.in_doubt.ending.insert(token, (doubt, None));
     }
 
-    /// A partition says what became of a marker. Whether it was of a transaction in doubt.
-    pub(super) fn ended_in_doubt(&mut self, turn: &mut Turn<'_>, token: Token, code: ErrorCode) -> bool {
-        let Some((doubt, again)) = self.in_doubt.ending.get_mut(&token) else { return false };
-        if !owed::is_over(code) {
-            let at = turn.now.mono.after_ms(AGAIN_MS);
+    /// A partition says what became of a marker.
+    fn ended_in_doubt(&mut self, turn: &mut Turn<'_>, token: Token, code: ErrorCode) {
+        let Some(((key, pending), again)) = self.in_doubt.ending.get_mut(&token) else { return };
+        if !is_over(code) {
+            let at = turn.now.mono.after_ms(RETRY_MS);
             *again = Some(at);
             turn.node.timers.insert(at, Timer::RetryVerification);
-            return true;
+            return;
         }
-        turn.partitions.trust(doubt.key, doubt.open.producer_id);
+        turn.partitions.trust(*key, pending.marker.producer_id);
         let fields = vec![
-            ("partition", format!("{}-{}", doubt.open.topic, doubt.open.partition)),
-            ("producer.id", doubt.open.producer_id.0.to_string()),
-            ("as", if doubt.marker.is_committed { "committed" } else { "aborted" }.to_owned()),
+            ("partition", format!("{}-{}", pending.topic, pending.partition)),
+            ("producer.id", pending.marker.producer_id.0.to_string()),
+            ("as", if pending.marker.is_committed { "committed" } else { "aborted" }.to_owned()),
         ];
         turn.effects.log(Level::Warn, "wrote a marker for a hanging transaction", fields);
         self.in_doubt.ending.remove(&token);
-        true
     }
 }
 

@@ -1,0 +1,63 @@
+//! Transaction markers on their way to a partition.
+//!
+//! A [`PendingMarker`] comes from a transaction coordinator (`queue`), or ends a transaction that its coordinator has lost
+//! (`in_doubt`). The partition's owner writes it. In `__consumer_offsets` the group coordinator does, since the marker decides
+//! whether offsets take effect. For a partition that another broker leads, `remote` batches it into a WriteTxnMarkers.
+
+pub(super) mod in_doubt;
+pub(super) mod queue;
+
+use std::sync::Arc;
+
+use coordinator::ask::{Client, Marker, Owed};
+use coordinator::{Request, Response};
+use protocol::{ErrorCode, LeaderEpoch};
+
+use super::{TOPIC, send_request};
+use crate::messages::ids::{PartitionKey, Requester};
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::{PartitionRequest, ShardResponse};
+use crate::node::Node;
+
+/// How long to wait before a marker is retried.
+const RETRY_MS: i64 = 100;
+
+/// A marker that is not committed in its partition yet.
+#[derive(Clone, Debug)]
+pub struct PendingMarker {
+    pub topic: Arc<str>,
+    pub partition: i32,
+    pub marker: Marker,
+}
+
+impl PendingMarker {
+    /// For a coordinator whose partition leads in `epoch`.
+    pub(super) fn new(owed: Owed, epoch: LeaderEpoch) -> Self {
+        Self { topic: owed.topic.into(), partition: owed.partition, marker: owed.decision.marker(epoch) }
+    }
+
+    /// Sends it to its partition on this broker.
+    fn send_local(&self, node: &mut Node, requester: Requester, key: PartitionKey) {
+        if &*self.topic == TOPIC {
+            return send_request(node, requester, key, Client::default(), Request::Mark(self.marker));
+        }
+        let request = PartitionRequest::WriteMarker { marker: self.marker };
+        node.send(node.identity.owner(key), Mesh::PartitionRequest { requester, key, request });
+    }
+}
+
+/// The error code in a response to a marker, whether a partition or a group coordinator has written it.
+#[must_use]
+pub fn result(response: &ShardResponse) -> Option<ErrorCode> {
+    match response {
+        ShardResponse::WriteMarker(code) => Some(*code),
+        ShardResponse::Coordinator(response) if let Response::Mark(code) = **response => Some(code),
+        _ => None,
+    }
+}
+
+/// Whether the transaction is over in a partition: the marker is written, or a newer epoch of the producer has written there. In the
+/// second case Kafka sends no more markers, which leaves the transaction open in its other partitions.
+fn is_over(code: ErrorCode) -> bool {
+    matches!(code, ErrorCode::None | ErrorCode::InvalidProducerEpoch)
+}

@@ -1,0 +1,88 @@
+//! The markers of one transaction coordinator: sent a window at a time, and retried until they are written.
+//!
+//! Invariants:
+//! - a marker is pending until it is committed in its partition, or until the metadata has no such partition;
+//! - each attempt carries the newest leader epoch of the coordinator, so none older than that in which the decision was written.
+
+use std::collections::VecDeque;
+
+use protocol::{ErrorCode, LeaderEpoch, Map, Mono, PartitionIndex};
+
+use super::{PendingMarker, RETRY_MS, is_over};
+use crate::coordinators::guest;
+use crate::coordinators::remote::{self, Remote};
+use crate::messages::ids::{PartitionKey, Token};
+use crate::node::Node;
+
+const IN_FLIGHT_COUNT_MAX: usize = 1_000;
+
+/// See the module's comment.
+#[derive(Default)]
+pub struct MarkerQueue {
+    /// By the row of its request; each with the coordinator's number for it.
+    pending: Map<u32, (u64, PendingMarker)>,
+    next_row: u32,
+    /// To be sent as soon as the window allows.
+    ready: VecDeque<u32>,
+    in_flight_count: usize,
+    /// Ordered by time.
+    retries: VecDeque<(Mono, u32)>,
+}
+
+impl MarkerQueue {
+    /// Adds a marker whose decision is committed.
+    pub fn add(&mut self, number: u64, marker: PendingMarker) {
+        while self.pending.contains_key(&self.next_row) {
+            self.next_row = self.next_row.wrapping_add(1);
+        }
+        self.pending.insert(self.next_row, (number, marker));
+        self.ready.push_back(self.next_row);
+    }
+
+    /// Sends what the window allows. Returns the number of a marker whose partition is gone; then there may be more to send.
+    pub fn send(
+        &mut self,
+        node: &mut Node,
+        remote: &mut Remote,
+        now: Mono,
+        token: Token,
+        epoch: LeaderEpoch,
+    ) -> Option<u64> {
+        while let Some((_, row)) = self.retries.pop_front_if(|(at, _)| *at <= now) {
+            self.ready.push_back(row);
+        }
+        while self.in_flight_count < IN_FLIGHT_COUNT_MAX {
+            let row = self.ready.pop_front()?;
+            let (_, pending) = self.pending.get_mut(&row).expect("a marker that is ready is pending");
+            let topic = node.topic_named(&pending.topic).filter(|topic| pending.partition < topic.partitions);
+            let Some(topic) = topic else {
+                return self.pending.remove(&row).map(|(number, _)| number);
+            };
+            let key = PartitionKey { topic: topic.id, partition: PartitionIndex(pending.partition) };
+            let requester = guest(node.core, token, row);
+            pending.marker.coordinator_epoch = epoch.0;
+            match remote::leader_elsewhere(node, key) {
+                Some(broker) => remote.push_marker(node, requester, broker, pending.clone()),
+                None => pending.send_local(node, requester, key),
+            }
+            self.in_flight_count += 1;
+        }
+        None
+    }
+
+    /// Returns the marker's number if it is written.
+    pub fn on_response(&mut self, row: u32, code: ErrorCode, now: Mono) -> Option<u64> {
+        self.in_flight_count -= 1;
+        if is_over(code) {
+            return self.pending.remove(&row).map(|(number, _)| number);
+        }
+        self.retries.push_back((now.after_ms(RETRY_MS), row));
+        None
+    }
+
+    /// When the next marker is retried.
+    #[must_use]
+    pub fn deadline(&self) -> Mono {
+        self.retries.front().map_or(Mono::NEVER, |(at, _)| *at)
+    }
+}

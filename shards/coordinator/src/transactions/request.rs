@@ -1,0 +1,62 @@
+//! The requests to a transaction coordinator, and its responses. The rules of [`crate::ask`] hold for them too.
+
+use std::sync::Arc;
+
+use protocol::ErrorCode;
+use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnResult, AddPartitionsToTxnTransaction};
+use protocol::client::describe_transactions::TransactionState;
+use protocol::client::end_txn::{EndTxnRequest, EndTxnResponse};
+use protocol::client::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
+use protocol::client::list_transactions::{ListTransactionsRequest, ListTransactionsResponse};
+
+use crate::ask::{Fate, OpenTransaction};
+
+/// A request about one transactional id, or about all of a partition.
+#[derive(Clone, PartialEq, Debug)]
+pub enum Request {
+    /// InitProducerId with a transactional id.
+    InitProducer(InitProducerIdRequest<'static>),
+    /// One transaction of an AddPartitionsToTxn. AddOffsetsToTxn asks it too, with the partition that the group lives in, and whoever leads a
+    /// partition, before a batch is taken (KIP-890).
+    AddPartitions(AddPartitionsToTxnTransaction<'static>),
+    EndTransaction(EndTxnRequest<'static>),
+    /// DescribeTransactions of one transactional id.
+    DescribeTransaction(String),
+    /// ListTransactions, of all transactional ids of the partition. The host applies its pattern
+    /// ([`pattern`](crate::transactions::overview::pattern)) to what all partitions say.
+    ListTransactions(ListTransactionsRequest<'static>),
+    /// What became of transactions that are open in the logs of partitions.
+    Resolve(Arc<[OpenTransaction]>),
+}
+
+impl Request {
+    /// Whether the response need not wait for any write.
+    #[must_use]
+    pub fn reads_committed(&self) -> bool {
+        matches!(self, Self::DescribeTransaction(_) | Self::ListTransactions(_))
+    }
+
+    /// `None` for a request about all ids of a partition.
+    #[must_use]
+    pub fn transactional_id(&self) -> Option<&str> {
+        match self {
+            Self::InitProducer(request) => request.transactional_id.as_deref(),
+            Self::AddPartitions(transaction) => Some(&transaction.transactional_id),
+            Self::EndTransaction(request) => Some(&request.transactional_id),
+            Self::DescribeTransaction(id) => Some(id),
+            Self::ListTransactions(_) | Self::Resolve(_) => None,
+        }
+    }
+}
+
+/// The response to the request of the same name.
+#[derive(Clone, PartialEq, Debug)]
+pub enum Response {
+    InitProducer(InitProducerIdResponse),
+    AddPartitions(AddPartitionsToTxnResult<'static>),
+    EndTransaction(EndTxnResponse),
+    DescribeTransaction(TransactionState<'static>),
+    ListTransactions(ListTransactionsResponse<'static>),
+    /// For each one that was asked about: none where its producer is not known here.
+    Resolve(Result<Vec<Option<Fate>>, ErrorCode>),
+}
