@@ -22,7 +22,7 @@ use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 
 use broker::messages::ids::{ConnId, Token};
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use protocol::{Mono, Now};
 use storage::FileRef;
 
@@ -94,7 +94,7 @@ impl FileTask {
 /// What is done to the file.
 pub enum FileOp {
     /// Write the buffers, of which `done` bytes are written already; at most [`sys::file::SLICES_MAX`] slices a time.
-    Write { buffers: Vec<BytesMut>, position: u64, done: usize },
+    Write { buffers: Vec<Bytes>, position: u64, done: usize },
     /// Read to the end of `buffer` until it holds `len` bytes; `position` is where its first byte lies. What is cached need not
     /// be waited for. With `conn` the bytes are for that connection's output and not for the machine.
     Read { buffer: Buffer, position: u64, len: usize, is_cached: bool, conn: Option<ConnId> },
@@ -214,7 +214,7 @@ pub trait Backend: Sized {
 }
 
 /// The slices of `buffers` behind their first `skip` bytes, at most as many as fit into `slices`; says how many.
-pub fn gather<'a>(buffers: &'a [BytesMut], mut skip: usize, slices: &mut [IoSlice<'a>]) -> usize {
+pub fn gather<'a>(buffers: &'a [Bytes], mut skip: usize, slices: &mut [IoSlice<'a>]) -> usize {
     let mut count = 0;
     for buffer in buffers {
         if skip >= buffer.len() {

@@ -20,7 +20,7 @@ use broker::messages::event::Event;
 use broker::messages::ids::{ConnId, Token};
 use broker::messages::io::{IoFailure, IoResult, io_failure, sync_result};
 use broker::messages::log::LogLine;
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use protocol::{Map, Mono};
 use storage::{Disk, FileRef};
 
@@ -39,12 +39,12 @@ struct Append {
     token: Token,
     file: FileRef,
     position: u64,
-    buffers: Vec<BytesMut>,
+    buffers: Vec<Bytes>,
 }
 
 impl Append {
     fn len(&self) -> usize {
-        self.buffers.iter().map(BytesMut::len).sum()
+        self.buffers.iter().map(Bytes::len).sum()
     }
 }
 
@@ -101,7 +101,7 @@ impl Files {
     }
 
     /// Takes an append; it is written by [`Files::write_out`].
-    pub fn append(&mut self, token: Token, file: FileRef, position: u64, buffers: Vec<BytesMut>) {
+    pub fn append(&mut self, token: Token, file: FileRef, position: u64, buffers: Vec<Bytes>) {
         self.appends.push(Append { token, file, position, buffers });
     }
 
@@ -318,7 +318,7 @@ impl Files {
         let key = key_of(&task.file);
         match task.op {
             FileOp::Write { buffers: ref written, position: _, ref mut done } => {
-                let total: usize = written.iter().map(BytesMut::len).sum();
+                let total: usize = written.iter().map(Bytes::len).sum();
                 let result = match outcome.map_err(failure) {
                     Ok(0) if *done < total => Err(IoFailure::Broken(libc::EIO)),
                     Ok(more) => {
@@ -406,7 +406,7 @@ fn take(append: &mut Append) -> Append {
     }
 }
 
-fn ended(token: Token, result: IoResult<()>, mut buffers: Vec<BytesMut>) -> Event {
+fn ended(token: Token, result: IoResult<()>, mut buffers: Vec<Bytes>) -> Event {
     buffers.clear();
     Event::Appended { token, result, buffers }
 }

@@ -15,6 +15,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
 use broker::messages::job::{Job, JobQueue};
+use protocol::compress::Scratch;
 use storage::Disk;
 
 use crate::inbox::{Command, Inbox};
@@ -194,8 +195,9 @@ fn work(shared: &Shared, nice: i32, disk: &dyn Disk) {
     } else {
         sys::thread::run_as_soon_as_awake();
     }
+    let mut scratch = Scratch::new();
     while let Some(Order { job, inbox, epoch, current }) = shared.next() {
         let is_current = current.load(Ordering::Relaxed) == epoch;
-        inbox.put(Command::JobDone(is_current.then(|| job(disk))));
+        inbox.put(Command::JobDone(is_current.then(|| job(disk, &mut scratch))));
     }
 }

@@ -29,6 +29,7 @@ use metadata::replay::Replay;
 use metadata::topics::{LeaderRecovery, Partition};
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use protocol::compress::Scratch;
 use protocol::enums::{AclOperation, AclPermissionType, PatternType, ResourceType};
 use protocol::header::put_request_header;
 use protocol::records::BatchBuilder;
@@ -181,7 +182,7 @@ impl Stand {
             Effect::Sync { token, .. } => self.events.push(Event::Synced { token, result: Ok(()) }),
             Effect::Job { job, .. } => {
                 self.seen.jobs += 1;
-                self.events.push(Event::Job(job(&StdDisk)));
+                self.events.push(Event::Job(job(&StdDisk, &mut Scratch::new())));
             }
             Effect::Drain { conn } => self.events.push(Event::Drained { conn }),
             Effect::Close { conn } => panic!("connection {conn:?} is closed"),

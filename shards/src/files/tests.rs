@@ -109,7 +109,7 @@ impl Core {
     /// Whether the append was written inline.
     fn append(&mut self, file: &FileRef, position: u64, bytes: &[u8]) -> bool {
         let before = self.backend.calls.pwritev;
-        self.files.append(Token::NONE, file.clone(), position, vec![bytes.into()]);
+        self.files.append(Token::NONE, file.clone(), position, vec![bytes.to_vec().into()]);
         self.files.write_out(&mut self.backend, &mut self.events);
         self.backend.calls.pwritev > before
     }
@@ -205,7 +205,7 @@ fn sendfile_is_replaced_by_a_read_while_a_write_holds_the_xfs_lock() {
             assert_eq!(conn.output.end_load(result.ok()), Ok(()));
         }
         assert_eq!(flush(&mut conn, &mut core), Flushed::All);
-        let mut received = BytesMut::with_capacity(100);
+        let mut received = bytes::BytesMut::with_capacity(100);
         sys::net::recv(there.as_fd(), &mut received, 100).unwrap();
         assert_eq!((&received[..], core.backend.calls.sendfile), (&b"<cord>"[..], sendfiles));
     }

@@ -42,12 +42,12 @@ pub struct TestMachine {
     seat: Seat,
     file: FileRef,
     end: u64,
-    planned: Vec<BytesMut>,
+    planned: Vec<Bytes>,
     planned_at: u64,
     planned_by: Vec<(ConnId, u64)>,
     /// Appended when the append before has ended.
     once_more: Option<(ConnId, BytesMut)>,
-    spare: Vec<Vec<BytesMut>>,
+    spare: Vec<Vec<Bytes>>,
     spare_by: Vec<Vec<(ConnId, u64)>>,
     waiting: HashMap<Token, Waiting>,
     next_token: u64,
@@ -128,7 +128,7 @@ impl TestMachine {
     fn plan(&mut self, conn: ConnId, bytes: BytesMut) {
         self.planned_by.push((conn, self.end));
         self.end += bytes.len() as u64;
-        self.planned.push(bytes);
+        self.planned.push(bytes.freeze());
     }
 
     fn frame(&mut self, conn: ConnId, mut frame: BytesMut, effects: &mut Effects) {

@@ -11,6 +11,7 @@ use std::thread::JoinHandle;
 use broker::JobResult;
 use broker::messages::job::Job;
 use protocol::Rng;
+use protocol::compress::Scratch;
 
 use crate::disk::SimDisk;
 
@@ -68,7 +69,7 @@ impl Running {
                 }
                 let done = back_sender.clone();
                 BATON.set(Some(Baton { rng: Rng::new(seed), go: go_receiver, back: back_sender }));
-                let outcome = job(&disk);
+                let outcome = job(&disk, &mut Scratch::new());
                 BATON.set(None);
                 let _ = done.send(Progress::Done(outcome));
             })

@@ -16,7 +16,7 @@
 
 use std::sync::Arc;
 
-use bytes::{Buf, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use protocol::client::produce::{NodeEndpoint, ProduceRequestView};
 use protocol::compress::{Codec, Scratch};
 use protocol::enums::{AclOperation, ResourceType};
@@ -31,7 +31,7 @@ use crate::api::gather::{Gather, Row};
 use crate::api::leaders::Leaders;
 use crate::messages::client::Client;
 use crate::messages::ids::PartitionKey;
-use crate::messages::job::{JobQueue, JobResult, ValidatedBatch};
+use crate::messages::job::{JobResult, ValidatedBatch};
 use crate::messages::partition::{PartitionRequest, ShardResponse, Transactional};
 use crate::metrics::TopicPlace;
 use crate::node::{Node, TopicEntry};
@@ -219,8 +219,8 @@ fn ask(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &[Plan
         let Some(verdict) = verdict else {
             let request = cx.request;
             cx.validating += 1;
-            cx.effects.job(JobQueue::Compute, move |_| {
-                let verdict = validate(&mut records, &rules, &mut Scratch::default());
+            cx.effects.codec_job(move |scratch| {
+                let verdict = validate(&mut records, &rules, scratch);
                 JobResult::Validated(Box::new(ValidatedBatch { request, row, key, records, verdict }))
             });
             continue;
@@ -303,7 +303,7 @@ fn validate_here(
 fn validate(records: &mut BytesMut, rules: &ValidateRules, scratch: &mut Scratch) -> Result<Verdict, Reject> {
     if records::must_repack(records, rules) {
         let (bytes, verdict) = records::rewrite(records, rules, scratch)?;
-        *records = BytesMut::from(&bytes[..]);
+        *records = BytesMut::from(Bytes::from(bytes));
         return Ok(verdict);
     }
     let verdict = records::validate(records, rules, scratch)?;

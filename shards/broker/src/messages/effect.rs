@@ -8,8 +8,9 @@
 
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use metadata::config::dynamic::Layers;
+use protocol::compress::Scratch;
 use storage::{Disk, FileRef};
 
 use super::ids::{ConnId, CoreId, Token};
@@ -70,7 +71,7 @@ pub enum Effect {
         token: Token,
         file: FileRef,
         position: u64,
-        buffers: Vec<BytesMut>,
+        buffers: Vec<Bytes>,
     },
     /// Preallocates without changing the file's size. Errors are ignored.
     Allocate {
@@ -161,7 +162,13 @@ impl Effects {
     }
 
     pub fn job(&mut self, queue: JobQueue, job: impl FnOnce(&dyn Disk) -> JobResult + Send + 'static) {
-        self.list.push(Effect::Job { queue, job: Box::new(job) });
+        self.list.push(Effect::Job { queue, job: Box::new(move |disk, _| job(disk)) });
+    }
+
+    /// Adds a *Compute* job that decompresses with the codec state of its thread.
+    pub fn codec_job(&mut self, job: impl FnOnce(&mut Scratch) -> JobResult + Send + 'static) {
+        let job: Job = Box::new(move |_, scratch| job(scratch));
+        self.list.push(Effect::Job { queue: JobQueue::Compute, job });
     }
 
     /// Adds a log message. The caller's source file selects its loggers.

@@ -35,7 +35,7 @@ pub enum Event {
     /// Completes `Effect::Drain`.
     Drained { conn: ConnId },
     /// Completes `Effect::Append`. The emptied list is returned for reuse.
-    Appended { token: Token, result: IoResult<()>, buffers: Vec<BytesMut> },
+    Appended { token: Token, result: IoResult<()>, buffers: Vec<Bytes> },
     /// Completes `Effect::Sync`.
     Synced { token: Token, result: IoResult<()> },
     /// Completes `Effect::Read`, with fewer bytes than requested only at the end of the file.

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use bytes::BytesMut;
+use protocol::compress::Scratch;
 use protocol::records::{Reject, Verdict};
 use protocol::{EncodeError, Offset, Timestamp};
 use security::sasl::external;
@@ -20,8 +21,8 @@ use super::quorum::QuorumJobResult;
 use super::security::SecurityVerdicts;
 use super::telemetry::{NewSubscription, PushedMetrics};
 
-/// Blocking work that owns its inputs and completes with one event.
-pub type Job = Box<dyn FnOnce(&dyn Disk) -> JobResult + Send>;
+/// Blocking work that owns its inputs and completes with one event. Its thread lends it the codec state.
+pub type Job = Box<dyn FnOnce(&dyn Disk, &mut Scratch) -> JobResult + Send>;
 
 /// Separate queues keep background work from delaying the work that a client waits for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -4,13 +4,15 @@
 //! - A fetch offset acknowledges all before it. So none is named while a write is in flight, or a sync that `flush.messages` asks for.
 //! - A response counts only if leader epoch and offset are still those that were asked with.
 //! - A response that tells of a divergence says nothing else (KAFKA-14704).
-//! - Batches are written as they came, and only if their checksums fit.
+//! - Batches are written as they came, from the receive buffer, and only if their checksums fit.
 //!
 //! A log with a hole is not fetched from its end: see `holes`. Nor is a log that cannot be written (`unwritable`). It fetches from
 //! beyond any log end, naming the leader's own epoch. That acknowledges nothing and brings no records, but the response has the leader's
 //! log start offset, so DeleteRecords frees space on a full follower too.
 
-use bytes::BytesMut;
+use std::borrow::Cow;
+
+use bytes::Bytes;
 use protocol::client::fetch::PartitionData;
 use protocol::{BrokerId, LeaderEpoch, Now, Offset};
 use raft::bugs;
@@ -30,6 +32,10 @@ use crate::node::Node;
 
 /// No log reaches it. A fetch from here acknowledges nothing, and is told where the epoch ends that it names.
 pub(super) const BEYOND: Offset = Offset(1 << 62);
+
+/// Records that make up less than this part of their response are copied out of it: a write that waits for a slow disk would
+/// otherwise pin a large receive buffer for a few bytes.
+const SHARED_PART_MIN: usize = 16;
 
 /// What a follower knows within one leader epoch.
 #[derive(Default)]
@@ -136,7 +142,7 @@ impl Partitions {
         readiness
     }
 
-    /// Takes in a row without an error of the leader's response to a fetch from `asked`.
+    /// Takes in a row without an error of the leader's response to a fetch from `asked`. The row was decoded from `body`.
     pub fn replicate(
         &mut self,
         now: Now,
@@ -144,6 +150,7 @@ impl Partitions {
         key: PartitionKey,
         asked: &Position,
         row: &PartitionData<'_>,
+        body: &Bytes,
         effects: &mut Effects,
     ) -> Result<(), Setback> {
         let partition = self.still_at(node, key, asked)?;
@@ -195,6 +202,12 @@ impl Partitions {
             ];
             effects.log(Level::Warn, "leader has an offset gap in a topic that is not compacted", fields);
         }
+        let records = match &row.records {
+            Some(Cow::Borrowed(records)) if records.len() >= body.len() / SHARED_PART_MIN => {
+                body.slice_ref(records)
+            }
+            _ => Bytes::copy_from_slice(records),
+        };
         self.append_replicated(now, node, key, records, effects)
     }
 
@@ -274,7 +287,7 @@ impl Partitions {
         now: Now,
         node: &mut Node,
         key: PartitionKey,
-        records: &[u8],
+        records: Bytes,
         effects: &mut Effects,
     ) -> Result<(), Setback> {
         let partition = self.entries.get_mut(&key).and_then(Entry::open).ok_or(Setback::Retry)?;
@@ -370,16 +383,15 @@ impl Partition {
     fn plan_replicated(
         &mut self,
         now: Now,
-        mut records: &[u8],
-        spare: &mut Vec<Vec<BytesMut>>,
+        mut records: Bytes,
+        spare: &mut Vec<Vec<Bytes>>,
     ) -> Result<(), Setback> {
         let (mut run, mut size): (Option<Placement>, usize) = (None, 0);
         loop {
             let next = self.plan_batch(now, &records[size..]);
             let goes_on = matches!(&next, Ok(Some((placement, _))) if !placement.rolled);
             if let Some(run) = run.take_if(|_| !goes_on) {
-                self.enqueue(run, BytesMut::from(&records[..size]), spare);
-                records = &records[std::mem::take(&mut size)..];
+                self.enqueue(run, records.split_to(std::mem::take(&mut size)), spare);
             }
             let Some((placement, batch_size)) = next? else { return Ok(()) };
             let last = placement.last;

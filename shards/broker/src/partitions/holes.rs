@@ -93,7 +93,7 @@ impl Partitions {
         let mut batch = BytesMut::from(&BatchBuilder::new(Offset::ZERO).last_offset_delta(0).finish()[..]);
         let info = BatchInfo::parse(&batch).expect("it was built a line ago");
         if let Ok(placement) = partition.log.plan_append(now, epoch, Origin::Replication, &mut batch, &info) {
-            partition.enqueue(placement, batch, &mut self.spare);
+            partition.enqueue(placement, batch.freeze(), &mut self.spare);
             if !std::mem::replace(&mut partition.dirty, true) {
                 self.dirty.push(key);
             }

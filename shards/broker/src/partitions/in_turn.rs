@@ -29,7 +29,7 @@ impl InTurn {
         job: impl FnOnce(&dyn Disk) -> JobResult + Send + 'static,
         effects: &mut Effects,
     ) {
-        self.waiting.push_back((token, Box::new(job)));
+        self.waiting.push_back((token, Box::new(move |disk, _| job(disk))));
         if self.at.is_none() {
             self.next(effects);
         }

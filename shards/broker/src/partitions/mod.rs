@@ -48,7 +48,7 @@ mod writes;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use metadata::config::topic::TopicConfig;
 use protocol::{ErrorCode, Map, Mono, Now, Offset, Rng};
 use storage::jobs::{hole_marks, perform};
@@ -122,7 +122,7 @@ pub struct Partitions {
     removals: InTurn,
     /// Partitions that are other than their log dir's checkpoint files say.
     changed: Vec<PartitionKey>,
-    spare: Vec<Vec<BytesMut>>,
+    spare: Vec<Vec<Bytes>>,
     /// File work that found its log dir full or no descriptor, to be tried again at `again_at`.
     again: Vec<(PartitionKey, Again)>,
     again_at: Option<Mono>,

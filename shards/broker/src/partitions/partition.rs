@@ -13,7 +13,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use coordinator::ask::Marker;
 use metadata::config::topic::TopicConfig;
 use protocol::records::{self, BatchBuilder, EndTxnMarker, TimestampType};
@@ -74,7 +74,7 @@ struct Queued {
     position: u64,
     next: u64,
     end: Offset,
-    buffers: Vec<BytesMut>,
+    buffers: Vec<Bytes>,
 }
 
 /// The write under way.
@@ -228,7 +228,7 @@ impl Partition {
         info: &BatchInfo,
         acks: Acks,
         requester: Requester,
-        spare: &mut Vec<Vec<BytesMut>>,
+        spare: &mut Vec<Vec<Bytes>>,
     ) -> Option<ShardResponse> {
         let epoch = match self.check_leader(LeaderEpoch::NONE) {
             Ok(epoch) => epoch,
@@ -270,7 +270,7 @@ impl Partition {
             }
         };
         let (base, log_append_time) = (placement.base, placement.append_time);
-        let end = self.enqueue(placement, records, spare);
+        let end = self.enqueue(placement, records.freeze(), spare);
         let produce = Produce { requester, is_marker: false, end, base, log_append_time, acks, deadline };
         self.queue_of(acks).push_back(produce);
         None
@@ -283,7 +283,7 @@ impl Partition {
         records: BytesMut,
         epoch: LeaderEpoch,
         origin: Origin,
-        spare: &mut Vec<Vec<BytesMut>>,
+        spare: &mut Vec<Vec<Bytes>>,
     ) -> Result<Offset, ErrorCode> {
         if self.check_leader(epoch)? != epoch {
             return Err(ErrorCode::NotLeaderOrFollower);
@@ -299,7 +299,7 @@ impl Partition {
         marker: &Marker,
         timeout_ms: i32,
         requester: Requester,
-        spare: &mut Vec<Vec<BytesMut>>,
+        spare: &mut Vec<Vec<Bytes>>,
     ) -> Option<ShardResponse> {
         let &Marker { producer_id, producer_epoch, coordinator_epoch, is_committed, transaction_version } =
             marker;
@@ -310,7 +310,7 @@ impl Partition {
         }
         let origin = Origin::Marker(transaction_version);
         let placed = self.check_leader(LeaderEpoch::NONE).and_then(|epoch| {
-            let records = BytesMut::from(bytes::Bytes::from(batch));
+            let records = BytesMut::from(Bytes::from(batch));
             self.place(now, records, epoch, origin, spare)
         });
         let (base, end) = match placed {
@@ -332,7 +332,7 @@ impl Partition {
         mut records: BytesMut,
         epoch: LeaderEpoch,
         origin: Origin,
-        spare: &mut Vec<Vec<BytesMut>>,
+        spare: &mut Vec<Vec<Bytes>>,
     ) -> Result<(Offset, Offset), ErrorCode> {
         if self.is_under_min_isr() {
             return Err(ErrorCode::NotEnoughReplicas);
@@ -346,7 +346,7 @@ impl Partition {
             .plan_append(now, epoch, origin, &mut records, &info)
             .map_err(|refusal| error::of_append(&refusal).0)?;
         let base = placement.base;
-        Ok((base, self.enqueue(placement, records, spare)))
+        Ok((base, self.enqueue(placement, records.freeze(), spare)))
     }
 
     /// Until when somebody waits for replicas. The timer may have to be set anew for it.
@@ -375,8 +375,8 @@ impl Partition {
     pub(super) fn enqueue(
         &mut self,
         placement: Placement,
-        records: BytesMut,
-        spare: &mut Vec<Vec<BytesMut>>,
+        records: Bytes,
+        spare: &mut Vec<Vec<Bytes>>,
     ) -> Offset {
         let len = records.len() as u64;
         let end = placement.last.plus(1);

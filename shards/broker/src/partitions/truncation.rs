@@ -219,7 +219,7 @@ impl Partitions {
         self.lead(now, node, key, effects);
         if !self.are_closing() && self.get(key).is_some_and(|partition| partition.role == role) {
             // What is wrong with them shows again with the next fetch.
-            let _ = self.append_replicated(now, node, key, &records, effects);
+            let _ = self.append_replicated(now, node, key, records.into(), effects);
         }
         self.work(node, key, effects);
         self.wake_move(now, node, key, effects);

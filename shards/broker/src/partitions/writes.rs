@@ -2,7 +2,7 @@
 //!
 //! Invariant: what a failed write has left on a file is cut off before anything is planned again.
 
-use bytes::BytesMut;
+use bytes::Bytes;
 use protocol::Now;
 use storage::TakeBack;
 use storage::jobs::perform;
@@ -34,7 +34,7 @@ impl Partitions {
         node: &mut Node,
         token: Token,
         result: IoResult<()>,
-        mut buffers: Vec<BytesMut>,
+        mut buffers: Vec<Bytes>,
         effects: &mut Effects,
     ) {
         buffers.clear();

@@ -12,7 +12,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use protocol::records::BatchView;
 use protocol::{Mono, Now, Offset};
 use raft::{RaftEvent, SyncToken};
@@ -113,7 +113,7 @@ impl Quorum {
         let Some(first) = writes.waiting.front() else { return };
         let (file, position) = (FileRef::clone(&first.file), first.position);
         let together = writes.waiting.iter().take_while(|write| Arc::ptr_eq(&write.file, &file));
-        let buffers: Vec<BytesMut> = together.map(|write| BytesMut::from(&write.bytes[..])).collect();
+        let buffers: Vec<Bytes> = together.map(|write| Bytes::copy_from_slice(&write.bytes)).collect();
         writes.under_way = buffers.len();
         let token = self.node.token(Issuer::Quorum);
         self.operations.insert(token, Operation::Append);

@@ -8,6 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use protocol::client::fetch::FetchRequest;
 use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use protocol::{BrokerId, ErrorCode, Map, Mono, Offset, PartitionIndex, Request};
@@ -141,7 +142,7 @@ impl Fetcher {
     }
 
     /// The leader has answered, or nobody did.
-    pub fn answered(&mut self, turn: &mut Turn<'_>, body: Option<&[u8]>) {
+    pub fn answered(&mut self, turn: &mut Turn<'_>, body: Option<&Bytes>) {
         let result = match self.in_flight.take() {
             Some((_, Asked::Offsets(asked))) => return self.on_offsets(turn, asked, body),
             _ => self.on_fetched(turn, body),
@@ -198,7 +199,7 @@ impl Fetcher {
         self.in_flight = Some((token.expect("numbers and names of topics can always be written"), asked));
     }
 
-    fn on_fetched(&mut self, turn: &mut Turn<'_>, body: Option<&[u8]>) -> Result<(), ErrorCode> {
+    fn on_fetched(&mut self, turn: &mut Turn<'_>, body: Option<&Bytes>) -> Result<(), ErrorCode> {
         let body = body.ok_or(ErrorCode::NetworkException)?;
         let response = peers::read::<FetchRequest<'_>>(body).map_err(|_| ErrorCode::CorruptMessage)?;
         if response.error_code != 0 {
@@ -217,7 +218,15 @@ impl Fetcher {
                 self.stirred.insert(key);
                 match error_of(row.error_code) {
                     ErrorCode::None => {
-                        match turn.partitions.replicate(turn.now, turn.node, key, &asked, row, turn.effects) {
+                        match turn.partitions.replicate(
+                            turn.now,
+                            turn.node,
+                            key,
+                            &asked,
+                            row,
+                            body,
+                            turn.effects,
+                        ) {
                             Ok(()) if row.records.as_ref().is_some_and(|records| !records.is_empty()) => {
                                 (member.was_served, self.session.last_served) = (true, Some(key));
                             }
@@ -258,7 +267,7 @@ impl Fetcher {
         &mut self,
         turn: &mut Turn<'_>,
         asked: Vec<(PartitionKey, (Position, i64))>,
-        body: Option<&[u8]>,
+        body: Option<&Bytes>,
     ) {
         let response = body.and_then(|body| peers::read::<ListOffsetsRequest<'_>>(body).ok());
         let mut offsets = Map::default();

@@ -48,10 +48,9 @@ impl Replicas {
             return;
         }
         self.is_stirred = true;
-        let body = result.as_deref().ok();
         match self.fetchers.values_mut().find(|fetcher| fetcher.awaits(token)) {
-            Some(fetcher) => fetcher.answered(turn, body),
-            None => self.alterations.answered(turn, token, body),
+            Some(fetcher) => fetcher.answered(turn, result.as_ref().ok()),
+            None => self.alterations.answered(turn, token, result.as_deref().ok()),
         }
     }
 

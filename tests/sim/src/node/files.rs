@@ -11,8 +11,9 @@ use broker::messages::event::Event;
 use broker::messages::ids::Token;
 use broker::messages::io::{IoFailure, IoResult, io_failure, sync_result};
 use broker::messages::job::{Job, JobQueue};
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use protocol::Map;
+use protocol::compress::Scratch;
 use storage::FileRef;
 use storage::file::read_full;
 
@@ -35,7 +36,7 @@ pub struct Append {
     pub(super) token: Token,
     pub(super) file: FileRef,
     pub(super) position: u64,
-    pub(super) buffers: Vec<BytesMut>,
+    pub(super) buffers: Vec<Bytes>,
 }
 
 /// What one of a core's job threads has to do.
@@ -118,7 +119,7 @@ impl RunningNode {
                 queue.push_of(self.run, at, Thing::File(core, FileOp::Write(append, back)));
                 continue;
             }
-            let len: usize = append.buffers.iter().map(BytesMut::len).sum();
+            let len: usize = append.buffers.iter().map(Bytes::len).sum();
             let next = append.position + len as u64;
             let result = match failed.take() {
                 Some((file, position, failure))
@@ -216,7 +217,7 @@ impl RunningNode {
     /// Runs one of the jobs that are held back, whatever stands in front of it.
     pub fn run_held_job(&mut self, queue: &mut Queue, place: usize) {
         let (core, job) = self.held_jobs.remove(place);
-        let done = job(&self.disk);
+        let done = job(&self.disk, &mut Scratch::new());
         queue.push_of(self.run, queue.now(), Thing::Deliver(core, Event::Job(done)));
     }
 
@@ -249,7 +250,7 @@ impl RunningNode {
                     entry.running = Some(Running::new(job, self.disk.clone(), self.dice.seed()));
                     None
                 } else {
-                    Some(job(&self.disk))
+                    Some(job(&self.disk, &mut Scratch::new()))
                 }
             }
         };
