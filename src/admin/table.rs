@@ -269,7 +269,7 @@ pub static TABLE: &[Metric] = table! {
             out(&[dir], v.cores[0].report.cordoned_dirs.contains(&place).into());
         }
     });
-    // The log cleaner: cores clean in turns, as threads do there.
+    // The log cleaner. Kafka reports by thread what is reported by shard here.
     /// Always 0: compaction runs as jobs and has no threads of its own.
     gauge("kafka.log:type=LogCleaner,name=DeadThreadCount", |_, out| one(out, 0_u64));
     /// Percentage of bytes that the most recent compactions kept.

@@ -112,7 +112,7 @@ pub enum Mesh {
 
 const _: () = assert!(size_of::<Mesh>() <= 144);
 
-/// One shard at a time compacts a log. Shard 0 hands out the permit.
+/// Each compaction needs one of `log.cleaner.threads` permits, which shard 0 hands out.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum CleanerPermit {
     /// To shard 0: the sender has a log to compact.

@@ -21,7 +21,7 @@ pub enum Timer {
     /// Continues the running tasks with their next slice of partitions.
     MaintenanceSlice,
     /// Resumes a throttled compaction.
-    Clean,
+    Clean(PartitionKey),
     /// Resumes a replica's move to another log dir.
     Move(PartitionKey),
     /// Takes the next step of a replica that leaves the ISR because it cannot write.

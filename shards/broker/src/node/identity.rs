@@ -204,6 +204,7 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
         takes_telemetry: origin.config.originals().get(TELEMETRY).is_some_and(|text| text.trim() == "true"),
         slices: super::Slices::DEFAULT,
         throttles: Default::default(),
+        cleaner_throttle: Default::default(),
         owners: super::owners::Owners::new(origin.shards),
         config: origin.config,
     })

@@ -213,6 +213,8 @@ pub struct Identity {
     pub slices: Slices,
     /// The replication throttles, by `Side`. All shards count in the same ones.
     pub throttles: [Bucket; 3],
+    /// `log.cleaner.io.max.bytes.per.second`, likewise.
+    pub cleaner_throttle: Bucket,
     pub owners: Owners,
 }
 

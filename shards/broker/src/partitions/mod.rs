@@ -6,14 +6,13 @@
 //!
 //! `life` says how partitions come and go, `making` how they begin, `opening` how their logs are opened, `early` what waits for that, `closing` how they are
 //! closed, `leaving` how their directories go, `deleted` how they come back, `writes` and `reads` what is done to one, `upkeep` what the clock asks of all,
-//! `idle` what becomes of logs that nobody writes to, `cleaning` how logs are compacted, `moving` how they get to another log dir, `in_turn` what there may be thousands of jobs for, `checkpoints` what the files of a log dir say, `sizes` what logs take there, `report` how all stand,
+//! `idle` what becomes of logs that nobody writes to, `maintenance` how logs are compacted, `moving` how they get to another log dir, `in_turn` what there may be thousands of jobs for, `checkpoints` what the files of a log dir say, `sizes` what logs take there, `report` how all stand,
 //! `transactions` what waits for their coordinator. `leading` and `isr` are about a leader's followers, `following` and `truncation` about a follower's log,
 //! `throttle` about how fast that may catch up. `unwritable` and `emptied` keep a replica out of the ISR and out of elections.
 
 mod bundle;
 mod check;
 pub mod checkpoints;
-pub mod cleaning;
 mod closing;
 mod deleted;
 mod early;
@@ -27,6 +26,7 @@ pub mod isr;
 mod leading;
 mod leaving;
 pub mod life;
+mod maintenance;
 mod making;
 pub mod moving;
 mod opening;
@@ -72,6 +72,7 @@ use crate::messages::partition::{FetchResult, FetchedBy, PartitionRequest, Readi
 use crate::messages::timer::Timer;
 use in_turn::InTurn;
 use life::{Entry, Life};
+use maintenance::cleaner::{Cleaner, Replacing};
 use page_cache::PageCache;
 use partition::{Answers, Partition};
 use reads::FetchStep;
@@ -130,7 +131,7 @@ pub struct Partitions {
     early: early::Early,
     upkeep: upkeep::Upkeep,
     idle: idle::Idle,
-    cleaner: cleaning::Cleaner,
+    cleaner: Cleaner,
     moves: moving::Moves,
     unwritable: unwritable::Unwritable,
     unreported: emptied::Unreported,
@@ -144,7 +145,7 @@ enum Again {
     Work(Box<Work>),
     Sync(Box<SyncPlan>),
     Mend(Box<TakeBack>),
-    Replace(Box<cleaning::Replacing>),
+    Replace(Box<Replacing>),
 }
 
 /// What was started for a partition.
@@ -157,7 +158,7 @@ enum Operation {
     /// Its log is compacted, or what that has begun is removed.
     Clean,
     /// A compacted copy takes the place of some segments.
-    Replace(Box<cleaning::Replacing>),
+    Replace(Box<Replacing>),
     /// A job of the log's own.
     Work(Box<Work>),
     Mend(Box<TakeBack>),
@@ -215,7 +216,7 @@ impl Partitions {
             early: early::Early::default(),
             upkeep: upkeep::Upkeep::new(identity),
             idle: idle::Idle::default(),
-            cleaner: cleaning::Cleaner::default(),
+            cleaner: Cleaner::default(),
             moves: moving::Moves::default(),
             unwritable: unwritable::Unwritable::default(),
             unreported: emptied::Unreported::default(),
@@ -536,7 +537,7 @@ impl Partitions {
             Operation::Replace(replacing) => {
                 self.on_replaced(now, node, key, replacing, result, effects);
             }
-            Operation::Clean => self.end_clean_turn(node),
+            Operation::Clean => self.cleaner.end(node, key),
             Operation::Close { .. }
             | Operation::Rename(_)
             | Operation::Forget

@@ -582,7 +582,7 @@ impl Partitions {
         let is_wanted = one.place() == one.to;
         self.page_cache.pass(2 * copied);
         // Nobody can write meanwhile, so it must not be held for what takes long.
-        let is_busy = is_near && (self.cleaner.at == Some(key) || self.has_trouble(key));
+        let is_busy = is_near && (self.cleaner.is_cleaning(key) || self.has_trouble(key));
         self.throttles.record(now.mono, Side::Move, copied);
         let Some(one) = self.moves.under_way.get_mut(&key) else { return };
         if is_near && is_wanted && !is_busy {

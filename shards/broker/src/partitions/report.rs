@@ -19,7 +19,7 @@ impl Partitions {
     /// What was compacted here.
     #[must_use]
     pub fn cleaner(&self) -> CleanerReport {
-        self.cleaner.seen
+        self.cleaner.report
     }
 }
 

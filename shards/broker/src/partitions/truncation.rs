@@ -79,7 +79,7 @@ impl Partitions {
     /// Begins the cuts of logs on which no operation is in flight.
     pub fn begin_cuts(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         while let Some(key) = self.cuts.pop() {
-            let is_busy = self.cleaner.at == Some(key) || self.again.iter().any(|(other, _)| *other == key);
+            let is_busy = self.cleaner.is_cleaning(key) || self.again.iter().any(|(other, _)| *other == key);
             let Some(entry) = self.entries.get_mut(&key).filter(|it| it.under_way == 0 && !is_busy) else {
                 continue;
             };

@@ -157,7 +157,7 @@ impl Partitions {
                 self.begin_round(now, node, round, effects);
             }
             Timer::MaintenanceSlice => self.slice(now, node, effects),
-            Timer::Clean => self.wake_cleaning(node, effects),
+            Timer::Clean(key) => self.wake_cleaning(node, key, effects),
             Timer::Move(key) => self.wake_move(now, node, key, effects),
             Timer::Unwritable(key) => self.on_unwritable_due(now, node, key, effects),
             Timer::Probe(dir) => self.probe(node, dir, effects),
@@ -201,9 +201,9 @@ impl Partitions {
             | MaintenanceTask::IsrExpiration => self.entries.keys().copied().collect(),
         };
         if round == MaintenanceTask::Clean {
-            self.cleaner.seen.looked_at = Some(now.wall);
+            self.cleaner.begin_round(now);
             if keys.is_empty() {
-                self.cleaner.seen.dirtiest_ratio = 0.0;
+                self.cleaner.end_round(node);
             }
         }
         if !keys.is_empty() {
@@ -245,7 +245,7 @@ impl Partitions {
         self.upkeep.rounds = rounds;
         self.settle_idle(now, node, effects);
         if all_weighed {
-            self.want_to_clean(node);
+            self.cleaner.end_round(node);
         }
     }
 
@@ -315,7 +315,7 @@ impl Partitions {
 
     /// Gives up what retention no longer keeps.
     pub(super) fn retain(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        let is_cleaned = self.cleaner.at == Some(key);
+        let is_cleaned = self.cleaner.is_cleaning(key);
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         if !is_cleaned {
             let deleted = partition.log.delete_old_segments(now);

@@ -300,7 +300,7 @@ impl Partitions {
                     if self.get(key).is_some() {
                         self.replace(node, key, replacing, effects);
                     } else {
-                        self.end_clean_turn(node);
+                        self.cleaner.end(node, key);
                     }
                 }
             }
@@ -323,7 +323,7 @@ impl Partitions {
         let of_it = self.again.extract_if(.., |(other, _)| *other == key);
         let of_it: Vec<Again> = of_it.map(|(_, what)| what).collect();
         if of_it.iter().any(|what| matches!(what, Again::Replace(_))) {
-            self.end_clean_turn(node);
+            self.cleaner.end(node, key);
         }
         // Whoever closes a log syncs it.
         !of_it.iter().all(|what| matches!(what, Again::Sync(_)))

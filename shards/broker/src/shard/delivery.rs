@@ -225,7 +225,9 @@ impl Shard {
             Mesh::SetLogLevel { logger, level } => self.node.loggers.set(logger, level),
             Mesh::Stop => effects.push(Effect::Stopped),
             Mesh::BatchLocated { key, outcome } => self.partitions.learn(key, &outcome),
-            Mesh::Cleaner(turn) => self.partitions.on_clean_turn(now, &mut self.node, from, turn, effects),
+            Mesh::Cleaner(permit) => {
+                self.partitions.on_cleaner_permit(now, &mut self.node, from, permit, effects)
+            }
             Mesh::DirFailed(dir) => {
                 self.node.dirs.fail(dir);
                 self.partitions.dir_failed(dir);

@@ -149,21 +149,46 @@ fn a_log_that_cannot_be_read_is_set_aside_and_the_others_go_on() {
     assert_eq!(cleaned(&rig), "u 0 3");
 }
 
+/// A node with eight logs to compact, each of which takes about half a minute at 100 bytes a second.
+fn eight_dirty_logs(shards: u16, threads: &str) -> Rig {
+    let mut shape =
+        Shape::with(&[("log.cleaner.io.max.bytes.per.second", "100"), ("log.cleaner.threads", threads)]);
+    shape.shards = shards;
+    let mut rig = Rig::shards_of(shape);
+    for id in 1..=8 {
+        let name = format!("t{id}");
+        let configs = [("cleanup.policy", "compact"), ("internal.segment.bytes", "300")];
+        rig.apply(&configs.map(|(key, value)| config(Resource::topic(&name), key, value)));
+        rig.topic(&name, id, 1);
+        (0..6).for_each(|value| put_to(&mut rig, &name, "a", &value.to_string()));
+    }
+    rig
+}
+
+fn compacted_count(rig: &Rig) -> usize {
+    rig.text("cleaner-offset-checkpoint").lines().skip(2).count()
+}
+
 #[test]
-fn cores_take_turns_so_that_the_rate_is_that_of_the_node() {
-    let counts = [1, 2, 4].map(|shards| {
-        let mut shape = Shape::with(&[("log.cleaner.io.max.bytes.per.second", "100")]);
-        shape.shards = shards;
-        let mut rig = Rig::shards_of(shape);
-        for id in 1..=8 {
-            let name = format!("t{id}");
-            let configs = [("cleanup.policy", "compact"), ("internal.segment.bytes", "300")];
-            rig.apply(&configs.map(|(key, value)| config(Resource::topic(&name), key, value)));
-            rig.topic(&name, id, 1);
-            (0..6).for_each(|value| put_to(&mut rig, &name, "a", &value.to_string()));
-        }
+fn as_many_logs_are_compacted_at_once_as_there_are_cleaner_threads() {
+    for (shards, threads) in [(1, 1), (1, 3), (4, 1), (4, 3)] {
+        let mut rig = eight_dirty_logs(shards, &threads.to_string());
+        // The first step of each has replaced its first segment, and waits for the rate limit.
+        rig.pass(16_000);
+        let has_begun =
+            |id: &i32| rig.names(&format!("t{id}-0")).iter().any(|name| name.ends_with(".deleted"));
+        assert_eq!((1..=8).filter(has_begun).count(), threads, "{shards} shards");
+        rig.pass(400_000);
+        assert_eq!(compacted_count(&rig), 8, "{shards} shards, {threads} threads");
+    }
+}
+
+#[test]
+fn the_rate_limit_is_that_of_the_node_whatever_the_shards_and_threads() {
+    let counts = [(1, "1"), (2, "1"), (4, "1"), (1, "2"), (4, "2")].map(|(shards, threads)| {
+        let mut rig = eight_dirty_logs(shards, threads);
         rig.pass(90_000);
-        rig.text("cleaner-offset-checkpoint").lines().skip(2).count()
+        compacted_count(&rig)
     });
     assert!(
         (1..5).contains(&counts[0]) && counts.iter().all(|count| count.abs_diff(counts[0]) <= 1),

@@ -94,7 +94,7 @@ pub(super) const REPLICATION: &[Key] = &[
 ];
 
 pub(super) const CLEANER: &[Key] = &[
-    int("log.cleaner.threads", "1").at_least(0).cluster_wide().tuning(),
+    int("log.cleaner.threads", "1").at_least(0).cluster_wide(),
     double("log.cleaner.io.max.bytes.per.second", "1.7976931348623157E308").cluster_wide(),
     long("log.cleaner.dedupe.buffer.size", "134217728").cluster_wide(),
     int("log.cleaner.io.buffer.size", "524288").at_least(0).cluster_wide().tuning(),

@@ -1,0 +1,322 @@
+//! The log cleaner of one shard: which logs are compacted next, and what follows from each step of a compaction. The work itself
+//! is a job (`storage::jobs::clean`), which the caller starts; this knows no record.
+//!
+//! A node compacts up to `log.cleaner.threads` logs at once. As in Kafka each gets an equal part of
+//! `log.cleaner.dedupe.buffer.size`, and all share `log.cleaner.io.max.bytes.per.second`. A log that cannot be read is set aside
+//! until the next start; the others go on.
+//!
+//! Invariants:
+//! - a compaction belongs to one life of its partition, and a partition has at most one;
+//! - a compaction holds a permit until [`Cleaner::end`], when nothing of it is in flight any more.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use metadata::config::topic::TopicConfig;
+use protocol::{Mono, Now, Offset, Rng};
+use storage::jobs::clean::{CleanError, CleanedCopy, Cleaning, KeyBudget, Progress};
+use storage::log::clean::{CleanRules, Dirtiness, Replaceable};
+use storage::names::DirName;
+use storage::work::Replace;
+
+use super::permits::Permits;
+use crate::messages::effect::Effects;
+use crate::messages::ids::{CoreId, PartitionKey};
+use crate::messages::io::{IoFailure, io_failure};
+use crate::messages::job::CleanerStep;
+use crate::messages::log::Level;
+use crate::messages::mesh::{CleanerPermit, Mesh};
+use crate::messages::timer::Timer;
+use crate::node::Node;
+use crate::partitions::partition::{Partition, Role};
+use crate::report::CleanerReport;
+
+/// The shard that hands out the permits.
+const KEEPER: CoreId = CoreId(0);
+
+/// See the module's comment.
+#[derive(Default)]
+pub(in crate::partitions) struct Cleaner {
+    /// The logs to compact next, the most urgent first; at most `log.cleaner.threads`.
+    candidates: Vec<(Urgency, PartitionKey)>,
+    /// Permits that were requested and not yet granted.
+    requested_count: usize,
+    /// Retention leaves these logs alone, or it and the cleaner would undo each other's work.
+    running: BTreeMap<PartitionKey, Running>,
+    /// Used on [`KEEPER`] only.
+    permits: Permits,
+    /// Of the dirtiest log that the current round has seen.
+    dirty_ratio_max: f64,
+    pub report: CleanerReport,
+}
+
+/// The log that has failed least often goes first, and of those the dirtiest.
+type Urgency = (Reverse<u32>, Dirtiness);
+
+struct Running {
+    began: Mono,
+    /// Its part of `log.cleaner.dedupe.buffer.size`.
+    key_bytes_max: u64,
+    /// Here while it waits for the rate limit; otherwise a job has it.
+    throttled: Option<Box<Cleaning>>,
+}
+
+/// A compacted copy that takes the place of some segments.
+pub(in crate::partitions) struct Replacing {
+    pub(super) cleaning: Box<Cleaning>,
+    pub(super) copy: CleanedCopy,
+    pub(super) work: Replace,
+}
+
+/// What follows a step.
+pub(super) enum Next {
+    Continue(Box<Cleaning>),
+    Replace(Box<Replacing>),
+    /// It is given up, perhaps for a failure of its log dir.
+    Discard(Box<Cleaning>, Option<IoFailure>),
+    /// The log is compacted, and the permit released.
+    Done,
+}
+
+impl Cleaner {
+    pub fn is_cleaning(&self, key: PartitionKey) -> bool {
+        self.running.contains_key(&key)
+    }
+
+    /// A round over all partitions begins.
+    pub fn begin_round(&mut self, now: Now) {
+        self.report.looked_at = Some(now.wall);
+    }
+
+    /// The round has come to a partition. Returns whether its active segment was rolled for `max.compaction.lag.ms`.
+    pub(super) fn weigh(&mut self, now: Now, node: &Node, partition: &mut Partition) -> bool {
+        let serves = matches!(partition.role, Role::Leader(_)) || partition.followed().is_some();
+        if !serves || !is_cleanable(partition) {
+            return false;
+        }
+        let (key, rules) = (partition.key, rules(&partition.config));
+        let (dirty_bytes, Dirtiness { ratio, .. }) = partition.log.dirt(now.wall, &rules);
+        if let Some(bytes) = &mut partition.uncleanable_bytes {
+            *bytes = dirty_bytes;
+            return false;
+        }
+        self.dirty_ratio_max = ratio.max(self.dirty_ratio_max);
+        let has_rolled = partition.log.roll_for_cleaner(now, &rules);
+        self.candidates.retain(|(_, other)| *other != key);
+        if let Some(dirtiness) = partition.log.dirtiness(now.wall, &rules).filter(|_| !self.is_cleaning(key))
+        {
+            let urgency = (Reverse(partition.clean_failures), dirtiness);
+            let place = self.candidates.partition_point(|(other, _)| *other >= urgency);
+            self.candidates.insert(place, (urgency, key));
+            self.candidates.truncate(threads_count(node));
+        }
+        has_rolled
+    }
+
+    /// The round is over: requests a permit for each log that it has found.
+    pub fn end_round(&mut self, node: &mut Node) {
+        self.report.dirtiest_ratio = std::mem::take(&mut self.dirty_ratio_max);
+        let wanted = self.candidates.len().min(threads_count(node).saturating_sub(self.running.len()));
+        while self.requested_count < wanted {
+            self.requested_count += 1;
+            node.send(KEEPER, Mesh::Cleaner(CleanerPermit::Request));
+        }
+        // The limit may have been raised.
+        self.grant(node);
+    }
+
+    /// Handles a message about permits. For a permit granted, returns the log to [`start`](Self::start) with.
+    pub(super) fn on_permit(
+        &mut self,
+        node: &mut Node,
+        from: CoreId,
+        permit: CleanerPermit,
+    ) -> Option<PartitionKey> {
+        match permit {
+            CleanerPermit::Request => self.permits.request(from),
+            CleanerPermit::Release => self.permits.release(),
+            CleanerPermit::Grant => {
+                self.requested_count -= 1;
+                if !self.candidates.is_empty() {
+                    return Some(self.candidates.remove(0).1);
+                }
+                release(node);
+            }
+        }
+        self.grant(node);
+        None
+    }
+
+    /// Uses a permit to plan a compaction. Releases it if the partition is gone or has nothing to compact any more.
+    pub(super) fn start(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        partition: Option<&mut Partition>,
+        rng: &mut Rng,
+    ) -> Option<Box<Cleaning>> {
+        let planned =
+            partition.and_then(|it| Some((it.key, it.log.plan_cleaning(now.wall, &rules(&it.config))?)));
+        let Some((key, plan)) = planned else {
+            release(node);
+            return None;
+        };
+        let settings = &node.layers.settings;
+        let bytes =
+            settings.read::<i64>("log.cleaner.dedupe.buffer.size").max(0) as u64 / threads_count(node) as u64;
+        let budget = KeyBudget { bytes, load_factor: settings.read("log.cleaner.io.buffer.load.factor") };
+        let other =
+            self.running.insert(key, Running { began: now.mono, key_bytes_max: bytes, throttled: None });
+        assert!(other.is_none(), "a log that is being compacted is no candidate");
+        Some(Box::new(Cleaning::new(plan, budget, rng)))
+    }
+
+    /// A step has ended. `partition` is `None` if its log is no longer open, or the node stops.
+    pub(super) fn on_step(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        partition: Option<&mut Partition>,
+        CleanerStep { cleaning, result }: CleanerStep,
+        effects: &mut Effects,
+    ) -> Next {
+        let Some(partition) = partition.filter(|it| it.role != Role::Offline && is_cleanable(it)) else {
+            return Next::Discard(cleaning, None);
+        };
+        match result {
+            Ok(Progress::More) => Next::Continue(cleaning),
+            Ok(Progress::Copied(copy)) => match partition.log.begin_replacement(&copy.old) {
+                Replaceable::Yes(work) => Next::Replace(Box::new(Replacing { cleaning, copy, work })),
+                Replaceable::Gone => Next::Continue(cleaning),
+                Replaceable::Changed => {
+                    partition.clean_failures += 1;
+                    Next::Discard(cleaning, None)
+                }
+            },
+            Ok(Progress::Done(end)) => {
+                self.on_done(now, partition, &cleaning, end, effects);
+                self.end(node, partition.key);
+                Next::Done
+            }
+            Err(CleanError::Io(error)) => {
+                partition.clean_failures += 1;
+                // An append finds out by itself that the disk is full.
+                let failure = Some(io_failure(&error)).filter(|it| !matches!(it, IoFailure::Full(_)));
+                Next::Discard(cleaning, failure)
+            }
+            Err(CleanError::Unreadable(file, position)) => {
+                // Retention may have deleted the segment meanwhile.
+                if partition.log.has_file(file) {
+                    partition.uncleanable_bytes =
+                        Some(partition.log.dirt(now.wall, &rules(&partition.config)).0);
+                    let fields = vec![
+                        ("partition", DirName::current(&partition.topic, partition.key.partition)),
+                        partition.epoch_field(),
+                        ("segment", file.base.0.to_string()),
+                        ("position", position.to_string()),
+                    ];
+                    let what = "log cleaner found a corrupt batch; partition is uncleanable until restart";
+                    effects.log(Level::Error, what, fields);
+                }
+                Next::Discard(cleaning, None)
+            }
+        }
+    }
+
+    /// Counts what a compaction has read and written. Returns it if it may continue at once, or else keeps it until [`Timer::Clean`].
+    pub(super) fn throttle(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        cleaning: Box<Cleaning>,
+        moved_bytes: u64,
+    ) -> Option<Box<Cleaning>> {
+        self.report.moved_bytes += moved_bytes;
+        let rate: f64 = node.layers.settings.read("log.cleaner.io.max.bytes.per.second");
+        let bucket = &node.identity.cleaner_throttle;
+        bucket.set_rate(
+            now.mono,
+            (rate < u64::MAX as f64).then_some(rate.max(1.0) as u64),
+            0.0,
+            f64::INFINITY,
+        );
+        bucket.add(now.mono, moved_bytes, 0.0, f64::INFINITY);
+        // The bucket rounds up, and a debt of less than a millisecond can wait for the next step.
+        let wait_ms = bucket.wait_ms(now.mono);
+        if wait_ms <= 1 {
+            return Some(cleaning);
+        }
+        self.running.get_mut(&key).expect("it holds a permit").throttled = Some(cleaning);
+        node.timers.insert(now.mono.after_ms(wait_ms), Timer::Clean(key));
+        None
+    }
+
+    /// Takes out the compaction of a log if it is throttled.
+    pub(super) fn take_throttled(&mut self, key: PartitionKey) -> Option<Box<Cleaning>> {
+        self.running.get_mut(&key)?.throttled.take()
+    }
+
+    /// The logs that are being compacted, in order, and whether each is throttled.
+    pub(super) fn running(&self) -> impl Iterator<Item = (PartitionKey, bool)> {
+        self.running.iter().map(|(key, running)| (*key, running.throttled.is_some()))
+    }
+
+    /// Nothing of a compaction is in flight any more.
+    pub fn end(&mut self, node: &mut Node, key: PartitionKey) {
+        self.running.remove(&key).expect("a compaction ends once");
+        release(node);
+    }
+
+    fn on_done(
+        &mut self,
+        now: Now,
+        partition: &mut Partition,
+        cleaning: &Cleaning,
+        end: Offset,
+        effects: &mut Effects,
+    ) {
+        partition.log.set_cleaned(end);
+        partition.clean_failures = 0;
+        let (totals, running) = (cleaning.totals(), &self.running[&partition.key]);
+        (self.report.last_before, self.report.last_after) = (totals.before, totals.after);
+        self.report.last_key_percent = 100 * totals.key_bytes / running.key_bytes_max.max(1);
+        self.report.last_ms = now.mono.since(running.began).as_millis() as u64;
+        let fields = vec![
+            ("partition", DirName::current(&partition.topic, partition.key.partition)),
+            partition.epoch_field(),
+            ("end", end.0.to_string()),
+            ("before", totals.before.to_string()),
+            ("after", totals.after.to_string()),
+        ];
+        effects.log(Level::Debug, "compacted log", fields);
+    }
+
+    fn grant(&mut self, node: &mut Node) {
+        let count_max = threads_count(node);
+        while let Some(next) = self.permits.grant(count_max) {
+            node.send(next, Mesh::Cleaner(CleanerPermit::Grant));
+        }
+    }
+}
+
+fn release(node: &mut Node) {
+    node.send(KEEPER, Mesh::Cleaner(CleanerPermit::Release));
+}
+
+fn threads_count(node: &Node) -> usize {
+    node.layers.settings.read::<i32>("log.cleaner.threads").max(1) as usize
+}
+
+fn is_cleanable(partition: &Partition) -> bool {
+    partition.config.is_compacted() && partition.following.cut.is_none()
+}
+
+fn rules(config: &TopicConfig) -> CleanRules {
+    CleanRules {
+        dirty_ratio_min: config.min_cleanable_dirty_ratio,
+        lag_ms_min: config.min_compaction_lag_ms,
+        lag_ms_max: config.max_compaction_lag_ms,
+        delete_retention_ms: config.delete_retention_ms,
+    }
+}
