@@ -5,7 +5,7 @@
 mod commit;
 
 /// `git archive` replaces this text with the commit id (`export-subst` in `.gitattributes`).
-const ARCHIVED: &str = "f5f5321bc801891fb8573f27e80cdb0af5f8428b";
+const ARCHIVED: &str = "$Format:%H$";
 
 fn main() {
     println!("cargo::rerun-if-env-changed=CORELOG_COMMIT");
