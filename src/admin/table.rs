@@ -418,6 +418,20 @@ pub static TABLE: &[Metric] = table! {
     attribute("kafka.server:type=group-coordinator-metrics", "partition-load-time-max", |v, out| one(out, most(v, |s| s.loads[1].ms_max)));
     /// Mean load time of a __consumer_offsets partition since the node started, in milliseconds.
     attribute("kafka.server:type=group-coordinator-metrics", "partition-load-time-avg", |v, out| mean_load(v, out, |s| s.loads[1]));
+    /// Longest load of a __share_group_state partition since the node started, in milliseconds.
+    attribute("kafka.server:type=share-coordinator-metrics", "partition-load-time-max", |v, out| one(out, most(v, |s| s.loads[2].ms_max)));
+    /// Mean load time of a __share_group_state partition since the node started, in milliseconds.
+    attribute("kafka.server:type=share-coordinator-metrics", "partition-load-time-avg", |v, out| mean_load(v, out, |s| s.loads[2]));
+    /// Writes of share-partition state that this broker's share coordinators have handled.
+    attribute("kafka.server:type=share-coordinator-metrics", "write-total", |v, out| one(out, of_shards(v, |s| s.share_writes.count)));
+    /// Longest write of share-partition state since the node started, in milliseconds.
+    attribute("kafka.server:type=share-coordinator-metrics", "write-latency-max", |v, out| one(out, most(v, |s| s.share_writes.ms_max)));
+    /// Mean time of a write of share-partition state since the node started, in milliseconds.
+    attribute("kafka.server:type=share-coordinator-metrics", "write-latency-avg", |v, out| mean_load(v, out, |s| s.share_writes));
+    /// Partitions of __share_group_state whose coordinator is loading on this broker.
+    attribute("kafka.server:type=share-coordinator-metrics,state=loading", "num-partitions", |v, out| one(out, of_shards(v, |s| s.share_coordinators[0])));
+    /// Partitions of __share_group_state whose coordinator is active on this broker.
+    attribute("kafka.server:type=share-coordinator-metrics,state=active", "num-partitions", |v, out| one(out, of_shards(v, |s| s.share_coordinators[1])));
     /// Committed offsets of the groups that this broker coordinates.
     attribute("kafka.server:type=group-coordinator-metrics", "offset-count", |v, out| one(out, v.offsets_count)).of_groups();
     /// Classic groups that this broker coordinates.
@@ -500,6 +514,7 @@ pub static TABLE: &[Metric] = table! {
         out(&["peer-request", "queue-full"], sum(v, |core| core.report.refused.peer_requests).into());
         out(&["peer-connection", "no-room"], sum(v, |core| core.report.refused.peer_connections).into());
         out(&["controller-request", "queue-full"], sum(v, |core| core.report.refused.controller_requests).into());
+        out(&["share-state-request", "queue-full"], sum(v, |core| core.report.refused.share_state_requests).into());
         out(&["transaction-request", "queue-full"], sum(v, |core| core.report.refused.transaction_requests).into());
         out(&["listing", "queue-full"], sum(v, |core| core.report.refused.listings).into());
         out(&["topic-creation", "queue-full"], sum(v, |core| core.report.refused.topic_creations).into());

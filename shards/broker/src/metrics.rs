@@ -63,8 +63,10 @@ pub struct Metrics {
     /// Of queues that were full.
     pub refused: RefusedCounts,
     pub deferred: DeferredCounts,
-    /// Of the coordinators of transactions, and of groups.
-    pub loads: [LoadTimes; 2],
+    /// By `CoordinatorKind`.
+    pub loads: [LoadTimes; 3],
+    /// Of WriteShareGroupState, per partition, from its arrival at the coordinator to its response.
+    pub share_writes: LoadTimes,
 }
 
 /// Authorization checks by outcome, including those that only filter a list.
@@ -108,6 +110,8 @@ pub struct RefusedCounts {
     pub controller_requests: u64,
     /// Markers, and partitions to be added to a transaction, for another broker.
     pub transaction_requests: u64,
+    /// Requests to share coordinators.
+    pub share_state_requests: u64,
     /// Questions of ListGroups and ListTransactions, one for each coordinator.
     pub listings: u64,
     /// Topics that were to be created for who asked for them.

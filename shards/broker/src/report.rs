@@ -117,7 +117,10 @@ pub struct ShardReport {
     /// What it has compacted.
     pub cleaner: CleanerReport,
     /// See [`Metrics`].
-    pub loads: [LoadTimes; 2],
+    pub loads: [LoadTimes; 3],
+    pub share_writes: LoadTimes,
+    /// Share coordinators that are loading, and that are active.
+    pub share_coordinators: [u64; 2],
     /// Bytes of throttled replicas: sent, received, and copied between log dirs.
     pub throttled_bytes: [u64; 3],
     /// `transaction.max.timeout.ms`
@@ -289,6 +292,8 @@ impl Report {
                     cleaner: partitions.cleaner(),
                     quotas_uncounted: node.quotas.uncounted,
                     loads: node.metrics.loads,
+                    share_writes: node.metrics.share_writes,
+                    share_coordinators: coordinators.count_share_coordinators(),
                     throttled_bytes: partitions.throttles.total_bytes,
                     transaction_timeout_ms_max: node.identity.config.fixed.transaction_max_timeout_ms as u64,
                     ..requests.report()

@@ -13,7 +13,7 @@ use protocol::{Mono, Now, Rng};
 
 use crate::api::requests::Requests;
 use crate::api::waiting::Wake;
-use crate::coordinators::Coordinators;
+use crate::coordinators::{Coordinators, SHARE_STATE_TOPIC};
 use crate::life::Lifecycle;
 use crate::life::producer_ids::ProducerIds;
 use crate::machine::Machine;
@@ -209,6 +209,7 @@ impl Shard {
             }
             // These start no reads on a shard.
             Issuer::Coordinator
+            | Issuer::Persister
             | Issuer::CommitVerification
             | Issuer::InDoubt
             | Issuer::Untracked
@@ -230,6 +231,9 @@ impl Shard {
                 }
             }
             Issuer::Coordinator => self.coordinators.remote.answered(&mut self.node, token, &result),
+            Issuer::Persister => {
+                self.coordinators.persister.on_peer_response(now.mono, &mut self.node, token, &result)
+            }
             Issuer::Request | Issuer::AutoCreate | Issuer::ProducerIds => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.answered(&mut turn, token, result);
@@ -307,6 +311,9 @@ impl Machine for Shard {
                     let (requests, mut turn) = self.requests(now, effects);
                     requests.unmuted(&mut turn, conn);
                 }
+                Timer::RetryShareState(number) => {
+                    self.coordinators.persister.attempt(now.mono, &mut self.node, number)
+                }
                 Timer::Listings => {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
                     coordinators.list_on(&mut turn);
@@ -335,6 +342,9 @@ impl Machine for Shard {
         // Whoever is refused may ask again at once.
         while self.coordinators.has_writes() || self.partitions.verifications.has_unsent() {
             self.send_verifications(now, effects);
+            if self.coordinators.persister.take_needs_topic() {
+                self.requests.create_internal_topic(&mut self.node, SHARE_STATE_TOPIC, effects);
+            }
             let (coordinators, mut turn) = self.coordinators(now, effects);
             coordinators.finish(&mut turn);
             self.deliver(now, effects);

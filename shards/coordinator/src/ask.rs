@@ -221,6 +221,11 @@ pub enum Output<R = Record, A = Response> {
     /// tries until the marker is committed there, or the topic is gone, and says so by
     /// [`Transactions::marked`](crate::transactions::Transactions::marked).
     Mark(Owed),
+    /// A request to the share coordinator, with the sender's own number for it. Leaves as a marker does. The host delivers one
+    /// response, unless the coordinator is unloaded first.
+    ShareState(u64, crate::share_state::Request),
+    /// The records of the coordinator's log before this offset can be deleted. Leaves as a marker does.
+    Prune(protocol::Offset),
     /// A log message. It does not wait for a commit.
     Log(LogEvent),
 }

@@ -2,7 +2,8 @@
 //!
 //! [`Groups`](groups::Groups) is all that one partition of `__consumer_offsets` holds, [`Transactions`](transactions::Transactions) all of one
 //! of `__transaction_state`. They know no connection, no partition, no core and no clock: their host writes what they want written, says
-//! what became of that, and loads them by replay. Share state will stand beside them, on the same host.
+//! what became of that, and loads them by replay.
+//! [`ShareStates`] is the same for a partition of `__share_group_state`.
 
 pub mod ask;
 pub mod checks;
@@ -17,6 +18,7 @@ mod order;
 mod overview;
 pub mod record;
 pub mod settings;
+pub mod share_state;
 pub mod timers;
 pub mod topics;
 mod transactional;
@@ -29,4 +31,5 @@ pub use ask::{Asker, Output, Request, Response, WriteId};
 pub use groups::Groups;
 pub use overview::{GROUPS_SLICE, GroupFilter, Listing};
 pub use record::Record;
+pub use share_state::ShareStates;
 pub use transactions::Transactions;

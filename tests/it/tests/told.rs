@@ -2,7 +2,6 @@
 
 use client::Connection;
 use it::node::Node;
-use protocol::client::find_coordinator::FindCoordinatorRequest;
 use protocol::client::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
@@ -73,20 +72,6 @@ fn a_steady_produce_and_consume_load_logs_nothing() {
         "{log}"
     );
     assert_eq!(log.matches("became leader").count(), 2, "{log}");
-}
-
-#[test]
-fn what_is_not_built_is_told_once() {
-    let mut node = Node::up("told", &[("corelog.shards", "1")]);
-    let mut connection = connect(&node);
-    for _ in 0..2 {
-        let coordinator_keys = vec!["g:f7P468NkQLqYTyf90EZUtg:0".into()];
-        let request = FindCoordinatorRequest { coordinator_keys, key_type: 2, ..Default::default() };
-        assert_eq!(connection.call(&request, 6).expect("it answers").coordinators[0].error_code, 15);
-    }
-    assert!(node.stop().success());
-    let log = node.log();
-    assert_eq!(log.matches("FindCoordinator for an unsupported coordinator type").count(), 1, "{log}");
 }
 
 #[test]

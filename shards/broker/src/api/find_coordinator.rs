@@ -1,16 +1,16 @@
 //! FindCoordinator, versions 0 to 6.
 //!
 //! The coordinator of a group is on the broker that leads the group's partition of `__consumer_offsets`, that of a transactional id on the one
-//! that leads its partition of `__transaction_state`. The first request makes the topic; until it is there the answer is
-//! COORDINATOR_NOT_AVAILABLE.
+//! that leads its partition of `__transaction_state`, and that of a share-partition likewise in `__share_group_state`. The first
+//! request makes the topic; until it is there the answer is COORDINATOR_NOT_AVAILABLE.
 //!
 //! Versions: 1 key types (KIP-98); 3 flexible; 4 several keys (KIP-699); 5 transactions of version 2 (KIP-890); 6 share
 //! groups (KIP-932).
-//! Not implemented: coordinators of share groups; they are never available.
 
 use std::borrow::Cow;
 
 use bytes::BytesMut;
+use coordinator::share_state::SharePartitionKey;
 use metadata::cluster::Endpoint;
 use protocol::client::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 use protocol::enums::{AclOperation, ResourceType};
@@ -19,8 +19,6 @@ use protocol::{BrokerId, ErrorCode};
 
 use super::{Cx, Outcome};
 use crate::coordinators;
-use crate::messages::log::Level;
-use crate::node::Once;
 
 /// The kinds of coordinators.
 mod kind {
@@ -39,7 +37,6 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::Close;
     };
     let kind = request.key_type;
-    tell(cx, kind);
     if version < 4 {
         let answer = match find(cx, kind, &request.key) {
             Ok((id, endpoint)) => FindCoordinatorResponse {
@@ -85,19 +82,6 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     cx.answer(FindCoordinatorResponse { coordinators, ..Default::default() })
 }
 
-/// Whoever waits for a share group finds the reason in the log, once.
-fn tell(cx: &mut Cx<'_>, kind: i8) {
-    if kind == kind::SHARE && cx.node.said.is_new(Once::Share) {
-        let mut fields = vec![("of", "share group".to_owned())];
-        fields.extend(cx.client.fields());
-        cx.effects.log(
-            Level::Warn,
-            "FindCoordinator for an unsupported coordinator type; the client will keep retrying",
-            fields,
-        );
-    }
-}
-
 fn find(cx: &mut Cx<'_>, kind: i8, key: &str) -> Result<Place, (ErrorCode, &'static str)> {
     let version = cx.head.version;
     let describes = |resource| cx.client.allows(cx.node, AclOperation::Describe, resource, key);
@@ -113,7 +97,12 @@ fn find(cx: &mut Cx<'_>, kind: i8, key: &str) -> Result<Place, (ErrorCode, &'sta
         }
         kind::GROUP => return place(cx, coordinators::TOPIC, key).ok_or(NOT_AVAILABLE),
         kind::TRANSACTION => return place(cx, coordinators::TRANSACTION_TOPIC, key).ok_or(NOT_AVAILABLE),
-        kind::SHARE if version >= 6 && is_share_key(key) => NOT_AVAILABLE,
+        kind::SHARE
+            if version >= 6
+                && let Some(key) = SharePartitionKey::parse(key) =>
+        {
+            return place(cx, coordinators::SHARE_STATE_TOPIC, &key.to_string()).ok_or(NOT_AVAILABLE);
+        }
         kind::SHARE => (ErrorCode::InvalidRequest, "The key is not that of a share partition."),
         _ => (ErrorCode::InvalidRequest, "The coordinator type is not known."),
     };
@@ -132,13 +121,4 @@ fn place(cx: &mut Cx<'_>, topic: &str, name: &str) -> Option<Place> {
     let leader = cx.node.image.partition(key.topic, key.partition)?.leader;
     let listener = &cx.node.listener(cx.client.listener).name;
     cx.node.image.endpoint(leader, listener).map(|endpoint| (leader, endpoint.clone()))
-}
-
-/// `group:topic id:partition`; the group may hold colons.
-fn is_share_key(key: &str) -> bool {
-    let mut parts = key.rsplitn(3, ':');
-    let partition = parts.next().is_some_and(|text| text.parse::<i32>().is_ok());
-    let topic = parts.next().is_some_and(|text| protocol::Uuid::parse(text).is_some());
-    let group = parts.next().is_some_and(|text| !text.trim().is_empty());
-    partition && topic && group
 }

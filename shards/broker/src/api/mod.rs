@@ -32,6 +32,7 @@ pub mod offset_for_leader_epoch;
 pub mod produce;
 pub mod requests;
 mod sasl;
+mod share_state;
 pub mod table;
 pub mod telemetry;
 pub mod transactions;

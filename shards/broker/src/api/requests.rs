@@ -22,6 +22,7 @@ use crate::connections::reply::RequestHead;
 use crate::connections::{Connections, Reply};
 use crate::life::auto_create::AutoCreate;
 use crate::messages::client::Client;
+use crate::messages::effect::Effects;
 use crate::messages::fetch_session::SessionTransfer;
 use crate::messages::ids::{ConnId, CoreId, Issuer, RequestRef, Requester, RequesterKind, Token};
 use crate::messages::io::IoResult;
@@ -135,6 +136,11 @@ impl Requests {
     #[must_use]
     pub fn clients(&self, behind: Option<ConnId>) -> Report {
         self.shared.telemetry.report(behind)
+    }
+
+    /// Creates an internal topic on the broker's own behalf.
+    pub fn create_internal_topic(&mut self, node: &mut Node, name: &str, effects: &mut Effects) {
+        self.shared.auto_create.ask(node, None, &mut [name], effects);
     }
 
     /// For what concerns a connection and none of its requests.

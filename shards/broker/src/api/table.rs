@@ -7,6 +7,7 @@ use bytes::BytesMut;
 use protocol::ApiKey;
 
 use super::groups::{administration, membership, offset_fetch, offsets};
+use super::share_state;
 use super::transactions;
 use super::transactions::{ending, partitions};
 use super::{Cx, NodeCx, Outcome};
@@ -138,11 +139,11 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     AddRaftVoter:                          Controller,                                   Raft;
     RemoveRaftVoter:                       Controller,                                   Raft;
     UpdateRaftVoter:                       Nobody,                                       Raft;
-    InitializeShareGroupState:             Coordinator,                                  Nobody;
-    ReadShareGroupState:                   Coordinator,                                  Nobody;
-    WriteShareGroupState:                  Coordinator,                                  Nobody;
-    DeleteShareGroupState:                 Coordinator,                                  Nobody;
-    ReadShareGroupStateSummary:            Coordinator,                                  Nobody;
+    InitializeShareGroupState:             Shard(share_state::initialize),               Nobody;
+    ReadShareGroupState:                   Shard(share_state::read),                     Nobody;
+    WriteShareGroupState:                  Shard(share_state::write),                    Nobody;
+    DeleteShareGroupState:                 Shard(share_state::delete),                   Nobody;
+    ReadShareGroupStateSummary:            Shard(share_state::summary),                  Nobody;
     StreamsGroupHeartbeat:                 Coordinator,                                  Nobody;
     StreamsGroupDescribe:                  Coordinator,                                  Nobody;
     DescribeShareGroupOffsets:             Coordinator,                                  Nobody;

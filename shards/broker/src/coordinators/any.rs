@@ -3,8 +3,10 @@
 use coordinator::ask::Client;
 use coordinator::topics::Topic;
 use coordinator::work::Computed;
-use coordinator::{Asker, Groups, Output, Record, Response, Transactions, WriteId, transactions};
-use protocol::{ErrorCode, Mono, Now, Rng};
+use coordinator::{
+    Asker, Groups, Output, Record, Response, ShareStates, Transactions, WriteId, share_state, transactions,
+};
+use protocol::{ErrorCode, Mono, Now, Offset, Rng};
 
 use super::kind::CoordinatorKind;
 use super::world::View;
@@ -19,6 +21,7 @@ const MISROUTED: &str = "a request goes to a partition of its own kind's topic";
 pub enum AnyCoordinator {
     Groups(Box<Groups>),
     Transactions(Box<Transactions>),
+    Share(Box<ShareStates>),
 }
 
 /// What has come out of a coordinator. Only the list of its own kind is filled.
@@ -26,12 +29,14 @@ pub enum AnyCoordinator {
 pub struct Outputs {
     pub groups: Vec<Output>,
     pub transactions: Vec<transactions::Output>,
+    pub share_state: Vec<share_state::Output>,
 }
 
 /// A response of a coordinator of any kind.
 pub enum AnyResponse {
     Group(Box<Response>),
     Transaction(Box<transactions::Response>),
+    ShareState(Box<share_state::Response>),
 }
 
 impl AnyResponse {
@@ -40,6 +45,7 @@ impl AnyResponse {
     pub fn without_coordinator(node: &Node, request: &AnyRequest, version: i16, code: ErrorCode) -> Self {
         match request {
             AnyRequest::Group(request) => refusal::without_coordinator(node, request, version, code).into(),
+            AnyRequest::ShareState(_) => share_state::Response::error(code).into(),
             AnyRequest::Transaction(request) => {
                 transaction_errors::without_coordinator(node, request, code).into()
             }
@@ -52,6 +58,7 @@ impl AnyResponse {
         match self {
             Self::Group(response) => refusal::instead_of(*response, version, code).into(),
             Self::Transaction(response) => transaction_errors::instead_of(*response, code).into(),
+            Self::ShareState(_) => share_state::Response::error(code).into(),
         }
     }
 }
@@ -68,11 +75,18 @@ impl From<transactions::Response> for AnyResponse {
     }
 }
 
+impl From<share_state::Response> for AnyResponse {
+    fn from(response: share_state::Response) -> Self {
+        Self::ShareState(Box::new(response))
+    }
+}
+
 impl From<AnyResponse> for ShardResponse {
     fn from(response: AnyResponse) -> Self {
         match response {
             AnyResponse::Group(response) => Self::Coordinator(response),
             AnyResponse::Transaction(response) => Self::Transaction(response),
+            AnyResponse::ShareState(response) => Self::ShareState(response),
         }
     }
 }
@@ -91,6 +105,7 @@ impl AnyCoordinator {
         match kind {
             CoordinatorKind::Group => Self::Groups(Box::new(Groups::new(rng))),
             CoordinatorKind::Transaction => Self::Transactions(Box::new(Transactions::new())),
+            CoordinatorKind::Share => Self::Share(Box::default()),
         }
     }
 
@@ -99,6 +114,7 @@ impl AnyCoordinator {
         match self {
             Self::Groups(_) => CoordinatorKind::Group,
             Self::Transactions(_) => CoordinatorKind::Transaction,
+            Self::Share(_) => CoordinatorKind::Share,
         }
     }
 
@@ -106,19 +122,24 @@ impl AnyCoordinator {
     #[must_use]
     pub fn decoder(&self) -> Decode {
         match self {
-            Self::Groups(_) => |key, value| Ok(Record::decode(key, value)?.map(AnyRecord::Group)),
+            Self::Groups(_) => |_, key, value| Ok(Record::decode(key, value)?.map(AnyRecord::Group)),
             Self::Transactions(_) => {
-                |key, value| Ok(transactions::Record::decode(key, value)?.map(AnyRecord::Transaction))
+                |_, key, value| Ok(transactions::Record::decode(key, value)?.map(AnyRecord::Transaction))
             }
+            Self::Share(_) => |offset, key, value| {
+                Ok(share_state::Record::decode(key, value)?
+                    .map(|record| AnyRecord::ShareState(offset, record)))
+            },
         }
     }
 
-    /// How many groups or transactional ids it has.
+    /// How many groups, transactional ids or share-partitions it has.
     #[must_use]
     pub fn held_count(&self) -> usize {
         match self {
             Self::Groups(groups) => groups.held_count(),
             Self::Transactions(transactions) => transactions.held_count(),
+            Self::Share(states) => states.held_count(),
         }
     }
 
@@ -140,15 +161,22 @@ impl AnyCoordinator {
                     transactions.replay(record);
                 }
             }
+            Self::Share(states) => {
+                if let Record(AnyRecord::ShareState(offset, record)) = entry {
+                    states.replay(offset, record);
+                }
+            }
         }
     }
 
-    pub fn loaded(&mut self, sight: Sight<'_>, out: &mut Outputs) {
+    /// The log is replayed up to `end`.
+    pub fn loaded(&mut self, sight: Sight<'_>, end: Offset, out: &mut Outputs) {
         match self {
             Self::Groups(groups) => sight.of_groups(|world| groups.loaded(world, &mut out.groups)),
             Self::Transactions(transactions) => {
                 sight.of_transactions(|world| transactions.loaded(world, &mut out.transactions));
             }
+            Self::Share(states) => sight.of_share_state(|world| states.loaded(world, end)),
         }
     }
 
@@ -171,13 +199,18 @@ impl AnyCoordinator {
                     transactions.request(world, asker, client, request, &mut out.transactions)
                 });
             }
+            Self::Share(states) => {
+                let AnyRequest::ShareState(request) = request else { unreachable!("{MISROUTED}") };
+                sight.of_share_state(|world| states.request(world, asker, request, &mut out.share_state));
+            }
         }
     }
 
-    pub fn committed(&mut self, upto: WriteId) {
+    pub fn committed(&mut self, upto: WriteId, high_watermark: Offset) {
         match self {
             Self::Groups(groups) => groups.committed(upto),
             Self::Transactions(transactions) => transactions.committed(upto),
+            Self::Share(states) => states.committed(upto, high_watermark),
         }
     }
 
@@ -187,6 +220,10 @@ impl AnyCoordinator {
             Self::Groups(groups) => sight.of_groups(|world| groups.taken_back(world, from, &mut out.groups)),
             Self::Transactions(transactions) => {
                 sight.of_transactions(|world| transactions.taken_back(world, from, &mut out.transactions));
+                Vec::new()
+            }
+            Self::Share(states) => {
+                states.roll_back(from);
                 Vec::new()
             }
         }
@@ -199,6 +236,7 @@ impl AnyCoordinator {
                 sight.of_groups(|world| groups.topics_deleted(world, topics, &mut out.groups))
             }
             Self::Transactions(_) => {}
+            Self::Share(states) => states.topics_deleted(),
         }
     }
 
@@ -207,7 +245,20 @@ impl AnyCoordinator {
             Self::Groups(groups) => {
                 sight.of_groups(|world| groups.computed(world, computed, &mut out.groups))
             }
-            Self::Transactions(_) => {}
+            Self::Transactions(_) | Self::Share(_) => {}
+        }
+    }
+
+    /// The response to the [`Output::ShareState`] of that number.
+    pub fn on_share_state(
+        &mut self,
+        _sight: Sight<'_>,
+        _number: u64,
+        _response: share_state::Response,
+        _out: &mut Outputs,
+    ) {
+        match self {
+            Self::Groups(_) | Self::Transactions(_) | Self::Share(_) => {}
         }
     }
 
@@ -217,7 +268,7 @@ impl AnyCoordinator {
             Self::Transactions(transactions) => {
                 sight.of_transactions(|world| transactions.marked(world, number, &mut out.transactions))
             }
-            Self::Groups(_) => {}
+            Self::Groups(_) | Self::Share(_) => {}
         }
     }
 
@@ -229,6 +280,10 @@ impl AnyCoordinator {
                 sight.of_transactions(|world| transactions.tick(world, &mut out.transactions));
                 false
             }
+            Self::Share(states) => {
+                sight.of_share_state(|world| states.tick(world, &mut out.share_state));
+                false
+            }
         }
     }
 
@@ -237,6 +292,7 @@ impl AnyCoordinator {
         match self {
             Self::Groups(groups) => groups.deadline(),
             Self::Transactions(transactions) => transactions.deadline(),
+            Self::Share(states) => states.deadline(),
         }
     }
 }
@@ -244,6 +300,10 @@ impl AnyCoordinator {
 impl Sight<'_> {
     fn of_groups<R>(self, look: impl FnOnce(&coordinator::groups::World<'_>) -> R) -> R {
         self.view.show_groups(self.now, look)
+    }
+
+    fn of_share_state<R>(self, look: impl FnOnce(&share_state::World<'_>) -> R) -> R {
+        self.view.show_share_state(self.now, look)
     }
 
     fn of_transactions<R>(self, look: impl FnOnce(&coordinator::transactions::World<'_>) -> R) -> R {

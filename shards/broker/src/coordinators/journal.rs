@@ -44,6 +44,9 @@ struct Parked {
 /// What a coordinator wants done once its earlier writes are committed. The numbers are the coordinator's own.
 pub enum Deferred {
     Marker(u64, PendingMarker),
+    ShareState(u64, coordinator::share_state::Request),
+    /// Deletes the records before this offset.
+    Prune(Offset),
 }
 
 /// What batches may take.

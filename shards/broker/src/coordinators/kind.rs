@@ -4,7 +4,7 @@ use protocol::Uuid;
 use protocol::compress::Compression;
 
 use super::journal::{self, Limits};
-use super::{TOPIC, TRANSACTION_TOPIC};
+use super::{SHARE_STATE_TOPIC, TOPIC, TRANSACTION_TOPIC};
 use crate::node::Node;
 
 /// The discriminant indexes the metrics that are kept per kind.
@@ -12,13 +12,14 @@ use crate::node::Node;
 pub enum CoordinatorKind {
     Transaction,
     Group,
+    Share,
 }
 
 impl CoordinatorKind {
     /// The kind whose records this topic holds.
     #[must_use]
     pub fn of_topic(name: &str) -> Option<Self> {
-        [Self::Transaction, Self::Group].into_iter().find(|kind| kind.topic() == name)
+        [Self::Transaction, Self::Group, Self::Share].into_iter().find(|kind| kind.topic() == name)
     }
 
     #[must_use]
@@ -26,6 +27,7 @@ impl CoordinatorKind {
         match self {
             Self::Transaction => TRANSACTION_TOPIC,
             Self::Group => TOPIC,
+            Self::Share => SHARE_STATE_TOPIC,
         }
     }
 
@@ -34,6 +36,7 @@ impl CoordinatorKind {
         match self {
             Self::Transaction => "transactions",
             Self::Group => "groups",
+            Self::Share => "share state",
         }
     }
 
@@ -42,6 +45,7 @@ impl CoordinatorKind {
         match self {
             Self::Transaction => Compression::NONE,
             Self::Group => journal::compression(fixed.offsets_topic_compression_codec),
+            Self::Share => journal::compression(fixed.share_coordinator_state_topic_compression_codec),
         }
     }
 
@@ -51,6 +55,7 @@ impl CoordinatorKind {
         i64::from(match self {
             Self::Transaction => fixed.request_timeout_ms,
             Self::Group => fixed.offsets_commit_timeout_ms,
+            Self::Share => fixed.share_coordinator_write_timeout_ms,
         })
     }
 
@@ -63,7 +68,7 @@ impl CoordinatorKind {
         let batch_size_max = batch_size_max.min(segment_size_max);
         let write_size_max = match self {
             Self::Transaction => segment_size_max,
-            Self::Group => batch_size_max,
+            Self::Group | Self::Share => batch_size_max,
         };
         Limits { batch_size_max, write_size_max }
     }

@@ -180,7 +180,7 @@ impl DecodedChunk {
     }
 
     fn record(&mut self, producer: Option<ProducerId>, key: Option<&[u8]>, value: Option<&[u8]>) {
-        match (self.decode)(key.unwrap_or_default(), value) {
+        match (self.decode)(self.next, key.unwrap_or_default(), value) {
             Ok(None) => {}
             Ok(Some(record)) => self.entries.push(match producer {
                 Some(producer) => ReplayEntry::Transactional(producer, record),

@@ -1,5 +1,5 @@
-//! The host of coordinators: one for each partition of `__consumer_offsets` and of `__transaction_state` that this broker leads, on the core
-//! that owns it.
+//! The host of coordinators: one for each partition of `__consumer_offsets`, `__transaction_state` and `__share_group_state` that this
+//! broker leads, on the core that owns it.
 //!
 //! A coordinator follows its partition: it is read from the log when that begins to lead (`load`), asked while it does (`served`,
 //! `journal`), and forgotten when it stops. Whoever asks is another guest's or a client's row, on any core; this room knows no
@@ -17,6 +17,7 @@ pub mod kind;
 mod listing;
 pub mod load;
 pub mod markers;
+pub mod persister;
 pub mod refusal;
 pub mod remote;
 mod report;
@@ -25,6 +26,7 @@ pub mod transaction_errors;
 mod world;
 
 use coordinator::ask::{Client, Kind};
+use coordinator::share_state::SharePartitionKey;
 use coordinator::topics::Topic;
 use coordinator::{Request, transactions};
 use metadata::config::java;
@@ -51,6 +53,7 @@ use kind::CoordinatorKind;
 use listing::Listings;
 use load::{Load, PIECE_BYTES_MAX};
 use markers::in_doubt::InDoubt;
+use persister::Persister;
 use remote::Remote;
 use served::Served;
 use world::View;
@@ -60,6 +63,8 @@ pub use world::has_consumer_protocol;
 pub const TOPIC: &str = "__consumer_offsets";
 /// The topic that transactional ids live in.
 pub const TRANSACTION_TOPIC: &str = "__transaction_state";
+/// The topic that the state of share-partitions lives in.
+pub const SHARE_STATE_TOPIC: &str = "__share_group_state";
 /// The version of AddPartitionsToTxn that brokers speak among themselves.
 const ADD_PARTITIONS_VERSION: i16 = 5;
 /// How long to wait before the log is read again where it could not be.
@@ -93,6 +98,12 @@ pub fn of_request(node: &Node, request: &Request) -> Option<PartitionKey> {
 pub fn place_of(node: &Node, topic: &str, name: &str) -> Option<PartitionKey> {
     let topic = node.topic_named(topic)?;
     Some(PartitionKey { topic: topic.id, partition: partition_of(name, topic.initial_partitions) })
+}
+
+/// The partition that holds the state of a share-partition, if the topic is there.
+#[must_use]
+pub fn share_state_of(node: &Node, key: &SharePartitionKey) -> Option<PartitionKey> {
+    place_of(node, SHARE_STATE_TOPIC, &key.to_string())
 }
 
 /// The partitions of a coordinators' topic that this broker leads.
@@ -150,6 +161,7 @@ pub struct Coordinators {
     in_doubt: InDoubt,
     /// What is asked of other brokers.
     pub remote: Remote,
+    pub persister: Persister,
     listings: Listings,
     view: View,
     rng: Rng,
@@ -189,6 +201,7 @@ impl Coordinators {
             admission: Admission::new(Patience::of(&node.identity)),
             in_doubt: InDoubt::default(),
             remote: Remote::default(),
+            persister: Persister::default(),
             listings: Listings::default(),
             view: View::new(node),
             rng,
@@ -314,7 +327,9 @@ impl Coordinators {
             AnyRequest::Transaction(transactions::Request::ListTransactions(_)) => {
                 self.list(turn, asker, key, question);
             }
-            AnyRequest::Transaction(_) => self.ask_here(turn, asker, key, question),
+            AnyRequest::Transaction(_) | AnyRequest::ShareState(_) => {
+                self.ask_here(turn, asker, key, question)
+            }
         }
     }
 
@@ -407,6 +422,12 @@ impl Coordinators {
         match response {
             ShardResponse::Notification(change) => self.changed(turn, key, change),
             ShardResponse::Fetch(fetched) if self.hosts[&key].life == row => self.located(turn, key, fetched),
+            ShardResponse::ShareState(response) => {
+                if let Some(Host { state: State::Serving(served), .. }) = self.hosts.get_mut(&key) {
+                    served.on_share_state(turn, &self.view, row, *response);
+                    self.settle(turn, key);
+                }
+            }
             _ => {}
         }
     }
@@ -561,14 +582,14 @@ impl Coordinators {
             ("ms", ms.to_string()),
         ];
         turn.effects.log(Level::Debug, "loaded coordinator", fields);
-        let Load { epoch, coordinator, deleted, .. } = *load;
+        let Load { epoch, end, coordinator, deleted, .. } = *load;
         let timeout_ms = host.kind.write_timeout_ms(turn.node);
         let journal = Journal::new(host.kind.compression(turn.node), host.kind.limits(turn.node, key.topic));
         let token = turn.node.token(Issuer::Coordinator);
         self.followers.insert(token, key);
         let place = (key, host.life, token);
         let mut served = Box::new(Served::new(place, epoch, coordinator, journal, timeout_ms));
-        served.act(turn, &self.view, AnyCoordinator::loaded);
+        served.act(turn, &self.view, |coordinator, sight, out| coordinator.loaded(sight, end, out));
         if !deleted.is_empty() {
             served.act(turn, &self.view, |coordinator, sight, out| {
                 coordinator.topics_deleted(sight, &deleted, out);
@@ -603,12 +624,13 @@ impl Coordinators {
     /// Whether a pass cannot end yet.
     #[must_use]
     pub fn has_writes(&self) -> bool {
-        !self.dirty.is_empty() || self.remote.has_ready()
+        !self.dirty.is_empty() || self.remote.has_ready() || self.persister.has_ready()
     }
 
     /// Ends a pass: what coordinators have written in it goes to their logs, and errands to other brokers.
     pub fn finish(&mut self, turn: &mut Turn<'_>) {
         self.remote.finish(turn.node, turn.effects);
+        self.persister.finish(turn.now.mono, turn.node, turn.effects);
         for key in std::mem::take(&mut self.dirty) {
             let Some(host) = self.hosts.get_mut(&key) else { continue };
             let asker = guest(self.core, host.token, host.life);

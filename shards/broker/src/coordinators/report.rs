@@ -1,13 +1,28 @@
-//! How many groups there are, for whoever looks at the node.
+//! How many groups and coordinators there are, for whoever looks at the node.
 
 use std::ops::Bound;
 
 use super::any::AnyCoordinator;
+use super::kind::CoordinatorKind;
 use super::{Coordinators, State};
 use crate::messages::ids::PartitionKey;
 use crate::report::{GroupCount, GroupsFrom, Report};
 
 impl Coordinators {
+    /// The share coordinators that are loading, and those that are active.
+    #[must_use]
+    pub fn count_share_coordinators(&self) -> [u64; 2] {
+        let mut counts = [0; 2];
+        for host in self.hosts.values().filter(|host| host.kind == CoordinatorKind::Share) {
+            match host.state {
+                State::Away => {}
+                State::Loading(_) => counts[0] += 1,
+                State::Serving(_) => counts[1] += 1,
+            }
+        }
+        counts
+    }
+
     /// Counts the groups behind one, as far as a slice goes.
     #[must_use]
     pub fn count_groups(&self, from: &GroupsFrom) -> Report {

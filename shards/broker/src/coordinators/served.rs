@@ -8,7 +8,7 @@
 use coordinator::ask::{Kind, LogRecord};
 use coordinator::log::LogEvent;
 use coordinator::work::Task;
-use coordinator::{Asker as Number, Output, Request, Response, WriteId, transactions};
+use coordinator::{Asker as Number, Output, Request, Response, WriteId, share_state, transactions};
 use protocol::{ErrorCode, LeaderEpoch, Map, Mono, Offset, ProducerId};
 use storage::producers::Origin;
 
@@ -20,7 +20,7 @@ use super::markers::PendingMarker;
 use super::markers::queue::MarkerQueue;
 use super::remote::Remote;
 use super::world::View;
-use super::{refusal, transaction_errors};
+use super::{guest, persister, refusal, transaction_errors};
 use crate::messages::coordinator::{AnyRequest, ComputedWork, CoordinatorRequest};
 use crate::messages::ids::{PartitionKey, Requester, Token};
 use crate::messages::job::{JobQueue, JobResult};
@@ -41,6 +41,8 @@ struct Asked {
     refusal: Option<AnyResponse>,
     /// The response waits for no write: see [`Request::reads_committed`].
     reads_committed: bool,
+    /// Of a WriteShareGroupState, for its metrics: when it arrived.
+    write_since: Option<Mono>,
 }
 
 /// See the module's comment.
@@ -59,6 +61,9 @@ pub struct Served {
     /// Names it in its requests to others.
     token: Token,
     markers: MarkerQueue,
+    /// The coordinator's numbers for its requests to the persister, by their rows.
+    share_requests: Map<u32, u64>,
+    next_share_row: u32,
     event_log: EventLog,
     asked: Map<Number, Asked>,
     next: u64,
@@ -92,6 +97,8 @@ impl Served {
             coordinator,
             token,
             markers: MarkerQueue::default(),
+            share_requests: Map::default(),
+            next_share_row: 0,
             event_log: EventLog::default(),
             asked: Map::default(),
             next: 0,
@@ -122,10 +129,15 @@ impl Served {
                 let refusal = may_wait.then(|| transaction_errors::to_request(request, code).into());
                 (refusal, request.reads_committed())
             }
+            AnyRequest::ShareState(_) => (None, false),
         };
+        let is_write = matches!(&request, AnyRequest::ShareState(request)
+            if matches!(request.operation, share_state::Operation::Write(_)));
+        let write_since = is_write.then_some(turn.now.mono);
         self.next += 1;
         let number = Number(self.next);
-        self.asked.insert(number, Asked { asker, version: client.version, refusal, reads_committed });
+        self.asked
+            .insert(number, Asked { asker, version: client.version, refusal, reads_committed, write_since });
         self.act(turn, view, |coordinator, sight, out| {
             coordinator.request(sight, number, &client, request, out);
         });
@@ -165,6 +177,7 @@ impl Served {
         while let Some((refused, code)) = match self.coordinator.kind() {
             CoordinatorKind::Group => self.carry_out(turn, &mut out.groups),
             CoordinatorKind::Transaction => self.carry_out(turn, &mut out.transactions),
+            CoordinatorKind::Share => self.carry_out(turn, &mut out.share_state),
         } {
             self.roll_back(turn, sight, refused, code, &mut out);
         }
@@ -206,6 +219,21 @@ impl Served {
         }
     }
 
+    /// The persister responds to a request of this coordinator.
+    pub fn on_share_state(
+        &mut self,
+        turn: &mut Turn<'_>,
+        view: &View,
+        row: u32,
+        response: share_state::Response,
+    ) {
+        if let Some(number) = self.share_requests.remove(&row) {
+            self.act(turn, view, |coordinator, sight, out| {
+                coordinator.on_share_state(sight, number, response, out)
+            });
+        }
+    }
+
     /// Empties `out`. If no batch can hold a write, that and everything behind it is refused; says which it was.
     fn carry_out<R: LogRecord, A: Into<AnyResponse>>(
         &mut self,
@@ -242,8 +270,12 @@ impl Served {
                 (Output::Mark(owed), None) => {
                     self.defer(turn, Deferred::Marker(owed.number, PendingMarker::new(owed, self.epoch)));
                 }
+                (Output::ShareState(number, request), None) => {
+                    self.defer(turn, Deferred::ShareState(number, request))
+                }
+                (Output::Prune(offset), None) => self.defer(turn, Deferred::Prune(offset)),
                 (Output::Log(event), None) => self.event_log.write(turn.now.mono, event, turn.effects),
-                (Output::Mark(_) | Output::Log(_), Some(_)) => {}
+                (Output::Mark(_) | Output::ShareState(..) | Output::Prune(_) | Output::Log(_), Some(_)) => {}
                 (Output::Compute(work), _) => {
                     turn.node.metrics.deferred.assignments +=
                         u64::from(matches!(work.task, Task::Assign { .. }));
@@ -268,14 +300,29 @@ impl Served {
         }
     }
 
-    fn perform(&mut self, _turn: &mut Turn<'_>, action: Deferred) {
+    fn perform(&mut self, turn: &mut Turn<'_>, action: Deferred) {
         match action {
             Deferred::Marker(number, marker) => self.markers.add(number, marker),
+            Deferred::ShareState(number, request) => {
+                self.next_share_row = self.next_share_row.wrapping_add(1);
+                self.share_requests.insert(self.next_share_row, number);
+                persister::send(turn.node, guest(turn.node.core, self.token, self.next_share_row), request);
+            }
+            // If it fails, a later one covers these records too.
+            Deferred::Prune(before) => {
+                let deadline = turn.now.mono.after_ms(self.commit_timeout_ms);
+                let request = PartitionRequest::DeleteRecords { before, deadline };
+                let requester = guest(turn.node.core, Token::NONE, 0);
+                turn.node.send(turn.node.core, Mesh::PartitionRequest { requester, key: self.key, request });
+            }
         }
     }
 
     fn answer(&mut self, turn: &mut Turn<'_>, number: Number, response: AnyResponse) {
-        let Some(Asked { asker, .. }) = self.asked.remove(&number) else { return };
+        let Some(Asked { asker, write_since, .. }) = self.asked.remove(&number) else { return };
+        if let Some(since) = write_since {
+            turn.node.metrics.share_writes.record(turn.now.mono.since(since).as_millis() as u64);
+        }
         turn.node.send(asker.core, Mesh::Response { requester: asker, response: response.into() });
     }
 
@@ -315,7 +362,7 @@ impl Served {
     /// Everything before `upto` is committed.
     pub fn committed(&mut self, turn: &mut Turn<'_>, upto: Offset) {
         if let Some(last) = self.journal.committed(upto) {
-            self.coordinator.committed(last);
+            self.coordinator.committed(last, upto);
         }
         while let Some(action) = self.journal.due_action() {
             self.perform(turn, action);

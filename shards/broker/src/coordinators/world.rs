@@ -7,7 +7,7 @@ use std::sync::Arc;
 use coordinator::groups::World;
 use coordinator::settings::{GroupSettings, Migration, Settings};
 use coordinator::topics::{Names, Topic, Topics};
-use coordinator::transactions;
+use coordinator::{share_state, transactions};
 use metadata::config::Props;
 use metadata::config::dynamic::Layers;
 use metadata::config::group::GroupConfig;
@@ -27,6 +27,7 @@ pub struct View {
     /// Of groups that have none of their own.
     defaults: GroupSettings,
     transactions: transactions::Settings,
+    share_state: share_state::Settings,
     /// For the next transactional id that needs one.
     pub fresh_producer_id: Cell<Option<ProducerId>>,
     /// The offset in the metadata log at which topics, partitions or brokers have changed last.
@@ -43,6 +44,7 @@ impl View {
             settings: settings(node),
             defaults: of_group(&node.layers, &Props::new()),
             transactions: of_transactions(node),
+            share_state: of_share_state(node),
             fresh_producer_id: Cell::new(None),
             version: 0,
         }
@@ -69,6 +71,12 @@ impl View {
             settings: &self.transactions,
             fresh_producer_id: &self.fresh_producer_id,
         })
+    }
+
+    /// Hands it to a share coordinator.
+    pub fn show_share_state<R>(&self, now: Now, look: impl FnOnce(&share_state::World<'_>) -> R) -> R {
+        let partitions_count = |id| self.image.topic(id).map(|topic| topic.partitions.len() as i32);
+        look(&share_state::World { now, settings: &self.share_state, partitions_count: &partitions_count })
     }
 
     /// Hands it to a coordinator of groups.
@@ -139,6 +147,16 @@ pub fn settings(node: &Node) -> Settings {
             dynamic.read::<i32>("group.consumer.regex.refresh.interval.ms"),
         ),
         slices: node.identity.slices,
+    }
+}
+
+fn of_share_state(node: &Node) -> share_state::Settings {
+    let fixed = &node.identity.config.fixed;
+    share_state::Settings {
+        updates_per_snapshot: fixed.share_coordinator_snapshot_update_records_per_snapshot as u32,
+        prune_interval_ms: i64::from(fixed.share_coordinator_state_topic_prune_interval_ms),
+        cold_snapshot_interval_ms: i64::from(fixed.share_coordinator_cold_partition_snapshot_interval_ms),
+        slice_count: node.identity.slices.timer_groups_count,
     }
 }
 

@@ -2,7 +2,7 @@
 
 use coordinator::ask::Client;
 use coordinator::work::Computed;
-use coordinator::{Record, Request, transactions};
+use coordinator::{Record, Request, share_state, transactions};
 use protocol::wire::DecodeError;
 use protocol::{Offset, ProducerId};
 use storage::SegmentId;
@@ -19,6 +19,7 @@ pub struct CoordinatorRequest {
 pub enum AnyRequest {
     Group(Request),
     Transaction(transactions::Request),
+    ShareState(share_state::Request),
 }
 
 impl From<Request> for AnyRequest {
@@ -33,10 +34,18 @@ impl From<transactions::Request> for AnyRequest {
     }
 }
 
+impl From<share_state::Request> for AnyRequest {
+    fn from(request: share_state::Request) -> Self {
+        Self::ShareState(request)
+    }
+}
+
 /// A record of any coordinator's topic.
 pub enum AnyRecord {
     Group(Record),
     Transaction(transactions::Record),
+    /// With an offset that is not behind the record's.
+    ShareState(Offset, share_state::Record),
 }
 
 /// The result of a job that reads part of a coordinator's log.
@@ -58,8 +67,8 @@ pub struct DecodedChunk {
     pub(crate) decode: Decode,
 }
 
-/// Decodes a record from its key and value; `None` for a record that the coordinator ignores.
-pub type Decode = fn(&[u8], Option<&[u8]>) -> Result<Option<AnyRecord>, DecodeError>;
+/// Decodes a record from the end of the batch before it, its key and its value; `None` for a record that the coordinator ignores.
+pub type Decode = fn(Offset, &[u8], Option<&[u8]>) -> Result<Option<AnyRecord>, DecodeError>;
 
 /// An entry of the log that a coordinator replays.
 pub enum ReplayEntry {

@@ -40,6 +40,8 @@ pub enum Issuer {
     CommitVerification,
     /// Transactions that were open in a log when it was opened.
     InDoubt,
+    /// Requests to share coordinators.
+    Persister,
     /// Replica fetchers and AlterPartition.
     Replicas,
     /// Connections to other nodes.
@@ -76,6 +78,7 @@ impl Token {
             Issuer::Coordinator,
             Issuer::CommitVerification,
             Issuer::InDoubt,
+            Issuer::Persister,
             Issuer::Replicas,
             Issuer::Links,
         ];

@@ -38,12 +38,17 @@ pub enum Mesh {
         broker: BrokerId,
         transaction: Box<AddPartitionsToTxnTransaction<'static>>,
     },
+    /// From a core to its own persister.
+    ShareStateRequest {
+        requester: Requester,
+        request: Box<coordinator::share_state::Request>,
+    },
     /// For DescribeLogDirs: the sizes of these logs, or of all logs of the shard.
     LogSizesRequest {
         requester: Requester,
         partitions: Option<Vec<PartitionKey>>,
     },
-    /// Exactly one for each of the four requests above; for `PartitionRequest::Subscribe`, one more per change.
+    /// Exactly one for each of the requests above; for `PartitionRequest::Subscribe`, one more per change.
     Response {
         requester: Requester,
         response: ShardResponse,

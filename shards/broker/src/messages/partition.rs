@@ -194,6 +194,8 @@ pub enum ShardResponse {
     Coordinator(Box<Response>),
     /// From a transaction coordinator.
     Transaction(Box<coordinator::transactions::Response>),
+    /// From a share coordinator, or from the persister.
+    ShareState(Box<coordinator::share_state::Response>),
     LogSizes(Vec<LogSize>),
     DeleteRecords {
         error: ErrorCode,

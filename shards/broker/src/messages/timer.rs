@@ -42,6 +42,8 @@ pub enum Timer {
     RetryOpen(PartitionKey),
     /// The next deadline of this partition's coordinator.
     Coordinator(PartitionKey),
+    /// Retries the persister's request of this number.
+    RetryShareState(u32),
     /// Continues ListGroups and ListTransactions.
     Listings,
     /// The deadline of a pending client request.

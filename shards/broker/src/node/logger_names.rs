@@ -94,7 +94,7 @@ pub(super) const LOGGERS: [(&str, &str); 181] = [
     ("org.apache.kafka.coordinator.group.assignor.UniformAssignor", "-"),
     ("org.apache.kafka.coordinator.group.streams.StreamsGroupTopologyDescriptionManager", "-"),
     ("org.apache.kafka.coordinator.group.streams.assignor.StickyTaskAssignor", "-"),
-    ("org.apache.kafka.coordinator.share.ShareCoordinatorService", "-"),
+    ("org.apache.kafka.coordinator.share.ShareCoordinatorService", "coordinators/"),
     ("org.apache.kafka.coordinator.transaction.RPCProducerIdManager", "-"),
     ("org.apache.kafka.coordinator.transaction.TxnMarkerQueue", "coordinators/"),
     ("org.apache.kafka.deferred.DeferredEventQueue", "-"),

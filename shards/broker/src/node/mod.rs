@@ -265,26 +265,6 @@ pub struct TopicEntry {
     pub place: TopicPlace,
 }
 
-/// What an operator should know once, however often it happens.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Said(u8);
-
-/// Something of that kind; the number is its bit.
-#[derive(Clone, Copy, Debug)]
-pub enum Once {
-    /// A client looks for the coordinator of a share group.
-    Share = 1,
-}
-
-impl Said {
-    /// Whether it is said for the first time.
-    pub fn is_new(&mut self, what: Once) -> bool {
-        let is_new = self.0 & what as u8 == 0;
-        self.0 |= what as u8;
-        is_new
-    }
-}
-
 /// See the module's comment.
 pub struct Node {
     /// This core.
@@ -323,8 +303,6 @@ pub struct Node {
     pub validator: Option<Arc<dyn SecurityValidator>>,
     /// The last listener that the I/O layer has begun to open.
     opening: Option<Endpoint>,
-    /// What was said in the log and is not said again.
-    pub said: Said,
     pub log_limiter: log_limiter::LogLimiter,
     /// By number: those of the file, and what was opened since.
     listeners: Vec<Arc<Listener>>,
@@ -379,7 +357,6 @@ impl Node {
             authentication: Authentication::new(core, &identity),
             validator: None,
             opening: None,
-            said: Said::default(),
             log_limiter: log_limiter::LogLimiter::default(),
             outbox: VecDeque::new(),
             by_name: Map::default(),

@@ -173,7 +173,11 @@ impl Partitions {
                 self.step(node, key, effects);
             }
             // Not of a partition.
-            Timer::Request(_) | Timer::Unmute(_) | Timer::Coordinator(_) | Timer::Listings => {}
+            Timer::Request(_)
+            | Timer::Unmute(_)
+            | Timer::Coordinator(_)
+            | Timer::RetryShareState(_)
+            | Timer::Listings => {}
         }
     }
 

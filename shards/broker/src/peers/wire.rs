@@ -184,8 +184,10 @@ fn convert(key: ApiKey, side: Side, body: Bytes, from: i16, to: i16) -> Option<B
         fetch::FetchRequest from 15,
         fetch_snapshot::FetchSnapshotRequest from 0,
         list_offsets::ListOffsetsRequest from 4,
+        read_share_group_state_summary::ReadShareGroupStateSummaryRequest from 0,
         update_features::UpdateFeaturesRequest from 1,
         vote::VoteRequest from 0,
+        write_share_group_state::WriteShareGroupStateRequest from 0,
         write_txn_markers::WriteTxnMarkersRequest from 1,
     }
     None

@@ -104,6 +104,16 @@ impl Shard {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
                     coordinators.on_in_doubt_response(&mut turn, token, requester.row, answer);
                 }
+                Issuer::Persister => {
+                    if let ShardResponse::ShareState(response) = answer {
+                        self.coordinators.persister.on_response(
+                            now.mono,
+                            &mut self.node,
+                            requester.row,
+                            response,
+                        );
+                    }
+                }
                 // These send no requests to shards.
                 Issuer::Request
                 | Issuer::Untracked
@@ -130,6 +140,7 @@ impl Shard {
             RequesterKind::Internal(token) => match token.issuer() {
                 // These leave no watches.
                 Issuer::Partition
+                | Issuer::Persister
                 | Issuer::Request
                 | Issuer::Coordinator
                 | Issuer::CommitVerification
@@ -174,6 +185,9 @@ impl Shard {
             }
             Mesh::RemoteVerification { requester, broker, transaction } => {
                 self.coordinators.remote.push_verification(&mut self.node, requester, broker, *transaction);
+            }
+            Mesh::ShareStateRequest { requester, request } => {
+                self.coordinators.persister.submit(now.mono, &mut self.node, requester, *request);
             }
             Mesh::LogSizesRequest { requester, partitions: wanted } => {
                 let answer = ShardResponse::LogSizes(self.partitions.sizes(wanted.as_deref()));

@@ -77,7 +77,9 @@ impl Life {
                 Output::Answer(_, response) => answer = Some(response),
                 Output::Compute(work) => works.push(*work),
                 Output::Log(_) => {}
-                Output::Mark(_) => unreachable!("groups owe no markers"),
+                Output::Mark(_) | Output::Prune(_) | Output::ShareState(..) => {
+                    unreachable!("not from a consumer group")
+                }
             }
         }
         (answer, works)

@@ -103,7 +103,7 @@ fn seen(host: &Host, groups: &mut Groups) -> Vec<Response> {
         groups.request(&world, Asker(0), &Client { version: 6, ..Client::default() }, request, &mut out);
         out.into_iter().find_map(|output| match output {
             Output::Answer(_, response) => Some(response),
-            Output::Write(_) | Output::Compute(_) | Output::Mark(_) | Output::Log(_) => None,
+            _ => None,
         })
     };
     let mut seen = Vec::new();

@@ -277,7 +277,9 @@ impl Host {
                 Output::Answer(asker, response) => self.answered(asker.0, &response),
                 Output::Compute(work) => works.push(*work),
                 Output::Log(event) => self.logged.push(event.to_string()),
-                Output::Mark(_) => unreachable!("groups owe no markers"),
+                Output::Mark(_) | Output::Prune(_) | Output::ShareState(..) => {
+                    unreachable!("not from a consumer group")
+                }
             }
         }
         if !self.is_held {

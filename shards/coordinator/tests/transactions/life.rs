@@ -145,7 +145,7 @@ impl Life {
                 Output::Answer(asker, response) => self.hear(asker, Some(&response)),
                 Output::Mark(owed) => self.owed.push(owed),
                 Output::Log(_) => {}
-                Output::Write(_) | Output::Compute(_) => unreachable!("only what waits is parked"),
+                _ => unreachable!("only what waits is parked"),
             }
         }
     }

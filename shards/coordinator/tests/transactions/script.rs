@@ -141,7 +141,7 @@ impl Host {
                     self.owed.push(owed);
                 }
                 Output::Log(event) => self.logged += &format!("{event}\n"),
-                Output::Compute(_) => unreachable!("transactions compute nothing"),
+                other => unreachable!("not from transactions: {other:?}"),
             }
         }
         if !self.is_held {

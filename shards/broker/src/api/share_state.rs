@@ -1,0 +1,164 @@
+//! InitializeShareGroupState, ReadShareGroupState and DeleteShareGroupState, version 0; WriteShareGroupState and
+//! ReadShareGroupStateSummary, versions 0 and 1: what other brokers send to this broker's share coordinators (KIP-932).
+//!
+//! Each needs ClusterAction. Every partition goes to its own coordinator. As in Kafka, a request without a group id, or with a topic
+//! without partitions, gets a response without results.
+//!
+//! Versions: 1 the count of completed deliveries, for the lag (KIP-1226).
+
+use std::sync::Arc;
+
+use bytes::BytesMut;
+use coordinator::ask::Client;
+use coordinator::share_state::{Operation, PartitionState, Request, Response, SharePartitionKey, StateBatch};
+use coordinator::state_batches;
+use protocol::client::delete_share_group_state::{self as delete, DeleteShareGroupStateRequest};
+use protocol::client::initialize_share_group_state::{self as initialize, InitializeShareGroupStateRequest};
+use protocol::client::read_share_group_state::{self as read, ReadShareGroupStateRequest};
+use protocol::client::read_share_group_state_summary::{self as summary, ReadShareGroupStateSummaryRequest};
+use protocol::client::write_share_group_state::{self as write, WriteShareGroupStateRequest};
+use protocol::enums::AclOperation;
+use protocol::wire::Reader;
+use protocol::{ApiKey, ErrorCode, Uuid};
+
+use super::gather::{Finish, Gather};
+use super::{Cx, Outcome};
+use crate::coordinators;
+use crate::messages::ids::Requester;
+use crate::messages::partition::ShardResponse;
+
+/// Bounds the work of one request: its partitions, times the size of a record's key. It allows 100,000 with a short group id.
+const KEYS_SIZE_MAX: usize = 4 << 20;
+/// The size of a key without its group id.
+const KEY_SIZE: usize = 24;
+
+/// A topic of a request, with the operation for each partition.
+type Topic = (Uuid, Vec<(i32, Operation)>);
+
+/// Declares the function that starts an API: how a partition of the request becomes an operation, and how a state becomes the
+/// further fields of a successful result. The five schemas have the same shape and no common trait.
+macro_rules! api {
+    ($name:ident: $request:ident -> $response:ident, $result:ident;
+     $row:ident => $operation:expr; $state:ident => { $($field:ident: $value:expr),* }) => {
+        /// Starts a request.
+        pub fn $name(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
+            let Ok(request) = $request::decode(&mut Reader::new(&body), cx.head.version) else {
+                return Outcome::Close;
+            };
+            let topics = request.topics.iter().map(|topic| {
+                (topic.topic_id, topic.partitions.iter().map(|$row| ($row.partition, $operation)).collect())
+            });
+            start(cx, &request.group_id, topics.collect(), |cx, gather| {
+                let results = responses(gather).map(|(topic_id, rows)| {
+                    let partitions = rows.map(|(partition, Response { error, message, state: $state })| {
+                        let mut result = $name::PartitionResult { partition, ..Default::default() };
+                        if error.is_none() {
+                            $(result.$field = $value;)*
+                        }
+                        (result.error_code, result.error_message) = (error.code(), message.clone());
+                        result
+                    });
+                    $name::$result { topic_id, partitions: partitions.collect() }
+                });
+                cx.answer($name::$response { results: results.collect() })
+            })
+        }
+    };
+}
+
+api! {
+    initialize: InitializeShareGroupStateRequest -> InitializeShareGroupStateResponse, InitializeStateResult;
+    row => Operation::Initialize { state_epoch: row.state_epoch, start_offset: row.start_offset };
+    _state => {}
+}
+
+api! {
+    read: ReadShareGroupStateRequest -> ReadShareGroupStateResponse, ReadStateResult;
+    row => Operation::Read { leader_epoch: row.leader_epoch };
+    state => {
+        state_epoch: state.state_epoch,
+        start_offset: state.start_offset,
+        state_batches: state_batches!(state.batches => read::StateBatch)
+    }
+}
+
+api! {
+    write: WriteShareGroupStateRequest -> WriteShareGroupStateResponse, WriteStateResult;
+    row => Operation::Write(PartitionState {
+        state_epoch: row.state_epoch,
+        leader_epoch: row.leader_epoch,
+        start_offset: row.start_offset,
+        delivery_complete_count: row.delivery_complete_count,
+        batches: state_batches!(row.state_batches => StateBatch),
+    });
+    _state => {}
+}
+
+api! {
+    delete: DeleteShareGroupStateRequest -> DeleteShareGroupStateResponse, DeleteStateResult;
+    row => Operation::Delete;
+    _state => {}
+}
+
+api! {
+    summary: ReadShareGroupStateSummaryRequest -> ReadShareGroupStateSummaryResponse, ReadStateSummaryResult;
+    row => Operation::ReadSummary;
+    state => {
+        state_epoch: state.state_epoch,
+        leader_epoch: state.leader_epoch,
+        start_offset: state.start_offset,
+        delivery_complete_count: state.delivery_complete_count
+    }
+}
+
+fn start(cx: &mut Cx<'_>, group: &str, mut topics: Vec<Topic>, finish: Finish) -> Outcome {
+    let count: usize = topics.iter().map(|(_, partitions)| partitions.len()).sum();
+    if count.saturating_mul(group.len() + KEY_SIZE) > KEYS_SIZE_MAX {
+        return Outcome::Close;
+    }
+    let is_allowed = cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);
+    if is_allowed {
+        if cx.head.key == ApiKey::InitializeShareGroupState {
+            topics.retain(|(_, partitions)| !partitions.is_empty());
+        }
+        if group.is_empty() || topics.iter().any(|(_, partitions)| partitions.is_empty()) {
+            topics.clear();
+        }
+    }
+    let (group, mut gather) = (Arc::<str>::from(group), cx.waiting.gather(cx.head, finish));
+    for (topic, partitions) in topics {
+        gather.topic("", topic);
+        for (partition, operation) in partitions {
+            let row = gather.row(partition);
+            let key = SharePartitionKey { group: Arc::clone(&group), topic, partition };
+            let code = match coordinators::share_state_of(cx.node, &key) {
+                _ if !is_allowed => ErrorCode::ClusterAuthorizationFailed,
+                None => ErrorCode::NotCoordinator,
+                Some(place) => {
+                    let requester = Requester::row_of(cx.node.core, cx.request, row);
+                    coordinators::send_request(
+                        cx.node,
+                        requester,
+                        place,
+                        Client::default(),
+                        Request { key, operation },
+                    );
+                    continue;
+                }
+            };
+            gather.fill(row, ShardResponse::ShareState(Box::new(Response::error(code))));
+        }
+    }
+    cx.wait_for(gather)
+}
+
+/// The responses of a complete gather, by topic and partition.
+fn responses(gather: &Gather) -> impl Iterator<Item = (Uuid, impl Iterator<Item = (i32, &Response)>)> {
+    gather.topics().map(|(_, topic, rows)| {
+        let responses = rows.iter().filter_map(|row| match &row.answer {
+            Some(ShardResponse::ShareState(response)) => Some((row.partition, &**response)),
+            _ => None,
+        });
+        (topic, responses)
+    })
+}
