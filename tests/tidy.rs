@@ -56,7 +56,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("history", &[]),
     ("it", &["protocol", "tls", "client", "bodies", "history"]),
     ("compat", &["protocol", "client", "it", "history"]),
-    ("perf", &["protocol", "tls", "client", "storage", "metadata", "tools"]),
+    ("perf", &["protocol", "tls", "client", "storage", "metadata", "tools", "bench"]),
     ("bench", &["protocol", "tools"]),
     ("benches", &["protocol", "security", "storage", "raft", "metadata", "broker"]),
     ("appliance", &["protocol", "metadata", "it"]),

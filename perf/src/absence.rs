@@ -12,12 +12,22 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use crate::clock;
+use crate::outcome::Outcome;
 use crate::sys::{self, Cpus};
 
 /// See the module's comment.
 pub struct Watch {
     is_over: Arc<AtomicBool>,
-    threads: Vec<JoinHandle<io::Result<Vec<Range<u64>>>>>,
+    threads: Vec<JoinHandle<io::Result<Watched>>>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Watched {
+    /// When one of the CPUs was away, in the time of [`clock::now`].
+    pub absences: Vec<Range<u64>>,
+    /// The 99th percentile of how late the thread woke, on the CPU where that was worst. Like the requests of a fixed rate, the
+    /// wake-ups that fell due during an absence count too.
+    pub late_p99_us: u64,
 }
 
 const SLEEP: Duration = Duration::from_millis(1);
@@ -36,14 +46,16 @@ impl Watch {
         Self { threads: threads.collect(), is_over }
     }
 
-    /// When one of the CPUs was away, in the time of [`clock::now`]; an error where nobody may go before all others.
-    pub fn end(mut self) -> io::Result<Vec<Range<u64>>> {
+    /// An error where real-time priority is denied.
+    pub fn end(mut self) -> io::Result<Watched> {
         self.is_over.store(true, Ordering::Relaxed);
-        let mut absences = Vec::new();
+        let mut all = Watched::default();
         for thread in std::mem::take(&mut self.threads) {
-            absences.extend(thread.join().map_err(|_| io::Error::other("a watching thread has ended"))??);
+            let one = thread.join().map_err(|_| io::Error::other("a watching thread has ended"))??;
+            all.absences.extend(one.absences);
+            all.late_p99_us = all.late_p99_us.max(one.late_p99_us);
         }
-        Ok(absences)
+        Ok(all)
     }
 }
 
@@ -53,19 +65,20 @@ impl Drop for Watch {
     }
 }
 
-fn watch(cpu: usize, is_over: &AtomicBool) -> io::Result<Vec<Range<u64>>> {
+fn watch(cpu: usize, is_over: &AtomicBool) -> io::Result<Watched> {
     Cpus::one(cpu).enter()?;
     sys::go_first()?;
-    let mut absences = Vec::new();
+    let (mut absences, mut lateness) = (Vec::new(), Outcome::default());
     while !is_over.load(Ordering::Relaxed) {
         let due = clock::now() + SLEEP.as_nanos() as u64;
         std::thread::sleep(SLEEP);
         let woken = clock::now();
+        lateness.note_waiting(woken, (due..=woken.max(due)).step_by(SLEEP.as_nanos() as usize));
         if woken > due + LATE_NS {
             absences.push(due..woken);
         }
     }
-    Ok(absences)
+    Ok(Watched { absences, late_p99_us: lateness.quantile(0.99) })
 }
 
 /// Whether something was under way while the machine was away.

@@ -1,4 +1,4 @@
-//! What makes Kafka a fair baseline on one core: its tuning, and a warm-up that lasts until the JIT compiler is idle.
+//! What makes Kafka a fair baseline: its tuning, and a warm-up that lasts until the JIT compiler is idle.
 //!
 //! A JVM that is pinned from its start compiles for many minutes on the core that is measured. So it is warmed with all CPUs open
 //! to it, in passes over the workloads, and pinned after the first pass in which its compiler threads were nearly idle.
@@ -6,24 +6,30 @@
 use std::fmt;
 use std::fs;
 use std::io;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use crate::clock;
 use crate::endpoint::Endpoint;
-use crate::rig::SERVER_CPU;
-use crate::servers::{Plan, Running};
-use crate::sys::Cpus;
+use crate::servers::{Plan, Running, Server};
+use crate::sys::{self, Cpus};
 use crate::work::{self, Shape, Work};
 
 #[derive(Clone, Copy, Debug)]
 pub struct Baseline {
     /// No further pass of the warm-up starts after this long.
     pub warm_seconds_max: f64,
-    /// Whether both brokers get [`TUNING`].
-    pub is_tuned: bool,
+    /// What both brokers get; empty for Kafka's defaults.
+    pub tuning: Tuning,
+}
+
+pub type Tuning = &'static [(&'static str, &'static str)];
+
+/// Servers after their warm-up. Only Kafka has one.
+pub struct Warmed {
+    warm_up: Option<WarmUp>,
+    compiler: Compiler,
 }
 
 /// How a warm-up went.
@@ -37,7 +43,7 @@ pub struct WarmUp {
     pub measured_compiler_percent: f64,
 }
 
-/// The CPU time of a JVM's compiler threads within intervals.
+/// The CPU time of the compiler threads of one or more JVMs within intervals.
 pub struct Compiler {
     threads: Vec<CompilerThread>,
     /// When the last interval began.
@@ -49,19 +55,23 @@ pub struct Compiler {
 /// Its times are nanoseconds on a CPU and nanoseconds waiting for one.
 #[derive(Default)]
 struct CompilerThread {
-    schedstat: PathBuf,
+    pid: u32,
+    id: u32,
     at_begin: (u64, u64),
     in_intervals: (u64, u64),
 }
 
 /// Thread pools for one core, and socket buffers that the kernel sizes, as the bare server's are, in place of Kafka's 100 KiB.
-pub const TUNING: [(&str, &str); 4] = [
-    ("num.network.threads", "1"),
-    ("num.io.threads", "2"),
-    ("socket.send.buffer.bytes", "-1"),
-    ("socket.receive.buffer.bytes", "-1"),
-];
-const COMPILER_PERCENT_MAX: f64 = 5.0;
+pub const ONE_CORE: Tuning = &[("num.network.threads", "1"), ("num.io.threads", "2"), SEND, RECEIVE];
+/// Kafka reads cold segments in its network threads, so each of four readers and four producers gets its own.
+pub const COLD_READS: Tuning = &[("num.network.threads", "8"), ("num.io.threads", "8"), SEND, RECEIVE];
+/// The default thread pools, in which one thread that waits for the disk does not stop the others.
+pub const ALL_CORES: Tuning = &[SEND, RECEIVE, ("replica.socket.receive.buffer.bytes", "-1")];
+const SEND: (&str, &str) = ("socket.send.buffer.bytes", "-1");
+const RECEIVE: (&str, &str) = ("socket.receive.buffer.bytes", "-1");
+/// During the warm-up the compiler threads get four times the CPU share of the others, which shortens it.
+const COMPILER_NICENESS: i32 = -6;
+pub(crate) const COMPILER_PERCENT_MAX: f64 = 5.0;
 /// How long a workload runs in a pass.
 const WORK_SECONDS: f64 = 3.0;
 /// Until the files of a deleted topic are gone.
@@ -69,44 +79,73 @@ pub(crate) const REMOVAL: Duration = Duration::from_millis(1500);
 
 impl Baseline {
     pub fn tune(&self, plan: &mut Plan) {
-        if self.is_tuned {
-            plan.settings.extend(TUNING.map(|(key, value)| (key, value.to_owned())));
-        }
+        plan.settings.extend(self.tuning.iter().map(|(key, value)| (*key, (*value).to_owned())));
     }
 
-    /// Warms Kafka on `works` with `cpus` open to it, and then pins it to the server's CPU.
-    pub fn warm(&self, kafka: &Running, at: &Endpoint, works: &[Work], cpus: &Cpus) -> io::Result<WarmUp> {
-        if Compiler::of(kafka.pid).threads.iter().all(|thread| thread.times().0 == 0) {
-            return Err(io::Error::other(
-                "the JVM has no C1 or C2 compiler thread, so its warm-up cannot be judged",
-            ));
-        }
-        cpus.pin_threads(kafka.pid, "")?;
-        let work_seconds = WORK_SECONDS.min(self.warm_seconds_max / works.len() as f64).max(0.1);
-        let warm_up = self.repeat(|| {
-            let mut compiler = Compiler::of(kafka.pid);
-            compiler.on_edge(false);
-            let mut result = Ok(());
-            for work in works {
-                if let Err(error) = work.run(at, work_seconds, &Shape::default(), &mut |_| {}) {
-                    println!("kafka    warm-up     {} failed: {error}", work.name());
-                    result = Err(error);
-                }
-            }
+    /// How long each of `count` workloads runs in a pass.
+    #[must_use]
+    pub fn work_seconds(&self, count: usize) -> f64 {
+        WORK_SECONDS.min(self.warm_seconds_max / count as f64).max(0.1)
+    }
+
+    /// [`Self::warm_on`] with a pass over `works`.
+    pub fn warm(&self, server: &Running, at: &Endpoint, works: &[Work]) -> io::Result<Warmed> {
+        let seconds = self.work_seconds(works.len());
+        let warmed = self.warm_on(&[server], || {
+            let run = |work: &Work| work.run(at, seconds, &Shape::default(), &mut |_| {}).map(drop);
+            let results: Vec<_> = works.iter().map(run).collect();
             // Minutes of large produces would fill the disk.
-            work::delete_topics(kafka)?;
-            compiler.on_edge(true);
+            work::delete_topics(server)?;
+            results.into_iter().collect()
+        })?;
+        if warmed.warm_up.is_some() {
+            std::thread::sleep(REMOVAL);
+        }
+        Ok(warmed)
+    }
+
+    /// Repeats `pass`, which runs every measured workload for a few seconds, with all CPUs open to the Kafka nodes among `nodes`.
+    /// Then each goes back to the CPU of its plan. Without a Kafka node `pass` is not called.
+    pub fn warm_on(
+        &self,
+        nodes: &[&Running],
+        mut pass: impl FnMut() -> io::Result<()>,
+    ) -> io::Result<Warmed> {
+        let kafkas: Vec<_> = nodes.iter().filter(|node| node.server() == Server::Kafka).collect();
+        let pids: Vec<u32> = kafkas.iter().map(|kafka| kafka.pid).collect();
+        if kafkas.is_empty() {
+            return Ok(Warmed { warm_up: None, compiler: Compiler::of(&[]) });
+        }
+        for &pid in &pids {
+            if Compiler::of(&[pid]).threads.iter().all(|thread| thread.times().0 == 0) {
+                return Err(io::Error::other(
+                    "the JVM has no C1 or C2 compiler thread, so its warm-up cannot be judged",
+                ));
+            }
+            Cpus::all().pin_threads(pid, "")?;
+        }
+        Compiler::of(&pids).set_niceness(COMPILER_NICENESS);
+        let warm_up = self.repeat(|| {
+            let mut compiler = Compiler::of(&pids);
+            let result = compiler.during(&mut pass);
             let (seconds, percent) = (compiler.elapsed as f64 / 1e9, compiler.percent());
             println!("kafka    warm-up     {seconds:.0} s, compiler threads at {percent:.1} % of a core");
-            // A cold JVM may fall too far behind a fixed rate. A warm one that fails is an error.
-            if percent < COMPILER_PERCENT_MAX {
-                result?;
+            match result {
+                // A cold JVM may fall too far behind a fixed rate. A warm one that fails is an error.
+                Err(error) if percent < COMPILER_PERCENT_MAX => return Err(error),
+                Err(error) => println!("kafka    warm-up     a workload failed: {error}"),
+                Ok(()) => {}
             }
             Ok((seconds, percent))
         })?;
-        std::thread::sleep(REMOVAL);
-        Cpus::one(SERVER_CPU).pin_threads(kafka.pid, "")?;
-        Ok(warm_up)
+        let compiler = Compiler::of(&pids);
+        compiler.set_niceness(0);
+        for kafka in kafkas {
+            if let Some(cpu) = kafka.plan().cpu {
+                Cpus::one(cpu).pin_threads(kafka.pid, "")?;
+            }
+        }
+        Ok(Warmed { warm_up: Some(warm_up), compiler })
     }
 
     /// `pass` returns its seconds and the compiler's percentage of a core.
@@ -126,11 +165,12 @@ impl Baseline {
     /// The section of a report, with a row for each start of Kafka.
     pub fn put_section(&self, out: &mut impl fmt::Write, warm_ups: &[WarmUp]) -> fmt::Result {
         writeln!(out, "\n## The baseline\n")?;
-        if self.is_tuned {
-            let settings = TUNING.map(|(key, value)| format!("`{key}={value}`"));
-            writeln!(out, "Both brokers have {}.", settings.join(", "))?;
-        } else {
+        if self.tuning.is_empty() {
             writeln!(out, "Both brokers have Kafka's default threads and socket buffers.")?;
+        } else {
+            let settings: Vec<_> =
+                self.tuning.iter().map(|(key, value)| format!("`{key}={value}`")).collect();
+            writeln!(out, "Both brokers have {}.", settings.join(", "))?;
         }
         if warm_ups.is_empty() {
             return Ok(());
@@ -138,7 +178,7 @@ impl Baseline {
         writeln!(
             out,
             "Kafka is warmed on every measured workload, with all CPUs open to it, until its compiler threads use under \
-             {COMPILER_PERCENT_MAX} % of a core in a whole pass. Then it is pinned.\n\n\
+             {COMPILER_PERCENT_MAX} % of a core in a whole pass. Then it gets the same CPUs as Corelog.\n\n\
              | start | warm-up, s | passes | compiler in the last pass | compiler while measured | fully warmed? |\n|---|---|---|---|---|---|"
         )?;
         for (start, warm_up) in (1..).zip(warm_ups) {
@@ -170,10 +210,29 @@ impl Baseline {
             })
         });
         json!({
-            "tuned": self.is_tuned,
+            "tuned": !self.tuning.is_empty(),
+            "tuning": self.tuning.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>(),
             "warm_seconds_max": self.warm_seconds_max,
             "warm_ups": warm_ups.collect::<Vec<_>>(),
         })
+    }
+}
+
+impl Warmed {
+    /// Runs a measurement, and counts what the compiler uses meanwhile.
+    pub fn during<T>(&mut self, measure: impl FnOnce() -> T) -> T {
+        self.compiler.during(measure)
+    }
+
+    /// The same for the time between the two calls of a load's `edge`.
+    pub fn along_with(&mut self, edge: &mut dyn FnMut(bool)) -> impl FnMut(bool) {
+        self.compiler.along_with(edge)
+    }
+
+    /// For the report; `None` unless it is Kafka.
+    #[must_use]
+    pub fn warm_up(&self) -> Option<WarmUp> {
+        self.warm_up.map(|warm_up| WarmUp { measured_compiler_percent: self.compiler.percent(), ..warm_up })
     }
 }
 
@@ -188,13 +247,17 @@ impl WarmUp {
 impl Compiler {
     /// A JVM that is told of one processor has one thread for each of its two compilers, and never ends them.
     #[must_use]
-    pub fn of(pid: u32) -> Self {
+    pub fn of(pids: &[u32]) -> Self {
         let is_compiler = |name: String| name.starts_with("C1 Compiler") || name.starts_with("C2 Compiler");
-        let tasks = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
-        let tasks = tasks.filter(|task| fs::read_to_string(task.path().join("comm")).is_ok_and(is_compiler));
-        let threads = tasks
-            .map(|task| CompilerThread { schedstat: task.path().join("schedstat"), ..Default::default() });
-        Self { threads: threads.collect(), begin: 0, elapsed: 0 }
+        let mut threads = Vec::new();
+        for &pid in pids {
+            let tasks = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+            let tasks =
+                tasks.filter(|task| fs::read_to_string(task.path().join("comm")).is_ok_and(is_compiler));
+            let ids = tasks.filter_map(|task| task.file_name().to_str()?.parse().ok());
+            threads.extend(ids.map(|id| CompilerThread { pid, id, ..Default::default() }));
+        }
+        Self { threads, begin: 0, elapsed: 0 }
     }
 
     /// An interval begins or ends.
@@ -222,19 +285,37 @@ impl Compiler {
         }
     }
 
-    /// Of one core, over all intervals. The time a thread waited for a CPU is left out, or a starved compiler would look idle.
+    pub fn during<T>(&mut self, run: impl FnOnce() -> T) -> T {
+        self.on_edge(false);
+        let result = run();
+        self.on_edge(true);
+        result
+    }
+
+    /// Relative to this process's. Without the privilege the warm-up only takes longer.
+    fn set_niceness(&self, change: i32) {
+        for thread in &self.threads {
+            let _ = sys::set_relative_niceness(thread.id, change);
+        }
+    }
+
+    /// Of one core, over all intervals, in the JVM that compiled most. The time a thread waited for a CPU is left out, or a starved
+    /// compiler would look idle.
     #[must_use]
     pub fn percent(&self) -> f64 {
         let percent = |(ran, waited): (u64, u64)| {
             100.0 * ran as f64 / self.elapsed.saturating_sub(waited).max(ran).max(1) as f64
         };
-        self.threads.iter().map(|thread| percent(thread.in_intervals)).sum()
+        let jvms = self.threads.chunk_by(|one, other| one.pid == other.pid);
+        jvms.map(|threads| threads.iter().map(|thread| percent(thread.in_intervals)).sum())
+            .fold(0.0, f64::max)
     }
 }
 
 impl CompilerThread {
     fn times(&self) -> (u64, u64) {
-        let text = fs::read_to_string(&self.schedstat).unwrap_or_default();
+        let text =
+            fs::read_to_string(format!("/proc/{}/task/{}/schedstat", self.pid, self.id)).unwrap_or_default();
         let mut numbers = text.split_whitespace().flat_map(str::parse);
         (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0))
     }
@@ -246,7 +327,7 @@ mod tests {
 
     /// With passes of 10 s in which the compiler takes these percentages.
     fn check(warm_seconds_max: f64, percents: &[f64], expected_row: &str) {
-        let baseline = Baseline { warm_seconds_max, is_tuned: true };
+        let baseline = Baseline { warm_seconds_max, tuning: ONE_CORE };
         let mut percents = percents.iter();
         let warm_up = baseline.repeat(|| Ok((10.0, *percents.next().unwrap()))).unwrap();
         let mut text = String::new();
@@ -268,6 +349,13 @@ mod tests {
         };
         assert_eq!(percent((40, 0)), 4.0);
         assert_eq!(percent((40, 960)), 100.0);
+    }
+
+    #[test]
+    fn cluster_is_as_cold_as_its_coldest_node() {
+        let thread = |(pid, ran)| CompilerThread { pid, in_intervals: (ran, 0), ..Default::default() };
+        let threads = [(1, 10), (1, 20), (2, 40), (2, 30), (3, 10)].map(thread).into();
+        assert_eq!(Compiler { threads, begin: 0, elapsed: 1000 }.percent(), 7.0);
     }
 
     #[test]

@@ -13,15 +13,13 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use client::Connection;
-use protocol::client::incremental_alter_configs::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
-};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::compress::{Codec, Compression};
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Rng, Timestamp};
 use serde_json::{Value, json};
 
+use crate::baseline::{Baseline, WarmUp};
 use crate::beside::load::{self, Beside};
 use crate::clock::{self, SECOND};
 use crate::machine::{CpuTime, PageCache};
@@ -29,13 +27,14 @@ use crate::report::{self, Frame};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, measured};
 use crate::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION, Plan, Running, Server};
 use crate::sys::{self, Cpus};
-use crate::template::{Batch, PRODUCE_VERSION, Topic};
-use crate::work::{connect, create_topic, wait_for_end};
+use crate::template::{self, Batch, PRODUCE_VERSION, Topic};
+use crate::work::{self, Shape, Work, connect, create_topic, wait_for_end};
 
 /// What is run.
 #[derive(Clone, Debug)]
 pub struct Run {
     pub setup: Setup,
+    pub baseline: Baseline,
     /// What is written into each topic, before compression.
     pub mib: usize,
     /// How long small produces are measured.
@@ -82,6 +81,7 @@ pub struct Seen {
     pub beside: (load::Seen, CpuTime),
     /// The part of that time in which the log was really being compacted.
     pub covered: f64,
+    pub warm_up: Option<WarmUp>,
 }
 
 /// Everything that was measured.
@@ -92,6 +92,12 @@ pub struct Report {
     seen: Vec<Seen>,
 }
 
+/// The cleaner begins at once.
+pub(crate) const BACKOFF: (&str, &str) = ("log.cleaner.backoff.ms", "100");
+/// Corelog writes the cleaner's checkpoint together with this one. The end of a compaction is read from it.
+pub(crate) const CHECKPOINTS: (&str, &str) = ("replica.high.watermark.checkpoint.interval.ms", "500");
+/// Of each log in Kafka's warm-up.
+pub(crate) const WARM_MIB: usize = 64;
 /// Small produces a second.
 const RATE: f64 = 1000.0;
 /// Segments of a log.
@@ -117,10 +123,8 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     Cpus::one(GENERATOR_CPU).enter()?;
     for server in setup.brokers() {
         let mut plan = setup.plan(server.name(), Some(SERVER_CPU))?;
-        // Begins at once, and says soon that it is done.
-        let settings =
-            [("log.cleaner.backoff.ms", "100"), ("replica.high.watermark.checkpoint.interval.ms", "500")];
-        plan.settings = settings.map(|(key, value)| (key, value.to_owned())).to_vec();
+        plan.settings = [BACKOFF, CHECKPOINTS].map(|(key, value)| (key, value.to_owned())).to_vec();
+        run.baseline.tune(&mut plan);
         let seen = one_server(run, server, &plan, cache.as_mut());
         fs::remove_dir_all(&plan.dir)?;
         let seen = seen?;
@@ -132,25 +136,29 @@ pub fn compare(run: &Run) -> io::Result<Report> {
 
 fn one_server(run: &Run, server: Server, plan: &Plan, cache: Option<&mut PageCache>) -> io::Result<Seen> {
     let running = server.start(plan)?;
+    let mut warmed = run.baseline.warm_on(&[&running], || {
+        for input in INPUTS {
+            fill_and_compact(&running, input, WARM_MIB.min(run.mib), &mut |_| {})?;
+        }
+        Work::Small.run(running.at, run.baseline.work_seconds(2), &Shape::default(), &mut |_| {})?;
+        work::delete_topics(&running).map(drop)
+    })?;
     let mut connection = connect(running.at)?;
     // Once: filling it takes as long as a log does.
     cache.map_or(Ok(()), PageCache::fill)?;
     let mut log =
         |name: &str, input, mib| Log::fill(&mut connection, &plan.dir.join("data"), name, input, mib << 20);
-    // Kafka's compiler wants to have seen it.
-    let warm = log("warm", INPUTS[0], run.mib)?;
     let names = ["small", "large", "compressed"].into_iter().zip(INPUTS);
     let logs = names.map(|(name, input)| log(name, input, run.mib)).collect::<io::Result<Vec<_>>>()?;
     // Compacted for so long that produces can be measured meanwhile.
     let long = log("long", INPUTS[0], LONG_COUNT * run.mib)?;
     sys::sync_filesystem(&fs::File::open(&plan.dir)?)?;
-    warm.compact(&mut connection, &running, 0.0)?;
 
     let before = CpuTime::now(running.pid);
     std::thread::sleep(Duration::from_secs(2));
     let idle = CpuTime::now(running.pid).since(&before).server / 2.0;
     let compacted = logs.iter().map(|log| log.compact(&mut connection, &running, idle));
-    let compacted = compacted.collect::<io::Result<Vec<_>>>()?;
+    let compacted = warmed.during(|| compacted.collect::<io::Result<Vec<_>>>())?;
 
     let topic = create_topic(&mut connection, "produced", 4)?;
     let small = |seconds: f64| Beside {
@@ -177,7 +185,24 @@ fn one_server(run: &Run, server: Server, plan: &Plan, cache: Option<&mut PageCac
     })?;
     long.wait()?;
     let covered = ((long.last_change()? - begin) / (end - begin)).clamp(0.0, 1.0);
-    Ok(Seen { server, compacted, quiet, beside, covered })
+    Ok(Seen { server, compacted, quiet, beside, covered, warm_up: warmed.warm_up() })
+}
+
+/// Writes a new log and has it compacted, between `edge(false)` and `edge(true)`. All CPU time of the server counts.
+pub(crate) fn fill_and_compact(
+    running: &Running,
+    input: Input,
+    mib: usize,
+    edge: &mut dyn FnMut(bool),
+) -> io::Result<Compacted> {
+    let mut connection = connect(running.at)?;
+    let name = format!("compacted-{}", clock::now());
+    let log = Log::fill(&mut connection, &running.data(), &name, input, mib << 20)?;
+    sys::sync_filesystem(&fs::File::open(running.data())?)?;
+    edge(false);
+    let compacted = log.compact(&mut connection, running, 0.0);
+    edge(true);
+    compacted
 }
 
 /// A log of one partition that nobody compacts before it is asked for.
@@ -203,11 +228,7 @@ impl Log {
         let record_size = input.value_size + 20;
         let key_count = (size / record_size) as u64 / VERSION_COUNT;
         let mut rng = Rng::new(1);
-        // Words that come again and again, as in most records.
-        let words: Vec<u64> =
-            (0..256).map(|_| rng.next_u64() & 0x0f0f_0f0f_0f0f_0f0f | 0x6060_6060_6060_6060).collect();
-        let text: Vec<u8> =
-            (0..1 << 13).flat_map(|_| words[rng.next_u64() as usize % words.len()].to_le_bytes()).collect();
+        let text = template::text(&mut rng, 64 << 10);
         for _ in 0..size / BATCH_SIZE {
             let mut batch = BatchBuilder::new(Offset::ZERO).compression(Compression::new(input.codec));
             for _ in 0..BATCH_SIZE / record_size {
@@ -238,24 +259,7 @@ impl Log {
 
     /// From now on it is to be compacted.
     fn ask(&self, connection: &mut Connection) -> io::Result<()> {
-        const TOPIC: i8 = 2;
-        const SET: i8 = 0;
-        let config = AlterableConfig {
-            name: "cleanup.policy".into(),
-            config_operation: SET,
-            value: Some("compact".into()),
-        };
-        let resource = AlterConfigsResource {
-            resource_type: TOPIC,
-            resource_name: self.name.as_str().into(),
-            configs: vec![config],
-        };
-        let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
-        let answer = connection.call_highest(&request).map_err(io::Error::other)?;
-        match answer.responses.first().map(|row| row.error_code) {
-            Some(0) => Ok(()),
-            other => Err(io::Error::other(format!("{} is not to be compacted: {other:?}", self.name))),
-        }
+        work::set_config(connection, (work::TOPIC, &self.name), "cleanup.policy", "compact")
     }
 
     fn compact(&self, connection: &mut Connection, running: &Running, idle: f64) -> io::Result<Compacted> {
@@ -332,7 +336,7 @@ fn wall_seconds() -> f64 {
 
 impl Compacted {
     /// Megabytes (of a million) that a core compacts in a second.
-    fn rate(&self) -> f64 {
+    pub(crate) fn rate(&self) -> f64 {
         self.before as f64 / 1e6 / self.cpu.max(0.01)
     }
 }
@@ -364,6 +368,12 @@ impl Seen {
     }
 }
 
+impl Report {
+    fn warm_up(&self) -> Option<WarmUp> {
+        self.seen.iter().find_map(|seen| seen.warm_up)
+    }
+}
+
 impl report::Report for Report {
     const TITLE: &'static str = "Compaction";
     const FILE_STEM: &'static str = "compaction";
@@ -378,7 +388,7 @@ impl report::Report for Report {
             "{} MiB of records (before compression) in batches of {} KiB, of each key {VERSION_COUNT} on average, in {SEGMENT_COUNT} \
              segments; then the topic's policy becomes `compact`. Server on CPU 0. A rate is that of the bytes in closed segments to \
              the CPU time that the whole process takes for them. Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP}, `{KAFKA_OPTIONS}`) \
-             has compacted such a log before.\n",
+             is warmed on such logs.\n",
             self.run.mib,
             BATCH_SIZE >> 10,
         )?;
@@ -442,7 +452,7 @@ impl report::Report for Report {
                 100.0 * seen.beside.1.steal_share(),
             )?;
         }
-        Ok(())
+        self.run.baseline.put_section(out, self.warm_up().as_slice())
     }
 
     fn figures(&self) -> Option<Value> {
@@ -464,6 +474,8 @@ impl report::Report for Report {
                 "covered": seen.covered,
             })
         });
-        Some(json!({ "seen": seen.collect::<Vec<_>>() }))
+        Some(
+            json!({ "seen": seen.collect::<Vec<_>>(), "baseline": self.run.baseline.figures(self.warm_up().as_slice()) }),
+        )
     }
 }

@@ -29,6 +29,14 @@ pub struct Report {
     bare: Ran,
 }
 
+/// Consecutive measurements, after `warm` nanoseconds that do not count.
+#[derive(Clone, Copy)]
+pub(crate) struct Windows {
+    pub count: usize,
+    pub seconds: f64,
+    pub warm: u64,
+}
+
 /// A node with its clients.
 struct Subject {
     groups: Vec<Members>,
@@ -49,34 +57,50 @@ const SILENT_COUNT: usize = 1000;
 const GROUPS_COUNT: usize = 200;
 const HEARTBEAT_INTERVAL: u64 = 3 * SECOND;
 /// Until the first checkpoints behind the joins are written.
-const WARM: u64 = 2 * HEARTBEAT_INTERVAL;
+pub(crate) const WARM: u64 = 2 * HEARTBEAT_INTERVAL;
 /// What the clients may cost, in per cent of one CPU.
 const PERCENT_MAX: f64 = 0.5;
 
 /// Measures for so many seconds.
 pub fn measure(setup: &Setup, seconds: f64) -> io::Result<Report> {
     let frame = setup.begin()?;
+    bench::raise_open_files_limit();
     let mut ran = Vec::new();
     for (protocol, shards) in CASES {
-        let Subject { running, mut groups, mut silent } = Subject::start(setup, protocol, shards)?;
-        ran.push(cost(&running, seconds, |group| groups.get_mut(group).map_or(Ok(()), Members::heartbeat))?);
-        // They were connected all the time.
-        for connection in &mut silent {
-            connection.metadata(Some(&[])).map_err(io::Error::other)?;
-        }
+        ran.extend(node_cost(setup, protocol, shards, Windows { count: 1, seconds, warm: WARM })?);
     }
-    let bare = Server::Bare.start(&setup.plan("bare", None)?)?;
-    let mut connection = connect(bare.at)?;
-    let bare = cost(&bare, seconds, |_| connection.metadata(Some(&[])).map(drop).map_err(io::Error::other))?;
+    let bare = bare_cost(setup, Windows { count: 1, seconds, warm: WARM })?[0];
     Ok(Report { frame, seconds, ran, bare })
 }
 
-/// What a server runs for the heartbeats of so many seconds.
+/// What a new node runs in each window, with the clients of `protocol` or with none.
+pub(crate) fn node_cost(
+    setup: &Setup,
+    protocol: Option<Protocol>,
+    shards: usize,
+    windows: Windows,
+) -> io::Result<Vec<Ran>> {
+    let Subject { running, mut groups, mut silent } = Subject::start(setup, protocol, shards)?;
+    let ran = cost(&running, windows, |group| groups.get_mut(group).map_or(Ok(()), Members::heartbeat))?;
+    // They were connected all the time.
+    for connection in &mut silent {
+        connection.metadata(Some(&[])).map_err(io::Error::other)?;
+    }
+    Ok(ran)
+}
+
+/// What the bare server runs for as many empty Metadata requests as a node gets heartbeats.
+pub(crate) fn bare_cost(setup: &Setup, windows: Windows) -> io::Result<Vec<Ran>> {
+    let bare = Server::Bare.start(&setup.plan("bare", None)?)?;
+    let mut connection = connect(bare.at)?;
+    cost(&bare, windows, |_| connection.metadata(Some(&[])).map(drop).map_err(io::Error::other))
+}
+
 fn cost(
     server: &Running,
-    seconds: f64,
+    windows: Windows,
     mut heartbeat: impl FnMut(usize) -> io::Result<()>,
-) -> io::Result<Ran> {
+) -> io::Result<Vec<Ran>> {
     let mut send_for = |nanos: u64| {
         let begin = clock::now();
         for (number, due) in
@@ -87,11 +111,15 @@ fn cost(
         }
         io::Result::Ok(Ran::of(server.pid, ""))
     };
-    let before = send_for(WARM)?;
-    Ok(send_for((seconds * SECOND as f64) as u64)?.since(before))
+    let mut before = send_for(windows.warm)?;
+    let window = |_| {
+        let after = send_for((windows.seconds * SECOND as f64) as u64)?;
+        Ok(after.since(std::mem::replace(&mut before, after)))
+    };
+    (0..windows.count).map(window).collect()
 }
 
-fn name_of(protocol: Option<Protocol>) -> &'static str {
+pub(crate) fn name_of(protocol: Option<Protocol>) -> &'static str {
     match protocol {
         None => "none",
         Some(Protocol::Classic) => "classic",

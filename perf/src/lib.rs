@@ -16,6 +16,7 @@ pub mod endpoint;
 pub mod fetch;
 pub mod groups;
 pub mod growth;
+pub mod headline;
 pub mod idle;
 pub mod machine;
 pub mod many;

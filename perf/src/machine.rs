@@ -87,8 +87,8 @@ impl CpuTime {
         let idle = numbers.get(3).unwrap_or(&0.0) + numbers.get(4).unwrap_or(&0.0);
         let steal = numbers.get(7).copied().unwrap_or(0.0);
         Self {
-            server: process_ticks(&server.to_string()) / ticks,
-            generator: process_ticks("self") / ticks,
+            server: sys::cpu_seconds(server).unwrap_or(0.0),
+            generator: sys::cpu_seconds(std::process::id()).unwrap_or(0.0),
             busy: (total - idle - steal) / ticks,
             steal: steal / ticks,
             total: total / ticks,
@@ -120,14 +120,20 @@ impl CpuTime {
     }
 }
 
-fn process_ticks(pid: &str) -> f64 {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    // The name, in parentheses, may hold anything.
-    let fields = stat.rsplit_once(')').map_or("", |(_, rest)| rest);
-    fields.split_whitespace().skip(11).take(2).filter_map(|ticks| ticks.parse::<f64>().ok()).sum()
+/// The ids of this process's children.
+#[must_use]
+pub fn children() -> Vec<u32> {
+    let parent_of = |pid: u32| {
+        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+        // The name, in parentheses, may hold anything.
+        stat.rsplit_once(')')?.1.split_whitespace().nth(1)?.parse().ok()
+    };
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    pids.filter(|pid| parent_of(*pid) == Some(std::process::id())).collect()
 }
 
-/// How long and how often threads have run, as the scheduler counts it: much finer than the ticks of [`CpuTime`].
+/// How long and how often threads have run, as the scheduler counts it.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Ran {
     pub nanos: u64,

@@ -4,12 +4,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use perf::baseline::Baseline;
+use perf::baseline::{self, Baseline, Tuning};
 use perf::beside::{self, Pace, Run};
 use perf::cluster::{controllers, failover, replicated};
 use perf::compaction;
 use perf::endpoint::Endpoint;
 use perf::groups;
+use perf::headline::{self, ROWS, pages, results::Results};
 use perf::many;
 use perf::report::Report;
 use perf::rig::{self, Comparison, Setup};
@@ -20,6 +21,12 @@ use perf::work::{self, Shape, Work};
 use perf::{growth, idle, recovery, runtimes, scrape, security};
 
 const HELP: &str = "\
+perf headline [--quick] [--only ROW,...] [--render] [--servers bare,corelog,kafka] [--rounds N] [--seconds S]
+                  [--warm-seconds S] [--no-tuning] [--binary FILE] [--dir DIR] [--out DIR] [--no-preheat] [--note TEXT]
+        all goals in 22 minutes; writes perf/results/headline.* and the figures in docs/performance.md and README.md.
+        --only retakes rows and keeps the others: idle, large, small, fetch, lz4, zstd, java, compaction, transactions,
+        cold, ext4, xfs, saturated, steady. --render measures nothing and writes from the saved result. With --out the
+        result goes to DIR and no page changes; --quick is a trial whose result goes to a temporary folder
 perf side-by-side [--quick] [--rounds N] [--seconds S] [--servers bare,corelog,kafka] [--works LIST]
                   [--warm-seconds S] [--no-tuning] [--binary FILE] [--dir DIR] [--no-preheat] [--no-save] [--note TEXT]
         Corelog and Apache Kafka on the same work with the bare server beside them, server on CPU 0 and generator
@@ -31,21 +38,22 @@ perf security [--quick] [--servers corelog,kafka] [--rounds N] [--seconds S] [--
         TLS: produce and fetch throughput per core against a warmed Kafka, latency during a handshake storm, and the
         memory of an idle connection; needs openssl
 perf beside [--quick] [--cases 1,3] [--rounds N] [--seconds S] [--cold-mib N] [--servers corelog,kafka] [--read-rate MB]
-                  [--fill-rate MB] [--binary FILE] [--dir DIR] [--no-preheat] [--no-save] [--note TEXT]
+                  [--fill-rate MB] [--warm-seconds S] [--no-tuning] [--binary FILE] [--dir DIR] [--no-preheat] [--no-save]
+                  [--note TEXT]
         what small produces feel of readers of cold segments, of segments that roll, and of clients that do not take
         their answers; in each case Kafka first, then Corelog with the others held to Kafka's rates, or to those given;
         a table in perf/results
 perf many [--servers corelog,kafka] [--topics N] [--kafka-topics N] [--partitions N] [--seconds S] [--rounds N]
-                  [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
+                  [--warm-seconds S] [--no-tuning] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
         thousands of partitions: until they take records, idle, a clean stop and a start, the bare filesystem beside it
 perf transactions [--servers corelog,kafka] [--producers 1,64] [--rounds N] [--seconds S] [--binary FILE] [--dir DIR]
-                  [--no-save] [--note TEXT]
+                  [--warm-seconds S] [--no-tuning] [--no-save] [--note TEXT]
         transactions of one record: how many a second, and how long a commit takes
 perf groups [--quick] [--servers corelog,kafka] [--members N] [--partitions N] [--rounds N] [--seconds S] [--binary FILE]
-                  [--dir DIR] [--no-save] [--note TEXT]
+                  [--warm-seconds S] [--no-tuning] [--dir DIR] [--no-save] [--note TEXT]
         how long groups take to come to rest in both protocols, offsets committed a second, how long a coordinator loads
 perf compaction [--quick] [--servers corelog,kafka] [--mib N] [--seconds S] [--binary FILE] [--dir DIR] [--no-preheat]
-                  [--no-save] [--note TEXT]
+                  [--warm-seconds S] [--no-tuning] [--no-save] [--note TEXT]
         what a core compacts in a second, and what small produces feel meanwhile
 perf recovery [--servers corelog,kafka] [--partitions N] [--batch-kib N] [--rounds N] [--kafka-rounds N] [--binary FILE]
                   [--dir DIR] [--no-preheat] [--no-save] [--note TEXT]
@@ -61,7 +69,7 @@ perf growth [--rounds N] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
         how CPU time and bytes written grow at ten times the size: partitions in a transaction, producers with open
         offsets in a group, aborted transactions in a segment, members of a classic group
 perf replicated [--servers corelog,kafka] [--rounds N] [--seconds S] [--warm-seconds S] [--binary FILE] [--dir DIR]
-                  [--no-preheat] [--no-save] [--note TEXT]
+                  [--no-tuning] [--no-preheat] [--no-save] [--note TEXT]
         acks=all over three nodes: throughput, and latencies at a steady rate
 perf failover [--servers corelog,kafka] [--kills N] [--kafka-kills N] [--freezes N] [--binary FILE] [--dir DIR] [--no-save]
                   [--note TEXT]
@@ -86,6 +94,7 @@ fn main() -> ExitCode {
         Ok(())
     } else {
         Options::new(&args).and_then(|options| match options.command {
+            "headline" => headline(&options),
             "side-by-side" => {
                 comparison(&options).and_then(|run| options.conclude(&run.setup, rig::compare(&run)))
             }
@@ -196,8 +205,12 @@ impl<'a> Options<'a> {
     }
 
     fn baseline(&self, warm_seconds_max: f64) -> io::Result<Baseline> {
+        self.baseline_with(baseline::ONE_CORE, warm_seconds_max)
+    }
+
+    fn baseline_with(&self, tuning: Tuning, warm_seconds_max: f64) -> io::Result<Baseline> {
         let warm_seconds_max = self.positive("--warm-seconds", warm_seconds_max)?;
-        Ok(Baseline { warm_seconds_max, is_tuned: !self.has("--no-tuning") })
+        Ok(Baseline { warm_seconds_max, tuning: if self.has("--no-tuning") { &[] } else { tuning } })
     }
 
     fn required<T: std::str::FromStr>(&self, name: &str) -> io::Result<T> {
@@ -220,6 +233,60 @@ fn remove_leftovers(folder: &Path) -> io::Result<()> {
     Ok(())
 }
 
+fn headline(options: &Options<'_>) -> io::Result<()> {
+    let is_quick = options.has("--quick");
+    let trial = is_quick.then(|| std::env::temp_dir().join("corelog-headline"));
+    let out = if options.has("--out") { Some(options.required::<PathBuf>("--out")?) } else { trial };
+    let file = out.clone().unwrap_or_else(|| rig::repository().join("perf/results")).join("headline.json");
+    let mut failed = Vec::new();
+    if !options.has("--render") {
+        let row = |name: &str| {
+            let unknown =
+                || io::Error::other(format!("'{name}' is no row: {}", ROWS.map(|row| row.name()).join(", ")));
+            ROWS.into_iter().find(|row| row.name() == name).ok_or_else(unknown)
+        };
+        let run = headline::Run {
+            rows: match options.has("--only") {
+                true => {
+                    options.required::<String>("--only")?.split(',').map(row).collect::<io::Result<_>>()?
+                }
+                false => ROWS.to_vec(),
+            },
+            merges: options.has("--only"),
+            is_quick,
+            is_tuned: !options.has("--no-tuning"),
+            rounds: options.positive("--rounds", if is_quick { 1 } else { 3 })?,
+            seconds: options.positive("--seconds", if is_quick { 0.3 } else { 1.25 })?,
+            warm_seconds: options
+                .has("--warm-seconds")
+                .then(|| options.positive("--warm-seconds", 0.0))
+                .transpose()?,
+            file: file.clone(),
+            setup: options.setup()?,
+        };
+        if headline::maybe_measure_stage(&run)? {
+            return Ok(());
+        }
+        std::fs::create_dir_all(&run.setup.dir)?;
+        let result =
+            headline::supervise(&run, |pid| run.setup.dir.with_file_name(format!("{FOLDER_PREFIX}{pid}")));
+        let removed = std::fs::remove_dir_all(&run.setup.dir);
+        failed = result?;
+        removed?;
+    }
+    let results = Results::read(&file)?;
+    println!("\n{}\nsaved as {}", pages::figures(&results), file.display());
+    pages::save(&results, &file)?;
+    if out.is_none() {
+        pages::publish(&results, rig::repository())?;
+    }
+    if failed.is_empty() {
+        return Ok(());
+    }
+    let names: Vec<String> = failed.into_iter().map(headline::Row::name).collect();
+    Err(io::Error::other(format!("some rows failed; retake them with --only {}", names.join(","))))
+}
+
 fn beside(options: &Options<'_>) -> io::Result<()> {
     let is_quick = options.has("--quick");
     let cases = match options.text("--cases") {
@@ -240,7 +307,7 @@ fn beside(options: &Options<'_>) -> io::Result<()> {
         },
         rounds: options.number("--rounds")?.unwrap_or(if is_quick { 1 } else { 3 }),
         seconds: options.number("--seconds")?.unwrap_or(if is_quick { 2.0 } else { 3.0 }),
-        warm_seconds: if is_quick { 6.0 } else { 20.0 },
+        baseline: options.baseline_with(baseline::COLD_READS, if is_quick { 6.0 } else { 300.0 })?,
         cold_mib: options.number("--cold-mib")?.unwrap_or(if is_quick { 4096 } else { 12_288 }),
     };
     options.conclude(&run.setup, beside::compare(&run))
@@ -265,6 +332,7 @@ fn security(options: &Options<'_>) -> io::Result<()> {
 fn many(options: &Options<'_>) -> io::Result<()> {
     let run = many::Run {
         setup: options.setup()?,
+        baseline: options.baseline_with(baseline::ALL_CORES, 300.0)?,
         topics: options.number("--topics")?.unwrap_or(10),
         partitions: options.number("--partitions")?.unwrap_or(1000),
         kafka_topics: options.number("--kafka-topics")?.unwrap_or(2),
@@ -281,7 +349,7 @@ fn small_transactions(options: &Options<'_>) -> io::Result<()> {
         producers: producers.collect::<Result<_, _>>().map_err(io::Error::other)?,
         rounds: options.number("--rounds")?.unwrap_or(2),
         seconds: options.number("--seconds")?.unwrap_or(8.0),
-        warm_seconds: 20.0,
+        baseline: options.baseline(300.0)?,
     };
     options.conclude(&run.setup, transactions::compare(&run))
 }
@@ -290,10 +358,11 @@ fn groups(options: &Options<'_>) -> io::Result<()> {
     let is_quick = options.has("--quick");
     let run = groups::Run {
         setup: options.setup()?,
+        baseline: options.baseline(if is_quick { 3.0 } else { 300.0 })?,
         members: options.number("--members")?.unwrap_or(100),
         partitions: options.number("--partitions")?.unwrap_or(1000),
         rounds: options.number("--rounds")?.unwrap_or(if is_quick { 3 } else { 9 }),
-        warm_rounds: if is_quick { 1 } else { 12 },
+        warm_rounds: 1,
         seconds: options.number("--seconds")?.unwrap_or(if is_quick { 1.0 } else { 6.0 }),
         held_groups: 100,
         starts: if is_quick { 1 } else { 3 },
@@ -305,6 +374,7 @@ fn compaction(options: &Options<'_>) -> io::Result<()> {
     let is_quick = options.has("--quick");
     let run = compaction::Run {
         setup: options.setup()?,
+        baseline: options.baseline(if is_quick { 3.0 } else { 300.0 })?,
         mib: options.number("--mib")?.unwrap_or(if is_quick { 64 } else { 512 }),
         seconds: options.number("--seconds")?.unwrap_or(if is_quick { 1.0 } else { 5.0 }),
     };
@@ -342,7 +412,7 @@ fn replicated(options: &Options<'_>) -> io::Result<()> {
         setup: options.setup()?,
         rounds: options.number("--rounds")?.unwrap_or(3),
         seconds: options.number("--seconds")?.unwrap_or(4.0),
-        warm_seconds: options.number("--warm-seconds")?.unwrap_or(300.0),
+        baseline: options.baseline_with(baseline::ALL_CORES, 600.0)?,
     };
     options.conclude(&run.setup, replicated::compare(&run))
 }
@@ -383,6 +453,7 @@ fn load(options: &Options<'_>) -> io::Result<()> {
         value_size: options.number("--value-size")?.unwrap_or(0),
         rate: options.number("--rate")?.unwrap_or(0.0),
         idempotent: options.has("--idempotent"),
+        codec: None,
     };
     let seconds = options.number("--seconds")?.unwrap_or(5.0);
     let address: String = options.required("--at")?;

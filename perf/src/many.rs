@@ -17,6 +17,7 @@ use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProdu
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp};
 
+use crate::baseline::{Baseline, WarmUp};
 use crate::clock::{self, SECOND, seconds_since};
 use crate::machine::Ran;
 use crate::outcome::Outcome;
@@ -33,6 +34,8 @@ use crate::work::{connect, create_topic};
 pub struct Run {
     /// Corelog and Kafka; the bare filesystem is measured for each.
     pub setup: Setup,
+    /// For the steady loads.
+    pub baseline: Baseline,
     pub topics: usize,
     /// How many of them Kafka gets, which would take ten minutes for ten thousand partitions.
     pub kafka_topics: usize,
@@ -63,6 +66,7 @@ pub struct Seen {
     pub stop: f64,
     /// From the start of the process to the first record taken.
     pub start: f64,
+    pub warm_up: Option<WarmUp>,
 }
 
 /// Everything that was measured.
@@ -95,7 +99,9 @@ pub fn compare(run: &Run) -> io::Result<Report> {
 fn one_server(run: &Run, server: Server) -> io::Result<Seen> {
     let [plan_of_few, plan] =
         ["few", "many"].map(|name| run.setup.plan(&format!("{}/{name}", server.name()), None));
-    let (plan_of_few, plan) = (plan_of_few?, plan?);
+    let (mut plan_of_few, mut plan) = (plan_of_few?, plan?);
+    run.baseline.tune(&mut plan_of_few);
+    run.baseline.tune(&mut plan);
     let running = server.start(&plan)?;
     let mut connection = connect(running.at)?;
 
@@ -120,10 +126,18 @@ fn one_server(run: &Run, server: Server) -> io::Result<Seen> {
     let beside = server.start(&plan_of_few)?;
     let few_topic = create_topic(&mut connect(beside.at)?, "few", 16)?;
     let many_topic = topics.swap_remove(topics.len() - 1);
+    let mut warmed = run.baseline.warm_on(&[&beside, &running], || {
+        // At the steady rate alone, the compiler would look idle before the request path is hot.
+        for rate in [None, Some(RATE)] {
+            produce_small(&beside, &few_topic, rate, run.baseline.work_seconds(4))?;
+            produce_small(&running, &many_topic, rate, run.baseline.work_seconds(4))?;
+        }
+        Ok(())
+    })?;
     let (mut few, mut many) = (Vec::new(), Vec::new());
     for _ in 0..run.rounds {
-        few.push(steady(run, &beside, few_topic.clone())?);
-        many.push(steady(run, &running, many_topic.clone())?);
+        few.push(warmed.during(|| produce_small(&beside, &few_topic, Some(RATE), run.seconds))?);
+        many.push(warmed.during(|| produce_small(&running, &many_topic, Some(RATE), run.seconds))?);
     }
     beside.stop()?;
 
@@ -132,7 +146,7 @@ fn one_server(run: &Run, server: Server) -> io::Result<Seen> {
     let stop = seconds_since(begin);
     let running = server.start_until(&plan, |at| accept_all(&mut connect(at)?, &names[0], 1))?;
     let start = running.first_use as f64 / 1e9;
-    Ok(Seen { server, bare, answered, accepted, idle, few, many, stop, start })
+    Ok(Seen { server, bare, answered, accepted, idle, few, many, stop, start, warm_up: warmed.warm_up() })
 }
 
 impl Run {
@@ -141,16 +155,16 @@ impl Run {
     }
 }
 
-fn steady(run: &Run, running: &Running, topic: Topic) -> io::Result<Outcome> {
-    let counted = (run.seconds * SECOND as f64) as u64;
+fn produce_small(running: &Running, topic: &Topic, rate: Option<f64>, seconds: f64) -> io::Result<Outcome> {
+    let counted = (seconds * SECOND as f64) as u64;
     produce::run(&Producing {
         at: running.at.into(),
-        topic,
+        topic: topic.clone(),
         batch: Batch::new(1, 100),
         connections: 4,
         in_flight: 5,
         producers: Vec::new(),
-        rate: Some(RATE),
+        rate,
         until: Until::Time { warm: counted / 4, counted },
     })
 }
@@ -279,7 +293,8 @@ impl report::Report for Report {
             out,
             "{topics} topics of {partitions} partitions, one after the other. *Bare* is the filesystem alone: the same directories \
              with the same files, made and synced together, in the same minute. In brackets what part of that. The steady loads \
-             are medians of {rounds} rounds, taken in turn on this server and on one of the same kind with 16 partitions.\n"
+             are medians of {rounds} rounds, taken in turn on this server and on one of the same kind with 16 partitions. \
+             Kafka is warmed for those; its other figures are of a new JVM.\n"
         )?;
         if self.seen.iter().any(|seen| self.run.topics_of(seen.server) < *topics) {
             let count = self.run.topics_of(Server::Kafka);
@@ -325,6 +340,7 @@ impl report::Report for Report {
             let pairs = pairs.map(|(few, many)| format!("{}/{}", few.quantile(0.999), many.quantile(0.999)));
             write!(out, " {} us |", pairs.collect::<Vec<_>>().join(" "))?;
         }
-        writeln!(out)
+        writeln!(out)?;
+        self.run.baseline.put_section(out, self.seen.iter().find_map(|seen| seen.warm_up).as_slice())
     }
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use crate::baseline::{Baseline, Compiler, WarmUp};
+use crate::baseline::Baseline;
 use crate::machine::{self, CpuTime, PageCache};
 use crate::report::Frame;
 use crate::servers::{Plan, Running, Server};
@@ -95,7 +95,6 @@ pub fn compare(comparison: &Comparison) -> io::Result<Report> {
         failures: Vec::new(),
     };
     let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
-    let all_cpus = Cpus::current()?;
     Cpus::one(GENERATOR_CPU).enter()?;
     for round in 0..comparison.rounds {
         let mut servers = setup.servers.clone();
@@ -105,9 +104,7 @@ pub fn compare(comparison: &Comparison) -> io::Result<Report> {
         for server in servers {
             let mut plan = setup.plan(&format!("{}-{round}", server.name()), Some(SERVER_CPU))?;
             comparison.baseline.tune(&mut plan);
-            if let Err(error) =
-                one_server(comparison, server, &plan, round, &all_cpus, cache.as_mut(), &mut report)
-            {
+            if let Err(error) = one_server(comparison, server, &plan, round, cache.as_mut(), &mut report) {
                 println!("FAILED: {}: {error}", server.name());
                 report.failures.push(format!("{}, round {}: {error}", server.name(), round + 1));
             }
@@ -122,7 +119,6 @@ fn one_server(
     server: Server,
     plan: &Plan,
     round: usize,
-    all_cpus: &Cpus,
     mut cache: Option<&mut PageCache>,
     report: &mut Report,
 ) -> io::Result<()> {
@@ -140,16 +136,14 @@ fn one_server(
     };
     println!("{}", start.line());
     report.starts.push(start);
-    let warm = || comparison.baseline.warm(&running, &running.at.into(), &comparison.works, all_cpus);
-    let warm_up = (server == Server::Kafka).then(warm).transpose()?;
-    let mut compiler = Compiler::of(running.pid);
+    let mut warmed = comparison.baseline.warm(&running, &running.at.into(), &comparison.works)?;
     for &work in &comparison.works {
         if let Some(cache) = cache.as_deref_mut() {
             cache.fill()?;
         }
         std::thread::sleep(PAUSE);
         let load = |edge: &mut dyn FnMut(bool)| {
-            work.run(running.at, comparison.seconds, &Shape::default(), &mut compiler.along_with(edge))
+            work.run(running.at, comparison.seconds, &Shape::default(), &mut warmed.along_with(edge))
         };
         match measured(&running, load) {
             Ok((outcome, cpu)) => {
@@ -170,7 +164,7 @@ fn one_server(
             }
         }
     }
-    report.warm_ups.extend(warm_up.map(|it| WarmUp { measured_compiler_percent: compiler.percent(), ..it }));
+    report.warm_ups.extend(warmed.warm_up());
     Ok(())
 }
 

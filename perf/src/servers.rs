@@ -82,6 +82,7 @@ pub struct Running {
     pub first_use: u64,
 }
 
+pub(crate) const DELETE_DELAY: &str = "log.segment.delete.delay.ms";
 pub(crate) const CLUSTER_ID: &str = "cGVyZi1jbHVzdGVyLWlkMQ";
 /// The version of Kafka that is compared with.
 pub const KAFKA_VERSION: &str = "4.4.0";
@@ -233,10 +234,12 @@ fn properties_text(plan: &Plan) -> String {
          log.dirs={}\n\
          offsets.topic.replication.factor=1\n\
          transaction.state.log.replication.factor=1\n\
-         transaction.state.log.min.isr=1\n\
-         log.segment.delete.delay.ms=1000\n",
+         transaction.state.log.min.isr=1\n",
         plan.dir.join("data").display()
     );
+    if plan.settings.iter().all(|(key, _)| *key != DELETE_DELAY) {
+        text.push_str(&format!("{DELETE_DELAY}=1000\n"));
+    }
     for (key, value) in &plan.settings {
         text.push_str(&format!("{key}={value}\n"));
     }
@@ -244,9 +247,16 @@ fn properties_text(plan: &Plan) -> String {
 }
 
 pub(crate) fn run(command: &mut Command) -> io::Result<()> {
-    let output = command.stdin(Stdio::null()).output()?;
+    output(command).map(drop)
+}
+
+/// Runs a command and returns its standard output.
+pub(crate) fn output(command: &mut Command) -> io::Result<String> {
+    let output = command.stdin(Stdio::null()).output();
+    let output = output
+        .map_err(|error| io::Error::new(error.kind(), format!("{:?}: {error}", command.get_program())))?;
     if output.status.success() {
-        return Ok(());
+        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
     Err(io::Error::other(format!(
         "{command:?} failed: {}{}",
@@ -355,6 +365,17 @@ impl Running {
             std::thread::sleep(Duration::from_millis(10));
         }
         Err(io::Error::other(format!("the log has no line with '{line}'")))
+    }
+
+    #[must_use]
+    pub fn plan(&self) -> &Plan {
+        &self.plan
+    }
+
+    /// Its log directory.
+    #[must_use]
+    pub fn data(&self) -> PathBuf {
+        self.plan.dir.join("data")
     }
 
     /// Which server it is.

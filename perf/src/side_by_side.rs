@@ -336,7 +336,7 @@ mod tests {
             frame: Frame::new(Path::new("."), ""),
             rounds: 2,
             seconds: 1.0,
-            baseline: Baseline { warm_seconds_max: 1.0, is_tuned: true },
+            baseline: Baseline { warm_seconds_max: 1.0, tuning: &[] },
             warm_ups: Vec::new(),
             samples: vec![
                 sample(Server::Corelog, 0, 500_000_000),

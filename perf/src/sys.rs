@@ -121,6 +121,15 @@ pub fn send(socket: &TcpStream, bytes: &[u8], more: bool) -> io::Result<usize> {
     usize::try_from(sent).map_err(|_| io::Error::last_os_error())
 }
 
+/// While a socket is corked, only full packets leave it.
+pub fn cork(socket: &TcpStream, is_corked: bool) -> io::Result<()> {
+    let value = libc::c_int::from(is_corked);
+    let (pointer, size) = ((&raw const value).cast(), size_of_val(&value) as libc::socklen_t);
+    // SAFETY: `value` lives through the call, which only reads it.
+    check(unsafe { libc::setsockopt(socket.as_raw_fd(), libc::IPPROTO_TCP, libc::TCP_CORK, pointer, size) })
+        .map(drop)
+}
+
 /// Receives up to so many bytes and throws them away without copying them; how many there were.
 pub fn discard(socket: &TcpStream, len: usize) -> io::Result<usize> {
     let mut nowhere = 0_u8;
@@ -162,6 +171,17 @@ impl Cpus {
             libc::CPU_SET(cpu, &mut set);
             Self(set)
         }
+    }
+
+    /// Whichever the system allows.
+    #[must_use]
+    pub fn all() -> Self {
+        let mut all = Self::one(0);
+        for cpu in 0..libc::CPU_SETSIZE as usize {
+            // SAFETY: the index is within the set.
+            unsafe { libc::CPU_SET(cpu, &mut all.0) };
+        }
+        all
     }
 
     /// Those of the calling thread.
@@ -218,14 +238,58 @@ pub fn go_first() -> io::Result<()> {
     check(unsafe { libc::sched_setscheduler(0, libc::SCHED_FIFO, &raw const priority) }).map(drop)
 }
 
-/// Lets this process open as many descriptors as its hard limit allows.
-pub fn raise_open_files_limit() -> io::Result<()> {
-    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-    // SAFETY: the struct lives through both calls; the first writes it and the second reads it.
+/// Gives a thread the niceness of the calling one, plus `change`.
+pub fn set_relative_niceness(thread: u32, change: i32) -> io::Result<()> {
+    // SAFETY: no pointers are passed.
+    check(unsafe {
+        let own = libc::getpriority(libc::PRIO_PROCESS, 0);
+        libc::setpriority(libc::PRIO_PROCESS, thread, own + change)
+    })
+    .map(drop)
+}
+
+/// The CPU time of a process so far, with that of its ended threads.
+pub fn cpu_seconds(pid: u32) -> io::Result<f64> {
+    let (mut clock, mut time) = (0, libc::timespec { tv_sec: 0, tv_nsec: 0 });
+    // SAFETY: `clock` and `time` live through the calls that write them.
     unsafe {
-        check(libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit))?;
-        limit.rlim_cur = limit.rlim_max;
-        check(libc::setrlimit(libc::RLIMIT_NOFILE, &raw const limit)).map(drop)
+        match libc::clock_getcpuclockid(pid as libc::pid_t, &raw mut clock) {
+            0 => check(libc::clock_gettime(clock, &raw mut time))?,
+            errno => return Err(io::Error::from_raw_os_error(errno)),
+        };
+    }
+    Ok(time.tv_sec as f64 + time.tv_nsec as f64 / 1e9)
+}
+
+/// Descendants whose parent exits become children of this process.
+pub fn adopt_orphans() -> io::Result<()> {
+    // SAFETY: no pointers are passed.
+    check(unsafe { libc::prctl(libc::PR_SET_CHILD_SUBREAPER, 1 as libc::c_ulong) }).map(drop)
+}
+
+/// Waits until a child has exited.
+pub fn reap(pid: u32) -> io::Result<()> {
+    // SAFETY: the status may be null.
+    check(unsafe { libc::waitpid(pid as libc::pid_t, std::ptr::null_mut(), 0) }).map(drop)
+}
+
+/// Gives the calling thread and its future children their own mount table, which goes away with the last of them.
+pub fn unshare_mounts() -> io::Result<()> {
+    let none = std::ptr::null();
+    // SAFETY: the path is a C string, and a change of propagation reads no other pointer.
+    unsafe {
+        check(libc::unshare(libc::CLONE_NEWNS))?;
+        check(libc::mount(none, c"/".as_ptr(), none, libc::MS_REC | libc::MS_PRIVATE, none.cast())).map(drop)
+    }
+}
+
+/// The bytes that are available on the file system of a file.
+pub fn available_size(file: &File) -> io::Result<u64> {
+    // SAFETY: all zeros is a valid `statvfs`, and it lives through the call that writes it.
+    unsafe {
+        let mut stats: libc::statvfs = std::mem::zeroed();
+        check(libc::fstatvfs(file.as_raw_fd(), &raw mut stats))?;
+        Ok(stats.f_bavail * stats.f_frsize)
     }
 }
 

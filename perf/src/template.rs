@@ -10,7 +10,7 @@ use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProdu
 use protocol::compress::{Codec, Compression};
 use protocol::header::put_request_header;
 use protocol::records::{BATCH_OVERHEAD, BatchBuilder, BatchView};
-use protocol::{Offset, Request, Timestamp, Uuid};
+use protocol::{Offset, Request, Rng, Timestamp, Uuid};
 
 /// The version of Produce that is sent: by topic id, as the newest clients do.
 pub const PRODUCE_VERSION: i16 = 13;
@@ -82,6 +82,16 @@ impl Batch {
         Self::build(&vec![value_size; record_count], Compression::new(codec))
     }
 
+    /// A compressed batch of values from [`text`]; it cannot be stamped.
+    #[must_use]
+    pub fn of_text(record_count: usize, value_size: usize, codec: Codec) -> Self {
+        let mut builder = BatchBuilder::new(Offset::ZERO).compression(Compression::new(codec));
+        for value in text(&mut Rng::new(1), record_count * value_size).chunks(value_size) {
+            builder.append(Timestamp(0), None, Some(value), []);
+        }
+        Self::of_bytes(builder.finish(), record_count)
+    }
+
     fn of_values(sizes: &[usize]) -> Self {
         Self::build(sizes, Compression::new(Codec::None))
     }
@@ -99,14 +109,17 @@ impl Batch {
                 .collect();
             builder.append(Timestamp(0), None, Some(&value), []);
         }
-        let bytes = builder.finish();
+        Self::of_bytes(builder.finish(), sizes.len())
+    }
+
+    fn of_bytes(bytes: Vec<u8>, record_count: usize) -> Self {
         let records = &bytes[BATCH_OVERHEAD..];
         let past_records = std::array::from_fn(|bit| crc32c::crc32c_combine(1 << bit, 0, records.len()));
         let records_crc = crc32c::crc32c(records);
         let view = BatchView::parse(&bytes).expect("a batch was built");
         let value = view.records().and_then(|mut records| records.next()?.ok()?.value).unwrap_or_default();
         let value_at = if value.is_empty() { 0 } else { value.as_ptr() as usize - bytes.as_ptr() as usize };
-        Self { records_crc, past_records, value_at, record_count: sizes.len() as u32, bytes }
+        Self { records_crc, past_records, value_at, record_count: record_count as u32, bytes }
     }
 
     /// Its bytes.
@@ -129,6 +142,14 @@ impl Batch {
             .and_then(|value| value.first_chunk())
             .map(|bytes| u64::from_le_bytes(*bytes))
     }
+}
+
+/// Words of eight letters from a vocabulary of 256, so that it compresses as most records do.
+pub(crate) fn text(rng: &mut Rng, size: usize) -> Vec<u8> {
+    let words: Vec<u64> =
+        (0..256).map(|_| rng.next_u64() & 0x0f0f_0f0f_0f0f_0f0f | 0x6060_6060_6060_6060).collect();
+    let word = |_| words[rng.next_u64() as usize % words.len()].to_le_bytes();
+    (0..size.div_ceil(8)).flat_map(word).take(size).collect()
 }
 
 /// What is written into a batch before it is sent.

@@ -18,6 +18,7 @@ use protocol::client::init_producer_id::InitProducerIdRequest;
 use protocol::records::BatchBuilder;
 use protocol::{ErrorCode, Offset, ProducerEpoch, ProducerId, Timestamp};
 
+use crate::baseline::{Baseline, WarmUp};
 use crate::clock::{self, SECOND};
 use crate::outcome::Outcome;
 use crate::report::{self, Frame};
@@ -35,8 +36,7 @@ pub struct Run {
     pub rounds: usize,
     /// How long each load lasts.
     pub seconds: f64,
-    /// Before the first one; a JVM is slow at first.
-    pub warm_seconds: f64,
+    pub baseline: Baseline,
 }
 
 /// One load on one server.
@@ -56,6 +56,7 @@ pub struct Report {
     frame: Frame,
     run: Run,
     seen: Vec<Seen>,
+    warm_ups: Vec<WarmUp>,
 }
 
 const PARTITIONS: i32 = 16;
@@ -65,25 +66,29 @@ const PAUSE: Duration = Duration::from_millis(1);
 /// Runs it on all servers, in alternating order.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let mut report =
-        Report { frame: Frame::new(&run.setup.dir, &run.setup.note), run: run.clone(), seen: Vec::new() };
+        Report { frame: run.setup.begin()?, run: run.clone(), seen: Vec::new(), warm_ups: Vec::new() };
     for round in 0..run.rounds {
         let mut servers: Vec<Server> = run.setup.brokers().collect();
         if round % 2 == 1 {
             servers.reverse();
         }
         for server in servers {
-            let plan = run.setup.plan(server.name(), Some(SERVER_CPU))?;
+            let mut plan = run.setup.plan(server.name(), Some(SERVER_CPU))?;
+            run.baseline.tune(&mut plan);
             let running = server.start(&plan)?;
-            let topic = create_topic(&mut connect(running.at)?, "transactions", PARTITIONS)?.name;
+            let topic = prepare(running.at)?;
+            let mut warmed = run.baseline.warm_on(&[&running], || {
+                let seconds = run.baseline.work_seconds(run.producers.len());
+                run.producers.iter().try_for_each(|&count| load(running.at, &topic, count, seconds).map(drop))
+            })?;
             for &producers in &run.producers {
-                load(running.at, &topic, producers, run.warm_seconds / run.producers.len() as f64)?;
-            }
-            for &producers in &run.producers {
-                let (commits, transactions) = load(running.at, &topic, producers, run.seconds)?;
+                let (commits, transactions) =
+                    warmed.during(|| load(running.at, &topic, producers, run.seconds))?;
                 let seen = Seen { server, producers, commits, transactions };
                 println!("{}", seen.line());
                 report.seen.push(seen);
             }
+            report.warm_ups.extend(warmed.warm_up());
             running.stop()?;
             fs::remove_dir_all(&plan.dir)?;
         }
@@ -91,8 +96,20 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     Ok(report)
 }
 
+/// Creates the topic, and has the server create the transaction log. Returns the topic's name.
+pub(crate) fn prepare(at: SocketAddr) -> io::Result<String> {
+    let topic = create_topic(&mut connect(at)?, "transactions", PARTITIONS)?.name;
+    load(at, &topic, PARTITIONS as usize, 0.3)?;
+    Ok(topic)
+}
+
 /// Many producers for some time: commits, and whole transactions.
-fn load(at: SocketAddr, topic: &str, producers: usize, seconds: f64) -> io::Result<(Outcome, Outcome)> {
+pub(crate) fn load(
+    at: SocketAddr,
+    topic: &str,
+    producers: usize,
+    seconds: f64,
+) -> io::Result<(Outcome, Outcome)> {
     let own = Cpus::current()?;
     Cpus::one(GENERATOR_CPU).enter()?;
     let is_over = AtomicBool::new(false);
@@ -270,6 +287,6 @@ impl report::Report for Report {
                 seen.transactions.quantile(0.99),
             )?;
         }
-        Ok(())
+        self.run.baseline.put_section(out, &self.warm_ups)
     }
 }

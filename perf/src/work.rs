@@ -7,7 +7,11 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use client::Connection;
+use protocol::client::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
 use protocol::client::init_producer_id::InitProducerIdRequest;
+use protocol::compress::Codec;
 use protocol::{ApiKey, Timestamp};
 
 use crate::clock::{self, SECOND};
@@ -51,6 +55,8 @@ pub struct Shape {
     pub rate: f64,
     /// With a producer id and sequences.
     pub idempotent: bool,
+    /// Of produced batches, whose values are then text that compresses.
+    pub codec: Option<Codec>,
 }
 
 impl Work {
@@ -119,7 +125,10 @@ impl Work {
                 let load = Producing {
                     at,
                     topic,
-                    batch: Batch::new(shape.records, shape.value_size),
+                    batch: match shape.codec {
+                        Some(codec) => Batch::of_text(shape.records, shape.value_size, codec),
+                        None => Batch::new(shape.records, shape.value_size),
+                    },
                     connections: shape.connections,
                     in_flight: shape.in_flight,
                     producers: (0..producers)
@@ -172,6 +181,10 @@ impl Work {
     }
 }
 
+/// Resource types of configs.
+pub(crate) const TOPIC: i8 = 2;
+pub(crate) const BROKER: i8 = 4;
+
 /// The size of the answers of the hot fetch, and of the batches they hold.
 const FETCH_SIZE: usize = 64 * 1024;
 const FETCH_BATCH_SIZE: usize = 16 * 1024;
@@ -189,6 +202,7 @@ impl Shape {
             value_size: pick(self.value_size, changed.value_size),
             rate: if changed.rate > 0.0 { changed.rate } else { self.rate },
             idempotent: changed.idempotent,
+            codec: changed.codec,
         }
     }
 }
@@ -197,13 +211,44 @@ pub(crate) fn connect(at: SocketAddr) -> io::Result<Connection> {
     Connection::connect(at, "perf", Duration::from_secs(30)).map_err(io::Error::other)
 }
 
-/// Deletes all user topics of a broker that the rig has started.
-pub(crate) fn delete_topics(broker: &Running) -> io::Result<()> {
+/// Deletes all user topics of a broker that the rig has started, and returns their names.
+pub(crate) fn delete_topics(broker: &Running) -> io::Result<Vec<String>> {
     let mut connection = connect(broker.at)?;
     let metadata = connection.metadata(None).map_err(io::Error::other)?;
     let topics = metadata.topics.iter().filter(|topic| !topic.is_internal);
     let names: Vec<String> = topics.filter_map(|topic| topic.name.as_deref().map(str::to_owned)).collect();
-    names.iter().try_for_each(|name| connection.delete_topic(name).map_err(io::Error::other))
+    names.iter().try_for_each(|name| connection.delete_topic(name).map_err(io::Error::other))?;
+    Ok(names)
+}
+
+/// Waits until a broker has removed the files of a deleted topic.
+pub(crate) fn wait_until_removed(broker: &Running, topic: &str) -> io::Result<()> {
+    for _ in 0..1200 {
+        let mut entries = std::fs::read_dir(broker.data())?.flatten();
+        if !entries.any(|entry| entry.file_name().to_string_lossy().starts_with(topic)) {
+            return Ok(());
+        }
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    Err(io::Error::other(format!("{topic} is not removed")))
+}
+
+/// Sets one config of a topic or a broker.
+pub(crate) fn set_config(
+    connection: &mut Connection,
+    (resource_type, name): (i8, &str),
+    key: &str,
+    value: &str,
+) -> io::Result<()> {
+    const SET: i8 = 0;
+    let config = AlterableConfig { name: key.into(), config_operation: SET, value: Some(value.into()) };
+    let resource = AlterConfigsResource { resource_type, resource_name: name.into(), configs: vec![config] };
+    let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
+    let response = connection.call_highest(&request).map_err(io::Error::other)?;
+    match response.responses.first().map(|row| (row.error_code, &row.error_message)) {
+        Some((0, _)) => Ok(()),
+        other => Err(io::Error::other(format!("cannot set {key}={value} for {name}: {other:?}"))),
+    }
 }
 
 /// Makes a topic of a fresh name and waits until its partitions are led.

@@ -33,10 +33,16 @@ fn busy_us() -> u64 {
 
 /// Threads started afterwards wake without the default timer slack of 50 µs, and may use all descriptors allowed.
 pub fn prepare() {
+    // SAFETY: `PR_SET_TIMERSLACK` takes a number.
+    unsafe { libc::prctl(libc::PR_SET_TIMERSLACK, 1 as libc::c_ulong) };
+    raise_open_files_limit();
+}
+
+/// Lets this process open as many descriptors as its hard limit allows.
+pub fn raise_open_files_limit() {
     let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-    // SAFETY: `PR_SET_TIMERSLACK` takes a number, and `limit` lives through both calls.
+    // SAFETY: `limit` lives through both calls.
     unsafe {
-        libc::prctl(libc::PR_SET_TIMERSLACK, 1 as libc::c_ulong);
         if libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) == 0 {
             limit.rlim_cur = limit.rlim_max;
             libc::setrlimit(libc::RLIMIT_NOFILE, &raw const limit);

@@ -26,6 +26,7 @@ mod workload;
 mod yaml;
 
 pub use args::{HELP, HELP_COMPARE, HELP_MERGE, help};
+pub use host::raise_open_files_limit;
 
 use args::{Command, RunArgs};
 use result::Run;

@@ -347,7 +347,14 @@ fn fetch(
 impl Connection {
     /// Sends what there is, as far as there is room.
     fn send(&mut self, epoll: &Epoll, token: usize) -> io::Result<()> {
-        let sent = self.send_all();
+        // Header, file range and trailer leave in full packets, as Corelog's do.
+        let sent = match self.ranges.is_empty() {
+            true => self.send_all(),
+            false => {
+                let sent = sys::cork(&self.stream, true).and_then(|()| self.send_all());
+                sys::cork(&self.stream, false).and(sent)
+            }
+        };
         let is_full = matches!(&sent, Err(error) if error.kind() == io::ErrorKind::WouldBlock);
         if self.waits_for_room != is_full {
             self.waits_for_room = is_full;

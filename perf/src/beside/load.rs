@@ -62,6 +62,8 @@ pub struct Seen {
     pub undisturbed: Outcome,
     /// Those of these that did not stand behind one that was: what is due during an absence comes all at once after it.
     pub unqueued: Outcome,
+    /// See [`absence::Watched::late_p99_us`].
+    pub probe_p99_us: Option<u64>,
     /// Bytes a second that the readers got.
     pub read_rate: f64,
     /// Bytes a second that were filled.
@@ -314,7 +316,9 @@ pub fn run_between(load: &Beside, edge: &mut dyn FnMut(bool)) -> io::Result<Seen
         seen.small.note_waiting(now, pipe.waiting().chain(late.iter().copied()));
         small_times.extend(pipe.waiting().chain(late.iter().copied()).map(|since| since..now));
     }
-    let absences = watch.end().unwrap_or_default();
+    let watched = watch.end().ok();
+    seen.probe_p99_us = watched.as_ref().map(|watched| watched.late_p99_us);
+    let absences = watched.unwrap_or_default().absences;
     let (disturbed, others): (Vec<_>, Vec<_>) =
         small_times.into_iter().partition(|time| absence::met(&absences, time));
     for time in others {

@@ -9,12 +9,13 @@ pub mod load;
 use std::fmt::Write;
 use std::fs;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use protocol::compress::Codec;
 use serde_json::{Value, json};
 
+use crate::baseline::{Baseline, WarmUp, Warmed};
 use crate::beside::load::{Beside, COLD_BATCH_SIZE, Readers, Seen};
 use crate::clock::SECOND;
 use crate::machine::{self, CpuTime, PageCache};
@@ -24,7 +25,7 @@ use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, measured};
 use crate::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION, Running, Server};
 use crate::sys::{self, Cpus};
 use crate::template::{Batch, Topic};
-use crate::work::{connect, create_topic, wait_for_end};
+use crate::work::{connect, create_topic, wait_for_end, wait_until_removed};
 
 /// What is run.
 #[derive(Clone, Debug)]
@@ -39,8 +40,7 @@ pub struct Run {
     pub rounds: usize,
     /// How long each time.
     pub seconds: f64,
-    /// How long Kafka is warmed up.
-    pub warm_seconds: f64,
+    pub baseline: Baseline,
     /// How much there is to be read, in mebibytes over all partitions.
     pub cold_mib: usize,
 }
@@ -97,6 +97,7 @@ pub struct Report {
     frame: Frame,
     run: Run,
     samples: Vec<Sample>,
+    warm_up: Option<WarmUp>,
 }
 
 /// What others are held to, in bytes a second.
@@ -119,16 +120,16 @@ const MEMORY_KIB_MAX: u64 = 128 << 10;
 pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
     let frame = setup.begin()?;
-    let mut report = Report { frame, run: run.clone(), samples: Vec::new() };
+    let mut report = Report { frame, run: run.clone(), samples: Vec::new(), warm_up: None };
     let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
     Cpus::one(GENERATOR_CPU).enter()?;
     let servers =
         [Server::Kafka, Server::Corelog].into_iter().filter(|server| setup.servers.contains(server));
-    let servers = servers.map(|server| Subject::start(run, server)).collect::<io::Result<Vec<_>>>()?;
+    let mut servers = servers.map(|server| Subject::start(run, server)).collect::<io::Result<Vec<_>>>()?;
     for round in 1..=run.rounds {
         for &case in &run.cases {
             let mut pace = run.pace;
-            for subject in &servers {
+            for subject in &mut servers {
                 // The filling producer is always held, or its segments would take from the readers what Kafka's do not.
                 let mut ways = vec![Pace { read: None, ..pace }];
                 if subject.running.server() == Server::Corelog && case.reads && pace.read.is_some() {
@@ -143,34 +144,36 @@ pub fn compare(run: &Run) -> io::Result<Report> {
             }
         }
     }
+    report.warm_up = servers.iter().find_map(|subject| subject.warmed.warm_up());
     Ok(report)
 }
 
 /// A server that is measured, with what there is to read.
 struct Subject {
     running: Running,
-    dir: PathBuf,
+    warmed: Warmed,
     readers: Readers,
     idle_kib: u64,
 }
 
 impl Subject {
     fn start(run: &Run, server: Server) -> io::Result<Self> {
-        let plan = run.setup.plan(server.name(), Some(SERVER_CPU))?;
+        let mut plan = run.setup.plan(server.name(), Some(SERVER_CPU))?;
+        run.baseline.tune(&mut plan);
         let running = server.start(&plan)?;
         std::thread::sleep(Duration::from_secs(2));
         let idle_kib = machine::resident_kib(running.pid);
-        let readers = cold(run, &running)?;
-        if server == Server::Kafka {
-            for case in [CASES[0], CASES[1], CASES[3]] {
-                one_case(&running, case, &readers, Pace::default(), run.warm_seconds / 3.0, &plan.dir, None)?;
-            }
-        }
-        Ok(Self { running, dir: plan.dir, readers, idle_kib })
+        let readers = cold(&running, run.cold_mib)?;
+        let warmed = run.baseline.warm_on(&[&running], || {
+            let seconds = run.baseline.work_seconds(run.cases.len()).min(run.seconds);
+            let run_case = |case: &Case| one_case(&running, *case, &readers, Pace::default(), seconds, None);
+            run.cases.iter().try_for_each(|case| run_case(case).map(drop))
+        })?;
+        Ok(Self { running, warmed, readers, idle_kib })
     }
 
     fn sample(
-        &self,
+        &mut self,
         run: &Run,
         round: usize,
         case: Case,
@@ -178,7 +181,8 @@ impl Subject {
         cache: Option<&mut PageCache>,
     ) -> io::Result<Sample> {
         machine::forget_peak(self.running.pid)?;
-        let (seen, cpu) = one_case(&self.running, case, &self.readers, pace, run.seconds, &self.dir, cache)?;
+        let (seen, cpu) =
+            self.warmed.during(|| one_case(&self.running, case, &self.readers, pace, run.seconds, cache))?;
         let memory_kib = machine::peak_kib(self.running.pid).saturating_sub(self.idle_kib);
         let (server, is_paced) = (self.running.server(), pace.read.is_some());
         Ok(Sample { round, server, case, is_paced, seen, cpu, memory_kib })
@@ -186,11 +190,11 @@ impl Subject {
 }
 
 /// Fills the topic that is read.
-fn cold(run: &Run, running: &Running) -> io::Result<Readers> {
+pub(crate) fn cold(running: &Running, mib: usize) -> io::Result<Readers> {
     let mut connection = connect(running.at)?;
     let topic = create_topic(&mut connection, "cold", PARTITIONS)?;
     let batch = Batch::of_size(COLD_BATCH_SIZE);
-    let batches = (run.cold_mib << 20) / COLD_BATCH_SIZE / PARTITIONS as usize;
+    let batches = (mib << 20) / COLD_BATCH_SIZE / PARTITIONS as usize;
     fill(running, &topic, &batch, batches)?;
     let end = batches as i64 * i64::from(batch.record_count());
     wait_for_end(&mut connection, &topic, end)?;
@@ -212,13 +216,12 @@ fn fill(running: &Running, topic: &Topic, batch: &Batch, batches: usize) -> io::
     produce::run(&load).map(drop)
 }
 
-fn one_case(
+pub(crate) fn one_case(
     running: &Running,
     case: Case,
     readers: &Readers,
     pace: Pace,
     seconds: f64,
-    dir: &Path,
     cache: Option<&mut PageCache>,
 ) -> io::Result<(Seen, CpuTime)> {
     let mut connection = connect(running.at)?;
@@ -233,7 +236,7 @@ fn one_case(
     } else {
         None
     };
-    evict(&dir.join("data"))?;
+    evict(&running.data())?;
     // Or the host takes the pages back, and reading costs what it takes to get them again.
     cache.map_or(Ok(()), PageCache::fill)?;
     let counted = (seconds * SECOND as f64) as u64;
@@ -248,7 +251,7 @@ fn one_case(
     };
     let outcome = measured(running, |edge| load::run_between(&load, edge));
     if let Some((topic, _)) = &load.filler {
-        let files = fs::read_dir(dir.join("data").join(format!("{}-0", topic.name)))?.flatten();
+        let files = fs::read_dir(running.data().join(format!("{}-0", topic.name)))?.flatten();
         let has_rolled =
             files.filter(|file| file.file_name().to_string_lossy().ends_with(".log")).count() > 1;
         if !has_rolled && outcome.is_ok() {
@@ -258,22 +261,9 @@ fn one_case(
     // Or the next rounds find no room, and whoever is measured next removes this.
     for topic in [Some(&load.small.0), load.filler.as_ref().map(|(topic, _)| topic)].into_iter().flatten() {
         connection.delete_topic(&topic.name).map_err(io::Error::other)?;
-        wait_until_removed(&dir.join("data"), &topic.name)?;
+        wait_until_removed(running, &topic.name)?;
     }
     outcome
-}
-
-fn wait_until_removed(data: &Path, topic: &str) -> io::Result<()> {
-    for _ in 0..600 {
-        let is_its = |entry: io::Result<fs::DirEntry>| {
-            entry.is_ok_and(|entry| entry.file_name().to_string_lossy().starts_with(topic))
-        };
-        if !fs::read_dir(data)?.any(is_its) {
-            return Ok(());
-        }
-        std::thread::sleep(Duration::from_millis(50));
-    }
-    Err(io::Error::other(format!("{topic} is not removed")))
 }
 
 /// Writes all segments below a folder to the disk and takes them out of the page cache.
@@ -286,7 +276,11 @@ fn evict(data: &Path) -> io::Result<()> {
         for file in fs::read_dir(partition)? {
             let path = file?.path();
             if path.extension().is_some_and(|extension| extension == "log") {
-                let file = fs::File::open(&path)?;
+                let file = match fs::File::open(&path) {
+                    // The broker has deleted it meanwhile.
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                    file => file?,
+                };
                 file.sync_data()?;
                 sys::evict(&file)?;
             }
@@ -439,7 +433,7 @@ impl report::Report for Report {
                 100.0 * sample.cpu.steal_share(),
             )?;
         }
-        Ok(())
+        self.run.baseline.put_section(out, self.warm_up.as_slice())
     }
 
     fn figures(&self) -> Option<Value> {
@@ -458,6 +452,7 @@ impl report::Report for Report {
         });
         Some(json!({
             "seconds": self.run.seconds,
+            "baseline": self.run.baseline.figures(self.warm_up.as_slice()),
             "cold_mib": self.run.cold_mib,
             "samples": samples.collect::<Vec<_>>(),
         }))

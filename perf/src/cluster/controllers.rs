@@ -117,7 +117,8 @@ impl report::Report for Report {
             out,
             "{} topics of {PARTITIONS} partitions with three replicas. Three controllers with default timeouts share all CPUs; three \
              played brokers register and send heartbeats, and fetch no metadata. Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP} each) learns \
-             of a crash by the end of the session, 9 s; nobody waits for that where the broker asks. Each step once.\n\n\
+             of a crash by the end of the session, 9 s; nobody waits for that where the broker asks. Each step once, on \
+             JVMs that have just started and are not warmed.\n\n\
              | | Corelog | Kafka | goal | met? |\n|---|---|---|---|---|",
             self.topics,
         )?;

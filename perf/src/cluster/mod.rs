@@ -4,6 +4,7 @@ pub mod controllers;
 pub mod failover;
 mod played;
 pub mod replicated;
+pub(crate) mod steady;
 
 use std::io;
 use std::net::SocketAddr;
@@ -16,10 +17,10 @@ use crate::clock::{self, SECOND};
 use crate::rig::Setup;
 use crate::servers::{Plan, Running, Server};
 use crate::template::Topic;
-use crate::work::connect;
+use crate::work::{self, connect};
 
 /// Three voters of a static quorum. A node's id is its place.
-struct Cluster {
+pub(crate) struct Cluster {
     server: Server,
     plans: Vec<Plan>,
     /// Nothing for one that was killed.
@@ -33,11 +34,17 @@ const RETRY: Duration = Duration::from_millis(5);
 impl Cluster {
     /// Formats and starts controllers, which are brokers too or not.
     fn start(setup: &Setup, server: Server, is_broker: bool) -> io::Result<Self> {
+        Self::start_with(setup, server, |plan| plan.is_broker = is_broker)
+    }
+
+    /// The same with a change to each node's plan.
+    pub(crate) fn start_with(setup: &Setup, server: Server, change: impl Fn(&mut Plan)) -> io::Result<Self> {
         let plans = (0..NODES_COUNT).map(|id| setup.plan(&format!("{}-{id}", server.name()), None));
         let mut plans = plans.collect::<io::Result<Vec<_>>>()?;
         let voters: Vec<u16> = plans.iter().map(|plan| plan.port + 1).collect();
         for plan in &mut plans {
-            (plan.voters, plan.is_broker) = (voters.clone(), is_broker);
+            plan.voters = voters.clone();
+            change(plan);
             plan.settings.push(("min.insync.replicas", "2".to_owned()));
         }
         let mut cluster = Self { server, plans, nodes: (0..NODES_COUNT).map(|_| None).collect() };
@@ -64,7 +71,7 @@ impl Cluster {
         self.nodes[id].take().map_or(Ok(()), Running::kill)
     }
 
-    fn running(&self) -> impl Iterator<Item = &Running> {
+    pub(crate) fn running(&self) -> impl Iterator<Item = &Running> {
         self.nodes.iter().flatten()
     }
 
@@ -89,6 +96,10 @@ impl Cluster {
 
     /// A new topic with all replicas in sync, and the leader of each partition.
     fn topic(&self, partitions: i32) -> io::Result<(Topic, Vec<usize>)> {
+        self.topic_with(partitions, &[])
+    }
+
+    fn topic_with(&self, partitions: i32, configs: &[(&str, &str)]) -> io::Result<(Topic, Vec<usize>)> {
         let at = self.plans[0].address();
         until("all brokers serve", || {
             self.running().try_for_each(|node| {
@@ -97,7 +108,7 @@ impl Cluster {
         })?;
         let name = format!("replicated-{}", clock::now());
         let id = connect(at)?
-            .create_topic(&name, partitions, NODES_COUNT as i16, &[])
+            .create_topic(&name, partitions, NODES_COUNT as i16, configs)
             .map_err(io::Error::other)?;
         let topic = Topic { id, name, partitions };
         let leaders = until("all replicas are in sync", || leaders(at, &topic, NODES_COUNT))?;
@@ -106,6 +117,15 @@ impl Cluster {
             until("a leader serves", || connection.list_offset(&topic.name, partition, Timestamp(-1)).ok())?;
         }
         Ok((topic, leaders))
+    }
+
+    /// Deletes all topics, and waits until their files are gone.
+    pub(crate) fn clear(&self) -> io::Result<()> {
+        let Some(first) = self.running().next() else { return Ok(()) };
+        for topic in work::delete_topics(first)? {
+            self.running().try_for_each(|node| work::wait_until_removed(node, &topic))?;
+        }
+        Ok(())
     }
 
     fn delete(&self, topic: &Topic) -> io::Result<()> {

@@ -4,9 +4,9 @@
 
 use std::fmt::Write;
 use std::io;
-use std::time::Duration;
 
 use super::{Cluster, NODES_COUNT, leaders};
+use crate::baseline::{Baseline, WarmUp};
 use crate::clock::SECOND;
 use crate::machine::{CpuTime, PageCache};
 use crate::outcome::Outcome;
@@ -23,8 +23,7 @@ pub struct Run {
     pub rounds: usize,
     /// How long each load is measured.
     pub seconds: f64,
-    /// How long Kafka is warmed up.
-    pub warm_seconds: f64,
+    pub baseline: Baseline,
 }
 
 /// Everything that was measured.
@@ -33,10 +32,11 @@ pub struct Report {
     frame: Frame,
     run: Run,
     samples: Vec<(Server, Load, Outcome, CpuTime)>,
+    warm_up: Option<WarmUp>,
 }
 
 #[derive(Clone, Copy, PartialEq, Debug)]
-struct Load {
+pub(crate) struct Load {
     title: &'static str,
     records: usize,
     value_size: usize,
@@ -44,8 +44,8 @@ struct Load {
     rate: Option<f64>,
 }
 
-const PARTITIONS: i32 = 6;
-const SMALL: Load = Load {
+pub(super) const PARTITIONS: i32 = 6;
+pub(crate) const SMALL: Load = Load {
     title: "one 100 B record a request, 48 connections x 5",
     records: 1,
     value_size: 100,
@@ -58,7 +58,7 @@ const STEADY: Load = Load {
     rate: Some(1000.0),
     ..SMALL
 };
-const LARGE: Load = Load {
+pub(crate) const LARGE: Load = Load {
     title: "60 records of 1 KiB a request, 6 connections x 5",
     records: 60,
     value_size: 1024,
@@ -67,39 +67,41 @@ const LARGE: Load = Load {
 };
 /// The steady load lasts so much longer than the others: its p99.9 is one request a second.
 const STEADY_TIMES: f64 = 3.0;
-/// Until the files of a deleted topic are gone.
-const REMOVAL: Duration = Duration::from_millis(1500);
 
 /// Runs it on Corelog and Kafka, those that are named.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
-    let mut report = Report { frame: setup.begin()?, run: run.clone(), samples: Vec::new() };
+    let mut report = Report { frame: setup.begin()?, run: run.clone(), samples: Vec::new(), warm_up: None };
     let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
     for server in setup.brokers() {
-        let cluster = Cluster::start(setup, server, true)?;
-        if server == Server::Kafka {
-            // The steady load leaves the compiler time.
-            for (load, part) in [(LARGE, 0.1), (SMALL, 0.4), (STEADY, 0.3)] {
-                load.run(&cluster, part * run.warm_seconds)?;
-            }
-        }
+        let cluster = Cluster::start_with(setup, server, |plan| run.baseline.tune(plan))?;
+        let mut warmed = run.baseline.warm_on(&cluster.running().collect::<Vec<_>>(), || {
+            let results = [LARGE, SMALL, STEADY].map(|load| load.run(&cluster, run.baseline.work_seconds(3)));
+            cluster.clear()?;
+            results.into_iter().try_for_each(|result| result.map(drop))
+        })?;
         for load in [STEADY, SMALL, LARGE] {
             for _ in 0..run.rounds {
                 // A host that has handed out so much memory pauses the machine when it takes it back.
                 cache.as_mut().filter(|_| load == LARGE).map_or(Ok(()), PageCache::fill)?;
                 let seconds = run.seconds * if load == STEADY { STEADY_TIMES } else { 1.0 };
-                let (outcome, cpu) = load.run(&cluster, seconds)?;
+                let (outcome, cpu) = warmed.during(|| load.run(&cluster, seconds))?;
                 println!("{:<8}{}", server.name(), outcome.line());
                 report.samples.push((server, load, outcome, cpu));
+                // The small topics stay, so that no removal falls into the steady load.
+                if load == LARGE {
+                    cluster.clear()?;
+                }
             }
         }
+        report.warm_up = report.warm_up.or(warmed.warm_up());
     }
     Ok(report)
 }
 
 impl Load {
     /// For so many seconds, behind a quarter as many that are not counted.
-    fn run(self, cluster: &Cluster, seconds: f64) -> io::Result<(Outcome, CpuTime)> {
+    pub(crate) fn run(self, cluster: &Cluster, seconds: f64) -> io::Result<(Outcome, CpuTime)> {
         let (topic, led_by) = cluster.topic(PARTITIONS)?;
         let addresses: Vec<_> = led_by.iter().map(|id| cluster.plans[*id].address()).collect();
         let counted = (seconds * SECOND as f64) as u64;
@@ -120,11 +122,6 @@ impl Load {
         if leaders(addresses[0], &load.topic, NODES_COUNT) != Some(led_by) {
             return Err(io::Error::other("a replica fell out of sync, or a leader changed"));
         }
-        // The small ones stay, so that no removal falls into the steady load.
-        if self == LARGE {
-            cluster.delete(&load.topic)?;
-            std::thread::sleep(REMOVAL);
-        }
         Ok(seen)
     }
 }
@@ -138,11 +135,11 @@ impl report::Report for Report {
     }
 
     fn put_tables(&self, out: &mut String) -> std::fmt::Result {
-        let Run { rounds, seconds, warm_seconds, .. } = self.run;
+        let Run { rounds, seconds, .. } = self.run;
         writeln!(
             out,
             "`acks=all` to {PARTITIONS} partitions of three replicas, `min.insync.replicas=2`. Three nodes and the generator share all \
-             CPUs and one disk. Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP} each) is warmed up for {warm_seconds} s. {rounds} rounds of \
+             CPUs and one disk. Kafka is {KAFKA_VERSION} (heap {KAFKA_HEAP} each). {rounds} rounds of \
              {seconds} s ({STEADY_TIMES} times as long at the steady rate), median and range; no request is left out.\n\n\
              | work | | Corelog | Kafka | times better | at least | met? |\n|---|---|---|---|---|---|---|"
         )?;
@@ -181,6 +178,7 @@ impl report::Report for Report {
                 100.0 * cpu.steal_share()
             )?;
         }
-        writeln!(out, "```")
+        writeln!(out, "```")?;
+        self.run.baseline.put_section(out, self.warm_up.as_slice())
     }
 }

@@ -12,7 +12,8 @@ use std::io;
 
 use serde_json::{Value, json};
 
-use crate::clock::SECOND;
+use crate::baseline::{Baseline, WarmUp};
+use crate::clock::{self, SECOND};
 use crate::groups::members::{Members, Protocol};
 use crate::machine::CpuTime;
 use crate::outcome::Outcome;
@@ -27,6 +28,7 @@ use crate::work::{connect, create_topic};
 #[derive(Clone, Debug)]
 pub struct Run {
     pub setup: Setup,
+    pub baseline: Baseline,
     pub members: usize,
     /// Of the topic that they want.
     pub partitions: i32,
@@ -54,6 +56,7 @@ pub struct Seen {
     pub consumer: (Vec<f64>, Vec<f64>),
     pub commits: Outcome,
     pub cpu: CpuTime,
+    pub warm_up: Option<WarmUp>,
 }
 
 /// Everything that was measured.
@@ -79,6 +82,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
             ("group.consumer.assignment.interval.ms", "0"),
         ];
         plan.settings = settings.map(|(key, value)| (key, value.to_owned())).to_vec();
+        run.baseline.tune(&mut plan);
         let seen = one_server(run, server, &plan);
         fs::remove_dir_all(&plan.dir)?;
         let seen = seen?;
@@ -106,13 +110,28 @@ fn one_server(run: &Run, server: Server, plan: &Plan) -> io::Result<Seen> {
         load.push(load_said(&running)?);
     }
 
-    let classic = rebalances(run, &running, &topic, Protocol::Classic)?;
-    let consumer = rebalances(run, &running, &topic, Protocol::Consumer)?;
+    let mut warmed = run.baseline.warm_on(&[&running], || {
+        rebalances(run, &running, &topic, Protocol::Classic)?;
+        rebalances(run, &running, &topic, Protocol::Consumer)?;
+        let counted = (run.baseline.work_seconds(3) * SECOND as f64) as u64;
+        offsets::commit(running.at, &topic, (0, counted), &mut |_| {}).map(drop)
+    })?;
+    let classic = warmed.during(|| rebalances(run, &running, &topic, Protocol::Classic))?;
+    let consumer = warmed.during(|| rebalances(run, &running, &topic, Protocol::Consumer))?;
     let counted = (run.seconds * SECOND as f64) as u64;
-    // Kafka's compiler has had its time by then.
-    let (commits, cpu) =
-        measured(&running, |edge| offsets::commit(running.at, &topic, (counted, counted), edge))?;
-    Ok(Seen { server, load: sorted(load), start: sorted(start), classic, consumer, commits, cpu })
+    let (commits, cpu) = measured(&running, |edge| {
+        offsets::commit(running.at, &topic, (counted / 4, counted), &mut warmed.along_with(edge))
+    })?;
+    Ok(Seen {
+        server,
+        load: sorted(load),
+        start: sorted(start),
+        classic,
+        consumer,
+        commits,
+        cpu,
+        warm_up: warmed.warm_up(),
+    })
 }
 
 /// How long storms of joins and single leavers take, in milliseconds.
@@ -125,7 +144,7 @@ fn rebalances(
     let mut members = Members::connect(running.at, protocol, topic, run.members)?;
     let (mut joins, mut losses) = (Vec::new(), Vec::new());
     for round in 0..run.warm_rounds + run.rounds {
-        let joined = members.join(&format!("{protocol:?}-{round}"))?;
+        let joined = members.join(&format!("{protocol:?}-{}", clock::now()))?;
         let lost = members.lose_one()?;
         members.leave()?;
         if round >= run.warm_rounds {
@@ -180,6 +199,10 @@ impl Seen {
 }
 
 impl Report {
+    fn warm_up(&self) -> Option<WarmUp> {
+        self.find(Server::Kafka)?.warm_up
+    }
+
     fn find(&self, server: Server) -> Option<&Seen> {
         self.seen.iter().find(|seen| seen.server == server)
     }
@@ -226,8 +249,8 @@ impl report::Report for Report {
             "{members} members over {partitions} partitions, each on a connection of its own, who say the next thing as soon as \
              they are answered; no delay is set before a rebalance or an assignment. A storm is over when all are in one \
              generation or epoch and own everything in even shares. {rounds} groups in each protocol, median and range. Server \
-             on CPU 0, members on CPU 1. Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP}, `{KAFKA_OPTIONS}`) has been warmed up by \
-             groups that do not count, but for the starts, which are {starts}. A coordinator's load is what its server's log says of it.\n",
+             on CPU 0, members on CPU 1. Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP}, `{KAFKA_OPTIONS}`) is warmed for \
+             all but the {starts} starts, which a new JVM makes. A coordinator's load is what its server's log says of it.\n",
         )?;
         writeln!(out, "| | Corelog | Kafka | of Kafka's | wanted | met? |\n|---|---|---|---|---|---|")?;
         self.put_time(out, "classic: all join", Some(REBALANCE_PART_MAX), |seen| &seen.classic.0)?;
@@ -273,7 +296,7 @@ impl report::Report for Report {
                 100.0 * seen.cpu.steal_share(),
             )?;
         }
-        Ok(())
+        self.run.baseline.put_section(out, self.warm_up().as_slice())
     }
 
     fn figures(&self) -> Option<Value> {
@@ -289,6 +312,8 @@ impl report::Report for Report {
                 "commits": report::figures(&seen.commits, &seen.cpu),
             })
         });
-        Some(json!({ "seen": seen.collect::<Vec<_>>() }))
+        Some(
+            json!({ "seen": seen.collect::<Vec<_>>(), "baseline": self.run.baseline.figures(self.warm_up().as_slice()) }),
+        )
     }
 }

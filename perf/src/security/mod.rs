@@ -15,7 +15,7 @@ use std::time::Duration;
 use client::Connection;
 use metadata::config::Props;
 
-use crate::baseline::{Baseline, Compiler, REMOVAL, WarmUp};
+use crate::baseline::{Baseline, REMOVAL, WarmUp, Warmed};
 use crate::endpoint::Endpoint;
 use crate::machine::{self, PageCache};
 use crate::produce;
@@ -23,7 +23,7 @@ use crate::report::Frame;
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, free_port, measured};
 use crate::servers::{self, Running, Server};
 use crate::side_by_side::Sample;
-use crate::sys::{self, Cpus};
+use crate::sys::Cpus;
 use crate::template::{Batch, ProduceFrame};
 use crate::work::{self, Shape, Work, create_topic};
 
@@ -61,7 +61,7 @@ struct IdleMemory {
 /// A broker with a TLS listener.
 struct Subject {
     running: Running,
-    compiler: Compiler,
+    warmed: Warmed,
     address: String,
     /// The client's properties.
     props: Props,
@@ -89,7 +89,6 @@ pub fn measure(run: &Run) -> io::Result<Report> {
     };
     let certificate = make_key_store(&setup.dir)?;
     let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
-    let all_cpus = Cpus::current()?;
     Cpus::one(GENERATOR_CPU).enter()?;
 
     let mut subjects = Vec::new();
@@ -100,9 +99,7 @@ pub fn measure(run: &Run) -> io::Result<Report> {
         subjects.push(corelog);
     }
     if setup.servers.contains(&Server::Kafka) {
-        let kafka = Subject::start(run, Server::Kafka, &certificate)?;
-        report.warm_up = Some(run.baseline.warm(&kafka.running, &kafka.endpoint()?, &WORKS, &all_cpus)?);
-        subjects.push(kafka);
+        subjects.push(Subject::start(run, Server::Kafka, &certificate)?);
     }
 
     for round in 0..run.rounds {
@@ -112,7 +109,7 @@ pub fn measure(run: &Run) -> io::Result<Report> {
             cache.as_mut().map_or(Ok(()), PageCache::fill)?;
             for work in WORKS {
                 let (outcome, cpu) = measured(running, |edge| {
-                    work.run(&at, run.seconds, &Shape::default(), &mut subject.compiler.along_with(edge))
+                    work.run(&at, run.seconds, &Shape::default(), &mut subject.warmed.along_with(edge))
                 })?;
                 let sample = Sample { server, work, round, outcome, cpu };
                 println!("{}", sample.line());
@@ -123,10 +120,8 @@ pub fn measure(run: &Run) -> io::Result<Report> {
         }
         subjects.reverse();
     }
-    for Subject { running, compiler, .. } in subjects {
-        if let (Server::Kafka, Some(warm_up)) = (running.server(), &mut report.warm_up) {
-            warm_up.measured_compiler_percent = compiler.percent();
-        }
+    for Subject { running, warmed, .. } in subjects {
+        report.warm_up = report.warm_up.or(warmed.warm_up());
         running.kill()?;
     }
     Ok(report)
@@ -160,12 +155,10 @@ impl Subject {
             ("ssl.truststore.certificates", certificate),
         ];
         let running = server.start(&plan)?;
-        Ok(Self {
-            compiler: Compiler::of(running.pid),
-            running,
-            address: format!("127.0.0.1:{port}"),
-            props: props.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
-        })
+        let address = format!("127.0.0.1:{port}");
+        let props: Props = props.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+        let warmed = run.baseline.warm(&running, &Endpoint::new(&address, &props)?, &WORKS)?;
+        Ok(Self { running, warmed, address, props })
     }
 
     /// Each has its own session cache, so its first connection makes a full handshake.
@@ -175,7 +168,7 @@ impl Subject {
 }
 
 fn idle_memory(subject: &Subject, count: usize) -> io::Result<IdleMemory> {
-    sys::raise_open_files_limit()?;
+    bench::raise_open_files_limit();
     let topic = create_topic(&mut subject.endpoint()?.connect()?, "idle", 1)?;
     let request = ProduceFrame::new(&topic, 0, &Batch::of_size(IDLE_PRODUCE_SIZE));
     let send = |connection: &mut Connection| {

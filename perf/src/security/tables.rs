@@ -217,7 +217,7 @@ mod tests {
             preheat: false,
             note: String::new(),
         };
-        let baseline = Baseline { warm_seconds_max: 60.0, is_tuned: true };
+        let baseline = Baseline { warm_seconds_max: 60.0, tuning: crate::baseline::ONE_CORE };
         let warm_up =
             WarmUp { seconds: 60.0, passes: 6, compiler_percent: 3.0, measured_compiler_percent: 1.0 };
         let mut report = Report {

@@ -1,0 +1,77 @@
+//! The README's plot: how many times better than Kafka each workload is, as one SVG that needs no font, script or style sheet.
+
+use std::fmt::{self, Write};
+
+use super::goals::{Standing, number};
+
+const WIDTH: usize = 820;
+const TOP: usize = 58;
+const LINE_HEIGHT: usize = 26;
+/// Where the axis begins, and its length.
+const LEFT: f64 = 330.0;
+const AXIS_LENGTH: f64 = 420.0;
+const TICKS: [f64; 13] = [0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0, 500.0, 1000.0];
+
+/// Standings without a ratio are left out.
+pub(super) fn put_svg(out: &mut String, standings: &[Standing]) -> fmt::Result {
+    let bars: Vec<_> =
+        standings.iter().filter_map(|it| Some((it, it.goal.times_better(it.ratio()?)))).collect();
+    let goal_of = |standing: &Standing| standing.goal.limit().map(|limit| standing.goal.times_better(limit));
+    let values = bars.iter().flat_map(|(standing, times)| [Some(*times), goal_of(standing)]).flatten();
+    let (low, high) = values.fold((1.0_f64, 2.0_f64), |(low, high), value| (low.min(value), high.max(value)));
+    let x = |value: f64| LEFT + AXIS_LENGTH * (value / low).ln() / (high / low).ln();
+    let bottom = TOP + LINE_HEIGHT * bars.len();
+    let height = bottom + 52;
+    writeln!(
+        out,
+        r##"<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}" font-family="sans-serif" font-size="13" fill="#1f2328" role="img">
+<title>Corelog against a fully warmed Apache Kafka</title>
+<rect width="{WIDTH}" height="{height}" rx="6" fill="#fff"/>
+<text x="16" y="26" font-size="16" font-weight="bold">Times better than a fully warmed Apache Kafka</text>
+<text x="16" y="45" fill="#59636e">More throughput, or less latency or CPU. Logarithmic scale; Kafka is at 1.</text>"##
+    )?;
+    for tick in TICKS.into_iter().filter(|tick| (low..=high).contains(tick)) {
+        let (x, colour) = (x(tick), if tick == 1.0 { "#59636e" } else { "#e1e4e8" });
+        writeln!(out, r#"<path d="M{x:.1} {TOP}V{bottom}" stroke="{colour}"/>"#)?;
+        writeln!(
+            out,
+            r##"<text x="{x:.1}" y="{}" text-anchor="middle" fill="#59636e">{tick}</text>"##,
+            bottom + 16
+        )?;
+    }
+    for (line, (standing, times)) in bars.iter().enumerate() {
+        let y = TOP + LINE_HEIGHT * line + 5;
+        let (from, to) = (x(times.min(1.0)), x(times.max(1.0)));
+        let colour = if *times < 1.0 { "#d1600f" } else { "#2f7ed8" };
+        writeln!(
+            out,
+            r#"<text x="{}" y="{}" text-anchor="end">{}</text>"#,
+            LEFT - 10.0,
+            y + 13,
+            standing.goal.title
+        )?;
+        writeln!(
+            out,
+            r#"<rect x="{from:.1}" y="{y}" width="{:.1}" height="16" fill="{colour}"/>"#,
+            to - from
+        )?;
+        if let Some(goal) = goal_of(standing) {
+            writeln!(out, r##"<path d="M{:.1} {}v22" stroke="#1f2328" stroke-width="2"/>"##, x(goal), y - 3)?;
+        }
+        let label = number(*times) + if standing.is_kafka_cold { " †" } else { "" };
+        writeln!(
+            out,
+            r#"<text x="{}" y="{}" font-weight="bold">{label}</text>"#,
+            LEFT + AXIS_LENGTH + 12.0,
+            y + 13
+        )?;
+    }
+    let is_any_cold = bars.iter().any(|(standing, _)| standing.is_kafka_cold);
+    let cold = if is_any_cold { " † Kafka was still compiling, which favours Corelog." } else { "" };
+    writeln!(
+        out,
+        r##"<text x="16" y="{}" fill="#59636e">A black mark is the goal.{cold}</text>"##,
+        bottom + 40
+    )?;
+    writeln!(out, "</svg>")
+}
