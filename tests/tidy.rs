@@ -73,11 +73,15 @@ const ROOMS: &[(&str, &[&str])] = &[
     ("peers", &["node", "connections"]),
     ("partitions", &["node"]),
     ("coordinators", &["node", "partitions", "peers"]),
+    ("share", &["node", "partitions", "coordinators", "peers"]),
     ("replicas", &["node", "partitions", "peers"]),
     ("life", &["node", "connections", "peers"]),
     ("api", &["node", "connections", "partitions", "coordinators", "peers", "life"]),
     ("quorum", &["node", "connections", "peers", "api"]),
-    ("shard", &["node", "connections", "partitions", "coordinators", "replicas", "peers", "life", "api"]),
+    (
+        "shard",
+        &["node", "connections", "partitions", "coordinators", "replicas", "share", "peers", "life", "api"],
+    ),
 ];
 
 /// Who may depend on `broker`, tests included.

@@ -50,6 +50,20 @@ pub fn of_admission(code: ErrorCode, version: i16) -> (ErrorCode, Option<Box<Err
     (code, Some(Box::new(ErrorDetails { message: Some(message), records: Vec::new() })))
 }
 
+/// What a share consumer is told when the share coordinator has failed a read or a write, and whether the leader's copy of the state
+/// is void.
+#[must_use]
+pub fn of_share_state(code: ErrorCode) -> (ErrorCode, bool) {
+    match code {
+        ErrorCode::FencedLeaderEpoch | ErrorCode::FencedStateEpoch => (ErrorCode::NotLeaderOrFollower, true),
+        ErrorCode::UnknownTopicOrPartition | ErrorCode::GroupIdNotFound => (code, true),
+        // The group has no state for the partition.
+        ErrorCode::InvalidRequest => (ErrorCode::UnknownServerError, true),
+        code if code.retriable() => (ErrorCode::CoordinatorNotAvailable, false),
+        _ => (ErrorCode::UnknownServerError, false),
+    }
+}
+
 /// What validation's refusal of a batch is called. Kafka has words of its own only where it names records.
 #[must_use]
 pub fn of_reject(reject: &Reject) -> (ErrorCode, Option<Box<ErrorDetails>>) {

@@ -20,6 +20,7 @@ pub mod quorum;
 pub mod replicas;
 pub mod report;
 pub mod shard;
+pub mod share;
 pub mod turn;
 
 pub use machine::Machine;

@@ -63,10 +63,37 @@ pub struct Metrics {
     /// Of queues that were full.
     pub refused: RefusedCounts,
     pub deferred: DeferredCounts,
+    pub share: ShareCounts,
     /// By `CoordinatorKind`.
     pub loads: [LoadTimes; 3],
     /// Of WriteShareGroupState, per partition, from its arrival at the coordinator to its response.
     pub share_writes: LoadTimes,
+}
+
+/// Of share sessions and of the share-partitions that a shard leads.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct ShareCounts {
+    /// Offsets, by acknowledge type.
+    pub acknowledged: [u64; 5],
+    /// Offsets whose acquisition lock has timed out.
+    pub locks_expired: u64,
+    pub fetches_expired: u64,
+    /// Sessions that ended with their connection.
+    pub sessions_evicted: u64,
+    /// Sessions and share-partitions beyond their limits.
+    pub rejected: u64,
+    pub failed_writes: u64,
+    pub loads: LoadTimes,
+    pub dead_letters: u64,
+    /// Offsets that were archived without their dead letter.
+    pub dead_letters_dropped: u64,
+    pub dead_letter_produces: u64,
+    pub dead_letter_failed_produces: u64,
+    /// This and the following are gauges, set only in a report.
+    pub sessions: u64,
+    pub session_partitions: u64,
+    pub partitions: u64,
+    pub pending_fetches: u64,
 }
 
 /// Authorization checks by outcome, including those that only filter a list.
@@ -214,6 +241,12 @@ pub struct TopicCounts {
     pub failed_produces: u64,
     /// Looks that failed, but for such reasons.
     pub failed_fetches: u64,
+    /// ShareFetch responses with records or an error for the topic.
+    pub share_fetches: u64,
+    pub failed_share_fetches: u64,
+    /// Requests with acknowledgements for the topic.
+    pub share_acknowledgements: u64,
+    pub failed_share_acknowledgements: u64,
 }
 
 /// The place of a topic among a core's counts, for as long as the topic is there.
@@ -528,6 +561,10 @@ impl TopicCounts {
         self.fetches += other.fetches;
         self.failed_produces += other.failed_produces;
         self.failed_fetches += other.failed_fetches;
+        self.share_fetches += other.share_fetches;
+        self.failed_share_fetches += other.failed_share_fetches;
+        self.share_acknowledgements += other.share_acknowledgements;
+        self.failed_share_acknowledgements += other.failed_share_acknowledgements;
     }
 }
 

@@ -15,10 +15,12 @@ use crate::messages::ids::{ConnId, CoreId, PartitionKey};
 use crate::messages::series::Series;
 use crate::messages::telemetry::ClientAttributes;
 use crate::metrics::{
-    ApiCounts, FaultCounts, Histogram, LoadTimes, Metrics, RefusedCounts, ReplicationCounts, TopicCounts,
+    ApiCounts, FaultCounts, Histogram, LoadTimes, Metrics, RefusedCounts, ReplicationCounts, ShareCounts,
+    TopicCounts,
 };
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
+use crate::share::Shares;
 
 /// Rows that are told at once at most.
 pub const SLICE_COUNT: usize = 256;
@@ -121,6 +123,8 @@ pub struct ShardReport {
     pub share_writes: LoadTimes,
     /// Share coordinators that are loading, and that are active.
     pub share_coordinators: [u64; 2],
+    /// Of share sessions and share-partitions.
+    pub share: ShareCounts,
     /// Bytes of throttled replicas: sent, received, and copied between log dirs.
     pub throttled_bytes: [u64; 3],
     /// `transaction.max.timeout.ms`
@@ -283,6 +287,7 @@ impl Report {
         requests: &Requests,
         partitions: &Partitions,
         coordinators: &Coordinators,
+        shares: &Shares,
     ) -> Self {
         match question {
             Question::Alive => Self::Alive,
@@ -294,6 +299,7 @@ impl Report {
                     loads: node.metrics.loads,
                     share_writes: node.metrics.share_writes,
                     share_coordinators: coordinators.count_share_coordinators(),
+                    share: shares.report(node),
                     throttled_bytes: partitions.throttles.total_bytes,
                     transaction_timeout_ms_max: node.identity.config.fixed.transaction_max_timeout_ms as u64,
                     ..requests.report()

@@ -33,6 +33,7 @@ use crate::partitions::partition::Answers;
 use crate::peers::links::Links;
 use crate::replicas::Replicas;
 use crate::report::{Question, Report};
+use crate::share::Shares;
 use crate::turn::Turn;
 
 /// See the module's comment.
@@ -42,6 +43,7 @@ pub struct Shard {
     partitions: Partitions,
     coordinators: Coordinators,
     replicas: Replicas,
+    shares: Shares,
     producer_ids: ProducerIds,
     dirs: Dirs,
     links: Links,
@@ -64,6 +66,7 @@ impl Shard {
             partitions,
             coordinators: Coordinators::new(&node, for_coordinators),
             replicas: Replicas::default(),
+            shares: Shares::default(),
             producer_ids: ProducerIds::default(),
             dirs: Dirs::new(core, &identity),
             lifecycle: (core.0 == 0).then(|| Lifecycle::new(identity)),
@@ -86,6 +89,7 @@ impl Shard {
     pub fn check(&self) {
         self.partitions.check();
         self.coordinators.check();
+        self.shares.check();
         self.requests.check(self.node.core, &self.partitions);
     }
 
@@ -121,6 +125,12 @@ impl Shard {
     fn replicas<'a>(&'a mut self, now: Now, effects: &'a mut Effects) -> (&'a mut Replicas, Turn<'a>) {
         let Self { node, partitions, producer_ids, .. } = self;
         (&mut self.replicas, Turn { now, node, partitions, producer_ids, effects })
+    }
+
+    /// The share-partitions, and the rest of the shard.
+    fn shares<'a>(&'a mut self, now: Now, effects: &'a mut Effects) -> (&'a mut Shares, Turn<'a>) {
+        let Self { node, partitions, producer_ids, .. } = self;
+        (&mut self.shares, Turn { now, node, partitions, producer_ids, effects })
     }
 
     /// Something that a client's request waits for has happened.
@@ -193,6 +203,10 @@ impl Shard {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.computed(&mut turn, *computed);
             }
+            JobResult::Share(token, result) => {
+                let (shares, mut turn) = self.shares(now, effects);
+                shares.on_job(&mut turn, token, *result);
+            }
             JobResult::SaltedPassword(..)
             | JobResult::LoginStep(..)
             | JobResult::Quorum(_)
@@ -210,6 +224,7 @@ impl Shard {
             // These start no reads on a shard.
             Issuer::Coordinator
             | Issuer::Persister
+            | Issuer::Share
             | Issuer::CommitVerification
             | Issuer::InDoubt
             | Issuer::Untracked
@@ -241,6 +256,10 @@ impl Shard {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
                     coordinators.on_producer_ids(&mut turn);
                 }
+            }
+            Issuer::Share => {
+                let (shares, mut turn) = self.shares(now, effects);
+                shares.on_peer_response(&mut turn, token, &result);
             }
             Issuer::Replicas => {
                 let (replicas, mut turn) = self.replicas(now, effects);
@@ -314,6 +333,14 @@ impl Machine for Shard {
                 Timer::RetryShareState(number) => {
                     self.coordinators.persister.attempt(now.mono, &mut self.node, number)
                 }
+                Timer::SharePartition(token) => {
+                    let (shares, mut turn) = self.shares(now, effects);
+                    shares.on_partition_due(&mut turn, token);
+                }
+                Timer::ShareFetch(id) => {
+                    let (shares, mut turn) = self.shares(now, effects);
+                    shares.on_fetch_due(&mut turn, id);
+                }
                 Timer::Listings => {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
                     coordinators.list_on(&mut turn);
@@ -340,7 +367,12 @@ impl Machine for Shard {
             self.deliver(now, effects);
         }
         // Whoever is refused may ask again at once.
-        while self.coordinators.has_writes() || self.partitions.verifications.has_unsent() {
+        while self.coordinators.has_writes()
+            || self.partitions.verifications.has_unsent()
+            || self.shares.has_writes()
+        {
+            let (shares, mut turn) = self.shares(now, effects);
+            shares.finish(&mut turn);
             self.send_verifications(now, effects);
             if self.coordinators.persister.take_needs_topic() {
                 self.requests.create_internal_topic(&mut self.node, SHARE_STATE_TOPIC, effects);
@@ -363,7 +395,14 @@ impl Machine for Shard {
     }
 
     fn look(&self, question: &Question) -> Option<Report> {
-        Some(Report::of_shard(question, &self.node, &self.requests, &self.partitions, &self.coordinators))
+        Some(Report::of_shard(
+            question,
+            &self.node,
+            &self.requests,
+            &self.partitions,
+            &self.coordinators,
+            &self.shares,
+        ))
     }
 
     fn worked(&mut self, now: Now, time: Duration) {

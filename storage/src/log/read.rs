@@ -186,6 +186,26 @@ impl Log {
         })
     }
 
+    /// The whole batches of a range that was just located, if it begins among the recent ones; otherwise none.
+    pub fn recent_batches(&self, range: &ReadRange) -> impl Iterator<Item = Spot> {
+        let (segment, end) = (range.segment, range.position + u64::from(range.len));
+        let segment_end = Offset(segment.base.0.saturating_add(range.segment_span.into()));
+        let size = self.index_of(segment).map_or(0, |at| self.segments[at].tip.size);
+        let first = self.recent.partition_point(|batch| {
+            batch.base < segment.base
+                || batch.base < segment_end && u64::from(batch.position) < range.position
+        });
+        let is_known =
+            self.recent.get(first).is_some_and(|batch| u64::from(batch.position) == range.position);
+        (first..if is_known { self.recent.len() } else { first }).map_while(move |index| {
+            let at = |index| self.recent.get(index).filter(|batch| batch.base < segment_end);
+            let (batch, next) = (at(index)?, at(index + 1).map_or(size, |next| next.position));
+            let (from, last) = (batch.base, batch.base.plus(batch.last_delta.into()));
+            let size = next.checked_sub(batch.position).filter(|_| u64::from(next) <= end)?;
+            Some(Spot { segment, from, last, position: batch.position, size })
+        })
+    }
+
     /// Takes in what a look-up, or a read of cold bytes, has found.
     pub fn learn(&mut self, outcome: &Outcome) {
         let spot = match *outcome {

@@ -32,6 +32,7 @@ pub mod offset_for_leader_epoch;
 pub mod produce;
 pub mod requests;
 mod sasl;
+pub mod share;
 mod share_state;
 pub mod table;
 pub mod telemetry;
@@ -302,6 +303,6 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         By::Shard(start) => start(cx, body),
         By::Node(serve) => serve(&mut cx.node_cx(), &body),
         By::Controller => forward::start(cx, body),
-        By::Raft | By::Envelope | By::Coordinator | By::Unbuilt | By::Nobody => Outcome::Close,
+        By::Raft | By::Envelope | By::Coordinator | By::Nobody => Outcome::Close,
     }
 }

@@ -162,8 +162,9 @@ impl Requests {
     /// A client sends no more. Most likely it has left, so its fetch waits no longer.
     pub fn finished(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
         self.connections.finished(conn, turn.effects);
-        let is_fetch =
-            |request: &RequestRef| matches!(self.shared.waiting.get(*request), Some(Wait::Fetch(_)));
+        let is_fetch = |request: &RequestRef| {
+            matches!(self.shared.waiting.get(*request), Some(Wait::Fetch(_) | Wait::Share(_)))
+        };
         if let Some(request) = self.connections.current(conn).filter(is_fetch) {
             self.wake(turn, request, Wake::Hurry);
         }
@@ -183,6 +184,9 @@ impl Requests {
     pub fn closed(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
         let Shared { waiting, fetch_sessions, telemetry, .. } = &mut self.shared;
         telemetry.leave(conn);
+        if let Some(tag) = self.connections.client_mut(conn).and_then(|client| client.share_tag.take()) {
+            super::share::on_disconnected(turn.node, tag);
+        }
         if let Some(request) = self.connections.closed(conn) {
             let wait = waiting.remove(request);
             if let Some(wait) = &wait {
@@ -191,6 +195,7 @@ impl Requests {
             match wait {
                 Some(Wait::Fetch(fetch)) => fetch::abandon(turn, fetch_sessions, waiting, request, fetch),
                 Some(Wait::Stream(stream)) => waiting.cold.give(stream.held()),
+                Some(Wait::Share(mut share)) => share.hurry(turn.node, request),
                 _ => {}
             }
         }

@@ -37,8 +37,6 @@ pub enum By {
     Envelope,
     /// A coordinator of share groups or streams groups: none is built.
     Coordinator,
-    /// Nobody yet.
-    Unbuilt,
     /// Nobody, as with Kafka.
     Nobody,
 }
@@ -52,7 +50,7 @@ struct Row {
 
 macro_rules! table {
     ($($key:ident: $on_broker:expr, $on_controller:expr;)*) => {{
-        use By::{Controller, Coordinator, Envelope, Node, Nobody, Raft, Shard, Unbuilt};
+        use By::{Controller, Coordinator, Envelope, Node, Nobody, Raft, Shard};
         [$(Row { key: ApiKey::$key, on_broker: $on_broker, on_controller: $on_controller },)*]
     }};
 }
@@ -134,8 +132,8 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     DescribeTopicPartitions:               Shard(describe_topic_partitions::start),      Nobody;
     ShareGroupHeartbeat:                   Coordinator,                                  Nobody;
     ShareGroupDescribe:                    Coordinator,                                  Nobody;
-    ShareFetch:                            Unbuilt,                                      Nobody;
-    ShareAcknowledge:                      Unbuilt,                                      Nobody;
+    ShareFetch:                            Shard(super::share::fetch),                   Nobody;
+    ShareAcknowledge:                      Shard(super::share::acknowledge),             Nobody;
     AddRaftVoter:                          Controller,                                   Raft;
     RemoveRaftVoter:                       Controller,                                   Raft;
     UpdateRaftVoter:                       Nobody,                                       Raft;
@@ -174,7 +172,7 @@ pub fn by(key: ApiKey, kind: ListenerKind) -> By {
 /// Whether an API is built for such a listener: what is not is neither listed nor served.
 #[must_use]
 pub fn is_built(key: ApiKey, kind: ListenerKind) -> bool {
-    !matches!(by(key, kind), By::Coordinator | By::Unbuilt | By::Nobody)
+    !matches!(by(key, kind), By::Coordinator | By::Nobody)
 }
 
 #[cfg(test)]

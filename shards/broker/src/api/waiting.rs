@@ -13,6 +13,7 @@ use crate::api::forward::Forward;
 use crate::api::gather::{Finish, Gather};
 use crate::api::groups::sliced::{self, Sliced};
 use crate::api::produce;
+use crate::api::share::ShareWait;
 use crate::api::telemetry;
 use crate::api::{Cx, Outcome, encode, fetch, forward, init_producer_id};
 use crate::connections::reply::RequestHead;
@@ -35,6 +36,8 @@ pub enum Wait {
     Groups(Box<Sliced>),
     /// Data, or time.
     Fetch(Box<FetchWait>),
+    /// Its share session, its acknowledgements, or records.
+    Share(Box<ShareWait>),
     /// A disk or the socket, while a fetch is being answered.
     Stream(Box<Stream>),
     /// A fetch session that another core holds; the body of the request is kept.
@@ -99,6 +102,7 @@ impl Wait {
             Self::Groups(sliced) => sliced.head,
             Self::Fetch(fetch) => fetch.head,
             Self::Stream(stream) => stream.head,
+            Self::Share(share) => share.head,
             Self::Forward(forward) => forward.head,
             Self::Session(head, _) | Self::Subscription(head, _) | Self::Alteration(head, _) => *head,
             Self::ProducerId(head) | Self::Body(head) | Self::Pushed(head) => *head,
@@ -113,6 +117,7 @@ impl Wait {
             Self::Groups(sliced) => sliced.since,
             Self::Fetch(fetch) => fetch.since,
             Self::Stream(stream) => stream.since,
+            Self::Share(share) => share.since,
             Self::Forward(forward) => forward.since,
             Self::Session(..) | Self::ProducerId(_) | Self::Body(_) => Mono::NEVER,
             Self::Subscription(..) | Self::Pushed(_) | Self::Alteration(..) => Mono::NEVER,
@@ -167,6 +172,13 @@ impl Wait {
             (Self::Fetch(fetch), Wake::Fired(row)) => fetch::ask_again(cx, fetch, row),
             (Self::Fetch(fetch), Wake::Roused(place)) => fetch::standing::add_row(cx, fetch, place),
             (Self::Fetch(fetch), Wake::Hurry) => fetch::standing::hurry(cx, fetch),
+            (Self::Share(share), Wake::Answer(row, ShardResponse::Share(response))) => {
+                share.on_response(cx, row, *response)
+            }
+            (Self::Share(mut share), Wake::Hurry) => {
+                share.hurry(cx.node, cx.request);
+                cx.wait(Self::Share(share))
+            }
             (Self::Stream(stream), Wake::Complete) => stream::go_on(cx, stream),
             (Self::Stream(stream), Wake::Drained) => stream::drained(cx, stream),
             (Self::Session(_, body), Wake::Session(id, session)) => {

@@ -34,6 +34,7 @@ impl Client {
             is_token_authenticated: false,
             writable_topics: protocol::Set::default(),
             writable_generation: 0,
+            share_tag: None,
         }
     }
 

@@ -37,4 +37,6 @@ pub struct Client {
     /// Topics that the authorizer has let it write to, at `Node::acl_generation` `writable_generation`.
     pub writable_topics: protocol::Set<protocol::Uuid>,
     pub writable_generation: u64,
+    /// Set by its first share request: the share sessions that it opens end with the connection.
+    pub share_tag: Option<super::share::ConnectionTag>,
 }

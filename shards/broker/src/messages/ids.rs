@@ -42,6 +42,8 @@ pub enum Issuer {
     InDoubt,
     /// Requests to share coordinators.
     Persister,
+    /// A share-partition.
+    Share,
     /// Replica fetchers and AlterPartition.
     Replicas,
     /// Connections to other nodes.
@@ -79,6 +81,7 @@ impl Token {
             Issuer::CommitVerification,
             Issuer::InDoubt,
             Issuer::Persister,
+            Issuer::Share,
             Issuer::Replicas,
             Issuer::Links,
         ];

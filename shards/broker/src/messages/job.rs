@@ -19,6 +19,7 @@ use super::ids::{PartitionKey, RequestRef, Token};
 use super::io::IoResult;
 use super::quorum::QuorumJobResult;
 use super::security::SecurityVerdicts;
+use super::share::ShareJobResult;
 use super::telemetry::{NewSubscription, PushedMetrics};
 
 /// Blocking work that owns its inputs and completes with one event. Its thread lends it the codec state.
@@ -61,6 +62,8 @@ pub enum JobResult {
     HoleMeasured(Token, IoResult<Option<Hole>>),
     /// A batch was searched for a record by timestamp.
     RecordSearched(Token, IoResult<FoundRecord>),
+    /// For the share-partition with this token.
+    Share(Token, Box<ShareJobResult>),
     Cleaned(Token, Box<CleanerStep>),
     Moved(Token, Box<MoveStep>),
     /// A follower's log after truncation.

@@ -18,6 +18,7 @@ use super::fetch_session::SessionTransfer;
 use super::ids::{PartitionKey, Requester, Token};
 use super::partition::{PartitionRequest, ShardResponse};
 use super::quota::QuotaMeter;
+use super::share::ShareMessage;
 
 pub enum Mesh {
     /// To the shard that owns the partition.
@@ -68,6 +69,7 @@ pub enum Mesh {
         hw: Offset,
     },
     FetchSession(SessionTransfer),
+    Share(Box<ShareMessage>),
     /// To every shard.
     MetadataPublished(Arc<MetadataUpdate>),
     /// To the shard that owns the log dir's checkpoint files.

@@ -25,5 +25,6 @@ pub mod quorum;
 pub mod quota;
 pub mod security;
 pub mod series;
+pub mod share;
 pub mod telemetry;
 pub mod timer;

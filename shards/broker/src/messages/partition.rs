@@ -77,6 +77,7 @@ pub enum PartitionRequest {
 }
 
 use super::ids::PartitionKey;
+use super::share::ShareResponse;
 
 /// The transactional id of a Produce request, and the request's version.
 #[derive(PartialEq, Eq, Debug)]
@@ -197,6 +198,7 @@ pub enum ShardResponse {
     /// From a share coordinator, or from the persister.
     ShareState(Box<coordinator::share_state::Response>),
     LogSizes(Vec<LogSize>),
+    Share(Box<ShareResponse>),
     DeleteRecords {
         error: ErrorCode,
         log_start: Offset,

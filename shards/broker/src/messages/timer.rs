@@ -6,7 +6,8 @@
 
 use protocol::Mono;
 
-use super::ids::{ConnId, PartitionKey, RequestRef};
+use super::ids::{ConnId, PartitionKey, RequestRef, Token};
+use super::share::FetchId;
 
 const SLOTS: usize = 4096;
 const WORDS: usize = SLOTS / 64;
@@ -48,6 +49,10 @@ pub enum Timer {
     Listings,
     /// The deadline of a pending client request.
     Request(RequestRef),
+    /// The next deadline of a share-partition: a lock, a retry, or the end of its idle time.
+    SharePartition(Token),
+    /// The deadline of a ShareFetch that waits on this shard's partitions.
+    ShareFetch(FetchId),
     /// A connection's throttle time has passed.
     Unmute(ConnId),
 }

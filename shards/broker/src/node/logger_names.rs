@@ -40,7 +40,7 @@ pub(super) const LOGGERS: [(&str, &str); 181] = [
     ("kafka.server.share.ReplicaManagerLogReader", "-"),
     ("kafka.server.share.ReplicaManagerPartitionMetadataProvider", "-"),
     ("kafka.server.share.ShareCoordinatorMetadataCacheHelperImpl", "-"),
-    ("kafka.server.share.SharePartitionManager", "-"),
+    ("kafka.server.share.SharePartitionManager", "share/"),
     ("metadata", "quorum/"),
     ("org.apache.kafka", "-"),
     ("org.apache.kafka.clients.ClientUtils", "-"),

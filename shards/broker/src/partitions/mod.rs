@@ -460,6 +460,19 @@ impl Partitions {
         Some(partition.behind_holes(offset.max(partition.log.log_start())))
     }
 
+    /// An open partition that this broker leads, and its leader epoch.
+    pub fn leader(
+        &mut self,
+        node: &Node,
+        key: PartitionKey,
+    ) -> Result<(&Partition, protocol::LeaderEpoch), ErrorCode> {
+        if self.get(key).is_none() {
+            return Err(self.missing(node, key));
+        }
+        let partition = &*self.get(key).expect("it is open");
+        Ok((partition, partition.check_leader(protocol::LeaderEpoch::NONE)?))
+    }
+
     /// A reader on some core has met a batch: its next fetch begins there.
     pub fn learn(&mut self, key: PartitionKey, outcome: &Outcome) {
         if let Some(partition) = self.get(key) {

@@ -177,6 +177,8 @@ impl Partitions {
             | Timer::Unmute(_)
             | Timer::Coordinator(_)
             | Timer::RetryShareState(_)
+            | Timer::SharePartition(_)
+            | Timer::ShareFetch(_)
             | Timer::Listings => {}
         }
     }

@@ -114,6 +114,10 @@ impl Shard {
                         );
                     }
                 }
+                Issuer::Share => {
+                    let (shares, mut turn) = self.shares(now, effects);
+                    shares.on_response(&mut turn, token, requester.row, answer);
+                }
                 // These send no requests to shards.
                 Issuer::Request
                 | Issuer::Untracked
@@ -138,6 +142,10 @@ impl Shard {
                 requests.rouse(&mut turn, id, topic, requester.row as i32);
             }
             RequesterKind::Internal(token) => match token.issuer() {
+                Issuer::Share => {
+                    let (shares, mut turn) = self.shares(now, effects);
+                    shares.on_watch_fired(&mut turn, token);
+                }
                 // These leave no watches.
                 Issuer::Partition
                 | Issuer::Persister
@@ -206,11 +214,17 @@ impl Shard {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.on_loan(&mut turn, from, loan);
             }
+            Mesh::Share(message) => {
+                let (shares, mut turn) = self.shares(now, effects);
+                shares.handle(&mut turn, *message);
+            }
             Mesh::MetadataPublished(published) => {
                 let before = Arc::clone(&self.node.layers);
                 self.partitions.publish(now, &mut self.node, &published, effects);
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.publish(&mut turn, &published);
+                let (shares, mut turn) = self.shares(now, effects);
+                shares.publish(&mut turn, &published.delta);
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.publish(&mut turn, &published.delta);
                 if !published.delta.brokers.is_empty() {

@@ -25,6 +25,7 @@ mod quiet;
 mod quotas;
 mod scaling;
 mod settings;
+mod share;
 mod share_state;
 mod starting;
 mod stopping;

@@ -19,6 +19,7 @@ use broker::messages::log::{Level, LogLine};
 use broker::messages::mesh::Mesh;
 use broker::messages::partition::{PartitionRequest, ShardResponse};
 use broker::messages::peer::{Peer, PeerError};
+use broker::messages::share::ShareMessage;
 use broker::report::{Question, Report};
 use broker::{CoreId, Effects, Identity, Quorum, Shard, turn};
 use protocol::{Map, Mono, Now, PartitionIndex, Rng, Uuid};
@@ -545,6 +546,12 @@ impl RunningNode {
             }
             Mesh::CoordinatorRequest { requester: asker, .. }
             | Mesh::LogSizesRequest { requester: asker, .. } => (asker, true),
+            Mesh::Share(message) => match &**message {
+                ShareMessage::Session(asker, _)
+                | ShareMessage::Fetch(asker, _)
+                | ShareMessage::Acknowledge { requester: asker, .. } => (asker, true),
+                _ => return,
+            },
             Mesh::Response { requester: asker, response: answer }
                 if !matches!(answer, ShardResponse::Notification(_)) =>
             {

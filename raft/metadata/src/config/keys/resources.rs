@@ -48,7 +48,7 @@ pub(super) const TOPIC: &[Key] = &[
     long("remote.copy.lag.ms", "0").at_least(-1).unbuilt(),
     long("remote.copy.lag.bytes", "-1").at_least(-1).unbuilt(),
     boolean("remote.log.delete.on.disable", "false").unbuilt(),
-    boolean("errors.deadletterqueue.group.enable", "false").unbuilt(),
+    boolean("errors.deadletterqueue.group.enable", "false"),
     int("internal.segment.bytes", "").or_null().internal(),
 ];
 
@@ -59,14 +59,12 @@ pub(super) const GROUP: &[Key] = &[
     boolean("consumer.assignor.offload.enable", "true").internal().tuning(),
     int("share.session.timeout.ms", "45000").at_least(1).unbuilt(),
     int("share.heartbeat.interval.ms", "5000").at_least(1).unbuilt(),
-    int("share.record.lock.duration.ms", "30000").at_least(1000).unbuilt(),
-    int("share.delivery.count.limit", "5").at_least(2).unbuilt(),
-    int("share.partition.max.record.locks", "2000").at_least(100).unbuilt(),
-    string("share.auto.offset.reset", "latest").rule(Rule::ShareOffsetReset).unbuilt(),
-    string("share.isolation.level", "read_uncommitted")
-        .one_of(&["read_committed", "read_uncommitted"])
-        .unbuilt(),
-    boolean("share.renew.acknowledge.enable", "true").unbuilt(),
+    int("share.record.lock.duration.ms", "30000").at_least(1000),
+    int("share.delivery.count.limit", "5").at_least(2),
+    int("share.partition.max.record.locks", "2000").at_least(100),
+    string("share.auto.offset.reset", "latest").rule(Rule::ShareOffsetReset),
+    string("share.isolation.level", "read_uncommitted").one_of(&["read_committed", "read_uncommitted"]),
+    boolean("share.renew.acknowledge.enable", "true"),
     int("share.assignment.interval.ms", "1000").at_least(0).unbuilt(),
     boolean("share.assignor.offload.enable", "true").internal().unbuilt(),
     int("streams.session.timeout.ms", "45000").at_least(1).unbuilt(),
@@ -80,8 +78,8 @@ pub(super) const GROUP: &[Key] = &[
     list("streams.rack.aware.assignment.tags", "").unbuilt(),
     long("streams.acceptable.recovery.lag", "10000").at_least(0).internal().unbuilt(),
     string("streams.assignor.name", "").or_null().unbuilt(),
-    string("errors.deadletterqueue.topic.name", "").unbuilt(),
-    boolean("errors.deadletterqueue.copy.record.enable", "false").unbuilt(),
+    string("errors.deadletterqueue.topic.name", ""),
+    boolean("errors.deadletterqueue.copy.record.enable", "false"),
 ];
 
 pub(super) const CLIENT_METRICS: &[Key] =

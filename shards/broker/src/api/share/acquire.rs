@@ -1,0 +1,135 @@
+//! How a ShareFetch acquires records from the shards that own its partitions, within one limit of records and bytes.
+//!
+//! If one shard owns them all, the fetch waits there. Otherwise it visits the shards in turn with what is left of its limits.
+//! If none has anything, it leaves a probe with each, and visits again from the shard that responds first.
+//!
+//! Invariant: at most one shard at a time may acquire for a request.
+
+use std::sync::Arc;
+
+use protocol::Mono;
+
+use super::{Row, send};
+use crate::api::Cx;
+use crate::messages::ids::{CoreId, PartitionKey, RequestRef, Requester};
+use crate::messages::share::{Demand, FetchRequest, Holder, ShareMessage, ShareResponse};
+use crate::node::Node;
+
+/// Lower rows are those of acknowledgements.
+const FIRST_ROW: u32 = 1 << 30;
+
+pub struct Acquisition {
+    demand: Demand,
+    deadline: Mono,
+    /// In the order of the visits.
+    shards: Vec<(CoreId, Arc<[PartitionKey]>)>,
+    stage: Stage,
+    /// The `row` of the first request of the stage. Responses with lower rows are from cancelled probes.
+    first_row: u32,
+    has_results: bool,
+    /// It has waited, so it responds with the first records that it gets.
+    has_waited: bool,
+}
+
+#[derive(Clone, Copy)]
+enum Stage {
+    Visiting(usize),
+    Probing,
+}
+
+impl Acquisition {
+    pub fn new(demand: Demand, deadline: Mono) -> Self {
+        let (shards, stage) = (Vec::new(), Stage::Visiting(0));
+        Self { demand, deadline, shards, stage, first_row: FIRST_ROW, has_results: false, has_waited: false }
+    }
+
+    /// Returns false if there is no partition to fetch from.
+    pub fn start(
+        &mut self,
+        cx: &mut Cx<'_>,
+        group: &Arc<str>,
+        holder: Holder,
+        mut keys: Vec<PartitionKey>,
+    ) -> bool {
+        let identity = &cx.node.identity;
+        let Some(first) = keys.first().map(|key| identity.owner(*key)) else { return false };
+        self.demand.holder = holder;
+        self.demand.bytes_min = self.demand.bytes_min.div_ceil(keys.len() as u32);
+        keys.sort_by_key(|key| identity.owner(*key).0.wrapping_sub(first.0));
+        let by_owner = keys.chunk_by(|a, b| identity.owner(*a) == identity.owner(*b));
+        self.shards = by_owner.map(|keys| (identity.owner(keys[0]), keys.into())).collect();
+        self.enter(cx, group, Stage::Visiting(0));
+        true
+    }
+
+    /// Adds a shard's results to `rows` and continues. Returns whether the acquisition is complete.
+    pub fn on_response(
+        &mut self,
+        cx: &mut Cx<'_>,
+        group: &Arc<str>,
+        row: u32,
+        response: ShareResponse,
+        rows: &mut Vec<Row>,
+    ) -> bool {
+        let Some(index) = row.checked_sub(self.first_row) else { return false };
+        let (is_ready, mut has_room) = (matches!(response, ShareResponse::Ready), true);
+        if let ShareResponse::Fetched(results) = response {
+            for (key, result) in results {
+                has_room &= result.as_ref().map_or(true, |records| self.demand.subtract(records));
+                rows.push(Row { fetched: Some(result), ..Row::new(key) });
+                self.has_results = true;
+            }
+        }
+        let next = match self.stage {
+            Stage::Probing => {
+                self.cancel(cx.node, cx.request);
+                // A probe that has timed out has ignored `MinBytes` on its own shard only.
+                let may_find = is_ready || (self.demand.bytes_min > 1 && !self.has_results);
+                self.shards.rotate_left(index as usize);
+                self.has_waited = true;
+                if !is_ready {
+                    self.deadline = Mono(0);
+                }
+                may_find.then_some(Stage::Visiting(0))
+            }
+            Stage::Visiting(_) if !has_room || (self.has_results && self.has_waited) => None,
+            Stage::Visiting(at) if at + 1 < self.shards.len() => Some(Stage::Visiting(at + 1)),
+            Stage::Visiting(at) if at == 0 || self.has_results || self.deadline <= cx.now.mono => None,
+            Stage::Visiting(_) => Some(Stage::Probing),
+        };
+        if let Some(stage) = next {
+            self.enter(cx, group, stage);
+        }
+        next.is_none()
+    }
+
+    pub fn hurry(&mut self, node: &mut Node, request: RequestRef) {
+        self.deadline = Mono(0);
+        self.cancel(node, request);
+    }
+
+    fn cancel(&self, node: &mut Node, request: RequestRef) {
+        for (shard, _) in &self.shards {
+            send(node, *shard, ShareMessage::CancelFetch((node.core, request)));
+        }
+    }
+
+    fn enter(&mut self, cx: &mut Cx<'_>, group: &Arc<str>, stage: Stage) {
+        self.stage = stage;
+        self.first_row += self.shards.len() as u32;
+        if self.deadline <= cx.now.mono {
+            self.demand.bytes_min = 0;
+        }
+        let (shards, is_probe) = match stage {
+            Stage::Visiting(at) => (&self.shards[at..=at], false),
+            Stage::Probing => (&self.shards[..], true),
+        };
+        let deadline = if is_probe || self.shards.len() == 1 { self.deadline } else { Mono(0) };
+        for (row, (shard, keys)) in (self.first_row..).zip(shards) {
+            let (id, group, partitions) = ((cx.node.core, cx.request), Arc::clone(group), Arc::clone(keys));
+            let request = FetchRequest { id, group, partitions, demand: self.demand, deadline, is_probe };
+            let requester = Requester::row_of(cx.node.core, cx.request, row);
+            send(cx.node, *shard, ShareMessage::Fetch(requester, request));
+        }
+    }
+}

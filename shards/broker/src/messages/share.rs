@@ -1,0 +1,189 @@
+//! Messages of ShareFetch and ShareAcknowledge: from the connection's shard to the shard of the share sessions and to the
+//! owners of partitions, and back.
+
+use std::sync::Arc;
+
+use bytes::BytesMut;
+use protocol::{ErrorCode, Mono, Offset, ProducerId};
+use storage::{FileRef, ReadRange};
+
+use super::ids::{CoreId, PartitionKey, RequestRef, Requester};
+use super::io::IoResult;
+
+/// The shard that keeps all share sessions of the broker.
+pub const SESSIONS_SHARD: CoreId = CoreId(0);
+
+/// The owner of acquisition locks: a member, from the opening of its session until the session closes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Holder(pub u64);
+
+/// Identifies a connection that has opened share sessions, on whichever shard it is.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct ConnectionTag(pub u64);
+
+/// A pending ShareFetch: the shard of its connection, and the request there.
+pub type FetchId = (CoreId, RequestRef);
+
+/// A variant with a requester gets exactly one [`ShareResponse`].
+pub enum ShareMessage {
+    Session(Requester, SessionRequest),
+    /// To the sessions' shard, after the acknowledgements of a request with the final epoch.
+    CloseSession {
+        group: Arc<str>,
+        member: Arc<str>,
+    },
+    /// To the sessions' shard.
+    Disconnected(ConnectionTag),
+    /// To every shard: a session has closed. `is_last` if the group has no other on this broker.
+    Release {
+        group: Arc<str>,
+        holder: Holder,
+        is_last: bool,
+    },
+    /// To the partition's owner. The response waits until the new states are stored.
+    Acknowledge {
+        requester: Requester,
+        group: Arc<str>,
+        holder: Holder,
+        key: PartitionKey,
+        acknowledgements: Vec<Acknowledgement>,
+    },
+    /// To the owner of all its partitions.
+    Fetch(Requester, FetchRequest),
+    /// Completes the fetch now, if it is pending.
+    CancelFetch(FetchId),
+}
+
+pub enum ShareResponse {
+    Session(Result<SessionState, ErrorCode>),
+    Acknowledged(Result<(), Failure>),
+    /// The partitions that have records or an error.
+    Fetched(Vec<(PartitionKey, Result<Records, ErrorCode>)>),
+    /// To a probe: a partition has records or an error.
+    Ready,
+}
+
+/// An error of one partition, with a message where the code alone does not explain it.
+pub type Failure = (ErrorCode, Option<&'static str>);
+
+pub struct SessionRequest {
+    pub group: Arc<str>,
+    pub member: Arc<str>,
+    /// 0 opens the session, and -1 announces its end.
+    pub epoch: i32,
+    pub connection: ConnectionTag,
+    /// `None` for ShareAcknowledge.
+    pub update: Option<SessionUpdate>,
+}
+
+/// Both lists are sorted and free of duplicates.
+#[derive(Default)]
+pub struct SessionUpdate {
+    pub wanted: Vec<PartitionKey>,
+    pub forgotten: Vec<PartitionKey>,
+}
+
+pub struct SessionState {
+    pub holder: Holder,
+    /// Sorted.
+    pub partitions: Arc<[PartitionKey]>,
+    /// The partitions that this request has added.
+    pub added: Vec<PartitionKey>,
+    /// Counts the session's fetches, so that each begins with another partition.
+    pub fetch_count: usize,
+    pub lock_duration_ms: i32,
+}
+
+/// Offsets from `first` up to, not including, `end` that are acknowledged in the same way.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Acknowledgement {
+    pub first: Offset,
+    pub end: Offset,
+    pub kind: AcknowledgeType,
+}
+
+/// The discriminants are the values on the wire.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum AcknowledgeType {
+    Gap,
+    Accept,
+    Release,
+    Reject,
+    Renew,
+}
+
+pub struct FetchRequest {
+    pub id: FetchId,
+    pub group: Arc<str>,
+    /// In the order in which they are tried.
+    pub partitions: Arc<[PartitionKey]>,
+    pub demand: Demand,
+    /// Until when the fetch waits if nothing is available.
+    pub deadline: Mono,
+    /// Acquires nothing: the response is [`ShareResponse::Ready`] as soon as a fetch would have a result.
+    pub is_probe: bool,
+}
+
+/// What a fetch may still acquire.
+#[derive(Clone, Copy, Debug)]
+pub struct Demand {
+    pub holder: Holder,
+    pub records_max: i64,
+    /// Acquire mode `record_limit` (KIP-1206). Otherwise `records_max` is rounded up to the end of a batch.
+    pub is_exact: bool,
+    /// An acquired range ends at the first batch boundary after this many offsets.
+    pub batch_size: i64,
+    /// Of each partition.
+    pub bytes_min: u32,
+    pub bytes_max: u32,
+    /// The response has no records yet, so its first batch may exceed `bytes_max`.
+    pub is_first: bool,
+}
+
+impl Demand {
+    /// Subtracts what was acquired. Returns whether there is room for more.
+    pub fn subtract(&mut self, records: &Records) -> bool {
+        self.records_max -= records.deliveries.iter().map(|it| it.end.0 - it.first.0).sum::<i64>();
+        self.bytes_max = self.bytes_max.saturating_sub(records.len);
+        (self.bytes_min, self.is_first) = (0, false);
+        self.records_max > 0 && self.bytes_max > 0
+    }
+}
+
+/// Whole batches in the page cache, and the offsets in them that were acquired.
+pub struct Records {
+    pub file: FileRef,
+    pub position: u32,
+    pub len: u32,
+    pub deliveries: Vec<Delivery>,
+}
+
+/// Acquired offsets from `first` up to, not including, `end`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Delivery {
+    pub first: Offset,
+    pub end: Offset,
+    /// This delivery included.
+    pub count: i16,
+}
+
+/// The place of a record batch in its segment.
+#[derive(Clone, Copy, Debug)]
+pub struct BatchPlace {
+    pub first: Offset,
+    /// Exclusive.
+    pub end: Offset,
+    pub position: u32,
+    pub size: u32,
+    /// Set for the records of a transaction, not for its marker.
+    pub producer: Option<ProducerId>,
+    /// Set only for a group that reads committed records.
+    pub is_aborted: bool,
+}
+
+pub enum ShareJobResult {
+    /// The batches of a range from this offset on. None if the first one is corrupt.
+    Scanned(ReadRange, Offset, IoResult<Vec<BatchPlace>>),
+    /// A batch of dead letters for the offsets below this one, or why their topic rejects it.
+    DeadLetters(Offset, Result<BytesMut, ErrorCode>),
+}

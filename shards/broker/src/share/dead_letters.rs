@@ -1,0 +1,367 @@
+//! Dead letters (KIP-1191): records that were rejected, or have reached the delivery count limit, are produced to the group's
+//! dead-letter topic between their states *archiving* and *archived*.
+//!
+//! A share-partition has one batch of letters in flight. A job builds it, and it is produced with `acks=all` to whichever broker
+//! leads the letter's partition. A letter may be written twice if a response or the leader is lost.
+//!
+//! Invariant: a share-partition does not wait for its dead-letter topic without end. If the topic is unusable, or the retries run
+//! out, the records are archived without letters, as in Kafka, and that is logged and counted.
+
+use std::sync::Arc;
+
+use bytes::{Bytes, BytesMut};
+use metadata::config::broker_config::BrokerConfig;
+use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
+use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use protocol::compress::{Scratch, decompress};
+use protocol::records::{self, BatchBuilder, Header, MixedBatch, MixedBatches, Records, ValidateRules};
+use protocol::{BrokerId, ErrorCode, Mono, Offset, PartitionIndex};
+use storage::ReadRange;
+use storage::batch::BatchInfo;
+use storage::file::read_full;
+
+use super::Purpose;
+use super::partition::SharePartition;
+use super::window::DeadLetter;
+use crate::messages::ids::{Issuer, PartitionKey, Token};
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::log::Level;
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::{Acks, PartitionRequest};
+use crate::messages::peer::{Peer, PeerError};
+use crate::messages::share::ShareJobResult;
+use crate::node::TopicEntry;
+use crate::peers;
+use crate::turn::Turn;
+
+const LETTERS_COUNT_MAX: usize = 1_000;
+const PRODUCE_TIMEOUT_MS: i32 = 10_000;
+const RETRY_BACKOFF_MS: i64 = 250;
+/// How long letters are retried: a producer's default `delivery.timeout.ms`.
+const DELIVERY_TIMEOUT_MS: i64 = 120_000;
+/// What a source batch may decompress to. The letters of records beyond it have no key and value.
+const UNPACKED_BYTES_MAX: u64 = 256 << 20;
+/// An upper bound on the bytes of a letter besides key, value, group id and topic name.
+const LETTER_OVERHEAD_BYTES: usize = 320;
+
+/// The letters of a share-partition that are in flight, or wait for a retry.
+pub struct DeadLetters {
+    letters: Vec<DeadLetter>,
+    /// Set while an attempt is in flight.
+    topic: Option<Arc<TopicEntry>>,
+    /// `NEVER` while an attempt is in flight.
+    pub retry_at: Mono,
+    give_up_at: Mono,
+}
+
+/// Why letters were not written.
+enum Obstacle {
+    Transient(&'static str),
+    Permanent(&'static str),
+}
+
+impl SharePartition {
+    /// Starts an attempt if letters are due and none is in flight.
+    pub fn send_dead_letters(&mut self, turn: &mut Turn<'_>) {
+        let now = turn.now.mono;
+        if self.dead_letters.as_ref().is_some_and(|it| now < it.retry_at) {
+            return;
+        }
+        let letters: Vec<DeadLetter> = self.window.dead_letters().take(LETTERS_COUNT_MAX).collect();
+        let Some(first) = letters.first().map(|letter| letter.offset) else { return };
+        let give_up_at =
+            self.dead_letters.take().map_or(now.after_ms(DELIVERY_TIMEOUT_MS), |it| it.give_up_at);
+        let topic = self.dead_letter_topic(turn);
+        let attempt =
+            DeadLetters { letters, topic: topic.as_ref().ok().cloned(), retry_at: Mono::NEVER, give_up_at };
+        self.dead_letters = Some(Box::new(attempt));
+        if let Err(obstacle) = topic {
+            return self.on_obstacle(turn, obstacle);
+        }
+        let log_start = turn.partitions.leader(turn.node, self.origin.key).map(|(it, _)| it.log.log_start());
+        match log_start.ok().filter(|_| self.settings.copies_records) {
+            Some(log_start) => {
+                let params = self.origin.params(first.max(log_start));
+                if let Some(result) = self.origin.plan(turn, Purpose::DeadLetters, params) {
+                    self.build_dead_letters(turn, result.plan);
+                }
+            }
+            None => self.build_dead_letters(turn, None),
+        }
+    }
+
+    /// Has a job build the batch, with the keys and values that it finds in `source`.
+    pub fn build_dead_letters(&mut self, turn: &mut Turn<'_>, source: Option<ReadRange>) {
+        let Some(DeadLetters { letters, topic: Some(topic), .. }) = self.dead_letters.as_deref() else {
+            return;
+        };
+        let (token, key) = (self.origin.token, self.origin.key);
+        let writer = LetterWriter {
+            builder: BatchBuilder::new(Offset::ZERO),
+            letters: letters.clone(),
+            written_count: 0,
+            is_full: false,
+            group: Arc::clone(&self.group),
+            topic: turn.node.topic(key.topic).map(|it| Arc::clone(&it.name)).unwrap_or_default(),
+            partition: key.partition.to_string(),
+            rules: ValidateRules { now: turn.now.wall, ..topic.rules },
+        };
+        let queue = if source.is_some() { JobQueue::File } else { JobQueue::Compute };
+        turn.effects.job(queue, move |disk| {
+            let read = |range: ReadRange| {
+                let mut bytes = vec![0; range.len as usize];
+                let len = read_full(range.file.get(disk).ok()?, &mut bytes, range.position).ok()?;
+                bytes.truncate(len);
+                Some(bytes)
+            };
+            JobResult::Share(token, Box::new(writer.finish(&source.and_then(read).unwrap_or_default())))
+        });
+    }
+
+    /// Sends the batch with the letters below `end`. Returns the token of the request if it goes to another broker.
+    pub fn produce_dead_letters(
+        &mut self,
+        turn: &mut Turn<'_>,
+        end: Offset,
+        batch: Result<BytesMut, ErrorCode>,
+    ) -> Option<Token> {
+        let attempt = self.dead_letters.as_mut()?;
+        attempt.letters.retain(|letter| letter.offset < end);
+        let topic = attempt.topic.as_ref()?;
+        let partition = PartitionIndex(self.origin.key.partition.0 % topic.partitions.max(1));
+        let key = PartitionKey { topic: topic.id, partition };
+        turn.node.metrics.share.dead_letter_produces += 1;
+        batch.and_then(|records| self.produce(turn, key, records)).unwrap_or_else(|error| {
+            self.on_dead_letters_written(turn, error);
+            None
+        })
+    }
+
+    pub fn on_dead_letters_written(&mut self, turn: &mut Turn<'_>, error: ErrorCode) {
+        if error != ErrorCode::None {
+            turn.node.metrics.share.dead_letter_failed_produces += 1;
+            let is_transient = error.retriable() && error != ErrorCode::CorruptMessage;
+            let obstacle = if is_transient { Obstacle::Transient } else { Obstacle::Permanent };
+            return self.on_obstacle(turn, obstacle(error.name()));
+        }
+        if let Some(attempt) = self.dead_letters.take() {
+            turn.node.metrics.share.dead_letters += attempt.letters.len() as u64;
+            self.window.archive(&attempt.letters);
+        }
+    }
+
+    fn produce(
+        &self,
+        turn: &mut Turn<'_>,
+        key: PartitionKey,
+        records: BytesMut,
+    ) -> Result<Option<Token>, ErrorCode> {
+        let leader = turn.node.image.partition(key.topic, key.partition).map(|it| it.leader);
+        let leader =
+            leader.filter(|leader| *leader != BrokerId::NONE).ok_or(ErrorCode::LeaderNotAvailable)?;
+        let timeout_ms = PRODUCE_TIMEOUT_MS;
+        if leader == turn.node.identity.id {
+            let info = BatchInfo::parse(&records).ok_or(ErrorCode::CorruptMessage)?;
+            let acks = Acks::All { timeout_ms };
+            let request = PartitionRequest::Produce { records, info, acks, timeout_ms, transaction: None };
+            let requester = Purpose::DeadLetters.requester(turn.node, self.origin.token);
+            turn.node.send(turn.node.identity.owner(key), Mesh::PartitionRequest { requester, key, request });
+            return Ok(None);
+        }
+        let partition_data =
+            vec![PartitionProduceData { index: key.partition.0, records: Some(records[..].into()) }];
+        let topic_data = vec![TopicProduceData { topic_id: key.topic, partition_data, ..Default::default() }];
+        let request = ProduceRequest { transactional_id: None, acks: -1, timeout_ms, topic_data };
+        let token = peers::ask(turn.node, Issuer::Share, Peer::Broker(leader), &request, None, turn.effects);
+        token.map(Some).map_err(|_| ErrorCode::MessageTooLarge)
+    }
+
+    /// The group's dead-letter topic. If it is missing and may be created, the controller is asked to.
+    fn dead_letter_topic(&self, turn: &mut Turn<'_>) -> Result<Arc<TopicEntry>, Obstacle> {
+        let name = self.settings.dead_letter_topic.as_str();
+        let broker = BrokerConfig::read(&turn.node.layers).values;
+        if !self.settings.limits.has_dead_letters {
+            return Err(Obstacle::Permanent("the group has no dead-letter topic"));
+        }
+        if name.starts_with("__") || !name.starts_with(&broker.errors_deadletterqueue_topic_name_prefix) {
+            return Err(Obstacle::Permanent("its name lacks errors.deadletterqueue.topic.name.prefix"));
+        }
+        match turn.node.topic_named(name) {
+            Some(topic) if topic.config.errors_deadletterqueue_group_enable => return Ok(Arc::clone(topic)),
+            Some(_) => {
+                return Err(Obstacle::Permanent("errors.deadletterqueue.group.enable is not set on it"));
+            }
+            None if broker.errors_deadletterqueue_auto_create_topics_enable
+                && metadata::topics::name_error(name).is_none() => {}
+            None => return Err(Obstacle::Permanent("it does not exist")),
+        }
+        let enable = CreatableTopicConfig {
+            name: "errors.deadletterqueue.group.enable".into(),
+            value: Some("true".into()),
+        };
+        let topic = CreatableTopic {
+            name: name.into(),
+            num_partitions: -1,
+            replication_factor: -1,
+            assignments: Vec::new(),
+            configs: vec![enable],
+        };
+        let request =
+            CreateTopicsRequest { topics: vec![topic], timeout_ms: PRODUCE_TIMEOUT_MS, validate_only: false };
+        // The outcome shows in the metadata.
+        match peers::ask(turn.node, Issuer::Untracked, Peer::Controller, &request, None, turn.effects) {
+            Ok(_) => Err(Obstacle::Transient("it could not be created")),
+            Err(_) => Err(Obstacle::Permanent("it could not be created")),
+        }
+    }
+
+    fn on_obstacle(&mut self, turn: &mut Turn<'_>, obstacle: Obstacle) {
+        let now = turn.now.mono;
+        let Some(mut attempt) = self.dead_letters.take() else { return };
+        match obstacle {
+            Obstacle::Transient(_) if now < attempt.give_up_at => {
+                (attempt.topic, attempt.retry_at) = (None, now.after_ms(RETRY_BACKOFF_MS));
+                self.wake_at(turn, attempt.retry_at);
+                self.dead_letters = Some(attempt);
+            }
+            Obstacle::Transient(reason) | Obstacle::Permanent(reason) => {
+                turn.node.metrics.share.dead_letters_dropped += attempt.letters.len() as u64;
+                let fields = [
+                    ("topic", self.settings.dead_letter_topic.clone()),
+                    ("offset", attempt.letters.first().map(|it| it.offset.to_string()).unwrap_or_default()),
+                    ("count", attempt.letters.len().to_string()),
+                    ("reason", reason.to_owned()),
+                ];
+                self.log(
+                    turn,
+                    Level::Error,
+                    "cannot write to the dead-letter topic; archiving the records",
+                    &fields,
+                );
+                self.window.archive(&attempt.letters);
+            }
+        }
+    }
+}
+
+/// The outcome of a Produce to another broker.
+pub fn error_of(result: &Result<Bytes, PeerError>) -> ErrorCode {
+    let response = result.as_deref().ok().and_then(|body| peers::read::<ProduceRequest<'_>>(body).ok());
+    let code = response.and_then(|it| Some(it.responses.first()?.partition_responses.first()?.error_code));
+    code.and_then(|code| ErrorCode::try_from(code).ok()).unwrap_or(ErrorCode::NetworkException)
+}
+
+/// Builds one batch of as many letters as fit.
+struct LetterWriter {
+    builder: BatchBuilder,
+    letters: Vec<DeadLetter>,
+    written_count: usize,
+    is_full: bool,
+    group: Arc<str>,
+    topic: Arc<str>,
+    partition: String,
+    rules: ValidateRules,
+}
+
+impl LetterWriter {
+    /// `source` begins with the batch of the first letter. Letters beyond it are left for the next batch, unless it is unreadable.
+    fn finish(mut self, source: &[u8]) -> ShareJobResult {
+        let (mut scratch, mut read_end) = (Scratch::default(), None);
+        for batch in
+            MixedBatches::new(source).map_while(|batch| batch.ok().filter(|it| it.check_crc().is_ok()))
+        {
+            read_end = Some(batch.last_offset().plus(1));
+            if self.next().is_some_and(|letter| letter.offset <= batch.last_offset()) {
+                self.copy_from(&batch, &mut scratch);
+            }
+        }
+        self.write_bare_below(read_end.unwrap_or(Offset(i64::MAX)));
+        let end = self.letters.get(self.written_count).map_or(Offset(i64::MAX), |letter| letter.offset);
+        let batch = records::rewrite(&self.builder.finish(), &self.rules, &mut scratch);
+        let batch = batch.map(|(bytes, _)| BytesMut::from(&bytes[..]));
+        ShareJobResult::DeadLetters(end, batch.map_err(|reject| crate::error::of_reject(&reject).0))
+    }
+
+    fn copy_from(&mut self, batch: &MixedBatch<'_>, scratch: &mut Scratch) {
+        let mut unpacked = Vec::new();
+        match batch {
+            MixedBatch::V2(batch) if batch.is_control() => {}
+            MixedBatch::V2(batch) => {
+                if let (None, Ok(codec)) = (batch.records(), batch.codec()) {
+                    // The records before an error are still copied.
+                    let _ = decompress(
+                        codec,
+                        batch.magic(),
+                        batch.payload(),
+                        UNPACKED_BYTES_MAX,
+                        scratch,
+                        &mut unpacked,
+                    );
+                }
+                let records =
+                    batch.records().unwrap_or_else(|| Records::new(&unpacked, batch.record_count()));
+                for record in records.map_while(Result::ok) {
+                    self.on_record(
+                        batch.base_offset().plus(record.offset_delta.into()),
+                        record.key,
+                        record.value,
+                    );
+                }
+            }
+            MixedBatch::Old(message) => {
+                for record in
+                    message.records(UNPACKED_BYTES_MAX, scratch, &mut unpacked).into_iter().flatten()
+                {
+                    self.on_record(record.offset, record.key, record.value);
+                }
+            }
+        }
+    }
+
+    fn on_record(&mut self, offset: Offset, key: Option<&[u8]>, value: Option<&[u8]>) {
+        self.write_bare_below(offset);
+        if let Some(letter) = self.next().filter(|letter| letter.offset == offset) {
+            self.write(letter, key, value);
+        }
+    }
+
+    /// Writes letters without key and value: their records are not wanted, or are gone.
+    fn write_bare_below(&mut self, end: Offset) {
+        while let Some(letter) = self.next().filter(|letter| letter.offset < end) {
+            self.write(letter, None, None);
+        }
+    }
+
+    fn next(&self) -> Option<DeadLetter> {
+        self.letters.get(self.written_count).copied().filter(|_| !self.is_full)
+    }
+
+    fn write(&mut self, letter: DeadLetter, key: Option<&[u8]>, value: Option<&[u8]>) {
+        let content_size: usize = [key, value].into_iter().flatten().map(<[u8]>::len).sum();
+        let size = content_size + self.group.len() + self.topic.len() + LETTER_OVERHEAD_BYTES;
+        let fits = self.builder.size() + size <= self.rules.batch_size_max.min(1 << 30);
+        if !fits && self.written_count > 0 {
+            self.is_full = true;
+            return;
+        }
+        // A record that is too large for the topic still gets a letter that points to it.
+        let (key, value) = if fits { (key, value) } else { (None, None) };
+        let (offset, count) = (letter.offset.to_string(), letter.delivery_count.to_string());
+        let message = match letter.is_rejected {
+            true => "Offset rejected by client.",
+            false => "Offset delivery count exceeded the threshold.",
+        };
+        let headers: [(&str, &str); 6] = [
+            ("__dlq.errors.topic", &self.topic),
+            ("__dlq.errors.partition", &self.partition),
+            ("__dlq.errors.offset", &offset),
+            ("__dlq.errors.group", &self.group),
+            ("__dlq.errors.delivery.count", &count),
+            ("__dlq.errors.message", message),
+        ];
+        let headers =
+            headers.map(|(key, value)| Header { key: key.as_bytes(), value: Some(value.as_bytes()) });
+        self.builder.append(self.rules.now, key, value, headers);
+        self.written_count += 1;
+    }
+}

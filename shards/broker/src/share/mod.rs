@@ -1,0 +1,371 @@
+//! The partition leader's side of share groups (KIP-932): the share-partitions of this shard's partitions, and on one shard
+//! the share sessions.
+//!
+//! `window` is the state machine of a share-partition, `partition` ties it to the log (`source`) and to the share coordinator,
+//! `fetches` queues the requests that wait for records, and `dead_letters` writes rejected records to their topic. This module
+//! knows no connection and no encoding of a client's request.
+//!
+//! Invariants:
+//! - a share-partition is loaded by its first fetch, and only while this broker leads the partition;
+//! - each load has a new token, so nothing that was started for an earlier one reaches it.
+
+mod dead_letters;
+mod fetches;
+mod partition;
+mod sessions;
+mod settings;
+mod source;
+pub mod window;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use metadata::delta::Delta;
+use metadata::records::ResourceKind;
+use protocol::{ErrorCode, Map, Set, Uuid};
+
+use crate::messages::ids::{CoreId, Issuer, PartitionKey, Requester, RequesterKind, Token};
+use crate::messages::log::Level;
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::ShardResponse;
+use crate::messages::peer::PeerError;
+use crate::messages::share::{FetchId, Holder, ShareJobResult, ShareMessage, ShareResponse};
+use crate::metrics::ShareCounts;
+use crate::node::Node;
+use crate::turn::Turn;
+use fetches::PendingFetch;
+use partition::SharePartition;
+use sessions::{Closed, Sessions};
+use settings::SettingsCache;
+use source::Origin;
+
+/// Of a shard. Beyond it, a fetch that needs another one gets an error that its client retries.
+const PARTITIONS_COUNT_MAX: usize = 250_000;
+
+#[derive(Default)]
+pub struct Shares {
+    sessions: Sessions,
+    settings: SettingsCache,
+    /// No group is empty.
+    groups: Map<Arc<str>, Map<PartitionKey, Token>>,
+    partitions: Map<Token, Box<SharePartition>>,
+    fetches: Map<FetchId, PendingFetch>,
+    /// Share-partitions that write their state at the end of the pass.
+    unwritten: Vec<Token>,
+    /// The share-partition of each Produce in flight to another broker.
+    produces: Map<Token, Token>,
+}
+
+/// Why a share-partition has sent a request; the `row` of its [`Requester`].
+#[derive(Clone, Copy)]
+enum Purpose {
+    State,
+    Start,
+    Plan,
+    DeadLetters,
+    /// The response is ignored.
+    Untracked,
+}
+
+impl Purpose {
+    fn requester(self, node: &Node, token: Token) -> Requester {
+        Requester { kind: RequesterKind::Internal(token), row: self as u32, core: node.core }
+    }
+}
+
+impl Shares {
+    pub fn handle(&mut self, turn: &mut Turn<'_>, message: ShareMessage) {
+        match message {
+            ShareMessage::Session(requester, request) => {
+                let count_max = turn.node.identity.config.fixed.group_share_max_share_sessions as usize;
+                let lock_duration_ms = self.settings.get(turn.node, &request.group).limits.lock_duration_ms;
+                let state = self.sessions.handle(request, count_max, lock_duration_ms);
+                if matches!(state, Err(ErrorCode::ShareSessionLimitReached)) {
+                    turn.node.metrics.share.rejected += 1;
+                    let message = "rejected a share session: too many sessions or partitions";
+                    turn.node.log_limiter.log(turn.now.mono, turn.effects, Level::Warn, message, || {
+                        vec![("count", self.sessions.count.to_string())]
+                    });
+                }
+                respond(turn, requester, ShareResponse::Session(state));
+            }
+            ShareMessage::CloseSession { group, member } => {
+                self.sessions
+                    .close(group, &member)
+                    .into_iter()
+                    .for_each(|closed| announce(turn.node, &closed));
+            }
+            ShareMessage::Disconnected(connection) => {
+                for closed in self.sessions.disconnect(connection) {
+                    turn.node.metrics.share.sessions_evicted += 1;
+                    announce(turn.node, &closed);
+                }
+            }
+            ShareMessage::Release { group, holder, is_last } => self.release(turn, &group, holder, is_last),
+            ShareMessage::Acknowledge { requester, group, holder, key, acknowledgements } => {
+                match self
+                    .find(turn, &group, key)
+                    .map(|token| token.and_then(|it| self.partitions.get_mut(&it)))
+                {
+                    Ok(Some(partition)) => {
+                        partition.acknowledge(turn, requester, holder, &acknowledgements);
+                        let token = partition.origin.token;
+                        self.settle(turn, token);
+                    }
+                    absent => {
+                        let error = absent.err().unwrap_or(ErrorCode::UnknownTopicOrPartition);
+                        respond(turn, requester, ShareResponse::Acknowledged(Err((error, None))));
+                    }
+                }
+            }
+            ShareMessage::Fetch(requester, request) => self.fetch(turn, requester, request),
+            ShareMessage::CancelFetch(id) => self.cancel_fetch(turn, id),
+        }
+    }
+
+    /// A partition or the share coordinator has responded to a share-partition.
+    pub fn on_response(&mut self, turn: &mut Turn<'_>, token: Token, row: u32, response: ShardResponse) {
+        let Some(partition) = self.partitions.get_mut(&token) else { return };
+        let result = match response {
+            ShardResponse::ShareState(response) => {
+                partition.on_state(turn, *response).map(|()| partition.send_dead_letters(turn))
+            }
+            ShardResponse::ListOffset { error, offset, .. } => partition.on_start(turn, error, offset),
+            ShardResponse::Fetch(result) if row == Purpose::Plan as u32 => {
+                if let Err(error) = partition.source.on_plan(turn, partition.origin, result) {
+                    self.fail_fetches(turn, token, error);
+                }
+                Ok(())
+            }
+            ShardResponse::Fetch(result) if row == Purpose::DeadLetters as u32 => {
+                partition.build_dead_letters(turn, result.plan);
+                Ok(())
+            }
+            ShardResponse::Produce { error, .. } => {
+                partition.on_dead_letters_written(turn, error);
+                Ok(())
+            }
+            _ => return,
+        };
+        match result {
+            Ok(()) => self.serve(turn, token),
+            Err(error) => self.unload(turn, token, error),
+        }
+    }
+
+    /// The partition has new records, a new log start offset or another role.
+    pub fn on_watch_fired(&mut self, turn: &mut Turn<'_>, token: Token) {
+        if let Some(partition) = self.partitions.get_mut(&token) {
+            partition.source.is_watching = false;
+            self.serve(turn, token);
+        }
+    }
+
+    pub fn on_job(&mut self, turn: &mut Turn<'_>, token: Token, result: ShareJobResult) {
+        let Some(partition) = self.partitions.get_mut(&token) else { return };
+        match result {
+            ShareJobResult::Scanned(range, from, batches) => {
+                let (origin, committed) = (partition.origin, partition.settings.reads_committed);
+                match partition.source.on_scanned(turn, origin, (range, from), batches, committed) {
+                    Ok(()) => partition.wake_at(turn, partition.source.deadline()),
+                    Err(error) => self.fail_fetches(turn, token, error),
+                }
+            }
+            ShareJobResult::DeadLetters(end, batch) => {
+                self.produces.extend(partition.produce_dead_letters(turn, end, batch).zip(Some(token)));
+            }
+        }
+        self.serve(turn, token);
+    }
+
+    /// Another broker has responded to a Produce of dead letters, or has not.
+    pub fn on_peer_response(
+        &mut self,
+        turn: &mut Turn<'_>,
+        request: Token,
+        result: &Result<Bytes, PeerError>,
+    ) {
+        let Some(token) = self.produces.remove(&request) else { return };
+        if let Some(partition) = self.partitions.get_mut(&token) {
+            partition.on_dead_letters_written(turn, dead_letters::error_of(result));
+            self.settle(turn, token);
+        }
+    }
+
+    pub fn on_partition_due(&mut self, turn: &mut Turn<'_>, token: Token) {
+        if let Some(partition) = self.partitions.get_mut(&token) {
+            partition.on_due(turn);
+            partition.send_dead_letters(turn);
+            self.serve(turn, token);
+        }
+    }
+
+    /// Follows new configs, and unloads the share-partitions whose leader epoch has ended.
+    pub fn publish(&mut self, turn: &mut Turn<'_>, delta: &Delta) {
+        let mut kinds = delta.configs.iter().map(|resource| resource.kind);
+        let mut changed = Vec::new();
+        if delta.features || kinds.any(|kind| kind == ResourceKind::GROUP || kind == ResourceKind::BROKER) {
+            self.settings = SettingsCache::default();
+            for (group, tokens) in &self.groups {
+                let settings = self.settings.get(turn.node, group);
+                for token in tokens.values() {
+                    let Some(partition) = self.partitions.get_mut(token) else { continue };
+                    if *partition.settings != *settings {
+                        partition.source.reset(turn, partition.origin);
+                        changed.push(*token);
+                    }
+                    partition.settings = Arc::clone(&settings);
+                }
+            }
+        }
+        if !delta.topics.is_empty() && !self.partitions.is_empty() {
+            let topics: Set<Uuid> = delta.topics.iter().map(|topic| topic.topic.id).collect();
+            let origins = self.partitions.values().map(|partition| partition.origin);
+            for origin in origins.filter(|origin| topics.contains(&origin.key.topic)).collect::<Vec<_>>() {
+                let error = match turn.node.image.partition(origin.key.topic, origin.key.partition) {
+                    Some(it) if it.leader == turn.node.identity.id && it.leader_epoch == origin.epoch => {
+                        continue;
+                    }
+                    Some(_) => ErrorCode::NotLeaderOrFollower,
+                    None => ErrorCode::UnknownTopicOrPartition,
+                };
+                self.unload(turn, origin.token, error);
+            }
+        }
+        changed.into_iter().for_each(|token| self.serve(turn, token));
+    }
+
+    #[must_use]
+    pub fn has_writes(&self) -> bool {
+        !self.unwritten.is_empty()
+    }
+
+    /// Ends a pass: each share-partition writes all its new transitions at once.
+    pub fn finish(&mut self, turn: &mut Turn<'_>) {
+        for token in self.unwritten.drain(..) {
+            if let Some(partition) = self.partitions.get_mut(&token) {
+                partition.is_listed = false;
+                partition.write(turn);
+            }
+        }
+    }
+
+    /// The shard's counts, with the gauges filled in.
+    #[must_use]
+    pub fn report(&self, node: &Node) -> ShareCounts {
+        ShareCounts {
+            sessions: self.sessions.count as u64,
+            session_partitions: self.sessions.partitions_count as u64,
+            partitions: self.partitions.len() as u64,
+            pending_fetches: self.fetches.len() as u64,
+            ..node.metrics.share
+        }
+    }
+
+    /// Panics if an invariant does not hold between two turns.
+    pub fn check(&self) {
+        assert_eq!(self.groups.values().map(Map::len).sum::<usize>(), self.partitions.len());
+        for partition in self.partitions.values() {
+            partition.window.check();
+            assert!(
+                partition.fetches.iter().all(|id| self.fetches.contains_key(id)),
+                "a completed fetch is queued"
+            );
+        }
+    }
+
+    /// The share-partition of the current leader epoch, if it is in memory.
+    fn find(
+        &mut self,
+        turn: &mut Turn<'_>,
+        group: &str,
+        key: PartitionKey,
+    ) -> Result<Option<Token>, ErrorCode> {
+        let (_, epoch) = turn.partitions.leader(turn.node, key)?;
+        let Some(&token) = self.groups.get(group).and_then(|tokens| tokens.get(&key)) else {
+            return Ok(None);
+        };
+        if self.partitions[&token].origin.epoch == epoch {
+            return Ok(Some(token));
+        }
+        self.unload(turn, token, ErrorCode::NotLeaderOrFollower);
+        Ok(None)
+    }
+
+    /// The same, created if need be.
+    fn open(
+        &mut self,
+        turn: &mut Turn<'_>,
+        group: &Arc<str>,
+        key: PartitionKey,
+    ) -> Result<&mut SharePartition, ErrorCode> {
+        if let Some(token) = self.find(turn, group, key)? {
+            return Ok(self
+                .partitions
+                .get_mut(&token)
+                .expect("a group lists only existing share-partitions"));
+        }
+        if self.partitions.len() >= PARTITIONS_COUNT_MAX {
+            turn.node.metrics.share.rejected += 1;
+            return Err(ErrorCode::NotLeaderOrFollower);
+        }
+        let (_, epoch) = turn.partitions.leader(turn.node, key)?;
+        let origin = Origin { token: turn.node.token(Issuer::Share), key, epoch };
+        let group = Arc::clone(self.groups.get_key_value(group).map_or(group, |(known, _)| known));
+        self.groups.entry(Arc::clone(&group)).or_default().insert(key, origin.token);
+        let settings = self.settings.get(turn.node, &group);
+        let partition = SharePartition::new(turn.now.mono, origin, group, settings);
+        Ok(self.partitions.entry(origin.token).or_insert(partition))
+    }
+
+    /// Lists a share-partition for a write if one is due, or unloads it if nobody needs it.
+    fn settle(&mut self, turn: &mut Turn<'_>, token: Token) {
+        let Some(partition) = self.partitions.get_mut(&token) else { return };
+        if !partition.is_listed && partition.may_write(turn.now.mono) {
+            partition.is_listed = true;
+            self.unwritten.push(token);
+        } else if partition.may_unload(turn.now.mono) {
+            self.unload(turn, token, ErrorCode::NotLeaderOrFollower);
+        }
+    }
+
+    /// Drops a share-partition. The requests that wait on it get the error.
+    fn unload(&mut self, turn: &mut Turn<'_>, token: Token, error: ErrorCode) {
+        self.fail_fetches(turn, token, error);
+        let Some(mut partition) = self.partitions.remove(&token) else { return };
+        partition.close(turn, error);
+        if let Some(tokens) = self.groups.get_mut(&partition.group) {
+            tokens.remove(&partition.origin.key);
+            if tokens.is_empty() {
+                self.groups.remove(&partition.group);
+            }
+        }
+    }
+
+    /// A session has closed: its fetches complete, and its records are released.
+    fn release(&mut self, turn: &mut Turn<'_>, group: &str, holder: Holder, is_last: bool) {
+        let tokens: Vec<Token> = self.groups.get(group).into_iter().flat_map(Map::values).copied().collect();
+        for token in tokens {
+            let Some(partition) = self.partitions.get_mut(&token) else { continue };
+            partition.is_abandoned |= is_last;
+            partition.window.release_all(turn.now.mono, holder, &partition.settings.limits);
+            let own = partition.fetches.iter().filter(|id| self.fetches[*id].demand.holder == holder);
+            for id in own.copied().collect::<Vec<_>>() {
+                self.cancel_fetch(turn, id);
+            }
+            self.settle(turn, token);
+        }
+    }
+}
+
+fn respond(turn: &mut Turn<'_>, requester: Requester, response: ShareResponse) {
+    turn.partitions.answers.push((requester, ShardResponse::Share(Box::new(response))));
+}
+
+/// Tells every shard that a session has closed: it may hold records of partitions that it has forgotten.
+fn announce(node: &mut Node, &Closed { ref group, holder, is_last }: &Closed) {
+    for shard in 0..node.identity.shards {
+        let message = ShareMessage::Release { group: Arc::clone(group), holder, is_last };
+        node.send(CoreId(shard), Mesh::Share(Box::new(message)));
+    }
+}

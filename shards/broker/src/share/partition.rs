@@ -1,0 +1,415 @@
+//! One share-partition on its leader: loads its state, acquires from the log, and writes transitions to the share coordinator.
+//!
+//! Invariants:
+//! - it lives in one leader epoch;
+//! - its start offset is stored before its first record is delivered;
+//! - one write is in flight at a time, and what is queued meanwhile goes together in the next;
+//! - an acknowledgement succeeds only when its write has.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use coordinator::share_state::{self, Operation, PartitionState, SharePartitionKey};
+use protocol::{ErrorCode, Mono, Offset, Timestamp};
+use storage::FileRef;
+
+use super::dead_letters::DeadLetters;
+use super::settings::{OffsetReset, Settings};
+use super::source::{self, Located, Origin, Source};
+use super::window::Window;
+use super::{Purpose, respond};
+use crate::coordinators::persister;
+use crate::messages::ids::Requester;
+use crate::messages::log::Level;
+use crate::messages::partition::{PartitionRequest, ReadEnd, ShardResponse};
+use crate::messages::share::{Acknowledgement, Demand, FetchId, Holder, Records, ShareResponse};
+use crate::messages::timer::Timer;
+use crate::partitions::search::special;
+use crate::turn::Turn;
+
+/// The pause after a load or a write has failed.
+const RETRY_BACKOFF_MS: i64 = 200;
+/// A share-partition without requests for this long is unloaded.
+const IDLE_MS: i64 = 600_000;
+
+pub struct SharePartition {
+    pub origin: Origin,
+    pub group: Arc<str>,
+    pub settings: Arc<Settings>,
+    pub window: Window,
+    pub source: Source,
+    pub dead_letters: Option<Box<DeadLetters>>,
+    /// Pending fetches, oldest first.
+    pub fetches: VecDeque<FetchId>,
+    /// The group's last session on this broker has closed. Its offsets may be altered now, so the state is unloaded once stored.
+    pub is_abandoned: bool,
+    /// It is listed for a write at the end of the pass.
+    pub is_listed: bool,
+    stage: Stage,
+    state_epoch: i32,
+    /// The acknowledgements that wait for the next write, and for the write in flight.
+    queued: Vec<Requester>,
+    writing: Option<Vec<Requester>>,
+    /// No load or write starts earlier.
+    retry_at: Mono,
+    /// When the load, or the last read of the log, began.
+    busy_since: Mono,
+    used_at: Mono,
+    timer_at: Mono,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    Unloaded,
+    ReadingState,
+    /// Follows `share.auto.offset.reset`.
+    FindingStart,
+    WritingStart,
+    Active,
+}
+
+/// The result of a fetch on one share-partition.
+pub enum Attempt {
+    /// For this fetch and all behind it.
+    Nothing,
+    /// Less than this fetch's `MinBytes`.
+    TooFew,
+    /// For a probe.
+    Ready,
+    Records(Records),
+}
+
+impl SharePartition {
+    pub fn new(now: Mono, origin: Origin, group: Arc<str>, settings: Arc<Settings>) -> Box<Self> {
+        Box::new(Self {
+            origin,
+            group,
+            window: Window::load(Offset::NONE, &[], &settings.limits),
+            settings,
+            source: Source::default(),
+            dead_letters: None,
+            fetches: VecDeque::new(),
+            is_abandoned: false,
+            is_listed: false,
+            stage: Stage::Unloaded,
+            state_epoch: 0,
+            queued: Vec::new(),
+            writing: None,
+            retry_at: Mono(0),
+            busy_since: now,
+            used_at: now,
+            timer_at: Mono::NEVER,
+        })
+    }
+
+    /// Acquires records, or starts what has to come first.
+    pub fn fetch(
+        &mut self,
+        turn: &mut Turn<'_>,
+        demand: &Demand,
+        is_probe: bool,
+    ) -> Result<Attempt, ErrorCode> {
+        let (now, limits) = (turn.now.mono, self.settings.limits);
+        self.used_at = now;
+        if self.stage != Stage::Active {
+            self.maybe_load(turn);
+            return Ok(Attempt::Nothing);
+        }
+        let log_start = turn.partitions.leader(turn.node, self.origin.key)?.0.log.log_start();
+        self.window.truncate(log_start);
+        // A round that acquires nothing has archived something, or is the last.
+        let mut previous = None;
+        while let Some(offset) = self.window.next_offset(&limits).filter(|offset| *offset >= log_start) {
+            if previous.replace(offset) == Some(offset) {
+                return Ok(Attempt::TooFew);
+            }
+            if !self.source.is_reading() {
+                self.busy_since = now;
+            }
+            let committed = self.settings.reads_committed;
+            let (file, acquired) =
+                match self.source.locate(turn, self.origin, offset, demand.bytes_min, committed)? {
+                    Located::Nothing => break,
+                    Located::TooFew => return Ok(Attempt::TooFew),
+                    Located::Recent(_) | Located::Scanned if is_probe => return Ok(Attempt::Ready),
+                    Located::Recent(range) => {
+                        let (partition, _) = turn.partitions.leader(turn.node, self.origin.key)?;
+                        let batches = source::recent_batches(&partition.log, &range);
+                        let acquired = self.window.acquire(now, offset, batches, demand, &limits);
+                        (range.file, acquired)
+                    }
+                    Located::Scanned => {
+                        let Some((file, batches)) = self.source.scanned(offset) else { break };
+                        let batches = batches.iter().copied();
+                        (FileRef::clone(file), self.window.acquire(now, offset, batches, demand, &limits))
+                    }
+                };
+            if let Some(acquired) = acquired {
+                self.is_abandoned = false;
+                self.wake_at(turn, now.after_ms(limits.lock_duration_ms.into()));
+                let (position, len, deliveries) = (acquired.position, acquired.len, acquired.deliveries);
+                return Ok(Attempt::Records(Records { file, position, len, deliveries }));
+            }
+        }
+        Ok(Attempt::Nothing)
+    }
+
+    pub fn acknowledge(
+        &mut self,
+        turn: &mut Turn<'_>,
+        requester: Requester,
+        holder: Holder,
+        acknowledgements: &[Acknowledgement],
+    ) {
+        let (now, limits) = (turn.now.mono, self.settings.limits);
+        self.used_at = now;
+        let result = match self.stage {
+            Stage::Active => self.window.acknowledge(now, holder, acknowledgements, &limits),
+            _ => Err((ErrorCode::InvalidRecordState, None)),
+        };
+        if result.is_ok() {
+            for it in acknowledgements {
+                let count = &mut turn.node.metrics.share.acknowledged[it.kind as usize];
+                *count += (it.end.0 - it.first.max(self.window.start()).0).max(0) as u64;
+            }
+            // A renewed lock ends earlier than before if the lock duration was lowered.
+            self.wake_at(turn, now.after_ms(limits.lock_duration_ms.into()));
+        }
+        match result {
+            Ok(true) => self.queued.push(requester),
+            result => respond(turn, requester, ShareResponse::Acknowledged(result.map(|_| ()))),
+        }
+    }
+
+    /// Whether [`Self::write`] is due.
+    pub fn may_write(&self, now: Mono) -> bool {
+        self.window.has_unwritten() && self.writing.is_none() && self.retry_at <= now
+    }
+
+    pub fn write(&mut self, turn: &mut Turn<'_>) {
+        let update = self.window.begin_write();
+        self.writing = Some(std::mem::take(&mut self.queued));
+        let state = PartitionState {
+            state_epoch: self.state_epoch,
+            leader_epoch: self.origin.epoch.0,
+            start_offset: update.start.0,
+            delivery_complete_count: update.complete_count,
+            batches: update.batches,
+        };
+        self.send(turn, Operation::Write(state));
+    }
+
+    /// The share coordinator has responded. After an error the share-partition has to be unloaded.
+    pub fn on_state(
+        &mut self,
+        turn: &mut Turn<'_>,
+        response: share_state::Response,
+    ) -> Result<(), ErrorCode> {
+        let waiting = self.writing.take().unwrap_or_default();
+        if response.error != ErrorCode::None {
+            return self.on_state_error(turn, response.error, waiting);
+        }
+        match self.stage {
+            Stage::ReadingState => {
+                let state = response.state;
+                self.state_epoch = state.state_epoch;
+                if state.start_offset < 0 {
+                    return self.find_start(turn, self.settings.reset);
+                }
+                self.window = Window::load(Offset(state.start_offset), &state.batches, &self.settings.limits);
+                self.activate(turn);
+            }
+            Stage::WritingStart => self.activate(turn),
+            Stage::Active => self.window.commit(),
+            Stage::Unloaded | Stage::FindingStart => {}
+        }
+        for requester in waiting {
+            respond(turn, requester, ShareResponse::Acknowledged(Ok(())));
+        }
+        Ok(())
+    }
+
+    /// The partition has found the offset at which a new group starts.
+    pub fn on_start(
+        &mut self,
+        turn: &mut Turn<'_>,
+        error: ErrorCode,
+        offset: Offset,
+    ) -> Result<(), ErrorCode> {
+        match error {
+            // No record is as recent as `by_duration` asks for.
+            ErrorCode::None if offset < Offset::ZERO => return self.find_start(turn, OffsetReset::Latest),
+            ErrorCode::None => {
+                self.window = Window::load(offset, &[], &self.settings.limits);
+                self.stage = Stage::WritingStart;
+                self.write(turn);
+            }
+            // A new leader's high watermark is still catching up.
+            ErrorCode::OffsetNotAvailable => self.back_off(turn),
+            error => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// Its timer has fired.
+    pub fn on_due(&mut self, turn: &mut Turn<'_>) {
+        let now = turn.now.mono;
+        if self.timer_at <= now {
+            self.timer_at = Mono::NEVER;
+        }
+        turn.node.metrics.share.locks_expired += self.window.expire(now, &self.settings.limits);
+        if self.source.deadline() <= now {
+            self.source.drop_scan();
+        }
+        self.window.shrink();
+        self.fetches.shrink_to_fit();
+        let letters_at = self.dead_letters.as_ref().map_or(Mono::NEVER, |letters| letters.retry_at);
+        let deadlines = [self.window.deadline(), self.source.deadline(), self.retry_at, letters_at];
+        let next = deadlines.into_iter().filter(|at| *at > now).fold(now.after_ms(IDLE_MS), Mono::min);
+        self.wake_at(turn, next);
+    }
+
+    /// Makes its timer fire no later than `at`.
+    pub fn wake_at(&mut self, turn: &mut Turn<'_>, at: Mono) {
+        if at < self.timer_at {
+            self.cancel_timer(turn);
+            self.timer_at = at;
+            turn.node.timers.insert(at, Timer::SharePartition(self.origin.token));
+        }
+    }
+
+    /// Since when it loads its state or reads the log, if it does.
+    pub fn busy_since(&self) -> Option<Mono> {
+        let is_loading = !matches!(self.stage, Stage::Unloaded | Stage::Active);
+        (is_loading || self.source.is_reading()).then_some(self.busy_since)
+    }
+
+    /// Whether nobody needs it, and unloading it loses nothing.
+    pub fn may_unload(&self, now: Mono) -> bool {
+        (self.is_abandoned || self.used_at.after_ms(IDLE_MS) <= now)
+            && self.fetches.is_empty()
+            && self.writing.is_none()
+            && matches!(self.stage, Stage::Unloaded | Stage::Active)
+            && self.window.is_stored()
+    }
+
+    /// Fails the acknowledgements that wait, and leaves no timer or watch behind.
+    pub fn close(&mut self, turn: &mut Turn<'_>, error: ErrorCode) {
+        for requester in self.writing.take().into_iter().flatten().chain(self.queued.drain(..)) {
+            respond(turn, requester, ShareResponse::Acknowledged(Err((error, None))));
+        }
+        self.cancel_timer(turn);
+        self.source.reset(turn, self.origin);
+    }
+
+    /// Logs an event with the group and the partition.
+    #[track_caller]
+    pub fn log(
+        &self,
+        turn: &mut Turn<'_>,
+        level: Level,
+        message: &'static str,
+        more: &[(&'static str, String)],
+    ) {
+        let key = self.origin.key;
+        let topic =
+            turn.node.topic(key.topic).map_or_else(|| key.topic.to_string(), |it| it.name.to_string());
+        turn.node.log_limiter.log(turn.now.mono, turn.effects, level, message, || {
+            // The client chooses the group id, which may have 32,767 bytes.
+            let mut fields = vec![
+                ("group", self.group.chars().take(512).collect()),
+                ("partition", storage::names::DirName::current(&topic, key.partition)),
+                ("epoch", self.origin.epoch.to_string()),
+            ];
+            fields.extend_from_slice(more);
+            fields
+        });
+    }
+
+    fn maybe_load(&mut self, turn: &mut Turn<'_>) {
+        if self.stage == Stage::Unloaded && self.retry_at <= turn.now.mono {
+            (self.stage, self.busy_since) = (Stage::ReadingState, turn.now.mono);
+            self.wake_at(turn, turn.now.mono.after_ms(IDLE_MS));
+            self.send(turn, Operation::Read { leader_epoch: self.origin.epoch.0 });
+        }
+    }
+
+    fn find_start(&mut self, turn: &mut Turn<'_>, reset: OffsetReset) -> Result<(), ErrorCode> {
+        self.stage = Stage::FindingStart;
+        let timestamp = Timestamp(match reset {
+            OffsetReset::Latest => special::LATEST,
+            OffsetReset::Earliest => special::EARLIEST,
+            OffsetReset::ByDuration { ms } => turn.now.wall.0.saturating_sub(ms).max(0),
+        });
+        let (end, leader_epoch) = (ReadEnd::HighWatermark, self.origin.epoch);
+        let request = PartitionRequest::ListOffset { timestamp, end, any_replica: false, leader_epoch };
+        match self.origin.ask(turn, Purpose::Start, request) {
+            Some(ShardResponse::ListOffset { error, offset, .. }) => self.on_start(turn, error, offset),
+            _ => Ok(()),
+        }
+    }
+
+    fn activate(&mut self, turn: &mut Turn<'_>) {
+        let message = match std::mem::replace(&mut self.stage, Stage::Active) {
+            Stage::WritingStart => "set the start offset of a new share-partition",
+            _ => "loaded share-partition",
+        };
+        turn.node.metrics.share.loads.record(turn.now.mono.since(self.busy_since).as_millis() as u64);
+        let fields =
+            [("start", self.window.start().to_string()), ("state.epoch", self.state_epoch.to_string())];
+        self.log(turn, Level::Info, message, &fields);
+    }
+
+    fn on_state_error(
+        &mut self,
+        turn: &mut Turn<'_>,
+        error: ErrorCode,
+        waiting: Vec<Requester>,
+    ) -> Result<(), ErrorCode> {
+        let (code, is_final) = crate::error::of_share_state(error);
+        for requester in waiting {
+            respond(turn, requester, ShareResponse::Acknowledged(Err((code, None))));
+        }
+        let is_active = self.stage == Stage::Active;
+        let message = if is_active {
+            "failed to write share-partition state"
+        } else {
+            "failed to load share-partition"
+        };
+        turn.node.metrics.share.failed_writes += u64::from(is_active);
+        self.log(
+            turn,
+            if is_final { Level::Info } else { Level::Warn },
+            message,
+            &[("error", error.name().to_owned())],
+        );
+        if is_final {
+            return Err(code);
+        }
+        self.window.roll_back();
+        self.back_off(turn);
+        Ok(())
+    }
+
+    /// Pending fetches keep waiting: the Java client treats a coordinator's error in a ShareFetch response as fatal.
+    fn back_off(&mut self, turn: &mut Turn<'_>) {
+        if self.stage != Stage::Active {
+            self.stage = Stage::Unloaded;
+        }
+        self.retry_at = turn.now.mono.after_ms(RETRY_BACKOFF_MS);
+        self.wake_at(turn, self.retry_at);
+    }
+
+    fn send(&self, turn: &mut Turn<'_>, operation: Operation) {
+        let (group, key) = (Arc::clone(&self.group), self.origin.key);
+        let key = SharePartitionKey { group, topic: key.topic, partition: key.partition.0 };
+        let requester = Purpose::State.requester(turn.node, self.origin.token);
+        persister::send(turn.node, requester, share_state::Request { key, operation });
+    }
+
+    fn cancel_timer(&self, turn: &mut Turn<'_>) {
+        if self.timer_at != Mono::NEVER {
+            turn.node.timers.remove(self.timer_at, &Timer::SharePartition(self.origin.token));
+        }
+    }
+}

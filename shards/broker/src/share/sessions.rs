@@ -1,0 +1,128 @@
+//! The share sessions of a broker (KIP-932): one per group and member, with its epoch and its partitions.
+//!
+//! One shard keeps them all, so a request may come on any connection of any shard. A session ends when its client closes it or
+//! when the connection that opened it closes. Whether the member belongs to the group is not checked, as in Kafka.
+//!
+//! Invariant: the sessions, and the partitions in all of them together, are bounded.
+
+use std::sync::Arc;
+
+use protocol::{ErrorCode, Map};
+
+use crate::messages::ids::PartitionKey;
+use crate::messages::share::{ConnectionTag, Holder, SessionRequest, SessionState, SessionUpdate};
+
+/// About 40 MB.
+const PARTITIONS_COUNT_MAX: usize = 2_000_000;
+/// Every ShareFetch walks the partitions of its session.
+const SESSION_PARTITIONS_COUNT_MAX: usize = 50_000;
+
+#[derive(Default)]
+pub struct Sessions {
+    /// By group, then member. No group is empty.
+    groups: Map<Arc<str>, Map<Arc<str>, Session>>,
+    pub count: usize,
+    pub partitions_count: usize,
+    last_holder: u64,
+}
+
+struct Session {
+    holder: Holder,
+    connection: ConnectionTag,
+    /// Of the next request.
+    epoch: i32,
+    fetch_count: usize,
+    partitions: Arc<[PartitionKey]>,
+}
+
+/// A session that has ended.
+pub struct Closed {
+    pub group: Arc<str>,
+    pub holder: Holder,
+    pub is_last: bool,
+}
+
+impl Sessions {
+    /// Opens or continues the session of a request. A rejected request changes nothing.
+    pub fn handle(
+        &mut self,
+        request: SessionRequest,
+        count_max: usize,
+        lock_duration_ms: i32,
+    ) -> Result<SessionState, ErrorCode> {
+        let SessionRequest { group, member, epoch, connection, update } = request;
+        let known = self.groups.get(&group).and_then(|members| members.get(&member));
+        match known {
+            _ if epoch == 0 && update.is_none() => return Err(ErrorCode::InvalidShareSessionEpoch),
+            None if epoch != 0 => return Err(ErrorCode::ShareSessionNotFound),
+            None if self.count >= count_max => return Err(ErrorCode::ShareSessionLimitReached),
+            Some(session) if ![0, -1, session.epoch].contains(&epoch) => {
+                return Err(ErrorCode::InvalidShareSessionEpoch);
+            }
+            _ => {}
+        }
+        let before = known.map(|session| Arc::clone(&session.partitions)).unwrap_or_default();
+        let others_count = self.partitions_count - before.len();
+        let (partitions, added) = match &update {
+            Some(update) if epoch == 0 => (update.wanted.as_slice().into(), update.wanted.clone()),
+            Some(update) if epoch > 0 => apply(before, update),
+            _ => (before, Vec::new()),
+        };
+        if partitions.len() > SESSION_PARTITIONS_COUNT_MAX.min(PARTITIONS_COUNT_MAX - others_count) {
+            return Err(ErrorCode::ShareSessionLimitReached);
+        }
+        self.partitions_count = others_count + partitions.len();
+        // A session that is opened again keeps its holder, and so its locks.
+        let session = self.groups.entry(group).or_default().entry(member).or_insert_with(|| {
+            self.count += 1;
+            self.last_holder += 1;
+            let holder = Holder(self.last_holder);
+            Session { holder, connection, epoch, fetch_count: 0, partitions: Arc::default() }
+        });
+        if epoch == 0 {
+            (session.connection, session.fetch_count) = (connection, 0);
+        }
+        if epoch >= 0 {
+            session.epoch = epoch.checked_add(1).unwrap_or(1);
+        }
+        session.partitions = Arc::clone(&partitions);
+        let fetch_count = session.fetch_count;
+        session.fetch_count += usize::from(update.is_some());
+        Ok(SessionState { holder: session.holder, partitions, added, fetch_count, lock_duration_ms })
+    }
+
+    pub fn close(&mut self, group: Arc<str>, member: &str) -> Option<Closed> {
+        let members = self.groups.get_mut(&group)?;
+        let session = members.remove(member)?;
+        let is_last = members.is_empty();
+        if is_last {
+            self.groups.remove(&group);
+        }
+        self.count -= 1;
+        self.partitions_count -= session.partitions.len();
+        Some(Closed { group, holder: session.holder, is_last })
+    }
+
+    /// Closes the sessions that a connection has opened.
+    pub fn disconnect(&mut self, connection: ConnectionTag) -> Vec<Closed> {
+        let mut opened = Vec::new();
+        for (group, members) in &self.groups {
+            let members = members.iter().filter(|(_, session)| session.connection == connection);
+            opened.extend(members.map(|(member, _)| (Arc::clone(group), Arc::clone(member))));
+        }
+        opened.into_iter().filter_map(|(group, member)| self.close(group, &member)).collect()
+    }
+}
+
+/// The partitions after an incremental request, and those that it has added. A partition that is in both lists is forgotten.
+fn apply(before: Arc<[PartitionKey]>, update: &SessionUpdate) -> (Arc<[PartitionKey]>, Vec<PartitionKey>) {
+    let is_kept = |key: &PartitionKey| update.forgotten.binary_search(key).is_err();
+    let is_new = |key: &PartitionKey| before.binary_search(key).is_err();
+    let added: Vec<PartitionKey> = update.wanted.iter().copied().filter(is_new).filter(is_kept).collect();
+    if added.is_empty() && update.forgotten.iter().all(is_new) {
+        return (before, added);
+    }
+    let mut after: Vec<PartitionKey> = before.iter().chain(&added).copied().filter(is_kept).collect();
+    after.sort();
+    (after.into(), added)
+}

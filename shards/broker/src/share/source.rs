@@ -1,0 +1,304 @@
+//! Where the batches of a share-partition lie. Acquiring needs their boundaries; their bytes go out by `sendfile`.
+//!
+//! The log remembers the boundaries of its recent batches. Older ones are scanned by a job, as are those near an aborted
+//! transaction, whose producers have to be known. The scan of a cold range checks its CRCs and leaves it in the page cache.
+//! The shard never reads a file.
+
+use std::io;
+
+use protocol::{ErrorCode, LeaderEpoch, Mono, Offset};
+use storage::batch::{HEADER_BYTES, Header};
+use storage::file::read_full;
+use storage::{Disk, FileRef, Log, ReadRange};
+
+use super::Purpose;
+use crate::messages::ids::{PartitionKey, Token};
+use crate::messages::io::{IoResult, io_result};
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::partition::{
+    FetchParams, FetchResult, FetchedBy, PartitionRequest, ReadEnd, Readiness, ShardResponse,
+};
+use crate::messages::share::{BatchPlace, ShareJobResult};
+use crate::turn::Turn;
+
+/// The bytes of one read plan, and so of one partition in a response, unless a single batch is larger.
+const PLAN_BYTES_MAX: u32 = 2 << 20;
+const SCAN_BATCHES_COUNT_MAX: usize = 4096;
+/// Headers in the page cache are read in blocks of this size.
+const BLOCK_BYTES: usize = 4096;
+/// How long a scanned range is taken to stay in the page cache.
+const SCAN_LIFETIME_MS: i64 = 5_000;
+
+/// The partition that a share-partition reads, and its address for responses.
+#[derive(Clone, Copy)]
+pub struct Origin {
+    pub token: Token,
+    pub key: PartitionKey,
+    pub epoch: LeaderEpoch,
+}
+
+#[derive(Default)]
+pub struct Source {
+    scan: Option<Box<Scan>>,
+    /// The offset for which a read plan or a scan is in flight.
+    reading: Option<Offset>,
+    /// The partition will report new records. One watch serves all pending fetches.
+    pub is_watching: bool,
+}
+
+struct Scan {
+    range: ReadRange,
+    /// Offsets from here to the first batch have no records.
+    from: Offset,
+    batches: Vec<BatchPlace>,
+    expires_at: Mono,
+}
+
+/// What there is to read at an offset.
+pub enum Located {
+    /// Nothing yet. The share-partition is served again when that changes.
+    Nothing,
+    /// Fewer bytes than the fetch waits for.
+    TooFew,
+    /// The log knows the batches of this range.
+    Recent(ReadRange),
+    /// See [`Source::scanned`].
+    Scanned,
+}
+
+impl Origin {
+    /// Obtains a read plan, for records and for dead letters alike. `None` if it comes later, as a response for `purpose`.
+    pub fn plan(self, turn: &mut Turn<'_>, purpose: Purpose, params: FetchParams) -> Option<FetchResult> {
+        match self.ask(turn, purpose, PartitionRequest::Fetch(params)) {
+            Some(ShardResponse::Fetch(result)) => Some(result),
+            _ => None,
+        }
+    }
+
+    pub fn params(self, offset: Offset) -> FetchParams {
+        FetchParams {
+            offset,
+            max_bytes: PLAN_BYTES_MAX as i32,
+            leader_epoch: self.epoch,
+            last_fetched_epoch: LeaderEpoch::NONE,
+            committed: false,
+            watch_below: 0,
+            by: FetchedBy::LeaderOnly,
+        }
+    }
+
+    pub fn ask(
+        self,
+        turn: &mut Turn<'_>,
+        purpose: Purpose,
+        request: PartitionRequest,
+    ) -> Option<ShardResponse> {
+        let requester = purpose.requester(turn.node, self.token);
+        turn.partitions.ask(turn.now, turn.node, requester, self.key, request, turn.effects)
+    }
+}
+
+impl Source {
+    pub fn is_reading(&self) -> bool {
+        self.reading.is_some()
+    }
+
+    /// Finds the batches from `offset` on, or starts what will find them.
+    pub fn locate(
+        &mut self,
+        turn: &mut Turn<'_>,
+        origin: Origin,
+        offset: Offset,
+        bytes_min: u32,
+        committed: bool,
+    ) -> Result<Located, ErrorCode> {
+        let (partition, _) = turn.partitions.leader(turn.node, origin.key)?;
+        if self.scan.as_ref().is_some_and(|scan| scan.covers(turn.now.mono, &partition.log, offset)) {
+            return Ok(Located::Scanned);
+        }
+        let end = partition.end_for(if committed { ReadEnd::LastStable } else { ReadEnd::HighWatermark });
+        if self.is_reading() || (self.is_watching && offset >= end) {
+            return Ok(Located::Nothing);
+        }
+        self.scan = None;
+        // An operator may have set the start offset beyond the end of the log.
+        let from = offset.min(end);
+        let bytes_min = bytes_min.clamp(1, PLAN_BYTES_MAX);
+        let watch_below = if self.is_watching { 0 } else { bytes_min as i32 };
+        let params = FetchParams { committed, watch_below, ..origin.params(from) };
+        let Some(result) = origin.plan(turn, Purpose::Plan, params) else {
+            self.reading = Some(from);
+            return Ok(Located::Nothing);
+        };
+        let has_aborted = result.aborted.as_ref().is_some_and(|aborted| !aborted.is_empty());
+        let Some(range) = self.range_of(result)? else { return Ok(Located::Nothing) };
+        if range.len < bytes_min && !range.on_older_segment {
+            return Ok(Located::TooFew);
+        }
+        let (partition, _) = turn.partitions.leader(turn.node, origin.key)?;
+        if range.resident && !has_aborted && partition.log.recent_batches(&range).next().is_some() {
+            return Ok(Located::Recent(range));
+        }
+        self.start_scan(turn, origin, range, from);
+        Ok(Located::Nothing)
+    }
+
+    /// The file and the batches from `offset` on, after [`Located::Scanned`].
+    pub fn scanned(&self, offset: Offset) -> Option<(&FileRef, &[BatchPlace])> {
+        let scan = self.scan.as_ref()?;
+        Some((&scan.range.file, &scan.batches[scan.batches.partition_point(|batch| batch.end <= offset)..]))
+    }
+
+    /// A read plan has come after a look-up.
+    pub fn on_plan(
+        &mut self,
+        turn: &mut Turn<'_>,
+        origin: Origin,
+        result: FetchResult,
+    ) -> Result<(), ErrorCode> {
+        if let (Some(from), Some(range)) = (self.reading.take(), self.range_of(result)?) {
+            self.start_scan(turn, origin, range, from);
+        }
+        Ok(())
+    }
+
+    /// Drops the scan and the watch, which depend on the isolation level.
+    pub fn reset(&mut self, turn: &mut Turn<'_>, origin: Origin) {
+        self.scan = None;
+        if std::mem::take(&mut self.is_watching) || self.is_reading() {
+            turn.partitions.unwatch(Purpose::Plan.requester(turn.node, origin.token), origin.key);
+        }
+    }
+
+    fn range_of(&mut self, result: FetchResult) -> Result<Option<ReadRange>, ErrorCode> {
+        self.is_watching |= result.readiness == Readiness::Watching;
+        match result.error {
+            ErrorCode::None => Ok(result.plan),
+            // The log start offset has moved. The next attempt begins there.
+            ErrorCode::OffsetOutOfRange => Ok(None),
+            error => Err(error),
+        }
+    }
+
+    /// Scans a range that was planned for `from`.
+    fn start_scan(&mut self, turn: &mut Turn<'_>, origin: Origin, range: ReadRange, from: Offset) {
+        self.reading = Some(from);
+        let queue = if range.resident { JobQueue::Compute } else { JobQueue::File };
+        turn.effects.job(queue, move |disk| {
+            let batches = io_result(scan(disk, &range, from));
+            JobResult::Share(origin.token, Box::new(ShareJobResult::Scanned(range, from, batches)))
+        });
+    }
+
+    pub fn on_scanned(
+        &mut self,
+        turn: &mut Turn<'_>,
+        origin: Origin,
+        (range, from): (ReadRange, Offset),
+        batches: IoResult<Vec<BatchPlace>>,
+        committed: bool,
+    ) -> Result<(), ErrorCode> {
+        self.reading = None;
+        let (partition, _) = turn.partitions.leader(turn.node, origin.key)?;
+        if !partition.log.has_file(range.segment) {
+            return Ok(());
+        }
+        let mut batches = batches.unwrap_or_default();
+        if batches.is_empty() {
+            // The partition measures the hole, or finds its log dir failed.
+            let (params, segment, position) = (origin.params(from), range.segment, range.position as u32);
+            let request = PartitionRequest::FetchAfterCorruption { params, segment, position };
+            origin.ask(turn, Purpose::Untracked, request);
+            return Err(ErrorCode::KafkaStorageError);
+        }
+        if committed {
+            let stable_end = partition.end_for(ReadEnd::LastStable);
+            batches.retain(|batch| batch.end <= stable_end);
+            mark_aborted(&partition.log, from, &mut batches);
+        }
+        let expires_at = turn.now.mono.after_ms(SCAN_LIFETIME_MS);
+        self.scan = Some(Box::new(Scan { range, from, batches, expires_at }));
+        Ok(())
+    }
+
+    /// When the scan is to be dropped.
+    pub fn deadline(&self) -> Mono {
+        self.scan.as_ref().map_or(Mono::NEVER, |scan| scan.expires_at)
+    }
+
+    pub fn drop_scan(&mut self) {
+        self.scan = None;
+    }
+}
+
+impl Scan {
+    fn covers(&self, now: Mono, log: &Log, offset: Offset) -> bool {
+        now < self.expires_at
+            && self.batches.last().is_some_and(|last| (self.from..last.end).contains(&offset))
+            && log.has_file(self.range.segment)
+    }
+}
+
+/// The batches of a range that [`Source::locate`] has found to be recent.
+pub fn recent_batches<'a>(log: &'a Log, range: &'a ReadRange) -> impl Iterator<Item = BatchPlace> + 'a {
+    log.recent_batches(range).map(|spot| BatchPlace {
+        first: spot.from,
+        end: spot.last.plus(1),
+        position: spot.position,
+        size: spot.size,
+        producer: None,
+        is_aborted: false,
+    })
+}
+
+fn mark_aborted(log: &Log, from: Offset, batches: &mut [BatchPlace]) {
+    let end = batches.last().map_or(from, |batch| batch.end);
+    let mut aborted: Vec<_> =
+        log.aborted(from, end).map(|txn| (txn.producer_id, txn.last, txn.first)).collect();
+    aborted.sort_unstable();
+    for batch in batches {
+        let Some(producer) = batch.producer else { continue };
+        let next = aborted.partition_point(|txn| (txn.0, txn.1) < (producer, batch.first));
+        batch.is_aborted = aborted.get(next).is_some_and(|txn| txn.0 == producer && txn.2 <= batch.first);
+    }
+}
+
+/// Lists the whole batches of a range, up to the first corrupt one.
+fn scan(disk: &dyn Disk, range: &ReadRange, from: Offset) -> io::Result<Vec<BatchPlace>> {
+    let file = range.file.get(disk)?;
+    // The header behind a batch confirms its offsets, which no checksum covers.
+    let block_size = if range.resident { BLOCK_BYTES } else { range.len as usize + HEADER_BYTES };
+    let mut block = vec![0; block_size];
+    let (mut block_at, mut block_len) = (0, read_full(file, &mut block, range.position)?);
+    let (mut batches, mut at, mut next) = (Vec::new(), 0, from);
+    while at < range.len as usize && batches.len() < SCAN_BATCHES_COUNT_MAX {
+        if range.resident && at + HEADER_BYTES > block_at + block_len {
+            (block_at, block_len) = (at, read_full(file, &mut block, range.position + at as u64)?);
+        }
+        let bytes = block[..block_len].get(at - block_at..).unwrap_or_default();
+        let Ok(header) = Header::parse(bytes) else { break };
+        let size = header.size as usize;
+        let is_sound = range.resident
+            || bytes.split_at_checked(size).is_some_and(|(batch, behind)| {
+                header.crc_fits(batch) && !Header::parse(behind).is_ok_and(|it| header.is_raised(next, &it))
+            });
+        let is_beyond = header.last.0 - range.segment.base.0 >= i64::from(range.segment_span);
+        if at + size > range.len as usize || !is_sound || is_beyond {
+            break;
+        }
+        if header.last >= next {
+            batches.push(BatchPlace {
+                // The old formats give only the last offset of a compressed set.
+                first: if header.magic == 2 { header.base } else { next },
+                end: header.last.plus(1),
+                position: range.position as u32 + at as u32,
+                size: header.size,
+                producer: (header.transactional() && !header.control()).then_some(header.producer_id),
+                is_aborted: false,
+            });
+            next = header.last.plus(1);
+        }
+        at += size;
+    }
+    Ok(batches)
+}

@@ -1,0 +1,145 @@
+//! Dead-letter topics (KIP-1191), on this broker and on another.
+
+use protocol::ApiKey;
+use protocol::client::api_versions::{ApiVersion, ApiVersionsResponse};
+use protocol::client::create_topics::CreateTopicsRequest;
+use protocol::client::produce::{PartitionProduceResponse, ProduceResponse, TopicProduceResponse};
+use protocol::compress::{Codec, Compression};
+use sim::rig::clients::{decode, encode};
+use sim::rig::records::{broker, partition_in};
+
+use super::*;
+
+const LETTERS: u8 = 3;
+
+/// Group `g` names `dlq.g`, and member `a` holds offsets 0 to 4, which are compressed.
+fn holding(settings: &[(&'static str, &str)], value_size: usize) -> (Rig, Member) {
+    let mut rig = started(settings);
+    configure(&mut rig, "errors.deadletterqueue.topic.name", "dlq.g");
+    let batch = BatchBuilder::new(Offset(0)).compression(Compression::new(Codec::Lz4));
+    produce_with(&mut rig, 0, batch, 5, value_size);
+    let mut member = Member::new(&mut rig, "a");
+    assert_eq!(member.fetch(&mut rig), "0-4");
+    (rig, member)
+}
+
+fn create_topic(rig: &mut Rig) {
+    rig.topic("dlq.g", LETTERS, 1);
+    rig.apply(&[config(Resource::topic("dlq.g"), "errors.deadletterqueue.group.enable", "true")]);
+}
+
+/// Each letter's key, the size of its value, and the values of its headers.
+fn letters(bytes: &[u8]) -> Vec<String> {
+    let text = |bytes: Option<&[u8]>| String::from_utf8_lossy(bytes.unwrap_or(b"-")).into_owned();
+    let mut letters = Vec::new();
+    for batch in Batches::new(bytes) {
+        for record in batch.expect("a batch").records().expect("it is not compressed") {
+            let record = record.expect("a record");
+            let headers: Vec<String> = record.headers().map(|header| text(header.value)).collect();
+            letters.push(format!(
+                "{} {} {}",
+                text(record.key),
+                record.value.map_or(0, <[u8]>::len),
+                headers.join(" ")
+            ));
+        }
+    }
+    letters
+}
+
+fn written(rig: &mut Rig) -> Vec<String> {
+    rig.pass(1_000);
+    letters(&rig.read("dlq.g-0/00000000000000000000.log").unwrap_or_default())
+}
+
+#[test]
+fn rejected_and_exhausted_records_get_letters() {
+    let (mut rig, mut member) = holding(&[], 7);
+    create_topic(&mut rig);
+    configure(&mut rig, "share.delivery.count.limit", "2");
+    assert_eq!(member.acknowledge(&mut rig, &[(0, 4, &[RELEASE, REJECT, GAP, ACCEPT, RELEASE])]), 0);
+    assert_eq!(written(&mut rig), ["- 0 t 0 1 g 1 Offset rejected by client."]);
+    configure(&mut rig, "errors.deadletterqueue.copy.record.enable", "true");
+    assert_eq!(member.fetch(&mut rig), "0-0x2 4-4x2");
+    rig.pass(30_000);
+    let exhausted =
+        [0, 4].map(|it| format!("k{it} 7 t 0 {it} g 2 Offset delivery count exceeded the threshold."));
+    assert_eq!(written(&mut rig)[1..], exhausted);
+    assert_eq!(stored(&mut rig), "0 0-0:4x2 1-2:4x1 3-3:2x1 4-4:4x2");
+}
+
+#[test]
+fn letters_are_split_to_fit_their_topic_and_an_oversized_one_loses_only_its_content() {
+    for (value_size, copied_size) in [(1_500, 1_500), (3_000, 0)] {
+        let (mut rig, mut member) = holding(&[], value_size);
+        create_topic(&mut rig);
+        rig.apply(&[config(Resource::topic("dlq.g"), "max.message.bytes", "2000")]);
+        configure(&mut rig, "errors.deadletterqueue.copy.record.enable", "true");
+        assert_eq!(member.acknowledge(&mut rig, &[(0, 4, &[REJECT])]), 0);
+        let written = written(&mut rig);
+        assert_eq!(written.len(), 5);
+        for (offset, letter) in written.iter().enumerate() {
+            assert!(letter.contains(&format!(" {copied_size} t 0 {offset} g")), "{letter}");
+        }
+    }
+}
+
+#[test]
+fn an_unusable_topic_does_not_stop_the_group() {
+    for (name, exists) in [("dlq.g", false), ("dlq.g", true), ("other", true)] {
+        let (mut rig, mut member) = holding(&[], 7);
+        configure(&mut rig, "errors.deadletterqueue.topic.name", name);
+        if exists {
+            rig.topic(name, LETTERS, 1);
+        }
+        assert_eq!(member.acknowledge(&mut rig, &[(0, 4, &[REJECT])]), 0);
+        assert_eq!((written(&mut rig).len(), stored(&mut rig)), (0, "0 0-4:4x1".to_owned()));
+        assert_eq!(rig.lines("cannot write to the dead-letter topic; archiving the records group=g"), 1);
+    }
+}
+
+#[test]
+fn a_missing_topic_is_created_and_owed_letters_survive_a_restart() {
+    let (mut rig, mut member) = holding(&[("errors.deadletterqueue.auto.create.topics.enable", "true")], 7);
+    assert_eq!(member.acknowledge(&mut rig, &[(0, 1, &[REJECT])]), 0);
+    let (_, asked) = rig.asked().pop().expect("a request to the controller");
+    let request: CreateTopicsRequest<'_> = decode(&asked.body, asked.version);
+    let topic = &request.topics[0];
+    assert_eq!((&*topic.name, &*topic.configs[0].name), ("dlq.g", "errors.deadletterqueue.group.enable"));
+    assert_eq!(stored(&mut rig), "0 0-1:3x1");
+    rig.restart();
+    assert_eq!(Member::new(&mut rig, "a").fetch(&mut rig), "2-4");
+    create_topic(&mut rig);
+    assert_eq!((written(&mut rig).len(), stored(&mut rig)), (2, "0 0-1:4x1".to_owned()));
+}
+
+#[test]
+fn letters_go_to_the_broker_that_leads_their_partition_and_are_retried() {
+    let (mut rig, mut member) = holding(&[], 7);
+    create_topic(&mut rig);
+    rig.apply(&[broker(2, false), partition_in(6, LETTERS, 0, &[2], &[2], 2)]);
+    rig.join();
+    assert_eq!(member.acknowledge(&mut rig, &[(2, 2, &[REJECT])]), 0);
+    for error_code in [19, 0] {
+        assert_eq!(stored(&mut rig), "0 2-2:3x1");
+        rig.pass(300);
+        let mut call = rig.call().expect("a request");
+        if call.key == ApiKey::ApiVersions {
+            let api_keys = vec![ApiVersion { api_key: 0, min_version: 3, max_version: 13 }];
+            rig.reply(
+                &call,
+                Some(&encode(call.version, &ApiVersionsResponse { api_keys, ..Default::default() })),
+            );
+            call = rig.call().expect("a Produce");
+        }
+        let request: ProduceRequest<'_> = decode(&call.body, call.version);
+        let topic = &request.topic_data[0];
+        assert_eq!((request.acks, topic.topic_id), (-1, uuid(LETTERS)));
+        let records = topic.partition_data[0].records.as_deref().expect("records");
+        assert_eq!(letters(records), ["- 0 t 0 2 g 1 Offset rejected by client."]);
+        let partition_responses = vec![PartitionProduceResponse { error_code, ..Default::default() }];
+        let responses = vec![TopicProduceResponse { partition_responses, ..Default::default() }];
+        rig.reply(&call, Some(&encode(call.version, &ProduceResponse { responses, ..Default::default() })));
+    }
+    assert_eq!(stored(&mut rig), "0 2-2:4x1");
+}

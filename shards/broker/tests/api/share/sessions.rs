@@ -1,0 +1,158 @@
+//! Share sessions, and requests that are rejected before they reach a share-partition.
+
+use protocol::client::share_fetch::ForgottenTopic;
+use protocol::enums::{AclOperation, ResourceType};
+
+use super::*;
+use crate::acls::{self, ANYONE, allow};
+
+#[test]
+fn a_session_counts_epochs_over_both_apis_and_any_connection() {
+    let mut rig = started(&[]);
+    produce(&mut rig, 0, 10);
+    let mut member = Member::new(&mut rig, "a");
+    let mut with_epoch = |rig: &mut Rig, epoch, acknowledges: bool| {
+        member.request.share_session_epoch = epoch;
+        member.conn = rig.connect(epoch.rem_euclid(2) as u16, ListenerId(0));
+        if acknowledges {
+            member.acknowledge(rig, &[(0, 4, &[ACCEPT])]).to_string()
+        } else {
+            member.fetch(rig)
+        }
+    };
+    let script = [
+        (1, false, "error 122"),
+        (-1, true, "122"),
+        (0, true, "123"),
+        (0, false, "0-9"),
+        (2, false, "error 123"),
+        (-2, true, "123"),
+        (1, false, ""),
+        // Opening it again keeps the locks.
+        (0, false, ""),
+        (1, true, "0"),
+        (-1, false, ""),
+        (2, false, "error 122"),
+        (0, false, "5-9x2"),
+    ];
+    for (epoch, acknowledges, expected) in script {
+        assert_eq!(with_epoch(&mut rig, epoch, acknowledges), expected, "epoch {epoch}");
+    }
+}
+
+#[test]
+fn closing_the_connection_releases_even_forgotten_partitions_and_ends_a_pending_fetch() {
+    let mut rig = started(&[]);
+    produce(&mut rig, 0, 10);
+    let mut first = Member::new(&mut rig, "a");
+    assert_eq!(first.fetch(&mut rig), "0-9");
+    let mut first = first.of(&[1]).with(|it| {
+        it.forgotten_topics_data = vec![ForgottenTopic { topic_id: uuid(TOPIC), partitions: vec![0] }];
+        it.max_wait_ms = 20_000;
+    });
+    let pending = first.send(&mut rig, &[]);
+    let mut second = Member::new(&mut rig, "b").of(&[0, 1]).with(|it| it.max_wait_ms = 20_000);
+    let sent = second.send(&mut rig, &[]);
+    rig.hang_up(pending);
+    rig.pass(10);
+    assert_eq!(poll(&mut rig, sent).as_deref(), Some("0-9x2"));
+    produce(&mut rig, 1, 3);
+    assert_eq!(second.fetch(&mut rig), "p1:0-2");
+}
+
+#[test]
+fn only_the_first_response_lists_partitions_without_news() {
+    let mut rig = started(&[]);
+    let mut member = Member::new(&mut rig, "a").of(&[0, 1, 1, 9]);
+    for expected in [vec![(0, 0), (1, 0), (9, 3)], vec![(9, 3)]] {
+        let sent = member.send(&mut rig, &[]);
+        let response = response(&mut rig, sent);
+        let rows = response.responses[0].partitions.iter().map(|row| (row.partition_index, row.error_code));
+        assert_eq!((Vec::from_iter(rows), response.acquisition_lock_timeout_ms), (expected, 30_000));
+    }
+}
+
+#[test]
+fn bad_requests_get_kafkas_codes() {
+    let mut rig = started(&[]);
+    type Change = fn(&mut ShareFetchRequest<'static>);
+    let cases: [(Change, &str); 8] = [
+        (|it| it.group_id = None, "error 42"),
+        (|it| it.member_id = None, "error 42"),
+        (|it| it.member_id = Some("m".repeat(40).into()), "error 42"),
+        (|it| it.is_renew_ack = true, "error 42"),
+        (|it| it.topics[0].partitions[0].acknowledgement_batches.push(Default::default()), "error 42"),
+        (|it| it.share_acquire_mode = 7, "error -1"),
+        (|it| it.topics[0].topic_id = uuid(9), "!100"),
+        (|it| it.group_id = Some("nobody".into()), "!-1"),
+    ];
+    for (change, expected) in cases {
+        assert_eq!(Member::new(&mut rig, "a").with(change).fetch(&mut rig), expected);
+    }
+    rig.apply(&[feature("share.version", 0)]);
+    assert_eq!(Member::new(&mut rig, "a").fetch(&mut rig), "error 35");
+}
+
+#[test]
+fn bad_acknowledgements_change_nothing() {
+    let mut rig = started(&[]);
+    produce(&mut rig, 0, 20);
+    let mut member = Member::new(&mut rig, "a");
+    assert_eq!(member.fetch(&mut rig), "0-19");
+    type Batch = (i64, i64, &'static [i8]);
+    let cases: [(&[Batch], i16); 9] = [
+        (&[(5, 6, &[ACCEPT]), (0, 1, &[ACCEPT])], 42),
+        (&[(6, 5, &[ACCEPT])], 42),
+        (&[(0, 2, &[ACCEPT, GAP])], 42),
+        (&[(0, 2, &[])], 42),
+        (&[(0, 2, &[9])], 42),
+        (&[(0, 1, &[ACCEPT]), (19, 20, &[ACCEPT])], 42),
+        (&[(i64::MIN, i64::MAX, &[ACCEPT, ACCEPT])], 42),
+        (&[(0, i64::MAX, &[ACCEPT])], 42),
+        (&[(8, 10, &[ACCEPT]), (10, 11, &[ACCEPT])], 121),
+    ];
+    for (batches, expected) in cases {
+        assert_eq!(member.acknowledge(&mut rig, batches), expected, "{batches:?}");
+    }
+    let sent = member.send(&mut rig, &[(0, 0, &[RENEW])]);
+    assert_eq!(wait(&mut rig, sent), "ack!42");
+    let mut other = Member::new(&mut rig, "b");
+    assert_eq!(
+        (other.fetch(&mut rig), other.acknowledge(&mut rig, &[(0, 0, &[ACCEPT])])),
+        (String::new(), 121)
+    );
+    assert_eq!(stored(&mut rig), "0");
+    assert_eq!(member.acknowledge(&mut rig, &[(0, 3, &[ACCEPT, GAP, RELEASE, REJECT])]), 0);
+    assert_eq!(stored(&mut rig), "0 0-0:2x1 1-1:4x1 2-2:0x1 3-3:4x1");
+    assert_eq!(other.acknowledge(&mut rig, &[(0, 1, &[REJECT])]), 0, "below the start offset");
+}
+
+#[test]
+fn sessions_are_bounded_per_broker() {
+    let mut rig = started(&[("group.share.max.share.sessions", "2"), ("group.share.max.size", "2")]);
+    let mut members = ["a", "b", "c"].map(|id| Member::new(&mut rig, id));
+    assert_eq!(members.each_mut().map(|member| member.fetch(&mut rig)), ["", "", "error 133"]);
+    members[0].close(&mut rig);
+    let all: Vec<i32> = (0..50_001).collect();
+    assert_eq!(Member::new(&mut rig, "c").of(&all).fetch(&mut rig), "error 133");
+    assert_eq!(Member::new(&mut rig, "c").fetch(&mut rig), "");
+}
+
+#[test]
+fn a_member_needs_read_on_the_group_and_on_the_topic() {
+    let mut rig = started(&[]);
+    produce(&mut rig, 0, 1);
+    let reads = [(ResourceType::Group, "g"), (ResourceType::Topic, "t")]
+        .map(|(kind, name)| allow(ANYONE, AclOperation::Read, kind, name));
+    rig.shape.props.push((acls::AUTHORIZER.0, acls::AUTHORIZER.1.into()));
+    rig.restart();
+    assert_eq!(Member::new(&mut rig, "a").fetch(&mut rig), "error 30");
+    acls::publish(&mut rig, &reads[..1]);
+    let mut member = Member::new(&mut rig, "a");
+    assert_eq!(
+        (member.fetch(&mut rig), member.acknowledge(&mut rig, &[(0, 0, &[ACCEPT])])),
+        ("!29".to_owned(), 29)
+    );
+    acls::publish(&mut rig, &reads);
+    assert_eq!(member.fetch(&mut rig), "0-0");
+}
