@@ -149,6 +149,14 @@ pub fn evict(file: &File) -> io::Result<()> {
     }
 }
 
+/// Starts to write a range of a file to the disk, and does not wait.
+pub fn start_write_back(file: &File, range: std::ops::Range<u64>) -> io::Result<()> {
+    let (from, len) = (range.start as _, (range.end - range.start) as _);
+    // SAFETY: no pointers are passed.
+    check(unsafe { libc::sync_file_range(file.as_raw_fd(), from, len, libc::SYNC_FILE_RANGE_WRITE) })
+        .map(drop)
+}
+
 /// Sends a range of a file from the page cache; how much was sent.
 pub fn send_file(socket: &TcpStream, file: &File, position: u64, len: usize) -> io::Result<usize> {
     let mut offset = position as libc::off_t;
@@ -233,9 +241,18 @@ impl Cpus {
 
 /// Has the calling thread run before all that is not the kernel's; it must not run for long.
 pub fn go_first() -> io::Result<()> {
-    let priority = libc::sched_param { sched_priority: 1 };
+    schedule(libc::SCHED_FIFO, 1)
+}
+
+/// The calling thread keeps its share of the CPU, but does not preempt another when it wakes.
+pub fn never_preempt() -> io::Result<()> {
+    schedule(libc::SCHED_BATCH, 0)
+}
+
+fn schedule(policy: i32, sched_priority: i32) -> io::Result<()> {
+    let priority = libc::sched_param { sched_priority };
     // SAFETY: the struct lives through the call, which only reads it.
-    check(unsafe { libc::sched_setscheduler(0, libc::SCHED_FIFO, &raw const priority) }).map(drop)
+    check(unsafe { libc::sched_setscheduler(0, policy, &raw const priority) }).map(drop)
 }
 
 /// Gives a thread the niceness of the calling one, plus `change`.

@@ -8,5 +8,6 @@
 mod partition;
 mod requests;
 mod server;
+mod write_back;
 
 pub use server::serve;

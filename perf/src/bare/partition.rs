@@ -2,13 +2,14 @@
 
 use std::fs::File;
 use std::io::{self, IoSlice};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::Arc;
 
 use protocol::records::{HEAD_SIZE, peek_header, stamp};
 use protocol::{LeaderEpoch, Offset};
 
+use super::write_back::WriteBack;
 use crate::sys;
 
 /// How many bytes lie between two entries of the index at least, as in Kafka.
@@ -36,7 +37,12 @@ pub struct Partition {
 impl Partition {
     /// An empty one.
     pub fn create(path: &Path) -> io::Result<Self> {
-        let file = File::options().create_new(true).read(true).write(true).open(path)?;
+        let file = File::options()
+            .create_new(true)
+            .read(true)
+            .write(true)
+            .custom_flags(libc::O_NOATIME)
+            .open(path)?;
         Ok(Self {
             file: Arc::new(file),
             index: Vec::new(),
@@ -73,16 +79,22 @@ impl Partition {
     }
 
     /// Writes what was queued; `bytes(connection, at, len)` is where it lies.
-    pub fn write<'b>(&mut self, bytes: impl Fn(usize, usize, usize) -> &'b [u8]) -> io::Result<()> {
+    pub fn write<'b>(
+        &mut self,
+        write_back: &mut WriteBack,
+        bytes: impl Fn(usize, usize, usize) -> &'b [u8],
+    ) -> io::Result<()> {
         let buffers =
             self.queued.drain(..).map(|(connection, at, len)| IoSlice::new(bytes(connection, at, len)));
         let mut buffers: Vec<IoSlice<'_>> = buffers.collect();
+        let begin = self.size;
         let mut rest = &mut buffers[..];
         while !rest.is_empty() {
             let written = sys::write_at(&self.file, rest, self.size)?;
             self.size += written as u64;
             IoSlice::advance_slices(&mut rest, written);
         }
+        write_back.on_append(&self.file, begin..self.size);
         self.queued_size = 0;
         self.end = self.planned;
         Ok(())

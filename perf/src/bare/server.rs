@@ -16,6 +16,7 @@ use protocol::{ApiKey, Reader, Uuid};
 
 use super::partition::Partition;
 use super::requests;
+use super::write_back::WriteBack;
 use crate::clock;
 use crate::sys::{self, Epoll, Ready};
 use crate::template::PRODUCE_VERSION;
@@ -93,6 +94,7 @@ struct Connection {
 struct Server {
     epoll: Epoll,
     topics: Topics,
+    write_back: WriteBack,
     connections: Vec<Option<Connection>>,
     /// Partitions with something to write.
     dirty: Vec<(usize, usize)>,
@@ -108,8 +110,14 @@ pub fn serve(port: u16, dir: PathBuf) -> io::Result<()> {
     let epoll = Epoll::new()?;
     epoll.add(&listener, LISTENER)?;
     let topics = Topics { dir, port, list: Vec::new(), producers: 0 };
-    let mut server =
-        Server { epoll, topics, connections: Vec::new(), dirty: Vec::new(), touched: Vec::new() };
+    let mut server = Server {
+        epoll,
+        topics,
+        write_back: WriteBack::start(),
+        connections: Vec::new(),
+        dirty: Vec::new(),
+        touched: Vec::new(),
+    };
     let mut ready = vec![Ready::NONE; 1024];
     loop {
         let timeout_ms = server.next_deadline_ms();
@@ -188,7 +196,7 @@ impl Server {
         for (topic, partition) in self.dirty.drain(..) {
             let partition = &mut self.topics.list[topic].partitions[partition];
             let connections = &self.connections;
-            partition.write(|connection, at, len| match &connections[connection] {
+            partition.write(&mut self.write_back, |connection, at, len| match &connections[connection] {
                 Some(connection) => &connection.input[at..at + len],
                 None => &[],
             })?;
