@@ -450,7 +450,7 @@ pub static TABLE: &[Metric] = table! {
     gauge("kafka.coordinator.group:type=GroupMetadataManager,name=NumGroupsEmpty", |v, out| one(out, groups(v, "classic", "Empty"))).of_groups();
     /// Groups that this broker coordinates, by protocol.
     attribute("kafka.server:type=group-coordinator-metrics,protocol=*", "group-count", |v, out| {
-        for kind in ["classic", "consumer"] {
+        for kind in ["classic", "consumer", "share", "streams"] {
             out(&[kind], groups(v, kind, "").into());
         }
     }).of_groups();
@@ -458,6 +458,10 @@ pub static TABLE: &[Metric] = table! {
     attribute("kafka.server:type=group-coordinator-metrics,state=*", "classic-group-count", |v, out| states(v, out, "classic", &["PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty"])).of_groups();
     /// Consumer groups (KIP-848) that this broker coordinates, by state.
     attribute("kafka.server:type=group-coordinator-metrics,state=*", "consumer-group-count", |v, out| states(v, out, "consumer", &["Empty", "Assigning", "Reconciling", "Stable", "Dead"])).of_groups();
+    /// Share groups that this broker coordinates, by state.
+    attribute("kafka.server:type=group-coordinator-metrics,state=*", "share-group-count", |v, out| states(v, out, "share", &["Empty", "Stable", "Dead"])).of_groups();
+    /// Streams groups that this broker coordinates, by state.
+    attribute("kafka.server:type=group-coordinator-metrics,state=*", "streams-group-count", |v, out| states(v, out, "streams", &["Empty", "NotReady", "Assigning", "Reconciling", "Stable", "Dead"])).of_groups();
     // The process, under the names that exporters for the JVM give it. There is no JVM: its heap is the memory that nothing else holds, and
     // there is no collector that could take time.
     /// CPU time of the process: seconds for Prometheus, nanoseconds for Jolokia.

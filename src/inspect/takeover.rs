@@ -11,11 +11,7 @@ use crate::settings;
 use metadata::config::Props;
 use metadata::config::static_config::StaticConfig;
 use metadata::image::Image;
-use protocol::compress::{Scratch, decompress};
-use protocol::group::Key;
-use protocol::records::{MixedBatch, MixedBatches, Records};
 use protocol::{Offset, Uuid};
-use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use storage::jobs::dir::{HeldDir, LogDir, PartitionDir, open_log_dir};
@@ -27,12 +23,6 @@ use storage::names::{self, DirKind, DirName};
 use storage::{Disk, LogConfig};
 
 const METADATA_DIR: &str = "__cluster_metadata-0";
-/// Where groups are kept.
-const GROUPS_TOPIC: &str = "__consumer_offsets";
-/// What one batch may unpack to.
-const UNPACKED_BYTES_MAX: u64 = 1 << 30;
-/// So many groups are named, the others counted.
-const NAMES_COUNT_MAX: usize = 20;
 
 /// What is to be said, by what it means for whoever asks.
 #[derive(Default)]
@@ -125,7 +115,6 @@ fn look(dirs: &[&Path], found: &mut Findings) -> Result<(), String> {
     }
     missing(&examined.image, first.node_id, &partitions, found);
     unserved(&examined.image, found);
-    found.unserved.extend(UnservedGroups::read(&partitions).describe());
     Ok(())
 }
 
@@ -348,96 +337,9 @@ fn unserved(image: &Image, found: &mut Findings) {
     }
 }
 
-/// Groups whose protocols are not built here yet, by name.
-#[derive(Default)]
-struct UnservedGroups {
-    share: BTreeSet<String>,
-    streams: BTreeSet<String>,
-}
-
-impl UnservedGroups {
-    /// Those that Kafka has left in log dirs. What cannot be read is passed over: others speak of damage.
-    fn read(dirs: &[LogDir]) -> Self {
-        let mut groups = Self::default();
-        let partitions = dirs.iter().flat_map(|dir| &dir.partitions);
-        for partition in partitions.filter(|partition| {
-            partition.name.kind == DirKind::Current && partition.name.topic == GROUPS_TOPIC
-        }) {
-            let mut segments = StdDisk.list(&partition.path).unwrap_or_default();
-            segments.retain(|entry| entry.name.ends_with(names::LOG));
-            // The newest record of a group counts. The names are numbers of the same length.
-            segments.sort_unstable_by(|a, b| a.name.cmp(&b.name));
-            for segment in segments {
-                let bytes = std::fs::read(partition.path.join(segment.name)).unwrap_or_default();
-                groups.take_in(&bytes);
-            }
-        }
-        groups
-    }
-
-    /// A group has its name for as long as it has an epoch, which is what these records say.
-    fn take_in(&mut self, segment: &[u8]) {
-        let (mut scratch, mut unpacked) = (Scratch::default(), Vec::new());
-        for batch in MixedBatches::new(segment).map_while(Result::ok) {
-            // Older than any such group.
-            let MixedBatch::V2(batch) = batch else { continue };
-            unpacked.clear();
-            let records = match (batch.records(), batch.codec()) {
-                (Some(records), _) => records,
-                (None, Ok(codec)) => {
-                    let (magic, packed) = (batch.magic(), batch.payload());
-                    let _ = decompress(codec, magic, packed, UNPACKED_BYTES_MAX, &mut scratch, &mut unpacked);
-                    Records::new(&unpacked, batch.record_count())
-                }
-                (None, Err(_)) => continue,
-            };
-            for record in records.map_while(Result::ok).filter(|_| !batch.is_control()) {
-                let (groups, name) = match Key::decode_framed(record.key.unwrap_or_default()) {
-                    Ok(Key::ShareGroupMetadata(key)) => (&mut self.share, key.group_id),
-                    Ok(Key::StreamsGroupMetadata(key)) => (&mut self.streams, key.group_id),
-                    _ => continue,
-                };
-                match record.value {
-                    Some(_) => groups.insert(name.into_owned()),
-                    None => groups.remove(&*name),
-                };
-            }
-        }
-    }
-
-    /// A line for each kind.
-    fn describe(&self) -> Vec<String> {
-        let kinds = [
-            (
-                "share",
-                "other consumers with such a group.id are refused here: let them take another one",
-                &self.share,
-            ),
-            (
-                "streams",
-                "an application that starts here with group.protocol=classic under such an id is refused: start it once as classic on \
-                 Kafka first, or take another id",
-                &self.streams,
-            ),
-        ];
-        let describe = |(kind, advice, groups): (&str, &str, &BTreeSet<String>)| {
-            let mut names: Vec<&str> = groups.iter().take(NAMES_COUNT_MAX).map(String::as_str).collect();
-            if groups.len() > NAMES_COUNT_MAX {
-                names.push("...");
-            }
-            let names = names.join(", ");
-            format!("{} {kind} groups ({names}), handed back to Kafka as they are; {advice}", groups.len())
-        };
-        kinds.into_iter().filter(|(.., groups)| !groups.is_empty()).map(describe).collect()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::Timestamp;
-    use protocol::compress::{Codec, Compression};
-    use protocol::records::BatchBuilder;
 
     #[test]
     fn a_dir_of_the_metadata_log_alone_is_no_log_dir_unless_there_is_no_other() {
@@ -463,23 +365,5 @@ mod tests {
         assert_eq!(log_dirs(&dirs, &[found(&[METADATA_DIR, "t-0"]), found(&[])]), dirs);
         assert_eq!(log_dirs(&dirs[..1], &[alone]), dirs[..1]);
         std::fs::remove_dir_all(&root).unwrap();
-    }
-
-    #[test]
-    fn groups_that_are_not_served_are_named_until_their_last_record() {
-        let mut groups = UnservedGroups::default();
-        let mut check = |compression, records: &[(u8, &str, bool)], expected: [&[&str]; 2]| {
-            let mut batch = BatchBuilder::new(Offset::ZERO).compression(compression);
-            for (kind, name, holds) in records {
-                let key = [&[0, *kind, 0, name.len() as u8], name.as_bytes()].concat();
-                batch.append(Timestamp(0), Some(&key), holds.then_some(&[0, 0][..]), []);
-            }
-            groups.take_in(&batch.finish());
-            assert!(groups.share.iter().eq(expected[0]) && groups.streams.iter().eq(expected[1]));
-        };
-        let records = [(17, "app", true), (17, "gone", true), (11, "queue", true), (3, "plain", true)];
-        check(Compression::NONE, &records, [&["queue"], &["app", "gone"]]);
-        check(Compression::new(Codec::Gzip), &[(17, "gone", false)], [&["queue"], &["app"]]);
-        assert_eq!(groups.describe().len(), 2);
     }
 }

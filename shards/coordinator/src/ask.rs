@@ -12,12 +12,19 @@
 
 use std::sync::Arc;
 
+use protocol::client::alter_share_group_offsets::{
+    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse,
+};
 use protocol::client::consumer_group_describe as consumer_describe;
 use protocol::client::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
 };
 use protocol::client::delete_groups::DeletableGroupResult;
+use protocol::client::delete_share_group_offsets::{
+    DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse,
+};
 use protocol::client::describe_groups::DescribedGroup;
+use protocol::client::describe_share_group_offsets::DescribeShareGroupOffsetsResponseGroup;
 use protocol::client::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 use protocol::client::join_group::{JoinGroupRequest, JoinGroupResponse};
 use protocol::client::leave_group::{LeaveGroupRequest, LeaveGroupResponse};
@@ -25,13 +32,17 @@ use protocol::client::list_groups::ListGroupsResponse;
 use protocol::client::offset_commit::{OffsetCommitRequest, OffsetCommitResponse};
 use protocol::client::offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
 use protocol::client::offset_fetch::{OffsetFetchRequestGroup, OffsetFetchResponseGroup};
+use protocol::client::share_group_heartbeat::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
+use protocol::client::streams_group_heartbeat::StreamsGroupHeartbeatRequest;
 use protocol::client::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use protocol::client::txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
+use protocol::client::{share_group_describe, streams_group_describe};
 use protocol::{EncodeError, ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId};
 
 use crate::log::LogEvent;
 use crate::overview::GroupFilter;
 use crate::record::Record;
+use crate::streams::HeartbeatResult;
 use crate::topics::TopicFilter;
 use crate::work::Work;
 
@@ -75,6 +86,19 @@ pub enum Request {
     ConsumerHeartbeat(ConsumerGroupHeartbeatRequest<'static>),
     /// ConsumerGroupDescribe of one group.
     ConsumerDescribe(String),
+    ShareHeartbeat(ShareGroupHeartbeatRequest<'static>),
+    /// ShareGroupDescribe of one group.
+    ShareDescribe(String),
+    /// The partitions for which a share group has state, for a DescribeShareGroupOffsets of all topics.
+    SharePartitions(String),
+    AlterShareOffsets(AlterShareGroupOffsetsRequest<'static>),
+    DeleteShareOffsets(DeleteShareGroupOffsetsRequest<'static>),
+    StreamsHeartbeat(Box<StreamsGroupHeartbeatRequest<'static>>),
+    /// StreamsGroupDescribe of one group.
+    StreamsDescribe {
+        group: String,
+        wants_topology_description: bool,
+    },
     /// TxnOffsetCommit: offsets that hold when their transaction is committed. The host has had the transaction verified.
     CommitInTransaction(TxnOffsetCommitRequest<'static>),
     /// A transaction has ended that has written to this partition: its marker is to be written, and its offsets hold or go. Of all groups.
@@ -87,12 +111,20 @@ impl Request {
     pub fn reads_committed(&self) -> bool {
         match self {
             Self::List(_) | Self::Describe(_) | Self::ConsumerDescribe(_) => true,
+            Self::ShareDescribe(_) | Self::SharePartitions(_) | Self::StreamsDescribe { .. } => true,
             // The epoch of a KIP-848 member is checked against the newest state.
             Self::Fetch { group, require_stable } => {
                 !require_stable && group.member_id.is_none() && group.member_epoch < 0
             }
             _ => false,
         }
+    }
+
+    /// Whether the response may come in a later turn: after other members, a job, or the share coordinator.
+    #[must_use]
+    pub fn may_wait(&self) -> bool {
+        matches!(self, Self::Join(_) | Self::Sync(_) | Self::ConsumerHeartbeat(_) | Self::ShareHeartbeat(_))
+            || matches!(self, Self::Delete(_) | Self::AlterShareOffsets(_) | Self::DeleteShareOffsets(_))
     }
 
     /// The group that it is about; none where it is about all of a partition.
@@ -109,6 +141,13 @@ impl Request {
             Self::ConsumerHeartbeat(request) => Some(&request.group_id),
             Self::Describe(group) | Self::Delete(group) | Self::ConsumerDescribe(group) => Some(group),
             Self::CommitInTransaction(request) => Some(&request.group_id),
+            Self::ShareHeartbeat(request) => Some(&request.group_id),
+            Self::AlterShareOffsets(request) => Some(&request.group_id),
+            Self::DeleteShareOffsets(request) => Some(&request.group_id),
+            Self::StreamsHeartbeat(request) => Some(&request.group_id),
+            Self::ShareDescribe(group)
+            | Self::SharePartitions(group)
+            | Self::StreamsDescribe { group, .. } => Some(group),
             Self::List(_) | Self::Mark(_) => None,
         }
     }
@@ -129,6 +168,13 @@ pub enum Response {
     List(ListGroupsResponse<'static>),
     ConsumerHeartbeat(ConsumerGroupHeartbeatResponse<'static>),
     ConsumerDescribe(consumer_describe::DescribedGroup<'static>),
+    ShareHeartbeat(ShareGroupHeartbeatResponse<'static>),
+    ShareDescribe(share_group_describe::DescribedGroup<'static>),
+    SharePartitions(DescribeShareGroupOffsetsResponseGroup<'static>),
+    AlterShareOffsets(AlterShareGroupOffsetsResponse<'static>),
+    DeleteShareOffsets(DeleteShareGroupOffsetsResponse<'static>),
+    StreamsHeartbeat(Box<HeartbeatResult>),
+    StreamsDescribe(Box<streams_group_describe::DescribedGroup<'static>>),
     CommitInTransaction(TxnOffsetCommitResponse<'static>),
     Mark(ErrorCode),
 }

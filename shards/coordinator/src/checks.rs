@@ -4,17 +4,13 @@
 //! The group id "" may have committed offsets, as with Kafka, but no members.
 
 use protocol::ErrorCode;
-use protocol::client::consumer_group_describe::DescribedGroup;
-use protocol::client::consumer_group_heartbeat::ConsumerGroupHeartbeatResponse;
-use protocol::client::delete_groups::DeletableGroupResult;
 use protocol::client::heartbeat::HeartbeatResponse;
 use protocol::client::leave_group::{LeaveGroupRequest, LeaveGroupResponse, MemberIdentity};
-use protocol::client::offset_delete::OffsetDeleteResponse;
 use protocol::client::sync_group::{SyncGroupRequest, SyncGroupResponse};
 
 use crate::ask::{Client, Request, Response};
 use crate::settings::Settings;
-use crate::{classic, consumer, offsets, transactional};
+use crate::{classic, consumer, errors, share, streams};
 
 /// How many protocols a member may speak. All of its group's are looked through at each rebalance, and clients have a few.
 const PROTOCOLS_COUNT_MAX: usize = 1_000;
@@ -51,33 +47,18 @@ pub fn refusal(version: i16, settings: &Settings, request: &Request) -> Option<R
         Request::ConsumerHeartbeat(heartbeat) => {
             consumer::heartbeat::refusal(settings, version, heartbeat).map(Response::ConsumerHeartbeat)
         }
-        Request::Heartbeat(_) if has_no_group => Some(Response::Heartbeat(HeartbeatResponse {
-            error_code: invalid_group,
-            ..HeartbeatResponse::default()
-        })),
-        Request::Leave(_) if has_no_group => Some(Response::Leave(LeaveGroupResponse {
-            error_code: invalid_group,
-            ..LeaveGroupResponse::default()
-        })),
-        Request::DeleteOffsets(_) if has_no_group => Some(Response::DeleteOffsets(OffsetDeleteResponse {
-            error_code: invalid_group,
-            ..OffsetDeleteResponse::default()
-        })),
-        Request::CommitInTransaction(commit) if has_no_group => Some(Response::CommitInTransaction(
-            transactional::refusal(commit.clone(), ErrorCode::InvalidGroupId),
-        )),
-        Request::ConsumerDescribe(_) if has_no_group => Some(Response::ConsumerDescribe(DescribedGroup {
-            error_code: invalid_group,
-            ..DescribedGroup::default()
-        })),
+        Request::ShareHeartbeat(heartbeat) => {
+            share::heartbeat::refusal(heartbeat).map(Response::ShareHeartbeat)
+        }
+        Request::StreamsHeartbeat(heartbeat) => streams::heartbeat::refusal(heartbeat),
+        _ if has_no_group => Some(errors::to_request(request, version, ErrorCode::InvalidGroupId)),
         _ => None,
     }
 }
 
-/// The answer to a request about a share or streams group, as Kafka gives it while such a group has members. What it has committed is
-/// told, and that it is no group of this kind.
+/// The response to a request of the classic protocol for a share or streams group.
 #[must_use]
-pub fn unserved(client: &Client, request: &Request) -> Option<Response> {
+pub fn not_classic(client: &Client, request: &Request) -> Option<Response> {
     let unknown_member = ErrorCode::UnknownMemberId.code();
     Some(match request {
         Request::Join(join) => {
@@ -92,26 +73,6 @@ pub fn unserved(client: &Client, request: &Request) -> Option<Response> {
         }
         Request::Leave(_) => {
             Response::Leave(LeaveGroupResponse { error_code: unknown_member, ..Default::default() })
-        }
-        Request::Commit(commit) => Response::Commit(offsets::refusal(commit, ErrorCode::UnknownMemberId)),
-        Request::CommitInTransaction(commit) => {
-            Response::CommitInTransaction(transactional::refusal(commit.clone(), ErrorCode::UnknownMemberId))
-        }
-        Request::DeleteOffsets(_) => Response::DeleteOffsets(OffsetDeleteResponse {
-            error_code: ErrorCode::NonEmptyGroup.code(),
-            ..OffsetDeleteResponse::default()
-        }),
-        Request::Delete(name) => Response::Delete(DeletableGroupResult {
-            group_id: name.clone().into(),
-            error_code: ErrorCode::NonEmptyGroup.code(),
-            error_message: None,
-        }),
-        Request::ConsumerHeartbeat(heartbeat) => {
-            Response::ConsumerHeartbeat(ConsumerGroupHeartbeatResponse {
-                error_code: ErrorCode::GroupIdNotFound.code(),
-                error_message: Some(format!("Group {} is not a consumer group.", heartbeat.group_id).into()),
-                ..ConsumerGroupHeartbeatResponse::default()
-            })
         }
         _ => return None,
     })
@@ -129,6 +90,11 @@ pub fn lacks_name(request: &Request) -> bool {
             | Request::DeleteOffsets(_)
             | Request::CommitInTransaction(_)
             | Request::ConsumerDescribe(_)
+            | Request::ShareDescribe(_)
+            | Request::SharePartitions(_)
+            | Request::AlterShareOffsets(_)
+            | Request::DeleteShareOffsets(_)
+            | Request::StreamsDescribe { .. }
     );
     needs_name && request.group() == Some("")
 }

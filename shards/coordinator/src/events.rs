@@ -1,10 +1,10 @@
-//! The log messages of classic groups and of KIP-848 groups, so that both kinds use the same words and fields.
+//! The log messages of groups, so that all types use the same words and fields.
 //!
 //! Heartbeats and offset commits that change no membership log nothing.
 
 use std::collections::BTreeSet;
 
-use protocol::Mono;
+use protocol::{ErrorCode, Mono};
 
 use crate::log::LogEvent;
 use crate::record::Record;
@@ -12,6 +12,8 @@ use crate::record::Record;
 /// The group types, as ListGroups names them.
 pub const CLASSIC: &str = "classic";
 pub const CONSUMER: &str = "consumer";
+pub const SHARE: &str = "share";
+pub const STREAMS: &str = "streams";
 
 /// The member that an event is about.
 #[derive(Clone, Default, Debug)]
@@ -33,6 +35,9 @@ pub struct Cause {
 
 pub const JOINED: &str = "member joined";
 pub const LEFT: &str = "member left";
+pub const AWAY: &str = "static member left and keeps its assignment";
+pub const REJOINED: &str = "static member rejoined";
+pub const TOPICS_CHANGED: &str = "subscribed topics or their partitions changed";
 pub const REMOVED: &str = "member removed by an administrator";
 pub const SUBSCRIPTION_CHANGED: &str = "member changed its subscription";
 pub const SESSION_TIMEOUT: &str = "no heartbeat within the session timeout";
@@ -122,6 +127,30 @@ pub fn group_deleted(group: &str, offsets_count: usize) -> LogEvent {
 
 pub fn group_expired(group: &str) -> LogEvent {
     event("empty group expired; deleting it", group)
+}
+
+pub fn share_state_failed(group: &str, partitions_count: usize, error: ErrorCode) -> LogEvent {
+    LogEvent::warn("share coordinator did not initialize or delete the state of a share group")
+        .with("group", group)
+        .with("partitions", partitions_count)
+        .with("error", error.name())
+}
+
+pub fn share_offsets_altered(group: &str, partitions_count: usize) -> LogEvent {
+    event("share group offsets altered", group).with("partitions", partitions_count)
+}
+
+pub fn share_offsets_deleted(group: &str, topics: &BTreeSet<String>) -> LogEvent {
+    let topics: Vec<&str> = topics.iter().map(String::as_str).collect();
+    event("share group offsets deleted", group).with("topics", topics.join(","))
+}
+
+pub fn streams_group_not_ready(group: &str, reason: &str) -> LogEvent {
+    event("streams group is not ready; assigning no tasks", group).with("reason", reason)
+}
+
+pub fn streams_shutdown_requested(group: &str, member: &MemberFields) -> LogEvent {
+    member.add_to(event("streams group member requested the shutdown of its application", group))
 }
 
 /// None if there is no tombstone of an offset.

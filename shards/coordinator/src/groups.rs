@@ -4,8 +4,8 @@
 //! held before, so that what was never committed can be taken back. What is not in records (who waits for a rebalance, when a
 //! member was last heard of) begins anew with every load, as with Kafka.
 //!
-//! Here is what all kinds of groups share: who a request is for, writes and their undoing, timers. `classic/` and `consumer/` know
-//! the two kinds of members, `offsets.rs` what is committed, `upkeep.rs` what is done for all, `uncommitted.rs` the state before
+//! Here is what all kinds of groups share: who a request is for, writes and their undoing, timers. `classic/`, `consumer/`,
+//! `share/` and `streams/` know the members, `offsets.rs` what is committed, `upkeep.rs` what is done for all, `uncommitted.rs` the state before
 //! each write that is in flight.
 //!
 //! Invariants:
@@ -21,6 +21,7 @@ use protocol::group::group_metadata::GroupMetadataKey;
 use protocol::{ErrorCode, Mono, Now, ProducerId, Rng};
 
 use crate::ask::{Asker, Client, Kind, Output, Request, Write, WriteId};
+use crate::events::{CLASSIC, CONSUMER, SHARE, STREAMS};
 use crate::log::LogEvent;
 use crate::offsets::{Access, Offsets, Retention};
 use crate::record::Record;
@@ -28,8 +29,8 @@ use crate::settings::{GroupSettings, Settings};
 use crate::topics::{Topic, Topics};
 use crate::uncommitted::Uncommitted;
 use crate::upkeep::Upkeep;
-use crate::work::Computed;
-use crate::{checks, classic, consumer, offsets, transactional};
+use crate::work::{Computed, Outcome};
+use crate::{checks, classic, consumer, errors, modern, offsets, share, streams, transactional};
 
 /// Up to how many bytes of keys are one write where records need not stand or fall together. Small, as a topic may take no more; the host
 /// makes larger batches of them.
@@ -49,6 +50,8 @@ pub struct World<'a> {
 pub enum Group {
     Classic(classic::Group),
     Consumer(consumer::Group),
+    Share(Box<share::Group>),
+    Streams(Box<streams::Group>),
 }
 
 /// What is held under a group's name.
@@ -102,10 +105,9 @@ pub struct Groups {
     pub(crate) rng: Rng,
     /// In the order of names, so that upkeep can go on where it stopped.
     pub(crate) held: BTreeMap<Arc<str>, Held>,
-    /// Share and streams groups. They are not served yet: what they have stays as it is, offsets too.
-    pub(crate) unserved: BTreeSet<Arc<str>>,
+    pub(crate) share_operations: share::state::Operations,
     pub(crate) upkeep: Upkeep,
-    /// Of the topics that groups of KIP-848 want.
+    /// Of the topics that groups subscribe to.
     pub(crate) topic_hashes: consumer::Hashes,
     /// The groups that open transactions have written offsets for.
     pub(crate) transactions: BTreeMap<ProducerId, BTreeSet<Arc<str>>>,
@@ -129,7 +131,7 @@ impl Groups {
         Self {
             rng,
             held: BTreeMap::new(),
-            unserved: BTreeSet::new(),
+            share_operations: share::state::Operations::default(),
             upkeep: Upkeep::default(),
             topic_hashes: consumer::Hashes::default(),
             transactions: BTreeMap::new(),
@@ -146,13 +148,6 @@ impl Groups {
     /// Takes in a record of the log, while it is loaded. Nothing comes out.
     pub fn replay(&mut self, record: Record) {
         assert!(!self.is_loaded, "records are replayed before the coordinator runs");
-        if let Record::Unserved { group, value, .. } = record {
-            match value {
-                Some(_) => self.unserved.insert(group.into()),
-                None => self.unserved.remove(&*group),
-            };
-            return;
-        }
         if let Record::GroupMetadata(key, Some(_)) = &record {
             // The newer record says all about the group. One that runs knows better than its record, but this one does not run.
             if let Some(held) = self.held.get_mut(&*key.group) {
@@ -196,9 +191,22 @@ impl Groups {
             }
             return;
         };
-        if self.unserved.contains(&*name)
-            && let Some(refusal) = checks::unserved(client, &request)
-        {
+        let request = match self.share_operations.admit(&name, asker, client, request) {
+            Ok(Some(request)) => request,
+            Ok(None) => return,
+            Err(request) => {
+                let error =
+                    errors::to_request(&request, client.version, ErrorCode::CoordinatorLoadInProgress);
+                return out.push(Output::Answer(asker, error));
+            }
+        };
+        // An empty streams group gives way to the first classic member.
+        let rejects_classic = match self.group(&name) {
+            Some(Group::Share(_)) => true,
+            Some(Group::Streams(group)) => !matches!(request, Request::Join(_)) || !group.is_empty(),
+            _ => false,
+        };
+        if rejects_classic && let Some(refusal) = checks::not_classic(client, &request) {
             out.push(Output::Answer(asker, refusal));
             return;
         }
@@ -243,7 +251,32 @@ impl Groups {
             }
             Request::DeleteOffsets(delete) => offsets::delete(self, asker, &delete, out),
             Request::Describe(_) => self.describe(asker, client, &name, out),
-            Request::Delete(_) => self.delete(asker, &name, out),
+            Request::Delete(_) => match self.group(&name) {
+                Some(Group::Share(group)) if group.is_empty() => {
+                    share::state::delete_group(self, world, asker, &name, out)
+                }
+                _ => self.delete(asker, &name, out),
+            },
+            Request::ShareHeartbeat(heartbeat) => {
+                let response = share::heartbeat::heartbeat(self, world, client, &heartbeat, out);
+                out.push(Output::Answer(asker, response));
+            }
+            Request::ShareDescribe(_) => out.push(Output::Answer(asker, share::describe(self, world, &name))),
+            Request::SharePartitions(_) => {
+                out.push(Output::Answer(asker, share::list_partitions(self, world, &name)))
+            }
+            Request::AlterShareOffsets(alter) => share::state::alter_offsets(self, world, asker, &alter, out),
+            Request::DeleteShareOffsets(delete) => {
+                share::state::delete_offsets(self, world, asker, &delete, out)
+            }
+            Request::StreamsHeartbeat(heartbeat) => {
+                let response = streams::heartbeat::heartbeat(self, world, client, &heartbeat, out);
+                out.push(Output::Answer(asker, response));
+            }
+            Request::StreamsDescribe { wants_topology_description, .. } => {
+                let response = streams::describe::describe(self, world, &name, wants_topology_description);
+                out.push(Output::Answer(asker, response));
+            }
             Request::ConsumerHeartbeat(heartbeat) => {
                 consumer::heartbeat(self, world, asker, client, heartbeat, out);
             }
@@ -266,7 +299,7 @@ impl Groups {
 
     /// This write and all behind it are not in the log and never will be. The host refuses those who wait for them.
     ///
-    /// Gives back the heartbeats that waited for the assignor and depend on these writes: the host rejects them too.
+    /// Gives back the requests that waited for the assignor or the share coordinator and depend on these writes: the host rejects them too.
     pub fn taken_back(&mut self, world: &World<'_>, from: WriteId, out: &mut Vec<Output>) -> Vec<Asker> {
         let mut touched = BTreeMap::<Arc<str>, Rollback>::new();
         while let Some(undo) = self.uncommitted.pop_from(from) {
@@ -289,12 +322,22 @@ impl Groups {
                     group.is_no_classic |= rollback.was_classic;
                     consumer::taken_back(self, world, &name, from);
                 }
-                Some(Group::Consumer(_)) => {}
+                Some(Group::Share(group)) if rollback.has_new_members => {
+                    group.roll_back(from);
+                    share::resume(self, world, &name);
+                }
+                Some(Group::Streams(group)) if rollback.has_new_members => {
+                    group.roll_back(from);
+                    streams::membership::resume(self, world, &name);
+                }
+                Some(Group::Consumer(_) | Group::Share(_) | Group::Streams(_)) => {}
                 None => self.drop_vacant(&name),
             }
             self.rearm(&name);
         }
-        self.deferred.take_back(from)
+        let mut rejected = self.deferred.take_back(from);
+        rejected.extend(self.share_operations.roll_back(from));
+        rejected
     }
 
     fn undo(&mut self, world: &World<'_>, before: Before, rollback: &mut Rollback, out: &mut Vec<Output>) {
@@ -328,8 +371,23 @@ impl Groups {
 
     /// Something that it wanted to be computed is.
     pub fn computed(&mut self, world: &World<'_>, computed: Computed, out: &mut Vec<Output>) {
-        let name = computed.group.clone();
-        consumer::computed(self, world, computed, out);
+        let Computed { group: name, outcome, waiting } = computed;
+        match outcome {
+            Outcome::Match(found) => consumer::matched(self, world, &name, found),
+            Outcome::Assign { epoch, job, targets } => {
+                consumer::assigned(self, world, &name, (job, epoch), targets)
+            }
+            Outcome::AssignShare { epoch, job, targets } => {
+                share::heartbeat::assigned(self, world, &name, (job, epoch), targets);
+            }
+            Outcome::AssignStreams { epoch, job, targets } => {
+                streams::membership::assigned(self, world, &name, (job, epoch), targets);
+            }
+        }
+        self.write(Vec::new(), out);
+        if let Some(waiting) = waiting.and_then(|asker| self.deferred.remove(&name, asker)) {
+            consumer::heartbeat::proceed(self, world, &name, waiting, out);
+        }
         self.rearm(&name);
     }
 
@@ -346,6 +404,8 @@ impl Groups {
         match self.group_mut(&name) {
             Some(Group::Classic(_)) => classic::tick(self, world, &name, out),
             Some(Group::Consumer(_)) => consumer::tick(self, world, &name, out),
+            Some(Group::Share(_)) => share::tick(self, world, &name, out),
+            Some(Group::Streams(_)) => streams::membership::tick(self, world, &name, out),
             None => {}
         }
         self.rearm(&name);
@@ -359,7 +419,7 @@ impl Groups {
     }
 }
 
-/// For `classic/`, `consumer/`, `offsets.rs` and `upkeep.rs`.
+/// For the types of groups, `offsets.rs` and `upkeep.rs`.
 impl Groups {
     /// The members under that name.
     pub(crate) fn group(&self, name: &str) -> Option<&Group> {
@@ -432,7 +492,7 @@ impl Groups {
         self.write(batch, out);
     }
 
-    /// Makes a classic group of that name: of a simple one, of an empty one of KIP-848, or of nothing. Only a new one is written.
+    /// Makes a classic group of that name: of a simple one, of an empty consumer or streams group, or of nothing. Only a new one is written.
     pub(crate) fn make_classic(&mut self, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
         let mut records = match self.held.get_mut(name) {
             Some(held) if held.group.is_none() => {
@@ -459,6 +519,12 @@ impl Groups {
         let before = match record {
             Record::OffsetCommit(key, value) => return Before::Offset(held.offsets.apply(key, value)),
             Record::GroupMetadata(key, value) => classic::apply(&mut held.group, key, value),
+            record if record.is_of_share_group() => {
+                Before::Record(modern::apply::<share::Group>(&mut held.group, record))
+            }
+            record if record.is_of_streams_group() => {
+                Before::Record(modern::apply::<streams::Group>(&mut held.group, record))
+            }
             record => Before::Record(consumer::apply(&mut held.group, record)),
         };
         if held.group.is_none() {
@@ -494,6 +560,8 @@ impl Groups {
         match held.group {
             Some(Group::Classic(_)) => classic::loaded(self, world, name, None, out),
             Some(Group::Consumer(_)) => consumer::loaded(self, world, name),
+            Some(Group::Share(_)) => share::resume(self, world, name),
+            Some(Group::Streams(_)) => streams::membership::resume(self, world, name),
             None => {}
         }
     }
@@ -504,6 +572,8 @@ impl Groups {
         let due = match &held.group {
             Some(Group::Classic(group)) => group.deadline(),
             Some(Group::Consumer(group)) => group.deadline(),
+            Some(Group::Share(group)) => group.deadline(),
+            Some(Group::Streams(group)) => group.deadline(),
             None => Mono::NEVER,
         };
         let due = (due != Mono::NEVER).then_some(due);
@@ -527,6 +597,8 @@ impl Held {
         match &self.group {
             Some(Group::Classic(group)) => group.check_offsets(access),
             Some(Group::Consumer(group)) => group.check_offsets(access),
+            Some(Group::Share(group)) => group.check_offsets(access),
+            Some(Group::Streams(group)) => group.check_offsets(access),
             None => classic::Group::default().check_offsets(access),
         }
     }
@@ -536,7 +608,8 @@ impl Held {
         match &self.group {
             Some(Group::Classic(group)) => group.subscribes_to(topic),
             Some(Group::Consumer(group)) => group.subscribes_to(topic),
-            None => false,
+            Some(Group::Streams(group)) => group.subscribes_to(topic),
+            Some(Group::Share(_)) | None => false,
         }
     }
 
@@ -544,7 +617,7 @@ impl Held {
     pub(crate) fn retention(&self) -> Retention {
         match &self.group {
             Some(Group::Classic(group)) => group.retention(),
-            Some(Group::Consumer(_)) | None => Retention::SinceCommit,
+            Some(Group::Consumer(_) | Group::Share(_) | Group::Streams(_)) | None => Retention::SinceCommit,
         }
     }
 
@@ -553,6 +626,8 @@ impl Held {
         match &self.group {
             Some(Group::Classic(group)) => group.is_idle(),
             Some(Group::Consumer(group)) => group.is_empty(),
+            Some(Group::Share(group)) => group.is_empty(),
+            Some(Group::Streams(group)) => group.is_empty(),
             None => true,
         }
     }
@@ -561,6 +636,8 @@ impl Held {
     pub(crate) fn tombstones(&self, name: &str) -> Vec<Record> {
         match &self.group {
             Some(Group::Consumer(group)) => group.tombstones(name),
+            Some(Group::Share(group)) => group.tombstones(name),
+            Some(Group::Streams(group)) => group.tombstones(name),
             Some(Group::Classic(_)) | None => {
                 vec![Record::GroupMetadata(GroupMetadataKey { group: name.to_owned().into() }, None)]
             }
@@ -570,9 +647,11 @@ impl Held {
     /// Its kind and its state, as ListGroups names them.
     pub(crate) fn state(&self) -> (&'static str, &'static str) {
         match &self.group {
-            Some(Group::Classic(group)) => ("classic", group.state_name()),
-            Some(Group::Consumer(group)) => ("consumer", group.state()),
-            None => ("classic", "Empty"),
+            Some(Group::Classic(group)) => (CLASSIC, group.state_name()),
+            Some(Group::Consumer(group)) => (CONSUMER, group.state()),
+            Some(Group::Share(group)) => (SHARE, group.state()),
+            Some(Group::Streams(group)) => (STREAMS, group.state()),
+            None => (CLASSIC, "Empty"),
         }
     }
 }

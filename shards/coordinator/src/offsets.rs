@@ -54,6 +54,15 @@ pub enum Access<'a> {
     DeleteGroup,
 }
 
+impl Access<'_> {
+    /// Whether it is a commit that a consumer or streams group takes from a client that is no member.
+    pub(crate) fn needs_no_member(&self, is_group_empty: bool) -> bool {
+        let Self::Commit { member, instance, epoch, is_transactional, .. } = *self else { return false };
+        let is_stranger = epoch == -1 && member.is_empty() && instance.is_none();
+        epoch < 0 && is_group_empty || is_transactional && is_stranger
+    }
+}
+
 /// From when on the retention of a group's offsets counts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Retention {
@@ -292,12 +301,9 @@ pub(crate) fn plan_commit(
     {
         check_keys_size(&request.group_id, [("", held.offsets.len())].into_iter())?;
     }
-    let mut consumers = None;
-    match held.and_then(|held| held.group.as_mut()) {
-        Some(Group::Classic(_)) if is_transactional => {}
-        Some(Group::Classic(group)) => group.committed_by(&request.member_id, world.now),
-        Some(Group::Consumer(group)) => consumers = Some(group),
-        None => {}
+    let mut group = held.and_then(|held| held.group.as_mut());
+    if let Some(Group::Classic(group)) = group.as_mut().filter(|_| !is_transactional) {
+        group.committed_by(&request.member_id, world.now);
     }
 
     let now = world.now.wall.0;
@@ -328,8 +334,14 @@ pub(crate) fn plan_commit(
             if error != ErrorCode::None {
                 continue;
             }
-            if let Some(group) = &consumers {
-                group.check_commit(&access, topic.topic_id, partition.partition_index)?;
+            match &group {
+                Some(Group::Consumer(group)) => {
+                    group.check_commit(&access, topic.topic_id, partition.partition_index)?
+                }
+                Some(Group::Streams(group)) => {
+                    group.check_commit(&access, &topic.name, partition.partition_index)?
+                }
+                Some(Group::Classic(_) | Group::Share(_)) | None => {}
             }
             let key = OffsetCommitKey {
                 group: request.group_id.clone(),

@@ -12,7 +12,7 @@ use protocol::client::list_groups::{ListGroupsResponse, ListedGroup};
 
 use crate::ask::{Asker, Client, Output, Response};
 use crate::classic;
-use crate::events::{self, CLASSIC, CONSUMER};
+use crate::events::{self, CLASSIC, CONSUMER, SHARE, STREAMS};
 use crate::groups::Groups;
 use crate::offsets::Access;
 use crate::order::slot;
@@ -23,9 +23,9 @@ pub const GROUPS_SLICE: usize = 4_000;
 const GROUP_AS_OFFSETS_COUNT: usize = 20;
 
 /// All that [`Held::state`](crate::groups::Held::state) names.
-const TYPES: [&str; 2] = [CLASSIC, CONSUMER];
-const STATES: [&str; 6] =
-    ["Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Stable"];
+const TYPES: [&str; 4] = [CLASSIC, CONSUMER, SHARE, STREAMS];
+const STATES: [&str; 7] =
+    ["Empty", "PreparingRebalance", "CompletingRebalance", "NotReady", "Assigning", "Reconciling", "Stable"];
 
 /// Which groups a ListGroups wants: those in one of the states and of one of the types that it names, where it names any.
 ///
@@ -41,7 +41,7 @@ impl GroupFilter {
     #[must_use]
     pub fn new<S: AsRef<str>>(states: &[S], types: &[S]) -> Self {
         Self {
-            states: named(&STATES, states.iter().map(|state| state.as_ref().trim())),
+            states: named(&STATES, states.iter().map(|state| state_name(state.as_ref().trim()))),
             types: named(&TYPES, types.iter().map(AsRef::as_ref)),
         }
     }
@@ -51,6 +51,11 @@ impl GroupFilter {
         self.states.as_ref().is_none_or(|states| states.contains(&state))
             && self.types.as_ref().is_none_or(|types| types.contains(&kind))
     }
+}
+
+/// Kafka's filter knows the state NotReady as `not_ready`.
+fn state_name(name: &str) -> &str {
+    if name.eq_ignore_ascii_case("not_ready") { "NotReady" } else { name }
 }
 
 /// Those of all that are named, each once; `None` where there are no names.
@@ -81,10 +86,8 @@ impl Groups {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         for (name, held) in self.held.range::<Arc<str>, _>((from, Bound::Unbounded)) {
             let offsets = held.offsets.len();
-            if !self.unserved.contains(name) {
-                let (kind, state) = held.state();
-                see(kind, state, offsets);
-            }
+            let (kind, state) = held.state();
+            see(kind, state, offsets);
             *room = room.saturating_sub(offsets + GROUP_AS_OFFSETS_COUNT);
             if *room == 0 {
                 return Some(Arc::clone(name));
@@ -93,18 +96,16 @@ impl Groups {
         None
     }
 
-    /// DescribeGroups, of one group. A group of KIP-848 is none that it knows; clients learn that from version 6 on (KIP-1043).
+    /// DescribeGroups, of one group. It knows only classic groups; clients learn that from version 6 on (KIP-1043).
     pub(crate) fn describe(&self, asker: Asker, client: &Client, name: &str, out: &mut Vec<Output>) {
         let held = self.committed_group(name);
-        let is_unserved = self.unserved.contains(name);
         let mut group = match &held {
-            Some(Committed::Classic(group)) if !is_unserved => group.describe(),
-            Some(Committed::Simple) if !is_unserved => classic::Group::default().describe(),
+            Some(Committed::Classic(group)) => group.describe(),
+            Some(Committed::Simple) => classic::Group::default().describe(),
             _ => {
                 let mut group = DescribedGroup { group_state: "Dead".into(), ..DescribedGroup::default() };
                 if client.version >= 6 {
-                    let is_other = is_unserved || held.is_some();
-                    let why = if is_other { "is not a classic group" } else { "not found" };
+                    let why = if held.is_some() { "is not a classic group" } else { "not found" };
                     group.error_code = ErrorCode::GroupIdNotFound.code();
                     group.error_message = Some(format!("Group {name} {why}.").into());
                 }
@@ -157,7 +158,7 @@ impl Groups {
         for name in self.names_after(after.as_deref()).take(count_max) {
             count += 1;
             listing.after = Some(Arc::clone(name));
-            let Some(group) = self.committed_group(name).filter(|_| !self.unserved.contains(name)) else {
+            let Some(group) = self.committed_group(name) else {
                 continue;
             };
             let (kind, state, protocol_type) = match &group {
@@ -166,6 +167,8 @@ impl Groups {
                     (CLASSIC, group.state_name(), group.protocol_type.as_deref().unwrap_or_default())
                 }
                 Committed::Consumer(group) => (CONSUMER, group.state(), "consumer"),
+                Committed::Share(group) => (SHARE, group.state(), SHARE),
+                Committed::Streams(group) => (STREAMS, group.state(), STREAMS),
             };
             if filter.wants((kind, state)) {
                 let listed = ListedGroup {

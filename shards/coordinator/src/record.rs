@@ -1,8 +1,7 @@
 //! The records of `__consumer_offsets`, as Apache Kafka 4.4 writes them.
 //!
 //! Every record says what now holds under its key; without a value, nothing does. So a record can be taken back by the one that
-//! held before, and a log that compaction has thinned out gives the same state. Of share and streams groups, which are not served yet,
-//! it is read that they are there; their other records, and those of types that are not known, read as `None`.
+//! held before, and a log that compaction has thinned out gives the same state. Records of unknown types read as `None`.
 
 use protocol::group::Key;
 use protocol::group::consumer_group_current_member_assignment::{
@@ -27,9 +26,37 @@ use protocol::group::consumer_group_target_assignment_metadata::{
 use protocol::group::group_metadata::{GroupMetadataKey, GroupMetadataValue};
 use protocol::group::legacy_offset_commit::LegacyOffsetCommitKey;
 use protocol::group::offset_commit::{OffsetCommitKey, OffsetCommitValue};
-use protocol::group::share_group_metadata::ShareGroupMetadataKey;
-use protocol::group::streams_group_metadata::StreamsGroupMetadataKey;
-use protocol::wire::{DecodeError, EncodeError, Reader, put_string};
+use protocol::group::share_group_current_member_assignment::{
+    ShareGroupCurrentMemberAssignmentKey, ShareGroupCurrentMemberAssignmentValue,
+};
+use protocol::group::share_group_member_metadata::{
+    ShareGroupMemberMetadataKey, ShareGroupMemberMetadataValue,
+};
+use protocol::group::share_group_metadata::{ShareGroupMetadataKey, ShareGroupMetadataValue};
+use protocol::group::share_group_state_partition_metadata::{
+    ShareGroupStatePartitionMetadataKey, ShareGroupStatePartitionMetadataValue,
+};
+use protocol::group::share_group_target_assignment_member::{
+    ShareGroupTargetAssignmentMemberKey, ShareGroupTargetAssignmentMemberValue,
+};
+use protocol::group::share_group_target_assignment_metadata::{
+    ShareGroupTargetAssignmentMetadataKey, ShareGroupTargetAssignmentMetadataValue,
+};
+use protocol::group::streams_group_current_member_assignment::{
+    StreamsGroupCurrentMemberAssignmentKey, StreamsGroupCurrentMemberAssignmentValue,
+};
+use protocol::group::streams_group_member_metadata::{
+    StreamsGroupMemberMetadataKey, StreamsGroupMemberMetadataValue,
+};
+use protocol::group::streams_group_metadata::{StreamsGroupMetadataKey, StreamsGroupMetadataValue};
+use protocol::group::streams_group_target_assignment_member::{
+    StreamsGroupTargetAssignmentMemberKey, StreamsGroupTargetAssignmentMemberValue,
+};
+use protocol::group::streams_group_target_assignment_metadata::{
+    StreamsGroupTargetAssignmentMetadataKey, StreamsGroupTargetAssignmentMetadataValue,
+};
+use protocol::group::streams_group_topology::{StreamsGroupTopologyKey, StreamsGroupTopologyValue};
+use protocol::wire::{DecodeError, EncodeError, Reader};
 
 /// Declares the record types that belong to groups of consumers: `Name(Key, Value: its decoder, and how it stops to borrow) in version`.
 macro_rules! records {
@@ -38,8 +65,6 @@ macro_rules! records {
         #[derive(Clone, PartialEq, Debug)]
         pub enum Record {
             $($(#[$doc])* $name($key, Option<$type>),)*
-            /// The epoch of a share or a streams group, by the type of its key: as long as it has one, its name is taken.
-            Unserved { kind: i16, group: String, value: Option<Vec<u8>> },
         }
 
         impl Record {
@@ -49,7 +74,6 @@ macro_rules! records {
                     return Ok(None);
                 }
                 let key = Key::decode_framed(key)?.into_owned();
-                let kind = key.type_id();
                 let key = match key {
                     Key::LegacyOffsetCommit(LegacyOffsetCommitKey { group, topic, partition }) => {
                         Key::OffsetCommit(OffsetCommitKey { group, topic, partition })
@@ -65,11 +89,6 @@ macro_rules! records {
                         });
                         Ok(Some(Self::$name(key, value.transpose()?)))
                     })*
-                    Key::ShareGroupMetadata(ShareGroupMetadataKey { group_id })
-                    | Key::StreamsGroupMetadata(StreamsGroupMetadataKey { group_id }) => {
-                        let value = value.map(<[u8]>::to_vec);
-                        Ok(Some(Self::Unserved { kind, group: group_id.into_owned(), value }))
-                    }
                     _ => Ok(None),
                 }
             }
@@ -86,12 +105,6 @@ macro_rules! records {
                         }
                         Ok(v.is_some())
                     })*
-                    Self::Unserved { kind, group, value: v } => {
-                        key.extend_from_slice(&kind.to_be_bytes());
-                        put_string(key, group, false)?;
-                        value.extend_from_slice(v.as_deref().unwrap_or_default());
-                        Ok(v.is_some())
-                    }
                 }
             }
 
@@ -100,7 +113,6 @@ macro_rules! records {
             pub fn is_tombstone(&self) -> bool {
                 match self {
                     $(Self::$name(_, value) => value.is_none(),)*
-                    Self::Unserved { value, .. } => value.is_none(),
                 }
             }
 
@@ -109,7 +121,6 @@ macro_rules! records {
             pub fn group(&self) -> &str {
                 match self {
                     $(Self::$name(key, _) => group_of!($name, key),)*
-                    Self::Unserved { group, .. } => group,
                 }
             }
         }
@@ -140,7 +151,7 @@ macro_rules! version_of {
 }
 
 /// The types of `__consumer_offsets` that [`Record`] knows. Type 0 is the offset commit of Kafka 0.8, whose value is read as the same.
-const KINDS: [i16; 12] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 11, 16, 17];
+const KINDS: [i16; 22] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 10, 11, 12, 13, 14, 15, 16, 17, 19, 20, 21, 22, 23];
 
 records! {
     /// What a group has committed of one partition.
@@ -161,4 +172,54 @@ records! {
     ConsumerGroupCurrentMemberAssignment(ConsumerGroupCurrentMemberAssignmentKey<'static>, ConsumerGroupCurrentMemberAssignmentValue: ConsumerGroupCurrentMemberAssignmentValue) in 0;
     /// The topics that a regular expression of a group has matched.
     ConsumerGroupRegularExpression(ConsumerGroupRegularExpressionKey<'static>, ConsumerGroupRegularExpressionValue<'static>: ConsumerGroupRegularExpressionValue into_owned) in 0;
+    /// A member of a share group, and its subscription.
+    ShareGroupMemberMetadata(ShareGroupMemberMetadataKey<'static>, ShareGroupMemberMetadataValue<'static>: ShareGroupMemberMetadataValue into_owned) in 0;
+    /// A share group: its epoch.
+    ShareGroupMetadata(ShareGroupMetadataKey<'static>, ShareGroupMetadataValue: ShareGroupMetadataValue) in 0;
+    /// The epoch of its target assignment.
+    ShareGroupTargetAssignmentMetadata(ShareGroupTargetAssignmentMetadataKey<'static>, ShareGroupTargetAssignmentMetadataValue: ShareGroupTargetAssignmentMetadataValue) in 0;
+    /// A member's target.
+    ShareGroupTargetAssignmentMember(ShareGroupTargetAssignmentMemberKey<'static>, ShareGroupTargetAssignmentMemberValue: ShareGroupTargetAssignmentMemberValue) in 0;
+    /// A member's epoch and partitions.
+    ShareGroupCurrentMemberAssignment(ShareGroupCurrentMemberAssignmentKey<'static>, ShareGroupCurrentMemberAssignmentValue: ShareGroupCurrentMemberAssignmentValue) in 0;
+    /// The partitions that have state in the share coordinator.
+    ShareGroupStatePartitionMetadata(ShareGroupStatePartitionMetadataKey<'static>, ShareGroupStatePartitionMetadataValue<'static>: ShareGroupStatePartitionMetadataValue into_owned) in 0;
+    /// A streams group: its epoch.
+    StreamsGroupMetadata(StreamsGroupMetadataKey<'static>, StreamsGroupMetadataValue<'static>: StreamsGroupMetadataValue into_owned) in 0;
+    /// A member of a streams group: its process, endpoint and tags.
+    StreamsGroupMemberMetadata(StreamsGroupMemberMetadataKey<'static>, StreamsGroupMemberMetadataValue<'static>: StreamsGroupMemberMetadataValue into_owned) in 0;
+    /// The epoch of its target assignment.
+    StreamsGroupTargetAssignmentMetadata(StreamsGroupTargetAssignmentMetadataKey<'static>, StreamsGroupTargetAssignmentMetadataValue: StreamsGroupTargetAssignmentMetadataValue) in 0;
+    /// A member's target.
+    StreamsGroupTargetAssignmentMember(StreamsGroupTargetAssignmentMemberKey<'static>, StreamsGroupTargetAssignmentMemberValue<'static>: StreamsGroupTargetAssignmentMemberValue into_owned) in 0;
+    /// A member's epoch and tasks.
+    StreamsGroupCurrentMemberAssignment(StreamsGroupCurrentMemberAssignmentKey<'static>, StreamsGroupCurrentMemberAssignmentValue<'static>: StreamsGroupCurrentMemberAssignmentValue into_owned) in 0;
+    /// The group's topology.
+    StreamsGroupTopology(StreamsGroupTopologyKey<'static>, StreamsGroupTopologyValue<'static>: StreamsGroupTopologyValue into_owned) in 0;
+}
+
+impl Record {
+    pub(crate) fn is_of_share_group(&self) -> bool {
+        matches!(
+            self,
+            Self::ShareGroupMemberMetadata(..)
+                | Self::ShareGroupMetadata(..)
+                | Self::ShareGroupTargetAssignmentMetadata(..)
+                | Self::ShareGroupTargetAssignmentMember(..)
+                | Self::ShareGroupCurrentMemberAssignment(..)
+                | Self::ShareGroupStatePartitionMetadata(..)
+        )
+    }
+
+    pub(crate) fn is_of_streams_group(&self) -> bool {
+        matches!(
+            self,
+            Self::StreamsGroupMetadata(..)
+                | Self::StreamsGroupMemberMetadata(..)
+                | Self::StreamsGroupTargetAssignmentMetadata(..)
+                | Self::StreamsGroupTargetAssignmentMember(..)
+                | Self::StreamsGroupCurrentMemberAssignment(..)
+                | Self::StreamsGroupTopology(..)
+        )
+    }
 }

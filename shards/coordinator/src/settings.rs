@@ -1,5 +1,7 @@
 //! The settings that groups live by. One field a key of Kafka's; the host fills them in and hands over new ones when they change.
 
+use std::sync::Arc;
+
 /// Which assignor makes a group's target assignment, or which way groups may change their protocol.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum Migration {
@@ -40,6 +42,10 @@ pub struct Settings {
     pub consumer_migration: Migration,
     /// `group.consumer.regex.refresh.interval.ms`
     pub consumer_regex_refresh_interval_ms: i64,
+    /// `group.share.max.size`
+    pub share_members_count_max: i32,
+    /// `group.streams.max.size`
+    pub streams_members_count_max: i32,
     pub slices: Slices,
 }
 
@@ -86,12 +92,35 @@ impl Slices {
 }
 
 /// What may be set for one group (`kafka-configs.sh --entity-type groups`); the broker's defaults are in it already.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GroupSettings {
-    /// `consumer.session.timeout.ms`
+    pub consumer: Timing,
+    pub share: Timing,
+    pub streams: StreamsSettings,
+}
+
+/// The keys that consumer, share and streams groups each have under their own prefix.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Timing {
+    /// `*.session.timeout.ms`
     pub session_timeout_ms: i32,
-    /// `consumer.heartbeat.interval.ms`
+    /// `*.heartbeat.interval.ms`
     pub heartbeat_interval_ms: i32,
-    /// `consumer.assignment.interval.ms`
+    /// `*.assignment.interval.ms`
     pub assignment_interval_ms: i32,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct StreamsSettings {
+    pub timing: Timing,
+    /// `streams.initial.rebalance.delay.ms`
+    pub initial_rebalance_delay_ms: i32,
+    /// `streams.num.standby.replicas`
+    pub standbys_count: i32,
+    /// `streams.rack.aware.assignment.tags`
+    pub rack_aware_tags: Arc<[String]>,
+    /// `streams.task.offset.interval.ms`
+    pub task_offset_interval_ms: i32,
+    /// `streams.acceptable.recovery.lag`
+    pub acceptable_recovery_lag: i64,
 }

@@ -41,15 +41,6 @@ pub fn commit(
     out.push(Output::Answer(asker, Response::CommitInTransaction(of_transaction(topics))));
 }
 
-/// The answer to a TxnOffsetCommit that is refused as a whole.
-#[must_use]
-pub fn refusal(
-    request: TxnOffsetCommitRequest<'static>,
-    error: ErrorCode,
-) -> TxnOffsetCommitResponse<'static> {
-    of_transaction(offsets::refusal(&as_commit(request), error).topics)
-}
-
 /// What a commit is answered, in the shape of one that belongs to a transaction.
 fn of_transaction(topics: Vec<OffsetCommitResponseTopic<'static>>) -> TxnOffsetCommitResponse<'static> {
     let topics = topics.into_iter().map(|topic| TxnOffsetCommitResponseTopic {

@@ -12,8 +12,9 @@ use std::sync::Arc;
 
 use crate::ask::WriteId;
 use crate::groups::{Before, Group, Groups};
+use crate::modern::Recorded;
 use crate::record::Record;
-use crate::{classic, consumer};
+use crate::{classic, consumer, share, streams};
 
 #[derive(Default)]
 pub struct Uncommitted {
@@ -28,6 +29,8 @@ pub enum Committed<'a> {
     Simple,
     Classic(&'a classic::Group),
     Consumer(Cow<'a, consumer::Group>),
+    Share(Cow<'a, share::Group>),
+    Streams(Cow<'a, streams::Group>),
 }
 
 impl Uncommitted {
@@ -84,6 +87,13 @@ fn groups_of(undo: &[Before]) -> impl Iterator<Item = &str> {
     undo.chunk_by(|one, next| one.group() == next.group()).map(|run| run[0].group())
 }
 
+/// The group with an earlier record in the place of a newer one; none if it had no record then.
+fn undone<'a, G: Recorded>(group: Option<Cow<'a, G>>, record: &Record) -> Option<Cow<'a, G>> {
+    let mut group = group.unwrap_or_else(|| Cow::Owned(G::default()));
+    group.to_mut().apply(record.clone());
+    (!group.is_gone()).then_some(group)
+}
+
 impl Groups {
     /// The group of that name as of the high watermark.
     pub(crate) fn committed_group<'a>(&'a self, name: &'a str) -> Option<Committed<'a>> {
@@ -91,6 +101,8 @@ impl Groups {
             None => Committed::Simple,
             Some(Group::Classic(group)) => Committed::Classic(group),
             Some(Group::Consumer(group)) => Committed::Consumer(Cow::Borrowed(group)),
+            Some(Group::Share(group)) => Committed::Share(Cow::Borrowed(group)),
+            Some(Group::Streams(group)) => Committed::Streams(Cow::Borrowed(group)),
         });
         for before in self.uncommitted.of_group(name) {
             found = match (before, found) {
@@ -98,6 +110,14 @@ impl Groups {
                 (Before::Offset(_) | Before::ClassicWrite(..), found) => found.or(Some(Committed::Simple)),
                 (Before::Classic(_, group), _) => Some(Committed::Classic(group)),
                 (Before::Record(Record::GroupMetadata(..)), _) => Some(Committed::Simple),
+                (Before::Record(record), found) if record.is_of_share_group() => {
+                    let group = if let Some(Committed::Share(group)) = found { Some(group) } else { None };
+                    Some(undone(group, record).map_or(Committed::Simple, Committed::Share))
+                }
+                (Before::Record(record), found) if record.is_of_streams_group() => {
+                    let group = if let Some(Committed::Streams(group)) = found { Some(group) } else { None };
+                    Some(undone(group, record).map_or(Committed::Simple, Committed::Streams))
+                }
                 (Before::Record(record), found) => {
                     let mut group = match found {
                         Some(Committed::Consumer(group)) => group,

@@ -11,10 +11,10 @@ use protocol::group::offset_commit::OffsetCommitValue;
 use protocol::{Mono, Timestamp, Uuid};
 
 use crate::ask::Output;
-use crate::events;
-use crate::groups::{Groups, World};
+use crate::groups::{Group, Groups, World};
 use crate::offsets::Retention;
 use crate::topics::Topic;
+use crate::{events, share};
 
 /// What a group costs a walk, in offsets.
 const GROUP_AS_OFFSETS_COUNT: usize = 20;
@@ -115,7 +115,11 @@ impl Groups {
 
     /// Takes away the offsets of a group whose time is over, and the group if nothing is left of it.
     fn expire(&mut self, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
-        let Some(held) = self.held.get(name).filter(|_| !self.unserved.contains(name)) else { return };
+        let Some(held) = self.held.get(name) else { return };
+        if let Some(Group::Share(_)) = held.group {
+            // A share group never expires. Its topics may have been deleted while no broker led this partition.
+            return share::state::forget_topics(self, name, |id, _| world.topics.with_id(id).is_none(), out);
+        }
         let now = world.now.wall.0;
         let mut is_all = true;
         let mut records = Vec::new();
@@ -147,6 +151,9 @@ impl Groups {
 
     /// Takes away what a group has committed of topics that are no more, but not of newer ones with their names.
     fn forget(&mut self, world: &World<'_>, name: &str, deleted: &DeletedTopics, out: &mut Vec<Output>) {
+        let is_deleted =
+            |id, topic: &str| deleted.get(topic).into_iter().flatten().any(|(other, _)| *other == id);
+        share::state::forget_topics(self, name, is_deleted, out);
         let Some(held) = self.held.get(name) else { return };
         let records = held
             .offsets

@@ -11,7 +11,9 @@ use protocol::group::consumer_group_regular_expression::ConsumerGroupRegularExpr
 use crate::ask::Asker;
 use crate::consumer::assignor::{Assignor, Partitions, Spec, Subscriber};
 use crate::consumer::expression::Expression;
+use crate::streams::tasks::Tasks;
 use crate::topics::Names;
+use crate::{share, streams};
 
 /// What an expression matches, as it is written.
 pub type Matched = ConsumerGroupRegularExpressionValue<'static>;
@@ -40,6 +42,10 @@ pub enum Task {
     },
     /// What each member is to own in that epoch.
     Assign { assignor: Assignor, spec: Spec, epoch: i32, job: u64 },
+    /// The same for a share group.
+    AssignShare { spec: share::assignor::Spec, epoch: i32, job: u64 },
+    /// The same for a streams group.
+    AssignStreams { spec: streams::assignor::Spec, epoch: i32, job: u64 },
 }
 
 /// What came of it.
@@ -57,7 +63,21 @@ pub enum Outcome {
     /// What each expression matches.
     Match(Vec<(String, Matched)>),
     /// The target of each member.
-    Assign { epoch: i32, job: u64, targets: Vec<(Subscriber, Arc<Partitions>)> },
+    Assign {
+        epoch: i32,
+        job: u64,
+        targets: Vec<(Subscriber, Arc<Partitions>)>,
+    },
+    AssignShare {
+        epoch: i32,
+        job: u64,
+        targets: Vec<(String, Partitions)>,
+    },
+    AssignStreams {
+        epoch: i32,
+        job: u64,
+        targets: Vec<(streams::assignor::Member, Tasks)>,
+    },
 }
 
 impl Work {
@@ -81,6 +101,19 @@ impl Work {
             Task::Assign { assignor, spec, epoch, job } => {
                 let targets = assignor.assign(&spec);
                 Outcome::Assign { epoch, job, targets: spec.members.into_iter().zip(targets).collect() }
+            }
+            Task::AssignShare { spec, epoch, job } => {
+                let targets = share::assignor::assign(&spec);
+                let ids = spec.members.into_iter().map(|member| member.id);
+                Outcome::AssignShare { epoch, job, targets: ids.zip(targets).collect() }
+            }
+            Task::AssignStreams { spec, epoch, job } => {
+                let targets = streams::assignor::assign(&spec);
+                Outcome::AssignStreams {
+                    epoch,
+                    job,
+                    targets: spec.members.into_iter().zip(targets).collect(),
+                }
             }
         };
         Computed { group: self.group, outcome, waiting: self.waiting }

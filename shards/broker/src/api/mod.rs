@@ -303,6 +303,6 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         By::Shard(start) => start(cx, body),
         By::Node(serve) => serve(&mut cx.node_cx(), &body),
         By::Controller => forward::start(cx, body),
-        By::Raft | By::Envelope | By::Coordinator | By::Nobody => Outcome::Close,
+        By::Raft | By::Envelope | By::Nobody => Outcome::Close,
     }
 }

@@ -6,7 +6,7 @@
 use bytes::BytesMut;
 use protocol::ApiKey;
 
-use super::groups::{administration, membership, offset_fetch, offsets};
+use super::groups::{administration, membership, offset_fetch, offsets, share, share_offsets, streams};
 use super::share_state;
 use super::transactions;
 use super::transactions::{ending, partitions};
@@ -35,8 +35,6 @@ pub enum By {
     Raft,
     /// Whoever serves the request that a broker has wrapped in it (KIP-590).
     Envelope,
-    /// A coordinator of share groups or streams groups: none is built.
-    Coordinator,
     /// Nobody, as with Kafka.
     Nobody,
 }
@@ -50,7 +48,7 @@ struct Row {
 
 macro_rules! table {
     ($($key:ident: $on_broker:expr, $on_controller:expr;)*) => {{
-        use By::{Controller, Coordinator, Envelope, Node, Nobody, Raft, Shard};
+        use By::{Controller, Envelope, Node, Nobody, Raft, Shard};
         [$(Row { key: ApiKey::$key, on_broker: $on_broker, on_controller: $on_controller },)*]
     }};
 }
@@ -130,8 +128,8 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     AssignReplicasToDirs:                  Nobody,                                       Controller;
     ListConfigResources:                   Shard(list_config_resources::start),          Nobody;
     DescribeTopicPartitions:               Shard(describe_topic_partitions::start),      Nobody;
-    ShareGroupHeartbeat:                   Coordinator,                                  Nobody;
-    ShareGroupDescribe:                    Coordinator,                                  Nobody;
+    ShareGroupHeartbeat:                   Shard(share::heartbeat),                      Nobody;
+    ShareGroupDescribe:                    Shard(share::describe),                       Nobody;
     ShareFetch:                            Shard(super::share::fetch),                   Nobody;
     ShareAcknowledge:                      Shard(super::share::acknowledge),             Nobody;
     AddRaftVoter:                          Controller,                                   Raft;
@@ -142,12 +140,12 @@ static TABLE: [Row; ApiKey::COUNT] = table! {
     WriteShareGroupState:                  Shard(share_state::write),                    Nobody;
     DeleteShareGroupState:                 Shard(share_state::delete),                   Nobody;
     ReadShareGroupStateSummary:            Shard(share_state::summary),                  Nobody;
-    StreamsGroupHeartbeat:                 Coordinator,                                  Nobody;
-    StreamsGroupDescribe:                  Coordinator,                                  Nobody;
-    DescribeShareGroupOffsets:             Coordinator,                                  Nobody;
-    AlterShareGroupOffsets:                Coordinator,                                  Nobody;
-    DeleteShareGroupOffsets:               Coordinator,                                  Nobody;
-    StreamsGroupTopologyDescriptionUpdate: Coordinator,                                  Nobody;
+    StreamsGroupHeartbeat:                 Shard(streams::heartbeat),                    Nobody;
+    StreamsGroupDescribe:                  Shard(streams::describe),                     Nobody;
+    DescribeShareGroupOffsets:             Shard(share_offsets::start),                  Nobody;
+    AlterShareGroupOffsets:                Shard(share::alter_offsets),                  Nobody;
+    DeleteShareGroupOffsets:               Shard(share::delete_offsets),                 Nobody;
+    StreamsGroupTopologyDescriptionUpdate: Shard(streams::update_description),           Nobody;
     UnregisterController:                  Controller,                                   Controller;
 };
 
@@ -172,7 +170,7 @@ pub fn by(key: ApiKey, kind: ListenerKind) -> By {
 /// Whether an API is built for such a listener: what is not is neither listed nor served.
 #[must_use]
 pub fn is_built(key: ApiKey, kind: ListenerKind) -> bool {
-    !matches!(by(key, kind), By::Coordinator | By::Nobody)
+    !matches!(by(key, kind), By::Nobody)
 }
 
 #[cfg(test)]
@@ -198,7 +196,7 @@ mod tests {
                 By::Raft | By::Envelope => panic!("{} is served by the quorum alone", info.name),
                 _ => assert!(!(info.forwarded && info.broker.is_some() && is_there), "{}", info.name),
             }
-            assert!(!matches!(row.on_controller, By::Shard(_) | By::Coordinator), "{}", info.name);
+            assert!(!matches!(row.on_controller, By::Shard(_)), "{}", info.name);
         }
     }
 }

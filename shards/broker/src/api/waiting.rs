@@ -11,6 +11,7 @@ use crate::api::fetch::stream::{self, ColdMemory, Stream};
 use crate::api::fetch::wait::FetchWait;
 use crate::api::forward::Forward;
 use crate::api::gather::{Finish, Gather};
+use crate::api::groups::share_offsets::{self, Lookup};
 use crate::api::groups::sliced::{self, Sliced};
 use crate::api::produce;
 use crate::api::share::ShareWait;
@@ -34,6 +35,8 @@ pub enum Wait {
     Gather(Box<Gather>),
     /// The coordinators of a slice of its groups, or the time for the next slice.
     Groups(Box<Sliced>),
+    /// The coordinators and partition leaders of a DescribeShareGroupOffsets.
+    ShareOffsets(Box<Lookup>),
     /// Data, or time.
     Fetch(Box<FetchWait>),
     /// Its share session, its acknowledgements, or records.
@@ -100,6 +103,7 @@ impl Wait {
         match self {
             Self::Gather(gather) => gather.head,
             Self::Groups(sliced) => sliced.head,
+            Self::ShareOffsets(lookup) => lookup.head,
             Self::Fetch(fetch) => fetch.head,
             Self::Stream(stream) => stream.head,
             Self::Share(share) => share.head,
@@ -115,6 +119,7 @@ impl Wait {
         match self {
             Self::Gather(gather) => gather.since,
             Self::Groups(sliced) => sliced.since,
+            Self::ShareOffsets(lookup) => lookup.since,
             Self::Fetch(fetch) => fetch.since,
             Self::Stream(stream) => stream.since,
             Self::Share(share) => share.since,
@@ -154,6 +159,9 @@ impl Wait {
                 sliced.fill(row, *response).then_some(Wake::Complete)
             }
             (Self::Groups(sliced), Wake::Due) => sliced.resume_at.map(|_| Wake::Due),
+            (Self::ShareOffsets(lookup), Wake::Answer(row, response)) => {
+                lookup.fill(row, response).then_some(Wake::Complete)
+            }
             (_, wake) => Some(wake),
         }
     }
@@ -168,6 +176,10 @@ impl Wait {
             }
             (Self::Groups(sliced), Wake::Complete) => sliced::on_slice_complete(cx, sliced),
             (Self::Groups(sliced), Wake::Due) => sliced::send_slice(cx, sliced),
+            (Self::ShareOffsets(lookup), Wake::Complete) => share_offsets::proceed(cx, lookup),
+            (Self::ShareOffsets(lookup), Wake::Peer(result)) => {
+                share_offsets::on_peer_response(cx, lookup, result)
+            }
             (Self::Fetch(fetch), Wake::Complete) => fetch::proceed(cx, fetch),
             (Self::Fetch(fetch), Wake::Fired(row)) => fetch::ask_again(cx, fetch, row),
             (Self::Fetch(fetch), Wake::Roused(place)) => fetch::standing::add_row(cx, fetch, place),

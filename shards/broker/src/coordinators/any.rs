@@ -252,13 +252,16 @@ impl AnyCoordinator {
     /// The response to the [`Output::ShareState`] of that number.
     pub fn on_share_state(
         &mut self,
-        _sight: Sight<'_>,
-        _number: u64,
-        _response: share_state::Response,
-        _out: &mut Outputs,
+        sight: Sight<'_>,
+        number: u64,
+        response: share_state::Response,
+        out: &mut Outputs,
     ) {
         match self {
-            Self::Groups(_) | Self::Transactions(_) | Self::Share(_) => {}
+            Self::Groups(groups) => {
+                sight.of_groups(|world| groups.on_share_state(world, number, response, &mut out.groups));
+            }
+            Self::Transactions(_) | Self::Share(_) => {}
         }
     }
 

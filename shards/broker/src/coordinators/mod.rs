@@ -57,7 +57,7 @@ use persister::Persister;
 use remote::Remote;
 use served::Served;
 use world::View;
-pub use world::has_consumer_protocol;
+pub use world::{has_consumer_protocol, has_share_groups, has_streams_groups};
 
 /// The topic that groups live in.
 pub const TOPIC: &str = "__consumer_offsets";

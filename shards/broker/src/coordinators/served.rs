@@ -8,7 +8,7 @@
 use coordinator::ask::{Kind, LogRecord};
 use coordinator::log::LogEvent;
 use coordinator::work::Task;
-use coordinator::{Asker as Number, Output, Request, Response, WriteId, share_state, transactions};
+use coordinator::{Asker as Number, Output, Response, WriteId, share_state, transactions};
 use protocol::{ErrorCode, LeaderEpoch, Map, Mono, Offset, ProducerId};
 use storage::producers::Origin;
 
@@ -119,9 +119,8 @@ impl Served {
         let code = ErrorCode::NotCoordinator;
         let (refusal, reads_committed) = match &request {
             AnyRequest::Group(request) => {
-                let may_wait =
-                    matches!(request, Request::Join(_) | Request::Sync(_) | Request::ConsumerHeartbeat(_));
-                let refusal = may_wait.then(|| refusal::to_request(request, client.version, code).into());
+                let refusal =
+                    request.may_wait().then(|| refusal::to_request(request, client.version, code).into());
                 (refusal, request.reads_committed())
             }
             AnyRequest::Transaction(request) => {
@@ -278,7 +277,7 @@ impl Served {
                 (Output::Mark(_) | Output::ShareState(..) | Output::Prune(_) | Output::Log(_), Some(_)) => {}
                 (Output::Compute(work), _) => {
                     turn.node.metrics.deferred.assignments +=
-                        u64::from(matches!(work.task, Task::Assign { .. }));
+                        u64::from(!matches!(work.task, Task::Match { .. }));
                     let (key, life) = (self.key, self.life);
                     turn.effects.job(JobQueue::Compute, move |_| {
                         JobResult::CoordinatorComputed(Box::new(ComputedWork {

@@ -5,13 +5,13 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use coordinator::groups::World;
-use coordinator::settings::{GroupSettings, Migration, Settings};
+use coordinator::settings::{GroupSettings, Migration, Settings, StreamsSettings, Timing};
 use coordinator::topics::{Names, Topic, Topics};
 use coordinator::{share_state, transactions};
 use metadata::config::Props;
 use metadata::config::dynamic::Layers;
 use metadata::config::group::GroupConfig;
-use metadata::features::{GROUP_VERSION, TRANSACTION_VERSION};
+use metadata::features::{GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION};
 use metadata::image::Image;
 use metadata::records::{Resource, ResourceKind};
 use protocol::{Now, PartitionIndex, ProducerId, Uuid};
@@ -83,7 +83,9 @@ impl View {
     pub fn show_groups<R>(&self, now: Now, look: impl FnOnce(&World<'_>) -> R) -> R {
         let group_settings = |group: &str| {
             let resource = Resource { kind: ResourceKind::GROUP, name: group.to_owned() };
-            self.image.config(&resource).map_or(self.defaults, |own| of_group(&self.layers, own))
+            self.image
+                .config(&resource)
+                .map_or_else(|| self.defaults.clone(), |own| of_group(&self.layers, own))
         };
         look(&World { now, topics: self, settings: &self.settings, group_settings: &group_settings })
     }
@@ -146,6 +148,8 @@ pub fn settings(node: &Node) -> Settings {
         consumer_regex_refresh_interval_ms: i64::from(
             dynamic.read::<i32>("group.consumer.regex.refresh.interval.ms"),
         ),
+        share_members_count_max: dynamic.read("group.share.max.size"),
+        streams_members_count_max: dynamic.read("group.streams.max.size"),
         slices: node.identity.slices,
     }
 }
@@ -181,11 +185,43 @@ pub fn has_consumer_protocol(node: &Node) -> bool {
     node.image.features.level(GROUP_VERSION) >= 1 && protocols.iter().any(|protocol| protocol == "consumer")
 }
 
+/// Whether share groups are served. `group.coordinator.rebalance.protocols` does not decide that.
+#[must_use]
+pub fn has_share_groups(node: &Node) -> bool {
+    node.image.features.level(SHARE_VERSION) >= 1
+}
+
+/// Whether streams groups are served.
+#[must_use]
+pub fn has_streams_groups(node: &Node) -> bool {
+    let protocols = &node.identity.config.fixed.group_coordinator_rebalance_protocols;
+    node.image.features.level(STREAMS_VERSION) >= 1 && protocols.iter().any(|protocol| protocol == "streams")
+}
+
 fn of_group(layers: &Layers, own: &Props) -> GroupSettings {
     let config = GroupConfig::resolve(layers, own);
     GroupSettings {
-        session_timeout_ms: config.consumer_session_timeout_ms,
-        heartbeat_interval_ms: config.consumer_heartbeat_interval_ms,
-        assignment_interval_ms: config.consumer_assignment_interval_ms,
+        consumer: Timing {
+            session_timeout_ms: config.consumer_session_timeout_ms,
+            heartbeat_interval_ms: config.consumer_heartbeat_interval_ms,
+            assignment_interval_ms: config.consumer_assignment_interval_ms,
+        },
+        share: Timing {
+            session_timeout_ms: config.share_session_timeout_ms,
+            heartbeat_interval_ms: config.share_heartbeat_interval_ms,
+            assignment_interval_ms: config.share_assignment_interval_ms,
+        },
+        streams: StreamsSettings {
+            timing: Timing {
+                session_timeout_ms: config.streams_session_timeout_ms,
+                heartbeat_interval_ms: config.streams_heartbeat_interval_ms,
+                assignment_interval_ms: config.streams_assignment_interval_ms,
+            },
+            initial_rebalance_delay_ms: config.streams_initial_rebalance_delay_ms,
+            standbys_count: config.streams_num_standby_replicas,
+            rack_aware_tags: config.streams_rack_aware_assignment_tags.into(),
+            task_offset_interval_ms: config.streams_task_offset_interval_ms,
+            acceptable_recovery_lag: config.streams_acceptable_recovery_lag,
+        },
     }
 }

@@ -5,7 +5,8 @@
 //! when brokers are lacking.
 //!
 //! Internal topics get the settings of their coordinator, all others the controller's defaults, unless this broker's
-//! `server.properties` sets them (KIP-1211).
+//! `server.properties` sets them (KIP-1211). The internal topics of a streams group come with their own settings; why their
+//! creation failed is kept for a while, for the members' status and as a back-off.
 
 use std::borrow::Cow;
 
@@ -26,12 +27,18 @@ use crate::peers;
 /// How many topics a core has asked for at most; more are not asked for until one is answered.
 const ASKED_MAX: usize = 10_000;
 const WARNING_INTERVAL_MS: i64 = 60_000;
+/// How long a streams group's topic is not requested again after an error: two heartbeats, by default.
+const FAILURE_KEPT_MS: i64 = 10_000;
+/// A longer error message is truncated.
+const FAILURE_LEN_MAX: usize = 500;
 
 /// What a core has asked for.
 #[derive(Default)]
 pub struct AutoCreate {
     names: Set<Box<str>>,
     requests: Map<Token, Vec<Box<str>>>,
+    /// Why topics could not be created, and until when that is kept. At most `ASKED_MAX`.
+    failures: Map<Box<str>, (Mono, String)>,
     /// No warning before.
     quiet_until: Mono,
 }
@@ -50,6 +57,15 @@ impl AutoCreate {
             self.names.remove(name);
         }
         let Ok(Ok(response)) = result.as_deref().map(peers::read::<CreateTopicsRequest<'_>>) else { return };
+        self.failures.retain(|_, (until, _)| *until > now);
+        let successes = [ErrorCode::None, ErrorCode::TopicAlreadyExists].map(ErrorCode::code);
+        let failed = response.topics.iter().filter(|topic| !successes.contains(&topic.error_code));
+        for topic in failed.take(ASKED_MAX - self.failures.len()) {
+            let name = ErrorCode::try_from(topic.error_code).map_or("", ErrorCode::name);
+            let message = topic.error_message.as_deref().unwrap_or(name);
+            let message = message[..message.floor_char_boundary(FAILURE_LEN_MAX)].to_owned();
+            self.failures.insert((*topic.name).into(), (now.after_ms(FAILURE_KEPT_MS), message));
+        }
         let code = ErrorCode::InvalidReplicationFactor.code();
         let refused = response.topics.iter().find(|topic| topic.error_code == code);
         let Some(topic) = refused.filter(|_| self.quiet_until <= now) else { return };
@@ -77,25 +93,59 @@ impl AutoCreate {
         missing: &mut [&str],
         effects: &mut Effects,
     ) {
-        let mut names: Vec<Box<str>> = Vec::new();
-        for name in missing.iter().filter(|name| topics::name_error(name).is_none()) {
-            if self.names.len() >= ASKED_MAX {
-                node.metrics.refused.topic_creations += u64::from(!self.names.contains(*name));
-            } else if self.names.insert((*name).into()) {
-                names.push((*name).into());
-            }
-        }
+        let valid = missing.iter().copied().filter(|name| topics::name_error(name).is_none());
+        let names: Vec<&str> = valid.filter(|name| self.admit(node, name)).collect();
         if names.is_empty() {
             return;
         }
-        let asked: Set<&str> = names.iter().map(|name| &**name).collect();
+        let asked: Set<&str> = names.iter().copied().collect();
         missing.sort_by_cached_key(|name| asked.contains(name));
-        let config = &node.identity.config;
-        let request = CreateTopicsRequest {
-            topics: names.iter().map(|name| topic(config, name)).collect(),
-            timeout_ms: config.fixed.request_timeout_ms,
-            validate_only: false,
-        };
+        let topics = names.into_iter().map(|name| topic(&node.identity.config, name)).collect();
+        self.send(node, client, topics, effects);
+    }
+
+    /// Requests a streams group's internal topics in the member's name, except those that are in flight or have just failed.
+    pub fn create(
+        &mut self,
+        now: Mono,
+        node: &mut Node,
+        client: &Client,
+        wanted: &[CreatableTopic<'_>],
+        effects: &mut Effects,
+    ) {
+        let due =
+            wanted.iter().filter(|it| self.failure(now, &it.name).is_none() && self.admit(node, &it.name));
+        let topics: Vec<_> = due.cloned().collect();
+        if !topics.is_empty() {
+            self.send(node, Some(client), topics, effects);
+        }
+    }
+
+    /// Why the controller has recently rejected the topic.
+    #[must_use]
+    pub fn failure(&self, now: Mono, name: &str) -> Option<&str> {
+        self.failures.get(name).filter(|(until, _)| *until > now).map(|(_, message)| &**message)
+    }
+
+    /// Notes that a topic is about to be requested, unless it is in flight or too many are.
+    fn admit(&mut self, node: &mut Node, name: &str) -> bool {
+        if self.names.len() >= ASKED_MAX {
+            node.metrics.refused.topic_creations += u64::from(!self.names.contains(name));
+            return false;
+        }
+        self.names.insert(name.into())
+    }
+
+    fn send(
+        &mut self,
+        node: &mut Node,
+        client: Option<&Client>,
+        topics: Vec<CreatableTopic<'_>>,
+        effects: &mut Effects,
+    ) {
+        let names: Vec<Box<str>> = topics.iter().map(|topic| (*topic.name).into()).collect();
+        let timeout_ms = node.identity.config.fixed.request_timeout_ms;
+        let request = CreateTopicsRequest { topics, timeout_ms, validate_only: false };
         match peers::ask(node, Issuer::AutoCreate, Peer::Controller, &request, client, effects) {
             Ok(token) => drop(self.requests.insert(token, names)),
             Err(_) => {

@@ -14,13 +14,14 @@ use protocol::client::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use protocol::group::consumer_group_member_metadata::ClassicMemberMetadata;
 use protocol::{ErrorCode, Uuid};
 
-use super::group::{Due, Group};
-use super::heartbeat::{check_instance, check_room};
+use super::group::Group;
+use super::heartbeat::check_room;
 use super::member::{self, About, State};
 use super::{Refusal, embedded, membership, migration};
 use crate::ask::{Asker, Client, Output, Response};
 use crate::events::{self, Cause, MemberFields};
 use crate::groups::{Groups, World};
+use crate::modern::Due;
 use crate::settings::Migration;
 use crate::work::Work;
 use crate::{checks, classic};
@@ -66,7 +67,7 @@ fn try_join(
         return Ok(classic::refusal(client.version, &id, ErrorCode::MemberIdRequired));
     }
     if let Some(instance) = instance.filter(|_| !is_unknown) {
-        check_instance(group, instance, &id)?;
+        group.check_instance(instance, &id)?;
     }
     let malformed = Refusal { error: ErrorCode::InconsistentGroupProtocol, message: None };
     let first = request.protocols.first().ok_or_else(|| malformed.clone())?;
@@ -181,7 +182,7 @@ fn find<'a>(
     generation: i32,
 ) -> Result<(&'a About, &'a ClassicMemberMetadata<'static>), Refusal> {
     if let Some(instance) = instance {
-        check_instance(group, instance, id)?;
+        group.check_instance(instance, id)?;
     }
     let about = group.member(id).ok_or_else(|| Refusal::unknown_member(name, id))?;
     let Some(classic) = &about.classic_member_metadata else { return Err(Refusal::unknown_member(name, id)) };
@@ -325,11 +326,10 @@ pub fn leave(
     let (mut answers, mut causes) = (Vec::new(), Vec::new());
     for member in request.members {
         let found = match member.group_instance_id.as_deref() {
-            Some(instance) if !member.member_id.is_empty() => {
-                check_instance(group, instance, &member.member_id)
-                    .map(|()| member.member_id.to_string())
-                    .map_err(|refusal| refusal.error)
-            }
+            Some(instance) if !member.member_id.is_empty() => group
+                .check_instance(instance, &member.member_id)
+                .map(|()| member.member_id.to_string())
+                .map_err(|refusal| refusal.error),
             Some(instance) => {
                 group.static_member(instance).map(str::to_owned).ok_or(ErrorCode::UnknownMemberId)
             }

@@ -1,10 +1,11 @@
 //! What is known of a KIP-848 group: the newest record under each of its keys, what follows from them, and the members' timers.
 //!
 //! Invariants:
-//! - the sums (`owners`, `static_members`, `topics`, `expressions`, `assignors`) say nothing that the records do not say;
+//! - the sums (`owners`, `topics`, `expressions`, `assignors`) say nothing that the records do not say;
 //! - records may come in any order that compaction can leave. A member is whoever has said something of itself.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use protocol::group::consumer_group_partition_metadata::ConsumerGroupPartitionMetadataValue;
@@ -12,50 +13,27 @@ use protocol::group::consumer_group_regular_expression::ConsumerGroupRegularExpr
 use protocol::group::consumer_group_target_assignment_member::{
     ConsumerGroupTargetAssignmentMemberValue, TopicPartition,
 };
-use protocol::{ErrorCode, Map, Mono, Uuid};
+use protocol::{ErrorCode, Map, Uuid};
 
 use super::assignor::Partitions;
 use super::member::{self, About, Current, State};
-use crate::ask::WriteId;
 use crate::events::MemberFields;
+use crate::modern::{Counts, EPOCH_FIRST, Roster};
 use crate::offsets::Access;
 use crate::record::Record;
-use crate::timers::Timers;
-
-/// The epochs of a group of which no record says any.
-const EPOCH_FIRST: i32 = 1;
-
-/// What is due in a group.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Due {
-    /// A member has not been heard of.
-    Session(String),
-    /// A member has not given up the partitions that it was told to give up.
-    Revocation(String),
-    /// A classic member was told to join again.
-    Join(String),
-    /// A classic member has joined and has to fetch its assignment.
-    Sync(String),
-}
 
 /// See the module's comment.
 #[derive(Clone, Default, Debug)]
 pub struct Group {
     /// The group's epoch, and the hash of the topics that it is for.
     epoch: Option<(i32, i64)>,
-    /// The epoch of the target, and when it was made in milliseconds since 1970.
-    assignment: Option<(i32, i64)>,
-    abouts: BTreeMap<String, Arc<About>>,
-    currents: BTreeMap<String, Arc<Current>>,
-    targets: BTreeMap<String, Arc<Partitions>>,
+    roster: Roster<About, Current, Partitions>,
     resolved: BTreeMap<String, ConsumerGroupRegularExpressionValue<'static>>,
     /// Written by Kafka before 4.0; taken away with the next epoch.
     partition_metadata: Option<ConsumerGroupPartitionMetadataValue<'static>>,
 
     /// How many members own a partition: one, but for what a thinned out log says while it is read.
     owners: Map<(Uuid, i32), u32>,
-    /// From instance ids to member ids.
-    static_members: BTreeMap<String, String>,
     /// How many members and expressions want a topic.
     topics: Counts,
     /// How many members have subscribed to an expression.
@@ -68,51 +46,25 @@ pub struct Group {
     /// How many members are stable in each epoch.
     stable_counts: BTreeMap<i32, usize>,
 
-    pub timers: Timers<Due>,
-    /// Which version of the cluster's topics the epoch's hash was compared with.
-    pub seen_topics: Option<u64>,
     /// Whether its expressions are being matched beside the core.
     pub is_matching: bool,
     /// When records of it were taken back last, in milliseconds since 1970: perhaps because what an expression matches finds no room in one.
     pub taken_back_at: Option<i64>,
-    /// The job that computes a target.
-    pub assigning: Option<Assigning>,
-    /// When the group was last empty or stable, while it rebalances.
-    pub rebalance_began: Option<Mono>,
     /// It was to become a classic group, and that could not be written: a record may have no room for all members.
     pub is_no_classic: bool,
 }
 
-/// A target assignment that is computed in a job.
-#[derive(Clone, Copy, Debug)]
-pub struct Assigning {
-    pub job: u64,
-    /// The newest write when the job started; none once that is rolled back, and the result is of no use.
-    pub depends_on: Option<WriteId>,
+impl Deref for Group {
+    type Target = Roster<About, Current, Partitions>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.roster
+    }
 }
 
-/// How often something is there. What is not there has no entry.
-#[derive(Clone, Default, Debug)]
-struct Counts(BTreeMap<String, u32>);
-
-impl Counts {
-    fn add(&mut self, name: &str) {
-        match self.0.get_mut(name) {
-            Some(count) => *count += 1,
-            None => _ = self.0.insert(name.to_owned(), 1),
-        }
-    }
-
-    fn remove(&mut self, name: &str) {
-        match self.0.get_mut(name) {
-            Some(1) => _ = self.0.remove(name),
-            Some(count) => *count -= 1,
-            None => {}
-        }
-    }
-
-    fn get(&self, name: &str) -> u32 {
-        self.0.get(name).copied().unwrap_or(0)
+impl DerefMut for Group {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.roster
     }
 }
 
@@ -128,40 +80,6 @@ impl Group {
         self.epoch.map_or(0, |(_, hash)| hash)
     }
 
-    #[must_use]
-    pub fn assignment_epoch(&self) -> i32 {
-        self.assignment.map_or(EPOCH_FIRST, |(epoch, _)| epoch)
-    }
-
-    /// When the target was made, in milliseconds since 1970; 0 if the next may be made at once.
-    #[must_use]
-    pub fn assignment_timestamp(&self) -> i64 {
-        self.assignment.map_or(0, |(_, timestamp)| timestamp)
-    }
-
-    /// Whoever a record is about: the members, and what a log may have left of others.
-    #[must_use]
-    pub fn ids(&self) -> BTreeSet<String> {
-        self.abouts.keys().chain(self.currents.keys()).chain(self.targets.keys()).cloned().collect()
-    }
-
-    /// Whether any record is about it.
-    #[must_use]
-    pub fn knows(&self, id: &str) -> bool {
-        self.abouts.contains_key(id) || self.currents.contains_key(id) || self.targets.contains_key(id)
-    }
-
-    /// All members, by id.
-    #[must_use]
-    pub fn members(&self) -> &BTreeMap<String, Arc<About>> {
-        &self.abouts
-    }
-
-    #[must_use]
-    pub fn member(&self, id: &str) -> Option<&Arc<About>> {
-        self.abouts.get(id)
-    }
-
     /// What a member owns: nothing, if it has just come.
     #[must_use]
     pub fn current(&self, id: &str) -> &Current {
@@ -173,18 +91,6 @@ impl Group {
     #[must_use]
     pub fn shared_current(&self, id: &str) -> Arc<Current> {
         self.currents.get(id).cloned().unwrap_or_else(|| Arc::new(Current::JOINING))
-    }
-
-    /// What a member is to own, if that was ever said.
-    #[must_use]
-    pub fn target(&self, id: &str) -> Option<&Arc<Partitions>> {
-        self.targets.get(id)
-    }
-
-    /// The member with that instance id.
-    #[must_use]
-    pub fn static_member(&self, instance: &str) -> Option<&str> {
-        self.static_members.get(instance).map(String::as_str)
     }
 
     /// Whether some member owns it.
@@ -254,17 +160,6 @@ impl Group {
         best
     }
 
-    /// When something is due in it.
-    #[must_use]
-    pub fn deadline(&self) -> Mono {
-        self.timers.deadline()
-    }
-
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.abouts.is_empty()
-    }
-
     /// Whether every member owns what the newest target gives it.
     #[must_use]
     pub fn is_reconciled(&self) -> bool {
@@ -297,11 +192,8 @@ impl Group {
     /// Whether somebody may do that with the offsets. Who commits has to ask for each partition too.
     pub fn check_offsets(&self, access: &Access<'_>) -> Result<(), ErrorCode> {
         match *access {
-            Access::Commit { member, instance, epoch, is_transactional, version } => {
-                let is_stranger = epoch == -1 && member.is_empty() && instance.is_none();
-                if epoch < 0 && self.is_empty() || is_transactional && is_stranger {
-                    return Ok(());
-                }
+            Access::Commit { .. } if access.needs_no_member(self.is_empty()) => Ok(()),
+            Access::Commit { member, epoch, is_transactional, version, .. } => {
                 let about = self.member(member).ok_or(ErrorCode::UnknownMemberId)?;
                 if !is_transactional && about.classic_member_metadata.is_none() && version < 9 {
                     return Err(ErrorCode::UnsupportedVersion);
@@ -432,10 +324,7 @@ impl Group {
     #[must_use]
     pub fn is_gone(&self) -> bool {
         self.epoch.is_none()
-            && self.assignment.is_none()
-            && self.abouts.is_empty()
-            && self.currents.is_empty()
-            && self.targets.is_empty()
+            && !self.has_records()
             && self.resolved.is_empty()
             && self.partition_metadata.is_none()
     }
@@ -446,18 +335,12 @@ impl Group {
         if let Some(before) = &before {
             self.count(before, Counts::remove);
             self.classic_members_count -= usize::from(before.classic_member_metadata.is_some());
-            if let Some(instance) = before.instance_id.as_deref()
-                && self.static_member(instance) == Some(id)
-            {
-                self.static_members.remove(instance);
-            }
+            self.index_instance(id, before.instance_id.as_deref(), None);
         }
         if let Some(about) = about {
             self.count(&about, Counts::add);
             self.classic_members_count += usize::from(about.classic_member_metadata.is_some());
-            if let Some(instance) = about.instance_id.as_deref() {
-                self.static_members.insert(instance.to_owned(), id.to_owned());
-            }
+            self.index_instance(id, None, about.instance_id.as_deref());
             self.abouts.insert(id.to_owned(), Arc::new(about));
         }
         before

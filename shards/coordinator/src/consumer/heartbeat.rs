@@ -15,22 +15,18 @@ use protocol::{ErrorCode, Uuid};
 
 use super::deferred::Waiting;
 use super::expression::Expression;
-use super::group::{Due, Group};
+use super::group::Group;
 use super::member::{self, AWAY, About, Assigned, Current, State};
 use super::{Refusal, membership, migration};
 use crate::ask::{Asker, Client, Output, Response};
-use crate::events::{self, Cause, MemberFields};
+use crate::events::{self, CONSUMER, Cause, MemberFields};
 use crate::groups::{self, Groups, World};
+use crate::modern::{self, Due, JOIN, LEAVE};
 use crate::settings::Settings;
 use crate::work::Work;
 
 type Request = ConsumerGroupHeartbeatRequest<'static>;
 type Answer = ConsumerGroupHeartbeatResponse<'static>;
-
-/// The epoch of a request that joins.
-const JOIN: i32 = 0;
-/// The epoch of a request that leaves for good; [`AWAY`] is that of a static member that will come back.
-const LEAVE: i32 = -1;
 
 /// See the module's comment. The request has passed [`refusal`].
 pub fn heartbeat(
@@ -45,11 +41,7 @@ pub fn heartbeat(
         LEAVE | AWAY => leave(groups, world, &request, out).map(Some),
         _ => stay(groups, world, asker, client, &request, out),
     };
-    if let Err(Refusal {
-        error: ErrorCode::FencedMemberEpoch | ErrorCode::FencedInstanceId,
-        message: Some(reason),
-    }) = &answer
-    {
+    if let Some(reason) = answer.as_ref().err().and_then(Refusal::fencing) {
         let member = sender(client, &request, &request.member_id);
         groups.log(events::member_fenced(&request.group_id, &member, reason));
     }
@@ -77,7 +69,7 @@ fn refused(refusal: Refusal) -> Answer {
 }
 
 /// Answers a member whose target was computed beside the core, or could not be.
-pub(super) fn proceed(
+pub(crate) fn proceed(
     groups: &mut Groups,
     world: &World<'_>,
     name: &str,
@@ -110,19 +102,12 @@ fn check(settings: &Settings, version: i16, request: &Request) -> Result<(), Ref
     if !settings.is_consumer_protocol_on {
         return Err(Refusal { error: ErrorCode::UnsupportedVersion, message: None });
     }
-    // As Java trims.
-    let is_blank = |text: &str| text.chars().all(|c| c <= ' ');
-    let is_blank_option = |text: &Option<Cow<'_, str>>| text.as_deref().is_some_and(is_blank);
     let epoch = request.member_epoch;
     let is_first = epoch == JOIN;
-    let wrong = if (version >= 1 || epoch > 0 || epoch == LEAVE) && is_blank(&request.member_id) {
-        "MemberId can't be empty."
-    } else if is_blank(&request.group_id) {
-        "GroupId can't be empty."
-    } else if is_blank_option(&request.instance_id) {
-        "InstanceId can't be empty."
-    } else if is_blank_option(&request.rack_id) {
-        "RackId can't be empty."
+    let id = (version >= 1 || epoch > 0 || epoch == LEAVE).then_some(&*request.member_id);
+    let (instance, rack) = (request.instance_id.as_deref(), request.rack_id.as_deref());
+    let wrong = if let Some(wrong) = modern::blank_id(id, &request.group_id, instance, rack) {
+        wrong
     } else if is_first && request.rebalance_timeout_ms == -1 {
         "RebalanceTimeoutMs must be provided in first request."
     } else if is_first && request.topic_partitions.as_ref().is_none_or(|topics| !topics.is_empty()) {
@@ -160,12 +145,12 @@ fn leave(
     let group = existing(groups, name)?;
     let id = &*request.member_id;
     if let Some(instance) = request.instance_id.as_deref() {
-        check_instance(group, instance, id)?;
+        group.check_instance(instance, id)?;
     } else if group.member(id).is_none() {
         return Err(Refusal::unknown_member(name, id));
     }
     let is_away = request.member_epoch == AWAY;
-    let reason = if is_away { "static member left and keeps its assignment" } else { events::LEFT };
+    let reason = if is_away { events::AWAY } else { events::LEFT };
     let cause = Cause::by(reason, group.member_fields(id));
     let event = events::member_left(name, &cause);
     if is_away {
@@ -208,12 +193,16 @@ fn stay(
     let mut was_rebalancing = false;
     let replaced = match groups.group(name) {
         Some(groups::Group::Consumer(group)) => {
-            check_room(group.members().len(), is_known(group, request), world.settings)?;
+            check_room(
+                group.members().len(),
+                group.has_either(&request.member_id, request.instance_id.as_deref()),
+                world.settings,
+            )?;
             let replaced = find_place(group, &id, request)?;
             check_expression(group, replaced.as_ref().unwrap_or(&id), request)?;
             replaced
         }
-        _ if is_joining => {
+        Some(groups::Group::Classic(_)) | None if is_joining => {
             let upgrade = migration::plan_upgrade(
                 groups,
                 world,
@@ -228,11 +217,11 @@ fn stay(
             membership::maybe_group(groups, name)
                 .and_then(|group| find_place(group, &id, request).ok().flatten())
         }
-        _ => return Err(not_found(groups, name)),
+        _ => return Err(Refusal::group_lost(CONSUMER, name, groups.held.contains_key(name))),
     };
     groups.deferred.supersede(name, &id);
     if let Some(old) = replaced {
-        let cause = Cause::by("static member rejoined", sender(client, request, &id));
+        let cause = Cause::by(events::REJOINED, sender(client, request, &id));
         groups.log(events::member_replaced(name, &old, &cause));
         membership::replace(groups, name, &old, &id);
     }
@@ -260,7 +249,7 @@ fn stay(
     let cause = is_wanted.then(|| Cause::by(reason, membership::group(groups, name).member_fields(&id)));
     membership::maybe_bump(groups, world, name, cause);
 
-    let session_timeout_ms = i64::from((world.group_settings)(name).session_timeout_ms);
+    let session_timeout_ms = i64::from((world.group_settings)(name).consumer.session_timeout_ms);
     let session_end = world.now.mono.after_ms(session_timeout_ms);
     membership::group_mut(groups, name).timers.set(Due::Session(id.clone()), session_end);
 
@@ -296,7 +285,7 @@ fn response(world: &World<'_>, name: &str, id: String, current: &Current, has_as
     Answer {
         member_id: Some(Cow::Owned(id)),
         member_epoch: current.epoch,
-        heartbeat_interval_ms: (world.group_settings)(name).heartbeat_interval_ms,
+        heartbeat_interval_ms: (world.group_settings)(name).consumer.heartbeat_interval_ms,
         assignment: has_assignment
             .then(|| Assignment { topic_partitions: member::as_owned(&current.assigned) }),
         ..Answer::default()
@@ -327,25 +316,10 @@ fn about(before: Option<&About>, client: &Client, request: &Request) -> About {
     about
 }
 
-fn is_known(group: &Group, request: &Request) -> bool {
-    let has_instance = |instance| group.static_member(instance).is_some();
-    group.member(&request.member_id).is_some() || request.instance_id.as_deref().is_some_and(has_instance)
-}
-
 /// The KIP-848 group of that name.
 fn existing<'a>(groups: &'a Groups, name: &str) -> Result<&'a Group, Refusal> {
     membership::maybe_group(groups, name)
-        .ok_or_else(|| Refusal::no_consumer_group(name, groups.held.contains_key(name)))
-}
-
-/// Why a member cannot go on in a group that is none of KIP-848.
-fn not_found(groups: &Groups, name: &str) -> Refusal {
-    let message = if groups.held.contains_key(name) {
-        format!("Group {name} is not a consumer group.")
-    } else {
-        format!("Consumer group {name} not found.")
-    };
-    Refusal::new(ErrorCode::GroupIdNotFound, message)
+        .ok_or_else(|| Refusal::no_group(CONSUMER, name, groups.held.contains_key(name)))
 }
 
 /// Whether the member is one, or may become one. Returns the static member whose place it takes: one that has left for a while, or one of
@@ -359,14 +333,10 @@ fn find_place(group: &Group, id: &str, request: &Request) -> Result<Option<Strin
             if is_classic || group.current(old).epoch == AWAY {
                 return Ok(Some(old.to_owned()));
             }
-            let message = format!(
-                "Static member {id} with instance id {instance} cannot join the group because the instance id is owned by {old} \
-                 member."
-            );
-            return Err(Refusal::new(ErrorCode::UnreleasedInstanceId, message));
+            return Err(Refusal::unreleased_instance(instance, id, old));
         }
         None if epoch == JOIN => return Ok(None),
-        Some(instance) => check_instance(group, instance, id)?,
+        Some(instance) => group.check_instance(instance, id)?,
         None if group.member(id).is_none() => return Err(Refusal::unknown_member(&request.group_id, id)),
         None => {}
     }
@@ -376,26 +346,7 @@ fn find_place(group: &Group, id: &str, request: &Request) -> Result<Option<Strin
 
 /// Whether one more member has room.
 pub fn check_room(members_count: usize, is_known: bool, settings: &Settings) -> Result<(), Refusal> {
-    let max = settings.consumer_members_count_max;
-    if is_known || members_count < usize::try_from(max).unwrap_or(0) {
-        return Ok(());
-    }
-    Err(Refusal::new(
-        ErrorCode::GroupMaxSizeReached,
-        format!("The consumer group has reached its maximum capacity of {max} members."),
-    ))
-}
-
-/// Whether a static member is the one that has its instance id.
-pub fn check_instance(group: &Group, instance: &str, id: &str) -> Result<(), Refusal> {
-    match group.static_member(instance) {
-        None => Err(Refusal::new(ErrorCode::UnknownMemberId, format!("Instance id {instance} is unknown."))),
-        Some(owner) if owner != id => Err(Refusal::new(
-            ErrorCode::FencedInstanceId,
-            format!("Static member {id} with instance id {instance} was fenced by member {owner}."),
-        )),
-        Some(_) => Ok(()),
-    }
+    modern::check_room(CONSUMER, members_count, is_known, settings.consumer_members_count_max)
 }
 
 /// Whether the member is where the group thinks it is. One that has missed the last answer is still in the epoch before, and owns nothing
@@ -411,26 +362,17 @@ fn check_epoch(current: &Current, epoch: i32, owned: Option<&[TopicPartitions]>)
         })
     };
     let known = current.epoch;
-    let wrong = if epoch > known {
-        "greater"
-    } else if epoch < known && (epoch != current.previous_epoch || !owns_only_assigned()) {
-        "smaller"
-    } else if current.state == State::Unknown && owned.is_none_or(|owned| !owned.is_empty()) {
+    if epoch > known || epoch < known && (epoch != current.previous_epoch || !owns_only_assigned()) {
+        return Err(Refusal::fenced_epoch(CONSUMER, epoch, known, ""));
+    }
+    if current.state == State::Unknown && owned.is_none_or(|owned| !owned.is_empty()) {
         return Err(Refusal::new(
             ErrorCode::FencedMemberEpoch,
             "The consumer group member is in a unknown state. The member must abandon all its partitions and rejoin."
                 .to_owned(),
         ));
-    } else {
-        return Ok(());
-    };
-    Err(Refusal::new(
-        ErrorCode::FencedMemberEpoch,
-        format!(
-            "The consumer group member has a {wrong} member epoch ({epoch}) than the one known by the group coordinator \
-             ({known}). The member must abandon all its partitions and rejoin."
-        ),
-    ))
+    }
+    Ok(())
 }
 
 /// Whether an expression that is new to the group is one at all.

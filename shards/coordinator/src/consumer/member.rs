@@ -24,6 +24,8 @@ use protocol::group::consumer_group_target_assignment_metadata::{
 };
 
 use super::assignor::Partitions;
+pub use crate::modern::AWAY;
+use crate::modern::owned;
 use crate::record::Record;
 
 /// What a member says of itself, with the topics in order and each once.
@@ -31,9 +33,6 @@ pub type About = ConsumerGroupMemberMetadataValue<'static>;
 
 /// Partitions by topic, each with the epoch in which the member was given it.
 pub type Assigned = BTreeMap<Uuid, BTreeMap<i32, i32>>;
-
-/// The epoch of a static member that has left and will come back.
-pub const AWAY: i32 = -2;
 
 /// How far a member is with what it is to own. Its names are Kafka's.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
@@ -171,10 +170,6 @@ pub fn as_owned(assigned: &Assigned) -> Vec<Owned> {
         partitions: partitions.keys().copied().collect(),
     };
     assigned.iter().map(topic).collect()
-}
-
-fn owned(text: &str) -> Cow<'static, str> {
-    Cow::Owned(text.to_owned())
 }
 
 /// What a member says of itself, or that it is gone.

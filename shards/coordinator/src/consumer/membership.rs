@@ -10,13 +10,14 @@ use protocol::Map;
 use protocol::client::consumer_group_heartbeat::TopicPartitions;
 
 use super::assignor::{Assignor, Partitions, Spec, Subscriber};
-use super::group::{Assigning, Due, Group};
+use super::group::Group;
 use super::member::{self, About, Current, State};
 use super::reconcile::Aim;
 use super::subscription;
 use crate::ask::Output;
 use crate::events::{self, CONSUMER, Cause};
 use crate::groups::{self, Groups, World};
+use crate::modern::Due;
 use crate::work::{Matched, Task, Work};
 
 /// What has changed of what a member wants.
@@ -90,7 +91,7 @@ pub fn describe(groups: &mut Groups, name: &str, id: &str, about: About) -> Chan
 
 fn metadata_hash(groups: &mut Groups, world: &World<'_>, name: &str) -> i64 {
     let mut hashes = std::mem::take(&mut groups.topic_hashes);
-    let hash = hashes.of(group(groups, name), world.topics);
+    let hash = hashes.of(group(groups, name).subscribed_topics(), world.topics);
     groups.topic_hashes = hashes;
     hash
 }
@@ -107,7 +108,7 @@ pub fn maybe_bump(groups: &mut Groups, world: &World<'_>, name: &str, cause: Opt
     let hash_before = group.metadata_hash();
     let hash = metadata_hash(groups, world, name);
     if cause.is_some() || hash != hash_before {
-        let cause = cause.unwrap_or(Cause::new("subscribed topics or their partitions changed"));
+        let cause = cause.unwrap_or(Cause::new(events::TOPICS_CHANGED));
         bump(groups, world, name, (epoch + 1, hash), &cause);
     }
     if has_partition_metadata {
@@ -139,7 +140,9 @@ fn maybe_complete(groups: &mut Groups, world: &World<'_>, name: &str) {
 pub fn maybe_assign(groups: &mut Groups, world: &World<'_>, name: &str) -> Option<Task> {
     let group = group_mut(groups, name);
     let epoch = group.epoch();
-    if group.assignment_epoch() >= epoch || group.assigning.is_some() || !may_assign(group, world, name) {
+    let may_assign =
+        || group.may_assign((world.group_settings)(name).consumer.assignment_interval_ms, world.now.wall);
+    if group.assignment_epoch() >= epoch || group.assigning.is_some() || !may_assign() {
         return None;
     }
     let spec = spec(group, world);
@@ -147,9 +150,9 @@ pub fn maybe_assign(groups: &mut Groups, world: &World<'_>, name: &str) -> Optio
     let partitions_count: i32 = spec.topics.values().sum();
     let wishes_count: usize = spec.members.iter().map(|member| 1 + member.topics.len()).sum();
     if wishes_count + partitions_count as usize > world.settings.slices.assignment_size_max {
-        let (job, depends_on) = (groups.deferred.next_job(), Some(groups.newest_write()));
-        group_mut(groups, name).assigning = Some(Assigning { job, depends_on });
-        return Some(Task::Assign { assignor, spec, epoch, job });
+        let assigning = groups.next_assigning();
+        group_mut(groups, name).assigning = Some(assigning);
+        return Some(Task::Assign { assignor, spec, epoch, job: assigning.job });
     }
     let targets = assignor.assign(&spec);
     let targets = spec.members.into_iter().zip(targets).map(|(member, target)| (member.id, target));
@@ -166,16 +169,11 @@ pub fn assigned(
     targets: Vec<(Subscriber, Arc<Partitions>)>,
 ) {
     let Some(groups::Group::Consumer(group)) = groups.group_mut(name) else { return };
-    // The job may be of an earlier group of this name.
-    let Some(assigning) = group.assigning.take_if(|assigning| assigning.job == job) else { return };
-    // Its epoch may have been rolled back. A group that became empty meanwhile has a newer target.
-    if assigning.depends_on.is_none() || group.assignment_epoch() >= epoch {
+    if !group.finish_job(job, epoch) {
         return;
     }
     let find = |(member, target): (Subscriber, _)| {
-        let successor = || group.static_member(member.instance_id.as_deref()?).map(str::to_owned);
-        let id = if group.member(&member.id).is_some() { Some(member.id.clone()) } else { successor() };
-        Some((id?, target))
+        Some((group.heir(member.id, member.instance_id.as_deref())?, target))
     };
     let targets: Vec<_> = targets.into_iter().filter_map(find).collect();
     aim(groups, world, name, epoch, targets);
@@ -194,14 +192,6 @@ fn aim(
         }
     }
     groups.put(member::assignment_record(name, Some((epoch, world.now.wall.0))));
-}
-
-/// Whether the newest target is old enough.
-fn may_assign(group: &Group, world: &World<'_>, name: &str) -> bool {
-    let interval = i64::from((world.group_settings)(name).assignment_interval_ms);
-    let made = group.assignment_timestamp();
-    // One from the future was made before the clock was set back.
-    made == 0 || !(made..made.saturating_add(interval)).contains(&world.now.wall.0)
 }
 
 /// The group as assignors see it.
@@ -292,10 +282,7 @@ pub fn remove(groups: &mut Groups, world: &World<'_>, name: &str, ids: &BTreeSet
         for record in member::member_tombstones(name, id) {
             groups.put(record);
         }
-        let timers = &mut group_mut(groups, name).timers;
-        for due in [Due::Session, Due::Revocation, Due::Join, Due::Sync] {
-            timers.cancel(&due(id.clone()));
-        }
+        group_mut(groups, name).cancel_timers(id);
     }
     for expression in expressions {
         if group(groups, name).subscribers(&expression) == 0 {

@@ -13,7 +13,7 @@ use protocol::group::group_metadata::{GroupMetadataKey, GroupMetadataValue, Memb
 use protocol::{ErrorCode, Uuid};
 
 use super::assignor::Partitions;
-use super::group::{Due, Group};
+use super::group::Group;
 use super::member::{self, About, Current};
 use super::subscription::Hashes;
 use super::{Refusal, embedded, heartbeat, membership};
@@ -21,6 +21,7 @@ use crate::ask::Output;
 use crate::classic;
 use crate::events::{self, CLASSIC, CONSUMER, Cause};
 use crate::groups::{self, Groups, World};
+use crate::modern::Due;
 use crate::record::Record;
 use crate::settings::{Migration, Settings};
 use crate::topics::{Topic, Topics};
@@ -120,7 +121,7 @@ pub fn plan_upgrade(
         |topic: &Topic| (0..topic.partitions).all(|index| assigned.contains(&(topic.id, index)));
     let mut wanted = upgraded.subscribed_topics().filter_map(|name| world.topics.named(name));
     let is_rebalancing = !is_stable || !wanted.all(|topic| is_assigned(&topic));
-    let hash = Hashes::default().of(&upgraded, world.topics);
+    let hash = Hashes::default().of(upgraded.subscribed_topics(), world.topics);
     records.push(member::epoch_record(name, Some((generation, hash))));
     records.extend(targets.iter().map(|(id, target)| member::target_record(name, id, Some(target))));
     records.push(member::assignment_record(name, Some((generation, 0))));

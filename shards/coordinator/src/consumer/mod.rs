@@ -34,41 +34,19 @@ use protocol::client::consumer_group_describe::{Assignment, DescribedGroup, Memb
 use protocol::{ErrorCode, Uuid};
 
 pub(crate) use deferred::Deferred;
-use group::Due;
 pub use group::Group;
 pub use heartbeat::heartbeat;
 use member::{About, State};
+pub(crate) use membership::{assigned, matched};
 pub use subscription::Hashes;
 
 use crate::ask::{Asker, Output, Response, WriteId};
-use crate::events::{self, Cause};
+use crate::events::{self, CONSUMER, Cause};
 use crate::groups::{self, Groups, World};
+use crate::modern::{Due, Refusal};
 use crate::order::sort_as_table;
 use crate::record::Record;
 use crate::uncommitted::Committed;
-use crate::work::{Computed, Outcome};
-
-/// Why a request is refused, in Kafka's words where it has some.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Refusal {
-    pub error: ErrorCode,
-    pub message: Option<String>,
-}
-
-impl Refusal {
-    fn new(error: ErrorCode, message: String) -> Self {
-        Self { error, message: Some(message) }
-    }
-
-    fn no_consumer_group(name: &str, is_of_other_type: bool) -> Self {
-        let why = if is_of_other_type { "is not a consumer group" } else { "not found" };
-        Self::new(ErrorCode::GroupIdNotFound, format!("Group {name} {why}."))
-    }
-
-    fn unknown_member(group: &str, member: &str) -> Self {
-        Self::new(ErrorCode::UnknownMemberId, format!("Member {member} is not a member of group {group}."))
-    }
-}
 
 /// Lets a record hold, makes the group with the first; gives back the record that held before. The group ends with the record of its epoch,
 /// as the last of its tombstones; one that has never had such a record, when [`loaded`] or [`taken_back`] find it empty.
@@ -96,19 +74,10 @@ pub fn loaded(groups: &mut Groups, world: &World<'_>, name: &str) {
         groups.end(name);
         return;
     }
-    let timeout_ms = i64::from((world.group_settings)(name).session_timeout_ms);
-    for id in group.ids() {
-        let rebalance_timeout_ms = group.member(&id).map_or(0, |about| about.rebalance_timeout_ms);
-        let is_revoking = group.current(&id).state == State::UnrevokedPartitions;
-        for (due, timeout_ms, is_wanted) in [
-            (Due::Session(id.clone()), timeout_ms, true),
-            (Due::Revocation(id), i64::from(rebalance_timeout_ms), is_revoking),
-        ] {
-            if is_wanted && group.timers.get(&due).is_none() {
-                group.timers.set(due, world.now.mono.after_ms(timeout_ms));
-            }
-        }
-    }
+    let timeout_ms = (world.group_settings)(name).consumer.session_timeout_ms;
+    group.resume(world.now.mono, timeout_ms, |about, current| {
+        (current.state == State::UnrevokedPartitions).then_some(about.rebalance_timeout_ms)
+    });
     group.rebalance_began = group.is_rebalancing().then(|| group.rebalance_began.unwrap_or(world.now.mono));
 }
 
@@ -117,12 +86,7 @@ pub fn taken_back(groups: &mut Groups, world: &World<'_>, name: &str, from: Writ
     loaded(groups, world, name);
     let Some(groups::Group::Consumer(group)) = groups.group_mut(name) else { return };
     group.taken_back_at = Some(world.now.wall.0);
-    // The epoch that was to follow from newer topics may be gone.
-    group.seen_topics = None;
-    // The next epoch may have the number of the one that a target is being computed for, and other members.
-    if let Some(assigning) = &mut group.assigning {
-        assigning.depends_on.take_if(|write| *write >= from);
-    }
+    group.roll_back(from);
 }
 
 /// Something is due.
@@ -134,9 +98,11 @@ pub fn tick(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Ou
             Due::Join(_) => events::JOIN_TIMEOUT,
             Due::Sync(_) => events::SYNC_TIMEOUT,
             Due::Revocation(_) => "partitions not revoked within the rebalance timeout",
+            Due::FirstAssignment => continue,
         };
         let (id, is_over) = match due {
             Due::Session(id) => (id, true),
+            Due::FirstAssignment => continue,
             Due::Join(id) | Due::Sync(id) => {
                 // It may speak KIP-848 by now.
                 let is_classic =
@@ -176,21 +142,6 @@ fn fence(
     }
 }
 
-/// What it had computed has come.
-pub fn computed(groups: &mut Groups, world: &World<'_>, computed: Computed, out: &mut Vec<Output>) {
-    let name = &computed.group;
-    match computed.outcome {
-        Outcome::Match(found) => membership::matched(groups, world, name, found),
-        Outcome::Assign { epoch, job, targets } => {
-            membership::assigned(groups, world, name, (job, epoch), targets)
-        }
-    }
-    groups.write(Vec::new(), out);
-    if let Some(waiting) = computed.waiting.and_then(|asker| groups.deferred.remove(name, asker)) {
-        heartbeat::proceed(groups, world, name, waiting, out);
-    }
-}
-
 /// ConsumerGroupDescribe of one group, as of the high watermark.
 pub fn describe(groups: &Groups, world: &World<'_>, asker: Asker, name: &str, out: &mut Vec<Output>) {
     let found = if !world.settings.is_consumer_protocol_on {
@@ -200,7 +151,7 @@ pub fn describe(groups: &Groups, world: &World<'_>, asker: Asker, name: &str, ou
     } else {
         match groups.committed_group(name) {
             Some(Committed::Consumer(group)) => Ok(group),
-            other => Err(Refusal::no_consumer_group(name, other.is_some())),
+            other => Err(Refusal::no_group(CONSUMER, name, other.is_some())),
         }
     };
     let described = match found {

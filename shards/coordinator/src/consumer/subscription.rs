@@ -27,13 +27,12 @@ pub struct Hashes {
 impl Hashes {
     /// Kafka's hash of all topics that a group is for. It stands in the group's record, so that a broker sees after a start whether topics
     /// have changed meanwhile.
-    pub fn of(&mut self, group: &Group, topics: &dyn Topics) -> i64 {
+    pub fn of<'a>(&mut self, sorted_names: impl IntoIterator<Item = &'a str>, topics: &dyn Topics) -> i64 {
         if self.version != topics.version() {
             *self = Self { version: topics.version(), topics: Map::default() };
         }
         let mut bytes = Vec::new();
-        // The names come in order.
-        for name in group.subscribed_topics() {
+        for name in sorted_names {
             let hash = self.topics.get(name).copied().or_else(|| {
                 let hash = topic_hash(&topics.named(name)?, topics);
                 self.topics.insert(name.to_owned(), hash);

@@ -75,8 +75,8 @@ fn offsets_of_kafka_0_8_are_read() {
 
 #[test]
 fn records_of_others_are_left_to_them() {
-    // A member of a share group, a type that no version has had, and what is no record at all.
-    for key in [&b"\0\x0a\0\x01g\0\x01m"[..], b"\x01\0\0\x01g", b"\0\x63", b"\0", b""] {
+    // Types that no release has written, and what is no record at all.
+    for key in [&b"\0\x12\0\x01g"[..], b"\x01\0\0\x01g", b"\0\x63", b"\0", b""] {
         assert_eq!(Record::decode(key, None), Ok(None), "{key:?}");
     }
     assert!(Record::decode(b"\0\x01\0\x09g", None).is_err(), "a key that ends too early");

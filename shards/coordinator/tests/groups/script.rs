@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 use coordinator::ask::{Kind, Marker, Output, Request, Response, Write};
 use coordinator::groups::World;
-use coordinator::settings::{GroupSettings, Migration, Settings, Slices};
+use coordinator::settings::{GroupSettings, Migration, Settings, Slices, StreamsSettings, Timing};
 use coordinator::topics::{Names, Topic, Topics};
 use coordinator::work::Work;
 use coordinator::{GroupFilter, Groups, Record, ask};
@@ -105,6 +105,7 @@ pub struct Host {
     pub groups: Groups,
     pub now: Now,
     pub settings: Settings,
+    pub group_settings: GroupSettings,
     pub topics: AllTopics,
     /// All that was committed.
     pub log: Vec<Entry>,
@@ -158,8 +159,8 @@ impl Topics for AllTopics {
     }
 }
 
-const GROUP_SETTINGS: GroupSettings =
-    GroupSettings { session_timeout_ms: 45_000, heartbeat_interval_ms: 5_000, assignment_interval_ms: 1_000 };
+const TIMING: Timing =
+    Timing { session_timeout_ms: 45_000, heartbeat_interval_ms: 5_000, assignment_interval_ms: 1_000 };
 
 impl Host {
     /// A coordinator with nothing in it, at ten seconds past the beginning of time.
@@ -177,12 +178,26 @@ impl Host {
             consumer_assignors: vec!["uniform".to_owned(), "range".to_owned()],
             consumer_migration: Migration::Both,
             consumer_regex_refresh_interval_ms: 600_000,
+            share_members_count_max: 3,
+            streams_members_count_max: 100,
             slices: Slices::DEFAULT,
         };
         let mut host = Self {
             groups: Groups::new(Rng::new(seed)),
             now: Now { mono: Mono(10_000_000_000), wall: Timestamp(10_000) },
             settings,
+            group_settings: GroupSettings {
+                consumer: TIMING,
+                share: TIMING,
+                streams: StreamsSettings {
+                    timing: Timing { assignment_interval_ms: 0, ..TIMING },
+                    initial_rebalance_delay_ms: 0,
+                    standbys_count: 0,
+                    rack_aware_tags: [].into(),
+                    task_offset_interval_ms: 0,
+                    acceptable_recovery_lag: 0,
+                },
+            },
             topics: AllTopics::default(),
             log: Vec::new(),
             uncommitted: Vec::new(),
@@ -250,7 +265,7 @@ impl Host {
     fn handle(&mut self, event: impl FnOnce(&mut Groups, &World<'_>, &mut Vec<Output>)) -> Vec<Work> {
         let mut works = Vec::new();
         let mut out = Vec::new();
-        let group_settings = |_: &str| GROUP_SETTINGS;
+        let group_settings = |_: &str| self.group_settings.clone();
         let world = World {
             now: self.now,
             topics: &self.topics,

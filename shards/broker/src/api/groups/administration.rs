@@ -22,11 +22,12 @@ use protocol::wire::Reader;
 use protocol::{ErrorCode, Set};
 
 use super::sliced::{self, Collector, Decode};
-use super::{Part, REPEATS_COUNT_MAX, allows, ask_all_led, repeats_count};
+use super::{Part, REPEATS_COUNT_MAX, allows, allows_topic, ask_all_led, repeats_count};
 use crate::api::gather::Gather;
 use crate::api::{Cx, Outcome};
 use crate::coordinators::{self, has_consumer_protocol, refusal};
 use crate::messages::coordinator::DecodedGroups;
+use crate::node::Node;
 
 /// Starts a DescribeGroups.
 pub fn describe(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
@@ -43,12 +44,12 @@ pub fn describe_consumers(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         let request = ConsumerGroupDescribeRequest::decode(&mut Reader::new(body), version).ok()?;
         describe_each(request.group_ids, Request::ConsumerDescribe, request.include_authorized_operations)
     };
-    sliced::start(cx, body, decode, Box::<ConsumerDescribe>::default())
+    sliced::start(cx, body, decode, Box::<ModernDescribe<consumer::DescribedGroup<'static>>>::default())
 }
 
-fn describe_each(
+pub(super) fn describe_each(
     names: Vec<Cow<'_, str>>,
-    request: fn(String) -> Request,
+    request: impl Fn(String) -> Request,
     includes_operations: bool,
 ) -> Option<DecodedGroups> {
     if repeats_count(names.iter()) > REPEATS_COUNT_MAX {
@@ -95,22 +96,36 @@ impl Collector for Describe {
     }
 }
 
-#[derive(Default)]
-struct ConsumerDescribe {
-    denied: Vec<consumer::DescribedGroup<'static>>,
-    groups: Vec<consumer::DescribedGroup<'static>>,
+/// A group in the response to a ConsumerGroupDescribe, ShareGroupDescribe or StreamsGroupDescribe.
+pub(super) trait Described: Default + Send + 'static {
+    fn is_enabled(node: &Node) -> bool;
+    fn from_response(response: Response) -> Option<Self>;
+    /// The topics on which the client needs Describe to see the group.
+    fn topics(&self) -> impl Iterator<Item = &str>;
+    fn fields(&mut self) -> DescribedFields<'_>;
+    fn respond(cx: &mut Cx<'_>, groups: Vec<Self>, entries_count: usize) -> Outcome;
 }
 
-impl Collector for ConsumerDescribe {
+/// The group id, error code, error message and authorized operations.
+pub(super) type DescribedFields<'a> =
+    (&'a mut Cow<'static, str>, &'a mut i16, &'a mut Option<Cow<'static, str>>, &'a mut i32);
+
+#[derive(Default)]
+pub(super) struct ModernDescribe<G> {
+    denied: Vec<G>,
+    groups: Vec<G>,
+}
+
+impl<G: Described> Collector for ModernDescribe<G> {
     fn check(&mut self, cx: &Cx<'_>, request: Request) -> Option<Part> {
-        if !has_consumer_protocol(cx.node) {
+        if !G::is_enabled(cx.node) {
             return Some(Part::Told(refusal::to_request(
                 &request,
                 cx.head.version,
                 ErrorCode::UnsupportedVersion,
             )));
         }
-        let Some(Response::ConsumerDescribe(group)) = denial(cx, AclOperation::Describe, &request) else {
+        let Some(group) = denial(cx, AclOperation::Describe, &request).and_then(G::from_response) else {
             return Some(Part::Ask(request));
         };
         self.denied.push(group);
@@ -118,22 +133,17 @@ impl Collector for ConsumerDescribe {
     }
 
     fn collect(&mut self, cx: &Cx<'_>, response: Response, includes_operations: bool) {
-        let Response::ConsumerDescribe(mut group) = response else { return };
-        let shows =
-            |topic: &str| cx.client.allows(cx.node, AclOperation::Describe, ResourceType::Topic, topic);
-        let shows_all = |assignment: &consumer::Assignment<'_>| {
-            assignment.topic_partitions.iter().all(|topic| shows(&topic.topic_name))
-        };
-        if !group.members.iter().all(|m| shows_all(&m.assignment) && shows_all(&m.target_assignment)) {
-            group = consumer::DescribedGroup {
-                error_code: ErrorCode::TopicAuthorizationFailed.code(),
-                error_message: Some("The group has topics that the client may not describe.".into()),
-                group_id: group.group_id,
-                ..Default::default()
-            };
+        let Some(mut group) = G::from_response(response) else { return };
+        if !group.topics().all(|topic| allows_topic(cx, AclOperation::Describe, topic)) {
+            let name = std::mem::take(group.fields().0);
+            group = G::default();
+            let (group_id, error_code, error_message, _) = group.fields();
+            (*group_id, *error_code) = (name, ErrorCode::TopicAuthorizationFailed.code());
+            *error_message = Some("The group has topics that the client may not describe.".into());
         }
-        if includes_operations && group.error_code == ErrorCode::None.code() {
-            group.authorized_operations = cx.client.operations(cx.node, ResourceType::Group, &group.group_id);
+        let (group_id, error_code, _, operations) = group.fields();
+        if includes_operations && *error_code == ErrorCode::None.code() {
+            *operations = cx.client.operations(cx.node, ResourceType::Group, group_id);
         }
         self.groups.push(group);
     }
@@ -142,6 +152,30 @@ impl Collector for ConsumerDescribe {
         let Self { denied, mut groups } = *self;
         let entries_count = entries_count + denied.len();
         groups.splice(..0, denied);
+        G::respond(cx, groups, entries_count)
+    }
+}
+
+impl Described for consumer::DescribedGroup<'static> {
+    fn is_enabled(node: &Node) -> bool {
+        has_consumer_protocol(node)
+    }
+
+    fn from_response(response: Response) -> Option<Self> {
+        if let Response::ConsumerDescribe(group) = response { Some(group) } else { None }
+    }
+
+    fn topics(&self) -> impl Iterator<Item = &str> {
+        let assignments =
+            self.members.iter().flat_map(|member| [&member.assignment, &member.target_assignment]);
+        assignments.flat_map(|it| &it.topic_partitions).map(|topic| &*topic.topic_name)
+    }
+
+    fn fields(&mut self) -> DescribedFields<'_> {
+        (&mut self.group_id, &mut self.error_code, &mut self.error_message, &mut self.authorized_operations)
+    }
+
+    fn respond(cx: &mut Cx<'_>, groups: Vec<Self>, entries_count: usize) -> Outcome {
         sliced::respond(cx, ConsumerGroupDescribeResponse { groups, ..Default::default() }, entries_count)
     }
 }

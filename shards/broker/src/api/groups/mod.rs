@@ -3,13 +3,16 @@
 //! answer is put together from what comes back, row by row.
 //!
 //! `membership` has who belongs to a group, `offsets` and `offset_fetch` what it has committed, `administration` what tools ask;
-//! `sliced` spreads requests that name many groups over turns.
+//! `sliced` spreads requests that name many groups over turns. `share`, `share_offsets` and `streams` have the APIs of those groups.
 
 pub mod administration;
 pub mod membership;
 pub mod offset_fetch;
 pub mod offsets;
+pub mod share;
+pub mod share_offsets;
 pub mod sliced;
+pub mod streams;
 
 use std::hash::Hash;
 use std::net::IpAddr;
@@ -119,6 +122,9 @@ fn ask(cx: &mut Cx<'_>, row: u32, key: PartitionKey, request: Request) {
         Request::Join(_) | Request::ConsumerHeartbeat(_) => {
             (cx.client.id.clone(), host(cx.client.address.ip()), cx.client.describable_topics(cx.node))
         }
+        Request::ShareHeartbeat(_) | Request::StreamsHeartbeat(_) => {
+            (cx.client.id.clone(), host(cx.client.address.ip()), None)
+        }
         _ => (String::new(), String::new(), None),
     };
     let client = Client { version: cx.head.version, id, host, describable };
@@ -134,6 +140,11 @@ fn host(address: IpAddr) -> String {
 /// Whether the client may do this to a group.
 fn allows(cx: &Cx<'_>, operation: AclOperation, group: &str) -> bool {
     cx.client.allows(cx.node, operation, ResourceType::Group, group)
+}
+
+/// Whether the client may do this to a topic.
+fn allows_topic(cx: &Cx<'_>, operation: AclOperation, topic: &str) -> bool {
+    cx.client.allows(cx.node, operation, ResourceType::Topic, topic)
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Requests that name any number of groups: DescribeGroups, ConsumerGroupDescribe, DeleteGroups and OffsetFetch.
+//! Requests that name any number of groups: the describes of all types, DeleteGroups and OffsetFetch.
 //!
 //! The groups go to their coordinators one slice at a time, a millisecond apart, so that other clients of the shards are served in between.
 //! A slice shrinks when its responses are large. A large request is decoded in a job, and a large response is encoded in one. An ordinary
@@ -144,6 +144,15 @@ fn entries_count(response: &Response) -> usize {
         Response::ConsumerDescribe(group) => {
             let topics = group.members.iter().flat_map(|member| &member.assignment.topic_partitions);
             group.members.len() + topics.map(|topic| topic.partitions.len()).sum::<usize>()
+        }
+        Response::ShareDescribe(group) => {
+            let topics = group.members.iter().flat_map(|member| &member.assignment.topic_partitions);
+            group.members.len() + topics.map(|topic| topic.partitions.len()).sum::<usize>()
+        }
+        Response::StreamsDescribe(group) => {
+            let tasks = group.members.iter().flat_map(|member| &member.assignment.active_tasks);
+            let subtopologies = group.topology.iter().flat_map(|it| it.subtopologies.iter().flatten());
+            group.members.len() + subtopologies.count() + tasks.map(|it| it.partitions.len()).sum::<usize>()
         }
         Response::Fetch(group) => group.topics.iter().map(|topic| topic.partitions.len()).sum(),
         _ => 0,

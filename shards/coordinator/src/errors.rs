@@ -1,0 +1,252 @@
+//! Error responses in the shape of each request: for one that no coordinator takes, and for one whose write is not committed.
+
+use std::borrow::Cow;
+
+use protocol::ErrorCode;
+use protocol::client::alter_share_group_offsets::AlterShareGroupOffsetsResponse;
+use protocol::client::consumer_group_describe as consumer_describe;
+use protocol::client::consumer_group_heartbeat::ConsumerGroupHeartbeatResponse;
+use protocol::client::delete_groups::DeletableGroupResult;
+use protocol::client::delete_share_group_offsets::DeleteShareGroupOffsetsResponse;
+use protocol::client::describe_groups::DescribedGroup;
+use protocol::client::describe_share_group_offsets::DescribeShareGroupOffsetsResponseGroup;
+use protocol::client::heartbeat::HeartbeatResponse;
+use protocol::client::leave_group::LeaveGroupResponse;
+use protocol::client::list_groups::ListGroupsResponse;
+use protocol::client::offset_commit::{
+    OffsetCommitRequestTopic, OffsetCommitResponse, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
+};
+use protocol::client::offset_delete::OffsetDeleteResponse;
+use protocol::client::offset_fetch::{
+    OffsetFetchRequestTopics, OffsetFetchResponseGroup, OffsetFetchResponsePartitions,
+    OffsetFetchResponseTopics,
+};
+use protocol::client::share_group_heartbeat::ShareGroupHeartbeatResponse;
+use protocol::client::streams_group_heartbeat::StreamsGroupHeartbeatResponse;
+use protocol::client::sync_group::SyncGroupResponse;
+use protocol::client::txn_offset_commit::{
+    TxnOffsetCommitResponse, TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
+};
+use protocol::client::{share_group_describe, streams_group_describe};
+
+use crate::ask::{Request, Response};
+use crate::classic;
+use crate::streams::HeartbeatResult;
+
+/// The answer to a request that no coordinator has taken in. `version` is the request's.
+#[must_use]
+pub fn to_request(request: &Request, version: i16, code: ErrorCode) -> Response {
+    let number = code.code();
+    match request {
+        Request::Join(_) => Response::Join(classic::refusal(version, "", code)),
+        Request::Sync(_) => Response::Sync(SyncGroupResponse { error_code: number, ..Default::default() }),
+        // Nobody is put out of a group because it is still being read.
+        Request::Heartbeat(_) if code == ErrorCode::CoordinatorLoadInProgress => {
+            Response::Heartbeat(HeartbeatResponse::default())
+        }
+        Request::Heartbeat(_) => {
+            Response::Heartbeat(HeartbeatResponse { error_code: number, ..Default::default() })
+        }
+        Request::Leave(_) => Response::Leave(LeaveGroupResponse { error_code: number, ..Default::default() }),
+        Request::Commit(request) => Response::Commit(OffsetCommitResponse {
+            topics: request.topics.iter().map(|topic| uncommitted(topic, code)).collect(),
+            ..Default::default()
+        }),
+        Request::Fetch { group, .. } => {
+            // Version 1 has no other place for it.
+            let topics = group.topics.iter().flatten().filter(|_| version < 2);
+            Response::Fetch(OffsetFetchResponseGroup {
+                group_id: group.group_id.clone(),
+                topics: topics.map(|topic| unfetched(topic, code)).collect(),
+                error_code: number,
+            })
+        }
+        Request::DeleteOffsets(_) => {
+            Response::DeleteOffsets(OffsetDeleteResponse { error_code: number, ..Default::default() })
+        }
+        Request::Describe(group) => Response::Describe(DescribedGroup {
+            error_code: number,
+            group_id: group.clone().into(),
+            ..Default::default()
+        }),
+        Request::Delete(group) => Response::Delete(DeletableGroupResult {
+            group_id: group.clone().into(),
+            error_code: number,
+            ..Default::default()
+        }),
+        // Another broker has these groups, and tells of them itself.
+        Request::List(_) if code == ErrorCode::NotCoordinator => {
+            Response::List(ListGroupsResponse::default())
+        }
+        Request::List(_) => Response::List(ListGroupsResponse { error_code: number, ..Default::default() }),
+        Request::ConsumerHeartbeat(_) => Response::ConsumerHeartbeat(ConsumerGroupHeartbeatResponse {
+            error_code: number,
+            ..Default::default()
+        }),
+        Request::ConsumerDescribe(group) => Response::ConsumerDescribe(consumer_describe::DescribedGroup {
+            error_code: number,
+            group_id: group.clone().into(),
+            ..Default::default()
+        }),
+        Request::CommitInTransaction(request) => {
+            let partition =
+                |index| TxnOffsetCommitResponsePartition { partition_index: index, error_code: number };
+            let topics = request.topics.iter().map(|topic| TxnOffsetCommitResponseTopic {
+                name: topic.name.clone(),
+                topic_id: topic.topic_id,
+                partitions: topic.partitions.iter().map(|row| partition(row.partition_index)).collect(),
+            });
+            Response::CommitInTransaction(TxnOffsetCommitResponse {
+                topics: topics.collect(),
+                ..Default::default()
+            })
+        }
+        Request::ShareHeartbeat(_) => share_heartbeat(number),
+        Request::ShareDescribe(group) => share_describe(group.clone().into(), number),
+        Request::SharePartitions(group) => share_partitions(group.clone().into(), number),
+        Request::AlterShareOffsets(_) => alter_share_offsets(number),
+        Request::DeleteShareOffsets(_) => delete_share_offsets(number),
+        Request::StreamsHeartbeat(_) => streams_heartbeat(number),
+        Request::StreamsDescribe { group, .. } => streams_describe(group.clone().into(), number),
+        Request::Mark(_) => Response::Mark(code),
+    }
+}
+
+/// An answer that has waited for a write, where that is not committed: the same request is refused.
+#[must_use]
+pub fn instead_of(response: Response, version: i16, code: ErrorCode) -> Response {
+    let number = code.code();
+    match response {
+        Response::Join(_) => Response::Join(classic::refusal(version, "", code)),
+        Response::Sync(_) => Response::Sync(SyncGroupResponse { error_code: number, ..Default::default() }),
+        Response::Heartbeat(_) => {
+            Response::Heartbeat(HeartbeatResponse { error_code: number, ..Default::default() })
+        }
+        Response::Leave(_) => {
+            Response::Leave(LeaveGroupResponse { error_code: number, ..Default::default() })
+        }
+        Response::Commit(mut response) => {
+            for partition in response.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+                partition.error_code = number;
+            }
+            Response::Commit(response)
+        }
+        Response::Fetch(mut group) => {
+            // Older consumers do not know what to do about the other code here.
+            let code =
+                if code == ErrorCode::CoordinatorNotAvailable { ErrorCode::NotCoordinator } else { code };
+            group.topics.clear();
+            group.error_code = code.code();
+            Response::Fetch(group)
+        }
+        Response::DeleteOffsets(_) => {
+            Response::DeleteOffsets(OffsetDeleteResponse { error_code: number, ..Default::default() })
+        }
+        Response::Describe(group) => Response::Describe(DescribedGroup {
+            error_code: number,
+            group_id: group.group_id,
+            ..Default::default()
+        }),
+        Response::Delete(group) => Response::Delete(DeletableGroupResult {
+            error_code: number,
+            group_id: group.group_id,
+            ..Default::default()
+        }),
+        Response::List(_) => Response::List(ListGroupsResponse { error_code: number, ..Default::default() }),
+        Response::ConsumerHeartbeat(_) => Response::ConsumerHeartbeat(ConsumerGroupHeartbeatResponse {
+            error_code: number,
+            ..Default::default()
+        }),
+        Response::ConsumerDescribe(group) => Response::ConsumerDescribe(consumer_describe::DescribedGroup {
+            error_code: number,
+            group_id: group.group_id,
+            ..Default::default()
+        }),
+        Response::CommitInTransaction(mut response) => {
+            for partition in response.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+                partition.error_code = number;
+            }
+            Response::CommitInTransaction(response)
+        }
+        Response::ShareHeartbeat(_) => share_heartbeat(number),
+        Response::ShareDescribe(group) => share_describe(group.group_id, number),
+        Response::SharePartitions(group) => share_partitions(group.group_id, number),
+        Response::AlterShareOffsets(_) => alter_share_offsets(number),
+        Response::DeleteShareOffsets(_) => delete_share_offsets(number),
+        Response::StreamsHeartbeat(_) => streams_heartbeat(number),
+        Response::StreamsDescribe(group) => streams_describe(group.group_id, number),
+        Response::Mark(_) => Response::Mark(code),
+    }
+}
+
+/// The row of an OffsetCommit's answer for a topic of which nothing is committed.
+#[must_use]
+pub fn uncommitted(
+    topic: &OffsetCommitRequestTopic<'_>,
+    code: ErrorCode,
+) -> OffsetCommitResponseTopic<'static> {
+    let partition = |index| OffsetCommitResponsePartition { partition_index: index, error_code: code.code() };
+    OffsetCommitResponseTopic {
+        name: topic.name.clone().into_owned().into(),
+        topic_id: topic.topic_id,
+        partitions: topic.partitions.iter().map(|row| partition(row.partition_index)).collect(),
+    }
+}
+
+/// The row of an OffsetFetch's answer for a topic of which nothing is told.
+#[must_use]
+pub fn unfetched(
+    topic: &OffsetFetchRequestTopics<'_>,
+    code: ErrorCode,
+) -> OffsetFetchResponseTopics<'static> {
+    let partition = |index: &i32| OffsetFetchResponsePartitions {
+        partition_index: *index,
+        committed_offset: -1,
+        committed_leader_epoch: -1,
+        metadata: Some("".into()),
+        error_code: code.code(),
+    };
+    OffsetFetchResponseTopics {
+        name: topic.name.clone().into_owned().into(),
+        topic_id: topic.topic_id,
+        partitions: topic.partition_indexes.iter().map(partition).collect(),
+    }
+}
+
+fn share_heartbeat(error_code: i16) -> Response {
+    Response::ShareHeartbeat(ShareGroupHeartbeatResponse { error_code, ..Default::default() })
+}
+
+fn share_describe(group_id: Cow<'static, str>, error_code: i16) -> Response {
+    Response::ShareDescribe(share_group_describe::DescribedGroup {
+        group_id,
+        error_code,
+        ..Default::default()
+    })
+}
+
+fn share_partitions(group_id: Cow<'static, str>, error_code: i16) -> Response {
+    Response::SharePartitions(DescribeShareGroupOffsetsResponseGroup {
+        group_id,
+        error_code,
+        ..Default::default()
+    })
+}
+
+fn alter_share_offsets(error_code: i16) -> Response {
+    Response::AlterShareOffsets(AlterShareGroupOffsetsResponse { error_code, ..Default::default() })
+}
+
+fn delete_share_offsets(error_code: i16) -> Response {
+    Response::DeleteShareOffsets(DeleteShareGroupOffsetsResponse { error_code, ..Default::default() })
+}
+
+fn streams_heartbeat(error_code: i16) -> Response {
+    let response = StreamsGroupHeartbeatResponse { error_code, ..Default::default() };
+    Response::StreamsHeartbeat(Box::new(HeartbeatResult { response, ..Default::default() }))
+}
+
+fn streams_describe(group_id: Cow<'static, str>, error_code: i16) -> Response {
+    let group = streams_group_describe::DescribedGroup { group_id, error_code, ..Default::default() };
+    Response::StreamsDescribe(Box::new(group))
+}

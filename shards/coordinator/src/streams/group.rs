@@ -1,0 +1,284 @@
+//! What is known of a streams group: the newest record under each of its keys, what follows from them, and what members report.
+//!
+//! Invariants:
+//! - `holders` and `readers` say nothing that the records do not say;
+//! - records may come in any order that compaction can leave.
+
+use std::collections::BTreeMap;
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
+
+use protocol::ErrorCode;
+
+use super::records::{self, About, Current, Metadata, State};
+use super::tasks::{Role, TaskId, Tasks};
+use super::topology::{self, Configured, Topology};
+use crate::events::MemberFields;
+use crate::groups;
+use crate::modern::{EPOCH_FIRST, Recorded, Roster, replace};
+use crate::offsets::Access;
+use crate::record::Record;
+
+/// The changelog offsets of a member's local state, as it reported them last.
+#[derive(Clone, Default, Debug)]
+pub struct TaskOffsets {
+    pub offsets: BTreeMap<TaskId, i64>,
+    pub end_offsets: BTreeMap<TaskId, i64>,
+}
+
+#[derive(Clone, Default, Debug)]
+pub struct Group {
+    roster: Roster<About, Current, Tasks>,
+    metadata: Option<Metadata>,
+    topology: Option<Arc<Topology>>,
+    /// The members that may be running each task, and in which role.
+    holders: BTreeMap<TaskId, Vec<(Role, Arc<str>)>>,
+    /// The subtopologies that read each source or repartition topic.
+    readers: BTreeMap<String, Vec<Arc<str>>>,
+
+    /// The topology for the topics of `seen_topics`.
+    pub(super) configured: Option<Arc<Configured>>,
+    pub(super) task_offsets: BTreeMap<String, Arc<TaskOffsets>>,
+    /// The first member that asked for the application to shut down, until the group is empty.
+    pub(super) shutdown_by: Option<String>,
+    /// Changes whenever an endpoint or the tasks of a member with an endpoint do. It is in no record.
+    pub(super) endpoints_epoch: i32,
+}
+
+impl Deref for Group {
+    type Target = Roster<About, Current, Tasks>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.roster
+    }
+}
+
+impl DerefMut for Group {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.roster
+    }
+}
+
+impl Group {
+    #[must_use]
+    pub fn epoch(&self) -> i32 {
+        self.metadata.as_ref().map_or(EPOCH_FIRST, |metadata| metadata.epoch)
+    }
+
+    /// Its state, as Kafka names it.
+    #[must_use]
+    pub fn state(&self) -> &'static str {
+        let validated = self.metadata.as_ref().map(|metadata| metadata.validated_topology_epoch);
+        if self.is_empty() {
+            "Empty"
+        } else if self.topology.as_ref().is_none_or(|topology| Some(topology.epoch) != validated) {
+            "NotReady"
+        } else if self.epoch() > self.assignment_epoch() {
+            "Assigning"
+        } else if self.is_rebalancing() {
+            "Reconciling"
+        } else {
+            "Stable"
+        }
+    }
+
+    /// Whether a target is still to be computed or reached.
+    pub(super) fn is_rebalancing(&self) -> bool {
+        self.members().keys().any(|id| !self.current(id).is_reconciled_to(self.epoch()))
+    }
+
+    pub(super) fn metadata(&self) -> Option<&Metadata> {
+        self.metadata.as_ref()
+    }
+
+    pub(super) fn topology(&self) -> Option<&Arc<Topology>> {
+        self.topology.as_ref()
+    }
+
+    pub(super) fn current(&self, id: &str) -> &Current {
+        static JOINING: Current = Current {
+            epoch: 0,
+            previous_epoch: -1,
+            state: State::Stable,
+            assigned: BTreeMap::new(),
+            revoking: BTreeMap::new(),
+        };
+        self.currents.get(id).map_or(&JOINING, |current| current)
+    }
+
+    /// Whether another member keeps this one from running the task in that role: a task is active once, and a process has one copy of its
+    /// state.
+    pub(super) fn is_blocked(&self, id: &str, (role, task): &(Role, TaskId)) -> bool {
+        let process = |id: &str| self.member(id).map(|about| &about.process_id);
+        let mut others = self.holders.get(task).into_iter().flatten().filter(|(_, holder)| **holder != *id);
+        others.any(|(held, holder)| {
+            (*role, *held) == (Role::Active, Role::Active) || process(holder) == process(id)
+        })
+    }
+
+    pub(super) fn member_fields(&self, id: &str) -> MemberFields {
+        let about = self.member(id);
+        MemberFields {
+            id: id.to_owned(),
+            instance_id: about.and_then(|about| about.instance_id.as_deref()).map(str::to_owned),
+            client_id: about.map(|about| about.client_id.to_string()).unwrap_or_default(),
+            client_host: about.map(|about| about.client_host.to_string()).unwrap_or_default(),
+        }
+    }
+
+    /// Whether the client may do that with the offsets. A commit is checked for each partition too.
+    pub(crate) fn check_offsets(&self, access: &Access<'_>) -> Result<(), ErrorCode> {
+        let epoch_of = |id| self.member(id).map(|_| self.current(id).epoch).ok_or(ErrorCode::UnknownMemberId);
+        match *access {
+            Access::Commit { .. } if access.needs_no_member(self.is_empty()) => Ok(()),
+            Access::Commit { member, epoch, is_transactional, version, .. } => match epoch_of(member)? {
+                _ if !is_transactional && version < 9 => Err(ErrorCode::UnsupportedVersion),
+                known if epoch > known => Err(ErrorCode::StaleMemberEpoch),
+                _ => Ok(()),
+            },
+            Access::Fetch { member: None, epoch } if epoch < 0 => Ok(()),
+            Access::Fetch { member, epoch } => match epoch_of(member.unwrap_or_default())? {
+                known if epoch == known => Ok(()),
+                _ => Err(ErrorCode::StaleMemberEpoch),
+            },
+            Access::DeleteGroup if !self.is_empty() => Err(ErrorCode::NonEmptyGroup),
+            Access::Delete | Access::DeleteGroup => Ok(()),
+        }
+    }
+
+    /// A commit in an older member epoch is valid only for a partition whose task the member has held since then (KIP-1251).
+    pub(crate) fn check_commit(
+        &self,
+        access: &Access<'_>,
+        topic: &str,
+        partition: i32,
+    ) -> Result<(), ErrorCode> {
+        let Access::Commit { member, epoch, .. } = *access else { return Ok(()) };
+        let current = self.current(member);
+        let is_held_since = |subtopology: &Arc<str>| {
+            let task = (Role::Active, TaskId { subtopology: Arc::clone(subtopology), partition });
+            current.assigned.get(&task).or(current.revoking.get(&task)).is_some_and(|since| epoch >= *since)
+        };
+        let is_valid = self.member(member).is_none()
+            || epoch == current.epoch
+            || self.readers.get(topic).into_iter().flatten().any(is_held_since);
+        if is_valid { Ok(()) } else { Err(ErrorCode::StaleMemberEpoch) }
+    }
+
+    /// Whether members read that topic, so that its offsets have to stay.
+    pub(crate) fn subscribes_to(&self, topic: &str) -> bool {
+        !self.is_empty() && self.readers.contains_key(topic)
+    }
+
+    /// The records that delete everything but the offsets, in Kafka's order.
+    pub(crate) fn tombstones(&self, name: &str) -> Vec<Record> {
+        let mut all: Vec<_> = self.ids().iter().flat_map(|id| records::member_tombstones(name, id)).collect();
+        all.extend([
+            records::assignment(name, None),
+            records::metadata(name, None),
+            records::topology(name, None),
+        ]);
+        all
+    }
+
+    fn set_about(&mut self, id: &str, about: Option<About>) -> Option<Arc<About>> {
+        let before = replace(&mut self.roster.abouts, id, about);
+        let after = self.member(id).cloned();
+        let [old, new] = [&before, &after].map(Option::as_deref);
+        let [old_instance, new_instance] = [old, new].map(|about| about?.instance_id.as_deref());
+        self.roster.index_instance(id, old_instance, new_instance);
+        let [old_endpoint, new_endpoint] = [old, new].map(|about| about?.user_endpoint.as_ref());
+        if old_endpoint != new_endpoint {
+            self.change_endpoints();
+        }
+        if after.is_none() {
+            self.task_offsets.remove(id);
+        }
+        if self.is_empty() {
+            self.shutdown_by = None;
+        }
+        before
+    }
+
+    fn set_current(&mut self, id: &str, current: Option<Current>) -> Option<Arc<Current>> {
+        let before = replace(&mut self.roster.currents, id, current);
+        let after = self.currents.get(id).cloned();
+        for (_, task) in before.iter().flat_map(|current| current.held()) {
+            if let Some(holders) = self.holders.get_mut(task) {
+                holders.retain(|(_, holder)| **holder != *id);
+                if holders.is_empty() {
+                    self.holders.remove(task);
+                }
+            }
+        }
+        let holder = Arc::<str>::from(id);
+        for (role, task) in after.iter().flat_map(|current| current.held()) {
+            self.holders.entry(task.clone()).or_default().push((*role, Arc::clone(&holder)));
+        }
+        let [old, new] = [&before, &after].map(|current| current.iter().flat_map(|it| it.assigned.keys()));
+        if !old.eq(new) && self.member(id).is_some_and(|about| about.user_endpoint.is_some()) {
+            self.change_endpoints();
+        }
+        before
+    }
+
+    fn change_endpoints(&mut self) {
+        self.endpoints_epoch = self.endpoints_epoch.checked_add(1).unwrap_or(1);
+    }
+}
+
+impl Recorded for Group {
+    fn of(group: &groups::Group) -> Option<&Self> {
+        if let groups::Group::Streams(group) = group { Some(group) } else { None }
+    }
+
+    fn of_mut(group: &mut groups::Group) -> Option<&mut Self> {
+        if let groups::Group::Streams(group) = group { Some(group) } else { None }
+    }
+
+    fn into_group(self) -> groups::Group {
+        groups::Group::Streams(Box::new(self))
+    }
+
+    fn apply(&mut self, record: Record) -> Record {
+        match record {
+            Record::StreamsGroupMetadata(key, value) => {
+                Record::StreamsGroupMetadata(key, std::mem::replace(&mut self.metadata, value))
+            }
+            Record::StreamsGroupTopology(key, value) => {
+                (self.configured, self.readers) = (None, BTreeMap::new());
+                for subtopology in value.iter().flat_map(|topology| &topology.subtopologies) {
+                    let id = Arc::<str>::from(&*subtopology.subtopology_id);
+                    for topic in topology::inputs(subtopology) {
+                        self.readers.entry(topic.to_owned()).or_default().push(Arc::clone(&id));
+                    }
+                }
+                let before = std::mem::replace(&mut self.topology, value.map(Arc::new));
+                Record::StreamsGroupTopology(key, before.map(Arc::unwrap_or_clone))
+            }
+            Record::StreamsGroupTargetAssignmentMetadata(key, value) => {
+                let value = value.map(|value| (value.assignment_epoch, value.assignment_timestamp));
+                records::assignment(&key.group_id, std::mem::replace(&mut self.roster.assignment, value))
+            }
+            Record::StreamsGroupMemberMetadata(key, value) => {
+                let before = self.set_about(&key.member_id, value);
+                Record::StreamsGroupMemberMetadata(key, before.map(Arc::unwrap_or_clone))
+            }
+            Record::StreamsGroupTargetAssignmentMember(key, value) => {
+                let target = value.as_ref().map(records::read_target);
+                let before = replace(&mut self.roster.targets, &key.member_id, target);
+                records::target(&key.group_id, &key.member_id, before.as_deref())
+            }
+            Record::StreamsGroupCurrentMemberAssignment(key, value) => {
+                let before = self.set_current(&key.member_id, value.as_ref().map(Current::from_value));
+                records::current(&key.group_id, &key.member_id, before.as_deref())
+            }
+            // Not of this type of group.
+            record => record,
+        }
+    }
+
+    fn is_gone(&self) -> bool {
+        self.metadata.is_none() && self.topology.is_none() && !self.has_records()
+    }
+}

@@ -1,0 +1,451 @@
+//! StreamsGroupHeartbeat v0-1 (KIP-1071): a member joins with its topology, reports its tasks, learns its assignment, and leaves.
+//!
+//! - v1: the acceptable recovery lag as 64 bits; the status for missing client tags.
+//!
+//! Every check comes before the first record. A heartbeat does not wait for the assignor's job: a later one brings the result.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use protocol::ErrorCode;
+use protocol::client::streams_group_heartbeat::{
+    Status, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, TaskIds, TaskOffset,
+};
+use protocol::group::streams_group_member_metadata::{Endpoint, KeyValue};
+use protocol::group::streams_group_metadata::LastAssignmentConfig;
+
+use super::group::Group;
+use super::records::{self, About, Current, Metadata, State};
+use super::tasks::{self, Assigned, ROLES, TaskId, Tasks};
+use super::topology::{self, Configured, Topology};
+use super::{HeartbeatResult, StatusCode, describe, membership, validation};
+use crate::ask::{Client, Output, Response};
+use crate::events::{self, CLASSIC, Cause, MemberFields, STREAMS};
+use crate::groups::{self, Groups, World};
+use crate::modern::{self, AWAY, Due, JOIN, LEAVE, Refusal, owned};
+use crate::settings::StreamsSettings;
+
+type Request = StreamsGroupHeartbeatRequest<'static>;
+type Answer = StreamsGroupHeartbeatResponse<'static>;
+
+/// Task offsets that are kept for a member while the group's tasks are unknown.
+const UNCHECKED_OFFSETS_COUNT_MAX: usize = 1_000;
+
+/// What the checks of a heartbeat have found out.
+struct Accepted {
+    /// The static member that it replaces.
+    replaced: Option<String>,
+    topology: Arc<Topology>,
+    configured: Arc<Configured>,
+    /// The tasks that it reports.
+    owned: Option<Tasks>,
+}
+
+/// The error response for a request that is invalid whatever its group.
+pub fn refusal(request: &Request) -> Option<Response> {
+    validation::check(request).err().map(|refusal| Response::StreamsHeartbeat(Box::new(refused(refusal))))
+}
+
+/// The request has passed [`refusal`].
+pub fn heartbeat(
+    groups: &mut Groups,
+    world: &World<'_>,
+    client: &Client,
+    request: &Request,
+    out: &mut Vec<Output>,
+) -> Response {
+    let result = match request.member_epoch {
+        LEAVE | AWAY => leave(groups, world, request),
+        _ => {
+            check(groups, world, request).map(|accepted| stay(groups, world, client, request, accepted, out))
+        }
+    };
+    if let Some(reason) = result.as_ref().err().and_then(Refusal::fencing) {
+        groups.log(events::member_fenced(&request.group_id, &sender(client, request), reason));
+    }
+    groups.write(Vec::new(), out);
+    Response::StreamsHeartbeat(Box::new(result.unwrap_or_else(refused)))
+}
+
+fn refused(refusal: Refusal) -> HeartbeatResult {
+    let error_message = refusal.message.map(Cow::Owned);
+    let response = Answer { error_code: refusal.error.code(), error_message, ..Answer::default() };
+    HeartbeatResult { response, ..HeartbeatResult::default() }
+}
+
+fn sender(client: &Client, request: &Request) -> MemberFields {
+    MemberFields {
+        id: request.member_id.to_string(),
+        instance_id: request.instance_id.as_deref().map(str::to_owned),
+        client_id: client.id.clone(),
+        client_host: client.host.clone(),
+    }
+}
+
+fn leave(groups: &mut Groups, world: &World<'_>, request: &Request) -> Result<HeartbeatResult, Refusal> {
+    let (name, id) = (&*request.group_id, &*request.member_id);
+    let missing = || Refusal::no_group(STREAMS, name, groups.held.contains_key(name));
+    let group = groups.find::<Group>(name).ok_or_else(missing)?;
+    check_identity(group, request)?;
+    let is_away = request.member_epoch == AWAY;
+    let cause = Cause::by(if is_away { events::AWAY } else { events::LEFT }, group.member_fields(id));
+    let mut current = Current { epoch: AWAY, revoking: Assigned::new(), ..group.current(id).clone() };
+    // Its successor starts in epoch 0, and may commit for these tasks at once.
+    current.assigned.values_mut().for_each(|epoch| *epoch = 0);
+    note_shutdown(groups, request);
+    groups.log(events::member_left(name, &cause));
+    if is_away {
+        groups.put(records::current(name, id, Some(&current)));
+    } else {
+        membership::remove(groups, world, name, id, &cause);
+    }
+    let (member_id, member_epoch) = (owned(id), request.member_epoch);
+    let response = Answer { member_id, member_epoch, status: Some(Vec::new()), ..Answer::default() };
+    Ok(HeartbeatResult { response, ..HeartbeatResult::default() })
+}
+
+fn check(groups: &Groups, world: &World<'_>, request: &Request) -> Result<Accepted, Refusal> {
+    let name = &*request.group_id;
+    let (new, held) = (Group::default(), groups.held.get(name));
+    // A classic group without members, or a name that only has offsets, is converted.
+    let is_free = held
+        .is_none_or(|held| held.is_idle() && matches!(held.group, None | Some(groups::Group::Classic(_))));
+    let group = match groups.find::<Group>(name) {
+        Some(group) => group,
+        None if request.member_epoch == JOIN && is_free => &new,
+        None => return Err(Refusal::group_lost(STREAMS, name, held.is_some())),
+    };
+    let lists = [&request.active_tasks, &request.standby_tasks, &request.warmup_tasks];
+    let owned = request.active_tasks.is_some().then(|| {
+        let entries = ROLES
+            .into_iter()
+            .zip(lists)
+            .flat_map(|(role, list)| list.iter().flatten().map(move |it| (role, it)));
+        entries
+            .flat_map(|(role, it)| tasks::of_entry(role, &it.subtopology_id, &it.partitions))
+            .collect::<Tasks>()
+    });
+    let replaced = check_member(group, world, request, owned.as_ref())?;
+    let topology = choose_topology(group, request)?;
+    let configured = match &group.configured {
+        Some(configured) if group.seen_topics == Some(world.topics.version()) => Arc::clone(configured),
+        _ => Arc::new(topology::configure(&topology, world.topics)?),
+    };
+    if configured.problem.is_none() {
+        lists.into_iter().flatten().flatten().try_for_each(|entry| check_tasks(&configured, entry))?;
+    }
+    Ok(Accepted { replaced, topology, configured, owned })
+}
+
+fn check_identity(group: &Group, request: &Request) -> Result<(), Refusal> {
+    let id = &*request.member_id;
+    match request.instance_id.as_deref() {
+        Some(instance) => group.check_instance(instance, id),
+        None => group.member(id).map(drop).ok_or_else(|| Refusal::unknown_member(&request.group_id, id)),
+    }
+}
+
+/// Returns the static member that the sender replaces.
+fn check_member(
+    group: &Group,
+    world: &World<'_>,
+    request: &Request,
+    owned: Option<&Tasks>,
+) -> Result<Option<String>, Refusal> {
+    let (id, instance, epoch) = (&*request.member_id, request.instance_id.as_deref(), request.member_epoch);
+    if epoch == JOIN {
+        let max = world.settings.streams_members_count_max;
+        modern::check_room(STREAMS, group.members().len(), group.has_either(id, instance), max)?;
+        return match instance.and_then(|instance| Some((instance, group.static_member(instance)?))) {
+            Some((_, old)) if group.current(old).epoch == AWAY => Ok(Some(old.to_owned())),
+            Some((instance, old)) if old != id => Err(Refusal::unreleased_instance(instance, id, old)),
+            // A fenced member rejoins under its id, and so does one whose first response was lost.
+            _ => Ok(None),
+        };
+    }
+    check_identity(group, request)?;
+    let current = group.current(id);
+    // A member that has missed the last response is still in the previous epoch, and owns nothing that it should not.
+    let has_missed_response = || {
+        epoch < current.epoch
+            && epoch == current.previous_epoch
+            && owned.is_some_and(|owned| owned.iter().all(|task| current.assigned.contains_key(task)))
+    };
+    if epoch != current.epoch && !has_missed_response() {
+        return Err(Refusal::fenced_epoch(STREAMS, epoch, current.epoch, ""));
+    }
+    if current.state == State::Unknown && owned.is_none_or(|owned| !owned.is_empty()) {
+        let message = "The streams group member is in a unknown state. The member must abandon all its tasks and rejoin.";
+        return Err(Refusal::new(ErrorCode::FencedMemberEpoch, message.to_owned()));
+    }
+    Ok(None)
+}
+
+/// The group's topology: the first member's, for as long as the group exists.
+fn choose_topology(group: &Group, request: &Request) -> Result<Arc<Topology>, Refusal> {
+    match (group.topology(), request.topology.as_ref().map(topology::from_request)) {
+        (None, Some(sent)) => Ok(Arc::new(sent)),
+        // The log has lost the topology. The member brings it when it rejoins.
+        (None, None) => Err(Refusal::unknown_member(&request.group_id, &request.member_id)),
+        (Some(own), Some(sent))
+            if sent.epoch > own.epoch
+                || sent.epoch == own.epoch && topology::sorted(&sent) != topology::sorted(own) =>
+        {
+            Err(Refusal::invalid("Topology updates are not supported yet."))
+        }
+        (Some(own), _) => Ok(Arc::clone(own)),
+    }
+}
+
+fn check_tasks(configured: &Configured, entry: &TaskIds<'_>) -> Result<(), Refusal> {
+    let id = &*entry.subtopology_id;
+    let unknown = || Refusal::invalid(format!("Subtopology {id} does not exist in the topology."));
+    let count = configured.subtopologies.get(id).ok_or_else(unknown)?.tasks_count;
+    match entry.partitions.iter().find(|partition| !(0..count).contains(*partition)) {
+        Some(partition) => Err(Refusal::invalid(format!(
+            "Task {partition} for subtopology {id} is invalid. Number of tasks for this subtopology: {count}"
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn stay(
+    groups: &mut Groups,
+    world: &World<'_>,
+    client: &Client,
+    request: &Request,
+    accepted: Accepted,
+    out: &mut Vec<Output>,
+) -> HeartbeatResult {
+    let (name, id) = (&*request.group_id, &*request.member_id);
+    let settings = (world.group_settings)(name).streams;
+    let was_empty = groups.find::<Group>(name).is_none_or(|group| group.is_empty());
+    let member_change = update_member(groups, client, request, &accepted);
+    if groups.known::<Group>(name).topology().is_none() {
+        groups.put(records::topology(name, Some((*accepted.topology).clone())));
+    }
+    update_epoch(groups, world, request, &accepted, &settings, member_change);
+    note_task_offsets(groups.known_mut(name), request, &accepted.configured);
+    note_shutdown(groups, request);
+
+    let group = groups.known_mut::<Group>(name);
+    if was_empty && settings.initial_rebalance_delay_ms > 0 {
+        let end = world.now.mono.after_ms(i64::from(settings.initial_rebalance_delay_ms));
+        group.timers.set(Due::FirstAssignment, end);
+    }
+    let session_end = world.now.mono.after_ms(i64::from(settings.timing.session_timeout_ms));
+    group.timers.set(Due::Session(id.to_owned()), session_end);
+    let before = group.currents.get(id).cloned();
+    let delay = membership::maybe_assign(groups, world, name, &settings, out);
+    membership::reconcile(groups, world, name, id, accepted.owned.as_ref());
+
+    let group = groups.known::<Group>(name);
+    let current = group.current(id);
+    let mut response = Answer {
+        member_id: owned(id),
+        member_epoch: current.epoch,
+        heartbeat_interval_ms: settings.timing.heartbeat_interval_ms,
+        task_offset_interval_ms: settings.task_offset_interval_ms,
+        acceptable_recovery_lag: settings.acceptable_recovery_lag,
+        status: Some(status(group, id, client.version, &accepted, &settings, delay)),
+        endpoint_information_epoch: group.endpoints_epoch,
+        partitions_by_user_endpoint: (request.endpoint_information_epoch != group.endpoints_epoch)
+            .then(|| describe::endpoints(group, &accepted.topology, &accepted.configured)),
+        ..Answer::default()
+    };
+    // A member that reports other tasks than it was given may have missed the response that had them.
+    let is_informed = before.is_some_and(|before| {
+        let is_unchanged =
+            std::ptr::eq(&*before, current) || before.assigned.keys().eq(current.assigned.keys());
+        is_unchanged && accepted.owned.as_ref().is_none_or(|owned| owned.iter().eq(current.assigned.keys()))
+    });
+    if request.member_epoch == JOIN || !is_informed {
+        let lists = tasks::lists(current.assigned.keys(), |subtopology_id, partitions| TaskIds {
+            subtopology_id,
+            partitions,
+        });
+        [response.active_tasks, response.standby_tasks, response.warmup_tasks] = lists.map(Some);
+    }
+    HeartbeatResult { response, missing_topics: Arc::clone(&accepted.configured.missing_topics) }
+}
+
+/// Puts the member's records, after the tombstone of a classic group of that name. Returns why the group needs a new epoch for it.
+fn update_member(
+    groups: &mut Groups,
+    client: &Client,
+    request: &Request,
+    accepted: &Accepted,
+) -> Option<&'static str> {
+    let (name, id) = (&*request.group_id, &*request.member_id);
+    let group = groups.find::<Group>(name);
+    let was_member = group.is_some_and(|group| group.member(id).is_some());
+    if let Some(held) = groups.held.get(name).filter(|_| group.is_none()) {
+        held.tombstones(name).into_iter().for_each(|record| groups.put(record));
+        groups.log(events::group_converted(name, CLASSIC, STREAMS));
+    }
+    if let Some(old) = &accepted.replaced {
+        groups.log(events::member_replaced(name, old, &Cause::by(events::REJOINED, sender(client, request))));
+        membership::replace(groups, name, old, id);
+    }
+    // Its own tasks are left without a member.
+    let has_switched = was_member && accepted.replaced.as_deref().is_some_and(|old| old != id);
+    let before = groups.find::<Group>(name).and_then(|group| group.member(id)).cloned();
+    let about = about(before.as_deref(), client, request);
+    let reason = match before.as_deref() {
+        None => Some(events::JOINED),
+        Some(before) if *before == about && !has_switched => return None,
+        // A static member keeps its tasks over a restart unless the assignor would see a difference.
+        Some(before) => {
+            let is_same = before.topology_epoch == about.topology_epoch
+                && (&before.rack_id, &before.process_id) == (&about.rack_id, &about.process_id)
+                && before.client_tags == about.client_tags;
+            (request.instance_id.is_none() || !is_same || has_switched)
+                .then_some("member changed its metadata")
+        }
+    };
+    groups.put(records::about(name, id, Some(about)));
+    reason
+}
+
+/// The member's metadata: what the request has, and the earlier value of what it leaves out.
+fn about(before: Option<&About>, client: &Client, request: &Request) -> About {
+    let mut about =
+        before.cloned().unwrap_or_else(|| About { instance_id: None, rack_id: None, ..About::default() });
+    about.instance_id = request.instance_id.clone().or(about.instance_id);
+    about.rack_id = request.rack_id.clone().or(about.rack_id);
+    about.process_id = request.process_id.clone().unwrap_or(about.process_id);
+    (about.client_id, about.client_host) = (owned(&client.id), owned(&client.host));
+    if request.rebalance_timeout_ms != -1 {
+        about.rebalance_timeout_ms = request.rebalance_timeout_ms;
+    }
+    if let Some(topology) = &request.topology {
+        about.topology_epoch = topology.epoch;
+    }
+    if request.member_epoch == JOIN || request.user_endpoint.is_some() {
+        let endpoint = request.user_endpoint.as_ref();
+        about.user_endpoint = endpoint.map(|it| Endpoint { host: it.host.clone(), port: it.port });
+    }
+    if let Some(tags) = &request.client_tags {
+        let tags: BTreeMap<_, _> = tags.iter().map(|tag| (tag.key.clone(), tag.value.clone())).collect();
+        about.client_tags = tags.into_iter().map(|(key, value)| KeyValue { key, value }).collect();
+    }
+    about
+}
+
+/// Starts a new group epoch if a member, the topics or the assignment configs have changed.
+fn update_epoch(
+    groups: &mut Groups,
+    world: &World<'_>,
+    request: &Request,
+    Accepted { topology, configured, .. }: &Accepted,
+    settings: &StreamsSettings,
+    member_change: Option<&'static str>,
+) {
+    let (name, version) = (&*request.group_id, Some(world.topics.version()));
+    let group = groups.known_mut::<Group>(name);
+    let before = membership::metadata(group);
+    let has_new_topics = std::mem::replace(&mut group.seen_topics, version) != version;
+    let was_unconfigured = group.configured.replace(Arc::clone(configured)).is_none();
+    let member = member_change.map(|reason| Cause::by(reason, group.member_fields(&request.member_id)));
+
+    let config =
+        |key: &'static str, value: String| LastAssignmentConfig { key: key.into(), value: value.into() };
+    let mut configs = vec![config("num.standby.replicas", settings.standbys_count.to_string())];
+    if !settings.rack_aware_tags.is_empty() {
+        configs.push(config("rack.aware.assignment.tags", settings.rack_aware_tags.join(",")));
+    }
+    let after = Metadata {
+        metadata_hash: match has_new_topics || was_unconfigured {
+            true => groups.topic_hashes.of(topology::required_topics(topology), world.topics),
+            false => before.metadata_hash,
+        },
+        validated_topology_epoch: if configured.problem.is_none() { topology.epoch } else { -1 },
+        last_assignment_configs: Some(configs),
+        ..before
+    };
+    let cause = match member {
+        Some(cause) => cause,
+        None if after == before => return,
+        None if after.last_assignment_configs == before.last_assignment_configs => {
+            Cause::new("topics of the topology changed")
+        }
+        None => Cause::new("assignment configs changed"),
+    };
+    membership::bump(groups, world, name, after, &cause);
+    if let Some(problem) = &configured.problem {
+        groups.log(events::streams_group_not_ready(name, &problem.status_detail));
+    }
+}
+
+/// Keeps the offsets that the member reports for tasks of the topology.
+fn note_task_offsets(group: &mut Group, request: &Request, configured: &Configured) {
+    if request.task_offsets.is_none() && request.task_end_offsets.is_none() {
+        return;
+    }
+    let read = |offsets: &Vec<TaskOffset<'static>>| -> BTreeMap<TaskId, i64> {
+        let entry =
+            |subtopology, it: &TaskOffset<'_>| (TaskId { subtopology, partition: it.partition }, it.offset);
+        if configured.problem.is_some() {
+            let first = offsets.iter().take(UNCHECKED_OFFSETS_COUNT_MAX);
+            return first.map(|it| entry(Arc::from(&*it.subtopology_id), it)).collect();
+        }
+        let known = offsets.iter().filter_map(|it| {
+            let (id, shape) = configured.subtopologies.get_key_value(&*it.subtopology_id)?;
+            (0..shape.tasks_count).contains(&it.partition).then(|| entry(Arc::clone(id), it))
+        });
+        known.collect()
+    };
+    let reported = Arc::make_mut(group.task_offsets.entry(request.member_id.to_string()).or_default());
+    if let Some(offsets) = &request.task_offsets {
+        reported.offsets = read(offsets);
+    }
+    if let Some(offsets) = &request.task_end_offsets {
+        reported.end_offsets = read(offsets);
+    }
+}
+
+fn note_shutdown(groups: &mut Groups, request: &Request) {
+    let group = groups.known_mut::<Group>(&request.group_id);
+    if request.shutdown_application && group.shutdown_by.is_none() {
+        group.shutdown_by = Some(request.member_id.to_string());
+        let member = group.member_fields(&request.member_id);
+        groups.log(events::streams_shutdown_requested(&request.group_id, &member));
+    }
+}
+
+/// Everything that keeps the member from running normally, in Kafka's order.
+fn status(
+    group: &Group,
+    id: &str,
+    version: i16,
+    accepted: &Accepted,
+    settings: &StreamsSettings,
+    delay: Option<Status<'static>>,
+) -> Vec<Status<'static>> {
+    let mut all = Vec::new();
+    let Some(about) = group.member(id) else { return all };
+    if about.topology_epoch < accepted.topology.epoch {
+        all.push(StatusCode::StaleTopology.with(format!(
+            "The member's topology epoch {} is behind the group's topology epoch {}.",
+            about.topology_epoch, accepted.topology.epoch
+        )));
+    }
+    all.extend(delay);
+    all.extend(accepted.configured.problem.clone());
+    all.extend(group.shutdown_by.iter().map(|member| {
+        StatusCode::ShutdownApplication.with(format!(
+            "Streams group member {member:.255} encountered a fatal error and requested a shutdown for the entire application."
+        ))
+    }));
+    let is_missing = |key: &&str| !about.client_tags.iter().any(|tag| tag.key == **key);
+    let missing: Vec<&str> = settings.rack_aware_tags.iter().map(String::as_str).filter(is_missing).collect();
+    if version >= 1 && !missing.is_empty() {
+        all.push(StatusCode::MissingClientTags.with(format!(
+            "Missing required client tags for rack-aware standby assignment: [{}]. Configure them via 'client.tag.<tagKey>' in your \
+             Streams config.",
+            missing.join(", ")
+        )));
+    }
+    all
+}

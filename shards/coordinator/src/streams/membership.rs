@@ -1,0 +1,227 @@
+//! The steps of a streams group's rebalance: a new group epoch, a target for it, each member's way there, and the removal of members.
+//!
+//! Each step puts its records ([`Groups::put`]), so that the next one sees them; a request's records are written as one batch.
+
+use std::sync::Arc;
+
+use protocol::client::streams_group_heartbeat::Status;
+
+use super::assignor::{self, Member, Spec};
+use super::group::Group;
+use super::records::{self, Current, Metadata, State};
+use super::tasks::Tasks;
+use super::{StatusCode, reconcile};
+use crate::ask::Output;
+use crate::events::{self, Cause, STREAMS};
+use crate::groups::{Groups, World};
+use crate::modern::{AWAY, Due};
+use crate::settings::StreamsSettings;
+use crate::work::{Task, Work};
+
+/// Starts the members' timers after a load or a rollback.
+pub fn resume(groups: &mut Groups, world: &World<'_>, name: &str) {
+    let timeout_ms = (world.group_settings)(name).streams.timing.session_timeout_ms;
+    // Members may hold any epoch of the previous coordinator for other endpoints; a random one is unlikely to equal it.
+    let endpoints_epoch = 1 + groups.rng.below(1 << 30) as i32;
+    let group = groups.known_mut::<Group>(name);
+    group.resume(world.now.mono, timeout_ms, |about, current| {
+        (current.state == State::UnrevokedTasks).then_some(about.rebalance_timeout_ms)
+    });
+    if group.endpoints_epoch != 0 {
+        group.endpoints_epoch = endpoints_epoch;
+    }
+    let began = group.rebalance_began.unwrap_or(world.now.mono);
+    group.rebalance_began = group.is_rebalancing().then_some(began);
+}
+
+/// Handles the timers that are due.
+pub fn tick(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Output>) {
+    while let Some(group) = groups.find_mut::<Group>(name) {
+        let Some(due) = group.timers.pop(world.now.mono) else { return };
+        let expired = match due {
+            Due::Session(id) => Some((id, events::SESSION_TIMEOUT)),
+            Due::Revocation(id) => {
+                let current = group.current(&id);
+                let is_over = current.state == State::UnrevokedTasks && current.epoch != AWAY;
+                is_over.then_some((id, "tasks not revoked within the rebalance timeout"))
+            }
+            Due::FirstAssignment if !group.is_empty() => {
+                maybe_assign(groups, world, name, &(world.group_settings)(name).streams, out);
+                None
+            }
+            Due::FirstAssignment | Due::Join(_) | Due::Sync(_) => None,
+        };
+        if let Some((id, reason)) = expired.filter(|(id, _)| groups.known::<Group>(name).knows(id)) {
+            let cause = Cause::by(reason, groups.known::<Group>(name).member_fields(&id));
+            groups.log(events::member_expired(name, &cause));
+            remove(groups, world, name, &id, &cause);
+        }
+        groups.write(Vec::new(), out);
+    }
+}
+
+/// Starts the next group epoch. `metadata` is the group's record, with whatever else has changed in it.
+pub(super) fn bump(groups: &mut Groups, world: &World<'_>, name: &str, metadata: Metadata, cause: &Cause) {
+    let epoch = metadata.epoch.saturating_add(1);
+    groups.put(records::metadata(name, Some(Metadata { epoch, ..metadata })));
+    groups.log(events::rebalance_started(name, STREAMS, epoch, cause));
+    groups.known_mut::<Group>(name).rebalance_began.get_or_insert(world.now.mono);
+}
+
+/// The group's metadata record, or what stands for it before the first.
+pub(super) fn metadata(group: &Group) -> Metadata {
+    group.metadata().cloned().unwrap_or_else(|| Metadata { epoch: group.epoch(), ..Metadata::default() })
+}
+
+pub(super) fn remove(groups: &mut Groups, world: &World<'_>, name: &str, id: &str, cause: &Cause) {
+    let group = groups.known_mut::<Group>(name);
+    group.cancel_timers(id);
+    let metadata = metadata(group);
+    for record in records::member_tombstones(name, id) {
+        groups.put(record);
+    }
+    bump(groups, world, name, metadata, cause);
+    let group = groups.known_mut::<Group>(name);
+    if group.is_empty() {
+        group.timers.cancel(&Due::FirstAssignment);
+        let epoch = group.epoch();
+        groups.put(records::assignment(name, Some((epoch, 0))));
+        maybe_complete(groups, world, name);
+    }
+}
+
+/// Gives everything that a static member has to its successor.
+pub(super) fn replace(groups: &mut Groups, name: &str, old: &str, new: &str) {
+    let group = groups.known_mut::<Group>(name);
+    group.cancel_timers(old);
+    let about = group.member(old).map(|about| (**about).clone());
+    let target = group.target(old).cloned().unwrap_or_default();
+    let current = Current { epoch: 0, previous_epoch: 0, ..group.current(old).clone() };
+    let shutdown_by = group.shutdown_by.clone();
+    for record in records::member_tombstones(name, old) {
+        groups.put(record);
+    }
+    groups.put(records::about(name, new, about));
+    groups.put(records::target(name, new, Some(&target)));
+    groups.put(records::current(name, new, Some(&current)));
+    // The group was empty only between two of these records.
+    groups.known_mut::<Group>(name).shutdown_by = shutdown_by;
+}
+
+/// Computes a target if the group epoch has none; in a job if it is large. Returns the status for members if that is delayed.
+pub(super) fn maybe_assign(
+    groups: &mut Groups,
+    world: &World<'_>,
+    name: &str,
+    settings: &StreamsSettings,
+    out: &mut Vec<Output>,
+) -> Option<Status<'static>> {
+    let delayed = |by| {
+        Some(StatusCode::AssignmentDelayed.with(format!("Assignment delayed due to the configured {by}.")))
+    };
+    let group = groups.known::<Group>(name);
+    let epoch = group.epoch();
+    if group.timers.get(&Due::FirstAssignment).is_some() {
+        return delayed("initial rebalance delay");
+    }
+    if group.assignment_epoch() >= epoch || group.assigning.is_some() {
+        return None;
+    }
+    if !group.may_assign(settings.timing.assignment_interval_ms, world.now.wall) {
+        return delayed("assignment interval");
+    }
+    // After a load or a rollback the next heartbeat configures the topology.
+    let configured = group.configured.as_ref().filter(|_| group.seen_topics.is_some())?;
+    let spec = Spec {
+        members: members(group, settings),
+        subtopologies: configured.subtopologies.clone(),
+        standbys_count: usize::try_from(settings.standbys_count).unwrap_or(0),
+    };
+    let tasks_count: usize = spec.subtopologies.values().map(|shape| shape.tasks_count as usize).sum();
+    // With rack-aware tags a standby may be tried on every member.
+    let tries_count = if settings.rack_aware_tags.is_empty() { 1 } else { spec.members.len() };
+    let members_size: usize = spec.members.iter().map(|member| 1 + member.stored.len()).sum();
+    let size = tasks_count.saturating_mul(1 + spec.standbys_count * tries_count).saturating_add(members_size);
+    if size > world.settings.slices.assignment_size_max {
+        let assigning = groups.next_assigning();
+        groups.known_mut::<Group>(name).assigning = Some(assigning);
+        let task = Task::AssignStreams { spec, epoch, job: assigning.job };
+        out.push(Output::Compute(Box::new(Work { group: name.to_owned(), task, waiting: None })));
+    } else {
+        let targets = assignor::assign(&spec);
+        aim(groups, world, name, epoch, spec.members.into_iter().zip(targets).collect());
+    }
+    None
+}
+
+/// Takes the targets that a job has computed. Members may have come and gone meanwhile; the next epoch is for them.
+pub fn assigned(
+    groups: &mut Groups,
+    world: &World<'_>,
+    name: &str,
+    (job, epoch): (u64, i32),
+    targets: Vec<(Member, Tasks)>,
+) {
+    if groups.find_mut::<Group>(name).is_some_and(|group| group.finish_job(job, epoch)) {
+        aim(groups, world, name, epoch, targets);
+    }
+}
+
+/// Takes the member's next step towards its target.
+pub(super) fn reconcile(groups: &mut Groups, world: &World<'_>, name: &str, id: &str, owned: Option<&Tasks>) {
+    let group = groups.known::<Group>(name);
+    let nothing = Tasks::new();
+    let target = (group.assignment_epoch(), group.target(id).map_or(&nothing, |target| target));
+    let Some(next) = reconcile::next(group.current(id), target, owned, |task| group.is_blocked(id, task))
+    else {
+        return;
+    };
+    let timeout_ms = group.member(id).map_or(0, |about| about.rebalance_timeout_ms);
+    groups.put(records::current(name, id, Some(&next)));
+    let (timers, due) = (&mut groups.known_mut::<Group>(name).timers, Due::Revocation(id.to_owned()));
+    match next.state {
+        State::UnrevokedTasks => timers.set(due, world.now.mono.after_ms(i64::from(timeout_ms))),
+        _ => timers.cancel(&due),
+    }
+    maybe_complete(groups, world, name);
+}
+
+fn members(group: &Group, settings: &StreamsSettings) -> Vec<Member> {
+    let members = group.members().iter().map(|(id, about)| {
+        let tag =
+            |key: &String| Some(about.client_tags.iter().find(|tag| tag.key == **key)?.value.to_string());
+        let stored = group.task_offsets.get(id).into_iter().flat_map(|reported| &reported.offsets);
+        Member {
+            id: id.clone(),
+            instance_id: about.instance_id.as_deref().map(str::to_owned),
+            process_id: about.process_id.to_string(),
+            tags: settings.rack_aware_tags.iter().map(tag).collect(),
+            target: group.target(id).map(Arc::clone).unwrap_or_default(),
+            stored: stored.map(|(task, offset)| (task.clone(), *offset)).collect(),
+        }
+    });
+    members.collect()
+}
+
+fn aim(groups: &mut Groups, world: &World<'_>, name: &str, epoch: i32, targets: Vec<(Member, Tasks)>) {
+    for (member, target) in targets {
+        let group = groups.known::<Group>(name);
+        if let Some(id) = group.heir(member.id, member.instance_id.as_deref())
+            && group.target(&id).map(|before| &**before) != Some(&target)
+        {
+            groups.put(records::target(name, &id, Some(&target)));
+        }
+    }
+    groups.put(records::assignment(name, Some((epoch, world.now.wall.0))));
+}
+
+/// Logs the end of a rebalance, once every member has reached its target.
+fn maybe_complete(groups: &mut Groups, world: &World<'_>, name: &str) {
+    let group = groups.known_mut::<Group>(name);
+    let Some(began) = group.rebalance_began.filter(|_| !group.is_rebalancing()) else { return };
+    group.rebalance_began = None;
+    let (count, time) = (group.members().len(), (began, world.now.mono));
+    let event =
+        events::rebalance_completed(name, STREAMS, group.epoch(), count, time).with("state", group.state());
+    groups.log(event);
+}

@@ -1,0 +1,60 @@
+//! Streams groups (KIP-1071): KIP-848 with the tasks of a Kafka Streams topology in the place of partitions.
+//!
+//! The group works out which internal topics its topology needs; the host creates them. As in Kafka 4.4, a topology is never updated and
+//! no warm-up task is assigned, though both are read from the log.
+//!
+//! | File | What it decides |
+//! |---|---|
+//! | `validation` | which heartbeats are invalid whatever their group |
+//! | `heartbeat` | which heartbeats a group accepts, and their responses |
+//! | `membership` | epochs, targets, and the removal of members |
+//! | `topology` | partition counts, tasks, and missing topics |
+//! | `assignor` | what the targets are |
+//! | `reconcile` | how a member gets to its target |
+//! | `describe` | StreamsGroupDescribe, and the partitions of each endpoint |
+//! | `group` `records` `tasks` | what is known, and how it is written |
+
+pub mod assignor;
+pub(crate) mod describe;
+mod group;
+pub(crate) mod heartbeat;
+pub(crate) mod membership;
+mod reconcile;
+mod records;
+pub mod tasks;
+pub mod topology;
+pub(crate) mod validation;
+
+use std::sync::Arc;
+
+use protocol::client::create_topics::CreatableTopic;
+use protocol::client::streams_group_heartbeat::{Status, StreamsGroupHeartbeatResponse};
+
+pub use group::Group;
+
+/// The result of a StreamsGroupHeartbeat.
+#[derive(Clone, PartialEq, Default, Debug)]
+pub struct HeartbeatResult {
+    pub response: StreamsGroupHeartbeatResponse<'static>,
+    /// The internal topics that the host is to create, if the member is authorized.
+    pub missing_topics: Arc<[CreatableTopic<'static>]>,
+}
+
+/// The codes of a heartbeat's `Status`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[repr(i8)]
+pub enum StatusCode {
+    StaleTopology = 0,
+    MissingSourceTopics = 1,
+    IncorrectlyPartitionedTopics = 2,
+    MissingInternalTopics = 3,
+    ShutdownApplication = 4,
+    AssignmentDelayed = 5,
+    MissingClientTags = 6,
+}
+
+impl StatusCode {
+    fn with(self, detail: impl Into<String>) -> Status<'static> {
+        Status { status_code: self as i8, status_detail: detail.into().into() }
+    }
+}

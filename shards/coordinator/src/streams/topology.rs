@@ -1,0 +1,288 @@
+//! A topology against the cluster's topics: the partition count of each internal topic, the tasks of each subtopology, and what is missing.
+//!
+//! A subtopology has as many tasks as its widest input has partitions, and so have its changelogs. A repartition topic without a count gets
+//! that of its widest writer, unless a copartition group ties it to other topics. The work is linear in the size of the topology, apart
+//! from sorting.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use protocol::ErrorCode;
+use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig};
+use protocol::client::streams_group_heartbeat::{self as request, Status};
+use protocol::group::streams_group_topology::{
+    CopartitionGroup, StreamsGroupTopologyValue, Subtopology, TopicConfig, TopicInfo,
+};
+
+use super::StatusCode;
+use crate::modern::Refusal;
+use crate::topics::Topics;
+
+pub type Topology = StreamsGroupTopologyValue<'static>;
+
+/// Input partitions of all subtopologies together, which bounds the tasks too. One member's record could not hold more.
+pub const INPUT_PARTITIONS_COUNT_MAX: usize = 200_000;
+/// Topics that a status names; it counts the others.
+const NAMED_COUNT_MAX: usize = 3;
+
+/// A topology for one version of the cluster's topics.
+#[derive(Clone, PartialEq, Default, Debug)]
+pub struct Configured {
+    /// Why the group is not ready; none if it is.
+    pub problem: Option<Status<'static>>,
+    /// Empty unless the group is ready.
+    pub subtopologies: BTreeMap<Arc<str>, Shape>,
+    /// The partition counts of source and internal topics; empty unless the group is ready.
+    pub partitions: BTreeMap<String, i32>,
+    pub missing_topics: Arc<[CreatableTopic<'static>]>,
+}
+
+/// The tasks of a subtopology.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Shape {
+    pub tasks_count: i32,
+    /// It has a changelog, so that a standby can follow its state.
+    pub is_stateful: bool,
+}
+
+enum Fault {
+    /// No change of topics can help.
+    Invalid(String),
+    NotReady(StatusCode, String),
+}
+
+type Counts<'a> = BTreeMap<&'a str, i32>;
+
+/// The source and repartition topics that a subtopology reads.
+pub fn inputs<'a>(subtopology: &'a Subtopology<'static>) -> impl Iterator<Item = &'a str> {
+    let repartitioned = subtopology.repartition_source_topics.iter().map(|topic| &*topic.name);
+    subtopology.source_topics.iter().map(|name| &**name).chain(repartitioned)
+}
+
+/// The topics that have to exist, sorted.
+pub(super) fn required_topics(topology: &Topology) -> BTreeSet<&str> {
+    let changelogs = topology.subtopologies.iter().flat_map(|it| &it.state_changelog_topics);
+    topology.subtopologies.iter().flat_map(inputs).chain(changelogs.map(|topic| &*topic.name)).collect()
+}
+
+/// The topology of a heartbeat, as it is stored.
+pub(super) fn from_request(topology: &request::Topology<'static>) -> Topology {
+    let infos = |topics: &[request::TopicInfo<'static>]| {
+        let infos = topics.iter().map(|topic| TopicInfo {
+            name: topic.name.clone(),
+            partitions: topic.partitions,
+            replication_factor: topic.replication_factor,
+            topic_configs: (topic.topic_configs.iter())
+                .map(|config| TopicConfig { key: config.key.clone(), value: config.value.clone() })
+                .collect(),
+        });
+        infos.collect()
+    };
+    let subtopologies = topology.subtopologies.iter().map(|it| Subtopology {
+        subtopology_id: it.subtopology_id.clone(),
+        source_topics: it.source_topics.clone(),
+        source_topic_regex: it.source_topic_regex.clone(),
+        state_changelog_topics: infos(&it.state_changelog_topics),
+        repartition_sink_topics: it.repartition_sink_topics.clone(),
+        repartition_source_topics: infos(&it.repartition_source_topics),
+        copartition_groups: (it.copartition_groups.iter())
+            .map(|group| CopartitionGroup {
+                source_topics: group.source_topics.clone(),
+                source_topic_regex: group.source_topic_regex.clone(),
+                repartition_source_topics: group.repartition_source_topics.clone(),
+            })
+            .collect(),
+    });
+    Topology { epoch: topology.epoch, subtopologies: subtopologies.collect() }
+}
+
+/// The subtopologies in the order of their ids; their order in a request means nothing.
+pub(super) fn sorted(topology: &Topology) -> Vec<&Subtopology<'static>> {
+    let mut subtopologies: Vec<_> = topology.subtopologies.iter().collect();
+    subtopologies.sort_by(|one, other| one.subtopology_id.cmp(&other.subtopology_id));
+    subtopologies
+}
+
+pub(super) fn configure(topology: &Topology, topics: &dyn Topics) -> Result<Configured, Refusal> {
+    match try_configure(topology, topics) {
+        Ok(configured) => Ok(configured),
+        Err(Fault::Invalid(message)) => Err(Refusal::new(ErrorCode::StreamsInvalidTopology, message)),
+        Err(Fault::NotReady(code, detail)) => {
+            Ok(Configured { problem: Some(code.with(detail)), ..Configured::default() })
+        }
+    }
+}
+
+fn try_configure(topology: &Topology, topics: &dyn Topics) -> Result<Configured, Fault> {
+    let all = &topology.subtopologies;
+    let (mut counts, mut missing) = (Counts::new(), BTreeSet::new());
+    for name in all.iter().flat_map(|it| &it.source_topics) {
+        match topics.named(name) {
+            Some(topic) => _ = counts.insert(name, topic.partitions),
+            None => _ = missing.insert(&**name),
+        }
+    }
+    if !missing.is_empty() {
+        let detail = format!("Source topics {} are missing.", summary(missing.into_iter()));
+        return Err(Fault::NotReady(StatusCode::MissingSourceTopics, detail));
+    }
+    let repartitioned = || all.iter().flat_map(|it| &it.repartition_source_topics);
+    let fixed: Counts<'_> =
+        repartitioned().filter(|it| it.partitions > 0).map(|it| (&*it.name, it.partitions)).collect();
+    counts.extend(&fixed);
+    count_repartition_topics(all, &mut counts)?;
+    for subtopology in all {
+        for group in &subtopology.copartition_groups {
+            copartition(subtopology, group, &fixed, &mut counts)?;
+        }
+    }
+
+    let (mut subtopologies, mut changelogs, mut inputs_count) = (BTreeMap::new(), Counts::new(), 0);
+    for subtopology in all {
+        let widths = || inputs(subtopology).filter_map(|name| counts.get(name).copied());
+        let no_input = || Fault::Invalid("Subtopology does not contain any source topics".to_owned());
+        let tasks_count = widths().max().ok_or_else(no_input)?;
+        inputs_count += widths().map(|count| count as usize).sum::<usize>();
+        for topic in &subtopology.state_changelog_topics {
+            let count = changelogs.entry(&topic.name).or_default();
+            *count = tasks_count.max(*count);
+        }
+        let is_stateful = !subtopology.state_changelog_topics.is_empty();
+        subtopologies.insert(Arc::from(&*subtopology.subtopology_id), Shape { tasks_count, is_stateful });
+    }
+    if inputs_count > INPUT_PARTITIONS_COUNT_MAX {
+        let max = INPUT_PARTITIONS_COUNT_MAX;
+        return Err(Fault::Invalid(format!(
+            "The topology reads {inputs_count} partitions; the limit is {max}."
+        )));
+    }
+
+    let mut missing = BTreeMap::new();
+    let logged = all.iter().flat_map(|it| &it.state_changelog_topics).map(|it| (it, changelogs[&*it.name]));
+    for (info, count) in repartitioned().map(|it| (it, counts[&*it.name])).chain(logged) {
+        match topics.named(&info.name) {
+            Some(topic) if topic.partitions == count => {}
+            Some(topic) => {
+                return Err(badly_partitioned(format!(
+                    "Existing topic {} has different number of partitions: expected {count}, found {}",
+                    topic.name, topic.partitions
+                )));
+            }
+            None => _ = missing.insert(&*info.name, creatable(info, count)),
+        }
+    }
+    if !missing.is_empty() {
+        let detail = format!("Internal topics are missing: {}", summary(missing.keys().copied()));
+        return Ok(Configured {
+            problem: Some(StatusCode::MissingInternalTopics.with(detail)),
+            missing_topics: missing.into_values().collect(),
+            ..Configured::default()
+        });
+    }
+    let partitions = changelogs.into_iter().chain(counts).map(|(name, count)| (name.to_owned(), count));
+    Ok(Configured { subtopologies, partitions: partitions.collect(), ..Configured::default() })
+}
+
+/// Gives each repartition topic without a count the widest count that flows into it.
+fn count_repartition_topics<'a>(
+    all: &'a [Subtopology<'static>],
+    counts: &mut Counts<'a>,
+) -> Result<(), Fault> {
+    let (mut readers, mut pending) = (BTreeMap::<&str, Vec<usize>>::new(), Vec::new());
+    for (index, subtopology) in all.iter().enumerate() {
+        inputs(subtopology).for_each(|name| readers.entry(name).or_default().push(index));
+        pending.extend(inputs(subtopology).filter_map(|name| counts.get(name)).max().map(|it| (*it, index)));
+    }
+    // The widest is taken first and followed to its end, so the first count that reaches a subtopology is final.
+    pending.sort_unstable();
+    let mut is_visited = vec![false; all.len()];
+    while let Some((width, index)) = pending.pop() {
+        if std::mem::replace(&mut is_visited[index], true) {
+            continue;
+        }
+        for sink in &all[index].repartition_sink_topics {
+            if !counts.contains_key(&**sink) {
+                counts.insert(sink, width);
+                pending.extend(readers.get(&**sink).into_iter().flatten().map(|reader| (width, *reader)));
+            }
+        }
+    }
+    let sinks: BTreeSet<&str> =
+        all.iter().flat_map(|it| &it.repartition_sink_topics).map(|it| &**it).collect();
+    let uncounted: Vec<&str> = readers.into_keys().filter(|name| !counts.contains_key(name)).collect();
+    let why = if uncounted.is_empty() {
+        return Ok(());
+    } else if uncounted.iter().all(|name| sinks.contains(name)) {
+        ". There may be loops in the topology that cannot be resolved."
+    } else {
+        ", because a repartition source topic is never used as a sink topic."
+    };
+    Err(Fault::Invalid(format!("Failed to compute number of partitions for all repartition topics{why}")))
+}
+
+/// Gives the topics of a copartition group one count. Only repartition topics without a count of their own can follow.
+fn copartition<'a>(
+    subtopology: &'a Subtopology<'static>,
+    group: &CopartitionGroup,
+    fixed: &Counts<'a>,
+    counts: &mut Counts<'a>,
+) -> Result<(), Fault> {
+    let counted = |name: Option<&'a str>| {
+        let counted = name.and_then(|name| Some((name, *counts.get(name)?)));
+        counted.ok_or_else(|| Fault::Invalid("A copartition group has an index out of range.".to_owned()))
+    };
+    let source = |index: &i16| subtopology.source_topics.get(*index as usize).map(|name| &**name);
+    let internal =
+        |index: &i16| subtopology.repartition_source_topics.get(*index as usize).map(|it| &*it.name);
+    let sources: Counts<'a> =
+        group.source_topics.iter().map(source).map(counted).collect::<Result<_, _>>()?;
+    let internals: Counts<'a> =
+        group.repartition_source_topics.iter().map(internal).map(counted).collect::<Result<_, _>>()?;
+    let (rigid, flexible): (Counts<'a>, Counts<'a>) =
+        internals.into_iter().partition(|(name, _)| fixed.contains_key(name));
+
+    let leading = if sources.is_empty() { &rigid } else { &sources };
+    let Some(&count) = leading.values().next().or(flexible.values().max()) else { return Ok(()) };
+    if leading.values().any(|other| *other != count) {
+        let all: Vec<_> = leading.iter().map(|(name, count)| format!("{name}={count}")).collect();
+        let all = all.join(", ");
+        return Err(badly_partitioned(format!(
+            "Following topics do not have the same number of partitions: [{{{all}}}]"
+        )));
+    }
+    if let Some((name, own)) = rigid.iter().find(|(_, own)| **own != count) {
+        return Err(badly_partitioned(format!(
+            "Number of partitions [{own}] of repartition topic [{name}] doesn't match number of partitions [{count}] of the \
+             source topic."
+        )));
+    }
+    counts.extend(flexible.into_keys().map(|name| (name, count)));
+    Ok(())
+}
+
+fn badly_partitioned(mut detail: String) -> Fault {
+    // A string of the protocol holds 32,767 bytes.
+    detail.truncate(detail.floor_char_boundary(16_000));
+    Fault::NotReady(StatusCode::IncorrectlyPartitionedTopics, detail)
+}
+
+fn creatable(info: &TopicInfo<'static>, num_partitions: i32) -> CreatableTopic<'static> {
+    let configs = info.topic_configs.iter();
+    CreatableTopic {
+        name: info.name.clone(),
+        num_partitions,
+        replication_factor: if info.replication_factor == 0 { -1 } else { info.replication_factor },
+        assignments: Vec::new(),
+        configs: configs
+            .map(|it| CreatableTopicConfig { name: it.key.clone(), value: Some(it.value.clone()) })
+            .collect(),
+    }
+}
+
+/// The first few names, and how many more there are.
+pub fn summary<S: AsRef<str>>(names: impl ExactSizeIterator<Item = S>) -> String {
+    let more = names.len().saturating_sub(NAMED_COUNT_MAX);
+    let named: Vec<S> = names.take(NAMED_COUNT_MAX).collect();
+    let named = named.iter().map(AsRef::as_ref).collect::<Vec<_>>().join(", ");
+    if more == 0 { named } else { format!("{named} and {more} additional topics") }
+}
