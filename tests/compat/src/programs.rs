@@ -33,7 +33,7 @@ struct Program {
     life_s: Option<u64>,
 }
 
-const PROGRAMS: [Program; 9] = [
+const PROGRAMS: [Program; 10] = [
     Program {
         name: "pipeline",
         title: "Consume, transform, produce with a dead-letter topic, classic group",
@@ -55,8 +55,16 @@ const PROGRAMS: [Program; 9] = [
         title: "Kafka Streams 4.4.0, `exactly_once_v2`: a word count and a join",
         short: None,
         full: ["20000", "60"],
-        more: &[],
+        more: &["classic"],
         life_s: Some(15),
+    },
+    Program {
+        name: "streams",
+        title: "Kafka Streams 4.4.0, `exactly_once_v2`, in a streams group whose instances are killed too",
+        short: None,
+        full: ["20000", "60"],
+        more: &["streams"],
+        life_s: Some(25),
     },
     Program {
         name: "connect",
@@ -108,6 +116,15 @@ const PROGRAMS: [Program; 9] = [
     },
 ];
 
+/// The broker sets the session of a streams group, and a killed instance keeps its tasks until that ends.
+const SHORT_STREAMS_SESSIONS: &[&str] = &[
+    "group.streams.min.session.timeout.ms=6000",
+    "group.streams.session.timeout.ms=6000",
+    "group.streams.min.heartbeat.interval.ms=500",
+    "group.streams.heartbeat.interval.ms=500",
+    "group.streams.num.standby.replicas=1",
+];
+
 /// Stands for the address of another node, an Apache Kafka.
 const OTHER: &str = "OTHER";
 
@@ -135,7 +152,8 @@ pub fn run(words: &[&str], is_full: bool) -> u32 {
 
 impl Program {
     fn run(&self, broker: Broker, inputs: [&str; 2]) -> Result<String, String> {
-        let mut host = Host::up(broker, self.name, &[])?;
+        let settings = if self.more.contains(&"streams") { SHORT_STREAMS_SESSIONS } else { &[] };
+        let mut host = Host::up(broker, self.name, settings)?;
         let other =
             if self.more.contains(&OTHER) { Some(Host::up(Broker::Kafka, "other", &[])?) } else { None };
         let mut words = vec![host.address().to_string()];

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use coordinator::ask::{Client, Output, Request, Response};
 use coordinator::groups::World;
-use coordinator::settings::{GroupSettings, Settings};
+use coordinator::settings::Settings;
 use coordinator::work::Work;
 use coordinator::{Asker, Groups};
 use protocol::client::consumer_group_heartbeat::{
@@ -54,11 +54,7 @@ impl Life {
         &mut self,
         event: impl FnOnce(&mut Groups, &World<'_>, &mut Vec<Output>),
     ) -> (Option<Response>, Vec<Work>) {
-        let group_settings = |_: &str| GroupSettings {
-            session_timeout_ms: 45_000,
-            heartbeat_interval_ms: 5_000,
-            assignment_interval_ms: 1_000,
-        };
+        let group_settings = |_: &str| crate::script::group_settings();
         let world = World {
             now: self.now,
             topics: &self.topics,

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use coordinator::ask::{Client, Output, Request, Response};
 use coordinator::settings::GroupSettings;
 use coordinator::{Asker, Groups, Record};
-use expect_test::expect;
 use protocol::client::offset_fetch::OffsetFetchRequestGroup;
 use protocol::group::consumer_group_target_assignment_member::{
     ConsumerGroupTargetAssignmentMemberKey, ConsumerGroupTargetAssignmentMemberValue,

@@ -106,6 +106,10 @@ pub struct Host {
     pub now: Now,
     pub settings: Settings,
     pub group_settings: GroupSettings,
+    /// All responses, oldest first.
+    pub responses: Vec<Response>,
+    /// The requests to the share coordinator that are in flight.
+    pub share_requests: Vec<(u64, coordinator::share_state::Request)>,
     pub topics: AllTopics,
     /// All that was committed.
     pub log: Vec<Entry>,
@@ -162,6 +166,21 @@ impl Topics for AllTopics {
 const TIMING: Timing =
     Timing { session_timeout_ms: 45_000, heartbeat_interval_ms: 5_000, assignment_interval_ms: 1_000 };
 
+pub fn group_settings() -> GroupSettings {
+    GroupSettings {
+        consumer: TIMING,
+        share: TIMING,
+        streams: StreamsSettings {
+            timing: Timing { assignment_interval_ms: 0, ..TIMING },
+            initial_rebalance_delay_ms: 0,
+            standbys_count: 0,
+            rack_aware_tags: [].into(),
+            task_offset_interval_ms: 0,
+            acceptable_recovery_lag: 0,
+        },
+    }
+}
+
 impl Host {
     /// A coordinator with nothing in it, at ten seconds past the beginning of time.
     pub fn new(seed: u64) -> Self {
@@ -186,18 +205,9 @@ impl Host {
             groups: Groups::new(Rng::new(seed)),
             now: Now { mono: Mono(10_000_000_000), wall: Timestamp(10_000) },
             settings,
-            group_settings: GroupSettings {
-                consumer: TIMING,
-                share: TIMING,
-                streams: StreamsSettings {
-                    timing: Timing { assignment_interval_ms: 0, ..TIMING },
-                    initial_rebalance_delay_ms: 0,
-                    standbys_count: 0,
-                    rack_aware_tags: [].into(),
-                    task_offset_interval_ms: 0,
-                    acceptable_recovery_lag: 0,
-                },
-            },
+            group_settings: group_settings(),
+            responses: Vec::new(),
+            share_requests: Vec::new(),
             topics: AllTopics::default(),
             log: Vec::new(),
             uncommitted: Vec::new(),
@@ -292,8 +302,9 @@ impl Host {
                 Output::Answer(asker, response) => self.answered(asker.0, &response),
                 Output::Compute(work) => works.push(*work),
                 Output::Log(event) => self.logged.push(event.to_string()),
-                Output::Mark(_) | Output::Prune(_) | Output::ShareState(..) => {
-                    unreachable!("not from a consumer group")
+                Output::ShareState(number, request) => self.share_requests.push((number, request)),
+                Output::Mark(_) | Output::Prune(_) => {
+                    unreachable!("not from a group")
                 }
             }
         }
@@ -314,6 +325,7 @@ impl Host {
         let asker = usize::try_from(asker).expect("it is an index");
         assert!(!std::mem::replace(&mut self.answered[asker], true), "a request is answered once");
         let (name, group) = self.askers[asker].clone();
+        self.responses.push(response.clone());
         if let Response::Join(join) = response
             && !join.member_id.is_empty()
         {
@@ -336,6 +348,36 @@ impl Host {
         let client =
             ask::Client { version, id: name.to_owned(), host: format!("/{name}"), describable: None };
         self.act(|groups, world, out| groups.request(world, asker, &client, request, out));
+    }
+
+    /// Runs a command, and returns the last line that it brings out.
+    pub fn last_line(&mut self, command: &str) -> String {
+        self.run_all(command).lines().last().unwrap_or_default().trim().to_owned()
+    }
+
+    /// The type of each committed record from that index on, with a minus before a tombstone.
+    pub fn record_types(&self, from: usize) -> Vec<i16> {
+        let records = self.log[from..].iter().filter_map(Entry::record).map(|record| {
+            let mut key = Vec::new();
+            let has_value = record.encode(&mut key, &mut Vec::new()).expect("it fits");
+            i16::from(key[1]) * if has_value { 1 } else { -1 }
+        });
+        records.collect()
+    }
+
+    /// Restarts from the newest record under each key, in a random order and through its bytes.
+    pub fn restart_compacted(&mut self, rng: &mut Rng) {
+        let mut newest = BTreeMap::new();
+        for record in self.log.iter().filter_map(Entry::record) {
+            let (mut key, mut value) = (Vec::new(), Vec::new());
+            let has_value = record.encode(&mut key, &mut value).expect("it fits");
+            newest.insert(key, has_value.then_some(value));
+        }
+        let decode =
+            |(key, value): (Vec<u8>, Option<Vec<u8>>)| Record::decode(&key, value.as_deref()).ok()?;
+        self.log = newest.into_iter().map(|it| Entry::Record(decode(it).expect("it is readable"))).collect();
+        self.log.sort_by_cached_key(|_| rng.next_u64());
+        self.restart();
     }
 
     /// Lets time pass.
@@ -423,6 +465,7 @@ impl Host {
         }
         self.uncommitted.clear();
         self.answered.fill(true);
+        self.share_requests.clear();
         self.act(|groups, world, out| groups.loaded(world, out));
     }
 

@@ -1,0 +1,344 @@
+//! Streams groups: topologies, rebalances, static members, endpoints, offset commits and conversion.
+
+use coordinator::streams::HeartbeatResult;
+use coordinator::{Request, Response};
+use protocol::client::streams_group_heartbeat::{
+    CopartitionGroup, Endpoint, StreamsGroupHeartbeatRequest, Subtopology, TaskIds, TopicInfo, Topology,
+};
+use protocol::{ErrorCode, Rng};
+
+use crate::script::Host;
+use crate::short::short;
+
+type Heartbeat = StreamsGroupHeartbeatRequest<'static>;
+
+fn topic(name: &'static str, partitions: i32) -> TopicInfo<'static> {
+    TopicInfo { name: name.into(), partitions, ..TopicInfo::default() }
+}
+
+fn subtopology(id: &'static str, sources: &[&'static str]) -> Subtopology<'static> {
+    let source_topics = sources.iter().map(|name| (*name).into()).collect();
+    Subtopology { subtopology_id: id.into(), source_topics, ..Subtopology::default() }
+}
+
+/// Reports these active and standby tasks of subtopology 0.
+fn report(member: &'static str, member_epoch: i32, active: &[i32], standby: &[i32]) -> Heartbeat {
+    let list = |partitions: &[i32]| {
+        let entry = TaskIds { subtopology_id: "0".into(), partitions: partitions.to_vec() };
+        Some(if partitions.is_empty() { vec![] } else { vec![entry] })
+    };
+    Heartbeat {
+        group_id: "g".into(),
+        member_id: member.into(),
+        member_epoch,
+        active_tasks: list(active),
+        standby_tasks: list(standby),
+        warmup_tasks: list(&[]),
+        ..Heartbeat::default()
+    }
+}
+
+fn join_with(member: &'static str, subtopologies: Vec<Subtopology<'static>>) -> Heartbeat {
+    Heartbeat {
+        rebalance_timeout_ms: 10_000,
+        topology: Some(Topology { epoch: 0, subtopologies }),
+        process_id: Some(member.into()),
+        ..report(member, 0, &[], &[])
+    }
+}
+
+/// Joins with one stateful subtopology on `t`, which has four partitions.
+fn join(member: &'static str) -> Heartbeat {
+    join_with(
+        member,
+        vec![Subtopology { state_changelog_topics: vec![topic("log", 0)], ..subtopology("0", &["t"]) }],
+    )
+}
+
+fn send(host: &mut Host, request: Heartbeat) -> HeartbeatResult {
+    host.ask("client", 1, Request::StreamsHeartbeat(Box::new(request)));
+    let Some(Response::StreamsHeartbeat(result)) = host.responses.pop() else { panic!("no response") };
+    *result
+}
+
+/// The error; or the epoch, the active and standby tasks if the response has them, and the status codes.
+fn beat(host: &mut Host, request: Heartbeat) -> String {
+    let response = send(host, request).response;
+    if response.error_code != 0 {
+        return ErrorCode::try_from(response.error_code).unwrap().name().to_owned();
+    }
+    let mut text = response.member_epoch.to_string();
+    for list in [response.active_tasks, response.standby_tasks].into_iter().flatten() {
+        text += &format!(" {:?}", list.into_iter().flat_map(|it| it.partitions).collect::<Vec<_>>());
+    }
+    response
+        .status
+        .iter()
+        .flatten()
+        .fold(text, |text, status| format!("{text} status {}", status.status_code))
+}
+
+fn describe(host: &mut Host) -> String {
+    host.ask(
+        "admin",
+        1,
+        Request::StreamsDescribe { group: "g".to_owned(), wants_topology_description: false },
+    );
+    short(host.responses.last().unwrap())
+}
+
+/// Member `a` runs all four tasks in epoch 2.
+fn stable() -> Host {
+    let mut host = Host::new(1);
+    assert_eq!(beat(&mut host, join("a")), "2 [0, 1, 2, 3] []");
+    host
+}
+
+#[test]
+fn the_first_streams_member_waits_for_the_initial_rebalance_delay() {
+    let mut host = Host::new(1);
+    host.group_settings.streams.initial_rebalance_delay_ms = 3_000;
+    assert_eq!(beat(&mut host, join("a")), "1 [] [] status 5");
+    assert_eq!(host.record_types(0), [19, 23, 17, 22]);
+    host.wait(3_000);
+    assert_eq!(beat(&mut host, report("a", 1, &[], &[])), "2 [0, 1, 2, 3] []");
+    assert_eq!(host.record_types(4), [21, 20, 22]);
+}
+
+#[test]
+fn a_streams_task_moves_only_after_it_is_revoked() {
+    let mut host = stable();
+    host.group_settings.streams.standbys_count = 1;
+    assert_eq!(beat(&mut host, join("b")), "3 [] [0, 1]");
+    assert_eq!(beat(&mut host, report("a", 2, &[0, 1, 2, 3], &[])), "2 [0, 1] []");
+    assert_eq!(beat(&mut host, report("b", 3, &[], &[0, 1])), "3");
+    assert!(describe(&mut host).contains("Reconciling"));
+    assert_eq!(beat(&mut host, report("a", 2, &[0, 1], &[])), "3 [0, 1] [2, 3]");
+    assert_eq!(beat(&mut host, report("b", 3, &[], &[0, 1])), "3 [2, 3] [0, 1]");
+    assert!(describe(&mut host).contains("Stable"));
+    // The response with epoch 3 was lost.
+    assert_eq!(beat(&mut host, report("a", 2, &[0, 1], &[])), "3 [0, 1] [2, 3]");
+    assert_eq!(beat(&mut host, report("a", 2, &[0, 1, 2], &[])), "FENCED_MEMBER_EPOCH");
+}
+
+#[test]
+fn a_streams_member_that_does_not_revoke_is_removed() {
+    let mut host = stable();
+    beat(&mut host, join("b"));
+    beat(&mut host, report("a", 2, &[0, 1, 2, 3], &[]));
+    host.run("restart");
+    host.wait(10_000);
+    assert_eq!(beat(&mut host, report("a", 2, &[0, 1], &[])), "UNKNOWN_MEMBER_ID");
+    assert_eq!(beat(&mut host, report("b", 3, &[], &[])), "4 [0, 1, 2, 3] []");
+}
+
+#[test]
+fn a_streams_group_is_not_ready_until_its_topics_exist() {
+    let mut host = Host::new(1);
+    host.run_all("topic t 0\ntopic log 0\ntopic mid 0");
+    let writer = Subtopology { repartition_sink_topics: vec!["mid".into()], ..subtopology("0", &["t"]) };
+    let reader = Subtopology {
+        repartition_source_topics: vec![topic("mid", 0)],
+        state_changelog_topics: vec![topic("log", 0)],
+        ..subtopology("1", &[])
+    };
+    let user_endpoint = Some(Endpoint { host: "h".into(), port: 1 });
+    let request = Heartbeat { user_endpoint, ..join_with("a", vec![reader, writer]) };
+    assert_eq!(beat(&mut host, request), "2 [] [] status 1");
+    assert!(
+        host.last_line("admin list all states=not_ready").contains("group_state=NotReady group_type=streams")
+    );
+    host.run("topic t 2");
+    let missing = send(&mut host, report("a", 2, &[], &[])).missing_topics;
+    let missing: Vec<_> =
+        missing.iter().map(|it| (&*it.name, it.num_partitions, it.replication_factor)).collect();
+    assert_eq!(missing, [("log", 2, -1), ("mid", 2, -1)]);
+    host.run_all("topic log 2\ntopic mid 3");
+    assert_eq!(beat(&mut host, report("a", 3, &[], &[])), "4 status 2");
+    host.run("topic mid 2");
+    assert_eq!(beat(&mut host, report("a", 4, &[], &[])), "5 [0, 1, 0, 1] []");
+}
+
+#[test]
+fn a_copartition_group_sets_the_count_of_a_repartition_topic() {
+    let joined = |sources: &[i16], partitions| {
+        let mut host = Host::new(1);
+        host.run_all("topic u 6\ntopic mid 0");
+        let writer = Subtopology { repartition_sink_topics: vec!["mid".into()], ..subtopology("0", &["t"]) };
+        let group = CopartitionGroup {
+            source_topics: sources.to_vec(),
+            repartition_source_topics: vec![0],
+            ..Default::default()
+        };
+        let reader = Subtopology {
+            repartition_source_topics: vec![topic("mid", partitions)],
+            copartition_groups: vec![group],
+            ..subtopology("1", &["u", "t"])
+        };
+        let request = join_with("a", vec![writer, reader]);
+        let count = send(&mut host, request.clone()).missing_topics.first().map(|it| it.num_partitions);
+        (beat(&mut host, request), count)
+    };
+    assert_eq!(joined(&[0], 0), ("2 [] [] status 3".to_owned(), Some(6)));
+    assert_eq!(joined(&[0], 5).0, "2 [] [] status 2");
+    assert_eq!(joined(&[0, 1], 0).0, "2 [] [] status 2");
+    assert_eq!(joined(&[-1], 0).0, "STREAMS_INVALID_TOPOLOGY");
+}
+
+#[test]
+fn an_invalid_topology_creates_no_streams_group() {
+    let unwritten = Subtopology { repartition_source_topics: vec![topic("mid", 0)], ..subtopology("0", &[]) };
+    let mut host = Host::new(1);
+    for subtopologies in [
+        vec![Subtopology { state_changelog_topics: vec![topic("log", 1)], ..subtopology("0", &["t"]) }],
+        vec![Subtopology { repartition_sink_topics: vec!["mid".into()], ..unwritten.clone() }],
+        vec![Subtopology { repartition_source_topics: vec![topic("mid", i32::MAX)], ..unwritten.clone() }],
+        vec![unwritten],
+        vec![subtopology("0", &[])],
+        vec![subtopology("0", &["t"]); 2],
+        vec![subtopology("0", &["t"; 100_001])],
+    ] {
+        assert_eq!(beat(&mut host, join_with("a", subtopologies)), "STREAMS_INVALID_TOPOLOGY");
+    }
+    assert!(host.log.is_empty());
+}
+
+#[test]
+fn invalid_streams_heartbeats_change_nothing() {
+    let mut host = stable();
+    let count = host.log.len();
+    for request in [
+        join_with("b", vec![subtopology("0", &["u"])]),
+        Heartbeat { rebalance_timeout_ms: -1, ..join("b") },
+        Heartbeat { topology: None, ..join("b") },
+        Heartbeat { member_epoch: 2, ..join("a") },
+        Heartbeat { warmup_tasks: None, ..report("a", 2, &[], &[]) },
+        report("a", 2, &[4], &[]),
+        report("a", 2, &vec![0; 400_001], &[]),
+        report("a", -2, &[], &[]),
+        report("a", -3, &[], &[]),
+    ] {
+        assert_eq!(beat(&mut host, request), "INVALID_REQUEST");
+    }
+    assert_eq!(host.log.len(), count);
+}
+
+#[test]
+fn a_static_streams_member_is_replaced_without_a_new_epoch() {
+    let with_instance =
+        |request| Heartbeat { instance_id: Some("i".into()), process_id: Some("p".into()), ..request };
+    let mut host = Host::new(1);
+    beat(&mut host, with_instance(join("a")));
+    assert_eq!(beat(&mut host, with_instance(join("b"))), "UNRELEASED_INSTANCE_ID");
+    assert_eq!(beat(&mut host, with_instance(report("a", -2, &[], &[]))), "-2");
+    assert_eq!(beat(&mut host, with_instance(join("b"))), "2 [0, 1, 2, 3] []");
+    assert_eq!(beat(&mut host, with_instance(report("a", 2, &[], &[]))), "FENCED_INSTANCE_ID");
+}
+
+#[test]
+fn a_streams_shutdown_request_lasts_until_the_group_is_empty() {
+    let mut host = stable();
+    beat(&mut host, join("b"));
+    beat(&mut host, Heartbeat { shutdown_application: true, ..report("a", -1, &[], &[]) });
+    assert_eq!(beat(&mut host, report("b", 3, &[], &[])), "4 [0, 1, 2, 3] [] status 4");
+    beat(&mut host, report("b", -1, &[], &[]));
+    assert_eq!(beat(&mut host, join("c")), "6 [0, 1, 2, 3] []");
+}
+
+#[test]
+fn endpoint_information_is_sent_when_the_members_epoch_for_it_differs() {
+    let mut host = Host::new(1);
+    let user_endpoint = Some(Endpoint { host: "h".into(), port: 1 });
+    let first = send(&mut host, Heartbeat { user_endpoint, ..join("a") }).response;
+    let expected = "[(user_endpoint=(host=h port=1) active_partitions=[(topic=t partitions=[0, 1, 2, 3])])]";
+    assert_eq!(short(&first.partitions_by_user_endpoint), expected);
+    let endpoint_information_epoch = first.endpoint_information_epoch;
+    let next = Heartbeat { endpoint_information_epoch, ..report("a", 2, &[0, 1, 2, 3], &[]) };
+    assert_eq!(send(&mut host, next.clone()).response.partitions_by_user_endpoint, None);
+    host.run("restart");
+    assert_eq!(short(&send(&mut host, next).response.partitions_by_user_endpoint), expected);
+}
+
+#[test]
+fn a_commit_in_an_older_epoch_needs_a_task_held_since_then() {
+    let mut host = stable();
+    beat(&mut host, join("b"));
+    beat(&mut host, report("a", 2, &[0, 1], &[]));
+    assert_eq!(beat(&mut host, report("b", 3, &[], &[])), "3 [2, 3] []");
+    host.run("restart");
+    for (command, error) in [
+        ("x commit g id=a gen=2 t:0=1", None),
+        ("x commit g id=a gen=3 t:3=1", None),
+        ("x send g id=a gen=2 t:1=1", None),
+        ("x commit g id=a gen=2 t:0=1 t:2=1", Some("STALE_MEMBER_EPOCH")),
+        ("x commit g id=b gen=2 t:2=1", Some("STALE_MEMBER_EPOCH")),
+        ("x commit g id=a gen=4 t:0=1", Some("STALE_MEMBER_EPOCH")),
+        ("x send g id=a gen=2 t:2=1", Some("ILLEGAL_GENERATION")),
+        ("x commit g id=a gen=3 v=8 t:0=1", Some("UNSUPPORTED_VERSION")),
+        ("x commit g t:0=1", Some("UNKNOWN_MEMBER_ID")),
+        ("x drop g t:0", Some("GROUP_SUBSCRIBED_TO_TOPIC")),
+    ] {
+        let line = host.last_line(command);
+        assert!(
+            error.map_or(!line.contains("error_code"), |error| line.contains(error)),
+            "{command}: {line}"
+        );
+    }
+}
+
+#[test]
+fn an_empty_group_converts_between_classic_and_streams_with_its_offsets() {
+    let mut host = Host::new(1);
+    host.run("x commit g t:0=5");
+    beat(&mut host, join("a"));
+    assert_eq!(host.record_types(0)[..3], [1, -2, 19]);
+    assert!(host.last_line("x join g v=3").contains("INCONSISTENT_GROUP_PROTOCOL"));
+    beat(&mut host, report("a", -1, &[], &[]));
+    assert!(host.last_line("x beat g").contains("GROUP_ID_NOT_FOUND"));
+    let from = host.log.len();
+    host.run("x join g v=3");
+    assert_eq!(host.record_types(from), [-20, -17, -23, 2]);
+    assert_eq!(beat(&mut host, join("a")), "GROUP_ID_NOT_FOUND");
+    assert!(host.last_line("x fetch g t:0").contains("committed_offset=5"));
+}
+
+#[test]
+fn an_abandoned_streams_group_expires_with_its_offsets() {
+    let mut host = stable();
+    host.run_all("x commit g id=a gen=2 t:0=5\nwait 2000000");
+    assert_eq!(host.last_line("admin list all"), "admin: List ()");
+}
+
+#[test]
+fn a_streams_target_from_a_job_is_dropped_if_its_epoch_is_rolled_back() {
+    let mut host = stable();
+    host.settings.slices.assignment_size_max = 0;
+    let before = describe(&mut host);
+    host.run_all("slow\nhold");
+    assert_eq!(beat(&mut host, join("b")), "2 [] []");
+    assert_eq!(describe(&mut host), before);
+    host.run("fail");
+    beat(&mut host, join("c"));
+    host.run("compute");
+    assert_eq!(beat(&mut host, report("a", 2, &[0, 1, 2, 3], &[])), "2");
+    assert_eq!(beat(&mut host, report("a", 2, &[0, 1], &[])), "3");
+    assert_eq!(beat(&mut host, report("c", 2, &[], &[])), "3 [2, 3] []");
+}
+
+#[test]
+fn a_converted_streams_group_is_replayed_in_any_order() {
+    for seed in 0..20 {
+        let mut host = Host::new(1);
+        host.run("x commit g t:0=5");
+        for request in
+            [join("a"), join("b"), join("c"), report("c", -1, &[], &[]), report("a", 2, &[0, 1, 2, 3], &[])]
+        {
+            beat(&mut host, request);
+        }
+        let before = describe(&mut host);
+        host.restart_compacted(&mut Rng::new(seed));
+        assert_eq!(describe(&mut host), before);
+        assert_eq!(beat(&mut host, report("a", 2, &[0, 1], &[])), "5");
+        assert!(host.last_line("x fetch g t:0").contains("committed_offset=5"));
+    }
+}
