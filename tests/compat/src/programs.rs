@@ -117,12 +117,12 @@ const PROGRAMS: [Program; 10] = [
 ];
 
 /// The broker sets the session of a streams group, and a killed instance keeps its tasks until that ends.
-const SHORT_STREAMS_SESSIONS: &[&str] = &[
-    "group.streams.min.session.timeout.ms=6000",
-    "group.streams.session.timeout.ms=6000",
-    "group.streams.min.heartbeat.interval.ms=500",
-    "group.streams.heartbeat.interval.ms=500",
-    "group.streams.num.standby.replicas=1",
+const SHORT_STREAMS_SESSIONS: &[(&str, &str)] = &[
+    ("group.streams.min.session.timeout.ms", "6000"),
+    ("group.streams.session.timeout.ms", "6000"),
+    ("group.streams.min.heartbeat.interval.ms", "500"),
+    ("group.streams.heartbeat.interval.ms", "500"),
+    ("group.streams.num.standby.replicas", "1"),
 ];
 
 /// Stands for the address of another node, an Apache Kafka.

@@ -188,6 +188,7 @@ typed_settings! {
         group_max_size: i32 = "group.max.size",
         group_min_session_timeout_ms: i32 = "group.min.session.timeout.ms",
         group_share_max_share_sessions: i32 = "group.share.max.share.sessions",
+        group_share_persister_class_name: String = "group.share.persister.class.name",
         initial_broker_registration_timeout_ms: i32 = "initial.broker.registration.timeout.ms",
         leader_imbalance_check_interval_seconds: i64 = "leader.imbalance.check.interval.seconds",
         log_cleaner_enable: bool = "log.cleaner.enable",

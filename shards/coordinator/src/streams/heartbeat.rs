@@ -254,11 +254,13 @@ fn stay(
             .then(|| describe::endpoints(group, &accepted.topology, &accepted.configured)),
         ..Answer::default()
     };
-    // A member that reports other tasks than it was given may have missed the response that had them.
+    // A member that reports other tasks than it was given may have missed the response that had them. While a target is
+    // pending it gets no repetition, which it could take for that target.
+    let reported = accepted.owned.as_ref().filter(|_| group.epoch() <= group.assignment_epoch());
     let is_informed = before.is_some_and(|before| {
         let is_unchanged =
             std::ptr::eq(&*before, current) || before.assigned.keys().eq(current.assigned.keys());
-        is_unchanged && accepted.owned.as_ref().is_none_or(|owned| owned.iter().eq(current.assigned.keys()))
+        is_unchanged && reported.is_none_or(|owned| owned.iter().eq(current.assigned.keys()))
     });
     if request.member_epoch == JOIN || !is_informed {
         let lists = tasks::lists(current.assigned.keys(), |subtopology_id, partitions| TaskIds {

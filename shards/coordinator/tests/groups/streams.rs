@@ -321,7 +321,7 @@ fn a_streams_target_from_a_job_is_dropped_if_its_epoch_is_rolled_back() {
     beat(&mut host, join("c"));
     host.run("compute");
     assert_eq!(beat(&mut host, report("a", 2, &[0, 1, 2, 3], &[])), "2");
-    assert_eq!(beat(&mut host, report("a", 2, &[0, 1], &[])), "3");
+    assert_eq!(beat(&mut host, report("a", 2, &[0, 1], &[])), "3 [0, 1] []");
     assert_eq!(beat(&mut host, report("c", 2, &[], &[])), "3 [2, 3] []");
 }
 

@@ -100,8 +100,7 @@ pub(super) const SHARE_GROUP: &[Key] = &[
         "group.share.persister.class.name",
         "org.apache.kafka.server.share.persister.DefaultStatePersister",
     )
-    .internal()
-    .tuning(),
+    .internal(),
     string(
         "group.share.dlq.manager.class.name",
         "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager",
