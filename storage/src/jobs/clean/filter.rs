@@ -12,10 +12,12 @@ use protocol::compress::{Codec, Compression, Scratch, UnpackError, decompress};
 use protocol::records::{BatchBuilder, BatchView, MixedBatch, OldError, OldMessage, Records, TimestampType};
 use protocol::{Offset, Timestamp};
 
-use super::keys::Keys;
+use super::keys::{KeyHash, Keys};
 
 /// What may come out of one batch, since it has to be held as a whole.
 const UNPACKED_BYTES_MAX: u64 = 256 << 20;
+/// Keys that are hashed and prefetched together before they are looked up.
+const GROUP_COUNT: usize = 64;
 
 /// Why the records of a batch cannot be looked at.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -77,7 +79,8 @@ pub(super) struct Filter {
 /// When and by what records are judged.
 pub(super) struct Judge<'k> {
     pub keys: &'k Keys,
-    /// The last offset of which the key was read.
+    /// The first and the last offset of which the key was read.
+    pub dirty_from: Offset,
     pub last_read: Offset,
     pub now: Timestamp,
     pub delete_retention_ms: i64,
@@ -85,16 +88,40 @@ pub(super) struct Judge<'k> {
     pub keeps_tombstones: bool,
 }
 
+#[derive(Clone, Copy)]
+enum Decision {
+    Stays(bool),
+    IfNewest(KeyHash),
+}
+
 impl Judge<'_> {
-    fn stays(&self, offset: Offset, key: Option<&[u8]>, has_value: bool, horizon: Option<Timestamp>) -> bool {
+    /// Whether a record stays, or the hash of its key if that depends on a lookup. `was_put` if all keys of its batch were.
+    fn decide(
+        &self,
+        offset: Offset,
+        key: Option<&[u8]>,
+        has_value: bool,
+        horizon: Option<Timestamp>,
+        was_put: bool,
+    ) -> Decision {
         if offset > self.last_read {
-            return true;
+            return Decision::Stays(true);
         }
+        let has_expired =
+            !has_value && !self.keeps_tombstones && horizon.is_some_and(|horizon| self.now >= horizon);
         // Records without a key come from before the topic was compacted. Kafka drops them too.
-        let Some(key) = key else { return false };
-        let is_newest = self.keys.get(key).is_none_or(|newest| offset >= newest);
-        let has_passed = horizon.is_some_and(|horizon| self.now >= horizon);
-        is_newest && (has_value || !has_passed || self.keeps_tombstones)
+        let Some(key) = key.filter(|_| !has_expired) else { return Decision::Stays(false) };
+        match self.keys.is_superseded(offset).filter(|_| was_put) {
+            Some(is_superseded) => Decision::Stays(!is_superseded),
+            None => Decision::IfNewest(self.keys.hash(key)),
+        }
+    }
+
+    fn stays(&self, offset: Offset, decision: Decision) -> bool {
+        match decision {
+            Decision::Stays(stays) => stays,
+            Decision::IfNewest(hash) => self.keys.get(hash).is_none_or(|newest| offset >= newest),
+        }
     }
 
     fn horizon(&self) -> Timestamp {
@@ -103,23 +130,53 @@ impl Judge<'_> {
 }
 
 impl Filter {
-    /// Hands offset and key of every record that has a key to `see`, which says whether to go on. False if it said no.
-    pub fn keys(&mut self, bytes: &[u8], mut see: impl FnMut(Offset, &[u8]) -> bool) -> Result<bool, Fault> {
+    /// Puts the keys of the records from `from` on, and moves `last_read` along. False if there was no room for one.
+    pub fn put_keys(
+        &mut self,
+        bytes: &[u8],
+        from: Offset,
+        keys: &mut Keys,
+        last_read: &mut Offset,
+    ) -> Result<bool, Fault> {
+        let mut put = |keys: &mut Keys, offset: Offset, hash: KeyHash| {
+            let has_room = offset < from || keys.put(hash, offset);
+            if has_room {
+                *last_read = offset.max(*last_read);
+            }
+            has_room
+        };
         match MixedBatch::parse(bytes).map_err(|_| Fault::Unreadable)? {
             MixedBatch::V2(batch) => {
-                for record in self.records(&batch)? {
-                    let record = record.map_err(|_| Fault::Unreadable)?;
-                    let offset = batch.base_offset().plus(i64::from(record.offset_delta));
-                    if record.key.is_some_and(|key| !see(offset, key)) {
-                        return Ok(false);
+                let mut records = self.records(&batch)?;
+                let mut group = [(Offset::ZERO, [0; 2]); GROUP_COUNT];
+                loop {
+                    let mut count = 0;
+                    while count < GROUP_COUNT
+                        && let Some(record) = records.next()
+                    {
+                        let record = record.map_err(|_| Fault::Unreadable)?;
+                        if !(0..=batch.last_offset_delta()).contains(&record.offset_delta) {
+                            keys.distrust_offsets();
+                        }
+                        if let Some(key) = record.key {
+                            group[count] =
+                                (batch.base_offset().plus(i64::from(record.offset_delta)), keys.hash(key));
+                            count += 1;
+                        }
+                    }
+                    keys.prefetch(group[..count].iter().map(|(_, hash)| *hash));
+                    let has_room = group[..count].iter().all(|&(offset, hash)| put(keys, offset, hash));
+                    if !has_room || count < GROUP_COUNT {
+                        return Ok(has_room);
                     }
                 }
-                Ok(true)
             }
             MixedBatch::Old(message) => {
-                let mut records =
-                    message.records(UNPACKED_BYTES_MAX, &mut self.scratch, &mut self.unpacked)?;
-                Ok(records.all(|record| record.key.is_none_or(|key| see(record.offset, key))))
+                let records = message.records(UNPACKED_BYTES_MAX, &mut self.scratch, &mut self.unpacked)?;
+                Ok(records.filter_map(|record| Some((record.offset, record.key?))).all(|(offset, key)| {
+                    let hash = keys.hash(key);
+                    put(keys, offset, hash)
+                }))
             }
         }
     }
@@ -161,14 +218,34 @@ impl Filter {
         stays.clear();
         let mut has_tombstone = false;
         let records = if orders.drops_records { Records::new(&[], 0) } else { self.records(batch)? };
-        for record in records.clone() {
-            let record = record.map_err(|_| Fault::Unreadable)?;
-            let offset = batch.base_offset().plus(i64::from(record.offset_delta));
-            let is_kept =
-                batch.is_control() || judge.stays(offset, record.key, record.value.is_some(), horizon);
-            // The horizon begins when no older value is left, which is known as far as keys were read.
-            has_tombstone |= is_kept && record.value.is_none() && offset <= judge.last_read;
-            stays.push(is_kept);
+        let was_put = batch.base_offset() >= judge.dirty_from && batch.last_offset() < judge.last_read;
+        let mut walk = records.clone();
+        let mut group = [(Offset::ZERO, false, Decision::Stays(false)); GROUP_COUNT];
+        loop {
+            let mut count = 0;
+            for (place, record) in group.iter_mut().zip(&mut walk) {
+                let record = record.map_err(|_| Fault::Unreadable)?;
+                let offset = batch.base_offset().plus(i64::from(record.offset_delta));
+                let has_value = record.value.is_some();
+                let decision = match batch.is_control() {
+                    true => Decision::Stays(true),
+                    false => judge.decide(offset, record.key, has_value, horizon, was_put),
+                };
+                (*place, count) = ((offset, has_value, decision), count + 1);
+            }
+            judge.keys.prefetch(group[..count].iter().filter_map(|(.., decision)| match decision {
+                Decision::IfNewest(hash) => Some(*hash),
+                Decision::Stays(_) => None,
+            }));
+            for &(offset, has_value, decision) in &group[..count] {
+                let is_kept = judge.stays(offset, decision);
+                // The horizon begins when no older value is left, which is known as far as keys were read.
+                has_tombstone |= is_kept && !has_value && offset <= judge.last_read;
+                stays.push(is_kept);
+            }
+            if count < GROUP_COUNT {
+                break;
+            }
         }
         let kept_count = stays.iter().filter(|stays| **stays).count();
         let sets_horizon = horizon.is_none() && (has_tombstone || orders.is_idle_marker);
@@ -212,7 +289,8 @@ impl Filter {
         let delta = |offset: Offset| i32::try_from(offset.0 - first.0).map_err(|_| Fault::Unreadable);
         let mut builder = BatchBuilder::new(first).last_offset_delta(delta(last.max(first))?);
         let (mut has_tombstone, mut is_whole) = (false, true);
-        let kept = |offset, key, has_value| judge.stays(offset, key, has_value, None);
+        let kept =
+            |offset, key, has_value| judge.stays(offset, judge.decide(offset, key, has_value, None, false));
         for record in records.clone() {
             let stays = kept(record.offset, record.key, record.value.is_some());
             is_whole &= stays;

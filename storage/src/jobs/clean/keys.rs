@@ -1,9 +1,12 @@
-//! The newest offset of each key, in a table of fixed size.
+//! The newest offset of each key, in a table of bounded size.
 //!
 //! Keys are kept as 128 bits of a keyed hash (SipHash-2-4). Two keys with the same hash would cost the older one its record, so
 //! nobody may be able to find such a pair: the hash's own key is random and never leaves the process.
 //!
-//! 24 bytes a slot. Invariant: more slots than entries, so every search ends.
+//! 24 bytes a slot. The table grows with the keys, since a log has far fewer of them than records and a small table misses the
+//! CPU's caches less. Invariant: more slots than entries, so every search ends.
+
+use std::ops::Range;
 
 use protocol::{Offset, Rng};
 
@@ -11,6 +14,11 @@ use protocol::{Offset, Rng};
 type Slot = [u64; 3];
 
 const SLOT_BYTES: u64 = size_of::<Slot>() as u64;
+const FIRST_SLOTS_COUNT_MAX: usize = 4096;
+/// The table grows by this factor, so the old one exceeds the budget by a quarter for a moment.
+const GROWTH: usize = 4;
+/// The bits of [`Superseded`] take at most this part of the budget.
+const BITS_PART: u64 = 32;
 
 /// How much memory the table may take.
 #[derive(Clone, Copy, Debug)]
@@ -21,41 +29,86 @@ pub struct KeyBudget {
     pub load_factor: f64,
 }
 
+/// A key as the table knows it.
+pub(super) type KeyHash = [u64; 2];
+
 /// See the module's comment.
 pub(super) struct Keys {
     slots: Vec<Slot>,
-    count: u64,
+    /// The size that the table may grow to, and the keys that it holds then.
+    slots_count_max: usize,
     count_max: u64,
+    count: u64,
     secret: [u64; 2],
+    superseded: Superseded,
+}
+
+/// A bit for each offset from `from` on: a newer record with the same key was put. It spares the second pass over the dirty
+/// records their hashes and lookups.
+struct Superseded {
+    from: Offset,
+    /// Grows with the offsets put, up to `words_count_max`.
+    words: Vec<u64>,
+    /// 0 once offsets have failed to rise, since an offset may then stand for several records.
+    words_count_max: usize,
+    last: Offset,
 }
 
 impl Keys {
-    /// Empty, with room for `wanted` keys if the budget allows.
-    pub fn new(budget: KeyBudget, wanted: u64, rng: &mut Rng) -> Self {
+    /// Empty, with room for the keys of the `dirty` offsets if the budget allows.
+    pub fn new(budget: KeyBudget, dirty: Range<Offset>, rng: &mut Rng) -> Self {
+        let wanted = (dirty.end.0 - dirty.start.0).max(0) as u64;
         let load_factor = budget.load_factor.clamp(0.01, 0.95);
-        let slots_max = (budget.bytes / SLOT_BYTES).max(64);
+        let words_count_max = wanted.div_ceil(64).min(budget.bytes / BITS_PART / 8);
+        let slots_max = ((budget.bytes - 8 * words_count_max) / SLOT_BYTES).max(64);
         // Half empty where there is memory for it: searches are short.
         let slots = slots_max.min(wanted.saturating_mul(2).max(64));
         let count_max = ((slots as f64 * load_factor) as u64).max(1);
         assert!(count_max < slots, "every search ends at an empty slot");
+        let mut first_count = slots as usize;
+        while first_count > FIRST_SLOTS_COUNT_MAX {
+            first_count = first_count.div_ceil(GROWTH);
+        }
         Self {
-            slots: vec![[0; 3]; slots as usize],
-            count: 0,
+            slots: vec![[0; 3]; first_count],
+            slots_count_max: slots as usize,
             count_max,
+            count: 0,
             secret: [rng.next_u64(), rng.next_u64()],
+            superseded: Superseded {
+                from: dirty.start,
+                words: Vec::new(),
+                words_count_max: words_count_max as usize,
+                last: Offset(dirty.start.0 - 1),
+            },
         }
     }
 
-    /// Remembers that the newest record of `key` is at `offset`. False if there is no room for another key.
-    pub fn put(&mut self, key: &[u8], offset: Offset) -> bool {
-        let hash = hash(self.secret, key);
+    pub fn hash(&self, key: &[u8]) -> KeyHash {
+        hash(self.secret, key)
+    }
+
+    /// Loads the slots of these keys into the CPU's cache. No load depends on another, so the misses overlap, which those of
+    /// one search after the other do not.
+    pub fn prefetch(&self, hashes: impl Iterator<Item = KeyHash>) {
+        let slots = hashes.map(|hash| &self.slots[self.home(hash)]);
+        std::hint::black_box(slots.fold(0, |sum, slot| sum ^ slot[0] ^ slot[2]));
+    }
+
+    /// Remembers that the newest record of a key is at `offset`. False if there is no room for another key.
+    pub fn put(&mut self, hash: KeyHash, offset: Offset) -> bool {
+        if 2 * self.count >= self.slots.len() as u64 && self.slots.len() < self.slots_count_max {
+            self.grow();
+        }
         let slot = self.slot(hash);
-        if self.slots[slot][2] == 0 {
+        let older = offset_in(&self.slots[slot]);
+        if older.is_none() {
             if self.count == self.count_max {
                 return false;
             }
             self.count += 1;
         }
+        self.superseded.note(older, offset);
         self.slots[slot] = [hash[0], hash[1], offset.0 as u64 + 1];
         true
     }
@@ -68,27 +121,83 @@ impl Keys {
     /// Forgets all, and gives the memory back.
     pub fn clear(&mut self) {
         self.slots = vec![[0; 3]];
-        (self.count, self.count_max) = (0, 0);
+        (self.count, self.count_max, self.slots_count_max) = (0, 0, 1);
+        self.superseded.disable();
     }
 
     /// The offset of the key's newest record, if it was met.
-    pub fn get(&self, key: &[u8]) -> Option<Offset> {
-        let slot = self.slots[self.slot(hash(self.secret, key))];
-        slot[2].checked_sub(1).map(|offset| Offset(offset as i64))
+    pub fn get(&self, hash: KeyHash) -> Option<Offset> {
+        offset_in(&self.slots[self.slot(hash)])
+    }
+
+    /// Whether a record that was put has a newer one; `None` where only [`Keys::get`] can tell.
+    pub fn is_superseded(&self, offset: Offset) -> Option<bool> {
+        let (word, bit) = self.superseded.place(offset)?;
+        Some(self.superseded.words.get(word).is_some_and(|word| word & bit != 0))
+    }
+
+    /// A record lies outside the offsets of its batch, so its offset may be that of another one, which is never put.
+    pub fn distrust_offsets(&mut self) {
+        self.superseded.disable();
+    }
+
+    /// Slots are in the order of their hashes, so both tables are walked from front to back.
+    fn grow(&mut self) {
+        let count = (self.slots.len() * GROWTH).min(self.slots_count_max);
+        // Written now: a page of zeros that is read first would fault twice.
+        let mut slots = Vec::with_capacity(count);
+        slots.resize(count, std::hint::black_box([0; 3]));
+        for slot in std::mem::replace(&mut self.slots, slots).into_iter().filter(|slot| slot[2] != 0) {
+            let at = self.slot([slot[0], slot[1]]);
+            self.slots[at] = slot;
+        }
+    }
+
+    /// Where the search for a hash begins.
+    fn home(&self, hash: KeyHash) -> usize {
+        ((u128::from(hash[0]) * self.slots.len() as u128) >> 64) as usize
     }
 
     /// The slot of this hash, or the empty one where it belongs.
-    fn slot(&self, hash: [u64; 2]) -> usize {
-        let count = self.slots.len();
-        let mut at = ((u128::from(hash[0]) * count as u128) >> 64) as usize;
+    fn slot(&self, hash: KeyHash) -> usize {
+        let mut at = self.home(hash);
         loop {
             let slot = &self.slots[at];
-            if slot[2] == 0 || slot[..2] == hash {
+            if slot[2] == 0 || [slot[0], slot[1]] == hash {
                 return at;
             }
-            at = if at + 1 == count { 0 } else { at + 1 };
+            at = if at + 1 == self.slots.len() { 0 } else { at + 1 };
         }
     }
+}
+
+impl Superseded {
+    /// The record at `offset` was put, in the place of `older`.
+    fn note(&mut self, older: Option<Offset>, offset: Offset) {
+        if offset <= std::mem::replace(&mut self.last, offset) {
+            self.disable();
+        }
+        if let Some((word, bit)) = older.and_then(|older| self.place(older)) {
+            if word >= self.words.len() {
+                self.words.reserve_exact(self.words_count_max - self.words.len());
+                self.words.resize(word + 1, 0);
+            }
+            self.words[word] |= bit;
+        }
+    }
+
+    fn disable(&mut self) {
+        (self.words, self.words_count_max) = (Vec::new(), 0);
+    }
+
+    fn place(&self, offset: Offset) -> Option<(usize, u64)> {
+        let index = usize::try_from(offset.0.checked_sub(self.from.0)?).ok()?;
+        (index / 64 < self.words_count_max).then_some((index / 64, 1 << (index % 64)))
+    }
+}
+
+fn offset_in(slot: &Slot) -> Option<Offset> {
+    slot[2].checked_sub(1).map(|offset| Offset(offset as i64))
 }
 
 /// SipHash-2-4 with 128 bits of output.
@@ -147,12 +256,43 @@ mod tests {
     #[test]
     fn a_full_table_takes_no_new_key_and_still_moves_those_it_has() {
         let budget = KeyBudget { bytes: 100 * SLOT_BYTES, load_factor: 0.9 };
-        let mut keys = Keys::new(budget, u64::MAX, &mut Rng::new(1));
-        let key = |n: i64| n.to_be_bytes();
-        let taken = (0..200).filter(|&n| keys.put(&key(n), Offset(n))).count();
-        assert_eq!(taken, 90);
-        assert!(keys.put(&key(3), Offset(500)));
-        assert_eq!((keys.get(&key(3)), keys.get(&key(4))), (Some(Offset(500)), Some(Offset(4))));
-        assert_eq!(keys.get(&key(199)), None);
+        let mut keys = Keys::new(budget, Offset(0)..Offset(i64::MAX), &mut Rng::new(1));
+        let taken = (0..200).filter(|&n| keys.put(key(n), Offset(n))).count();
+        assert_eq!(taken, 87, "nine tenths of the 97 slots that the bits leave");
+        assert!(keys.put(key(3), Offset(500)));
+        assert_eq!((keys.get(key(3)), keys.get(key(4))), (Some(Offset(500)), Some(Offset(4))));
+        assert_eq!(keys.get(key(199)), None);
+    }
+
+    #[test]
+    fn a_table_that_grows_keeps_its_keys_and_the_bits_agree_with_it() {
+        let budget = KeyBudget { bytes: 1 << 20, load_factor: 0.9 };
+        let mut keys = Keys::new(budget, Offset(70)..Offset(1 << 40), &mut Rng::new(1));
+        let mut rng = Rng::new(2);
+        // The later offsets lie beyond the bits.
+        let records: Vec<(i64, i64)> =
+            (10..50_000).map(|n| (7 * n, (rng.next_u64() % 20_000) as i64)).collect();
+        assert!(records.iter().all(|&(offset, n)| keys.put(key(n), Offset(offset))));
+        let newest: protocol::Map<i64, i64> = records.iter().map(|&(offset, n)| (n, offset)).collect();
+        for &(offset, n) in &records {
+            assert_eq!(keys.get(key(n)), Some(Offset(newest[&n])));
+            let has_bit = offset - 70 < (1 << 20) / 32 * 8;
+            assert_eq!(keys.is_superseded(Offset(offset)), has_bit.then_some(offset < newest[&n]));
+        }
+        assert_eq!(keys.is_superseded(Offset(69)), None);
+    }
+
+    #[test]
+    fn the_bits_say_nothing_once_two_records_share_an_offset() {
+        let budget = KeyBudget { bytes: 1 << 20, load_factor: 0.9 };
+        let mut keys = Keys::new(budget, Offset(0)..Offset(10), &mut Rng::new(1));
+        for (n, offset) in [(1, 0), (2, 0), (1, 2)] {
+            keys.put(key(n), Offset(offset));
+        }
+        assert_eq!((keys.is_superseded(Offset(0)), keys.get(key(2))), (None, Some(Offset(0))));
+    }
+
+    fn key(n: i64) -> KeyHash {
+        hash([1, 2], &n.to_be_bytes())
     }
 }

@@ -119,9 +119,8 @@ impl Cleaning {
         let ends = plan.sources.iter().skip(1).map(|next| next.id.base).chain([plan.end]);
         let at = ends.take_while(|end| *end <= plan.dirty_from).count();
         let from = plan.sources.get(at).map_or(plan.end, |source| source.id.base);
-        let wanted = (plan.end.0 - plan.dirty_from.0).max(0) as u64;
         Self {
-            keys: Keys::new(budget, wanted, rng),
+            keys: Keys::new(budget, plan.dirty_from..plan.end, rng),
             last_read: Offset(plan.dirty_from.0 - 1),
             filter: Filter::default(),
             transactions: Transactions::new(&plan.aborted, from),
@@ -193,14 +192,7 @@ impl Cleaning {
                 let standing = transactions.take(&header, header.info(bytes).marker);
                 if header.last >= plan.dirty_from {
                     if standing == Standing::Counts {
-                        let see = |offset: Offset, key: &[u8]| {
-                            let has_room = offset < plan.dirty_from || keys.put(key, offset);
-                            if has_room {
-                                *last_read = offset.max(*last_read);
-                            }
-                            has_room
-                        };
-                        is_full = match filter.keys(bytes, see) {
+                        is_full = match filter.put_keys(bytes, plan.dirty_from, keys, last_read) {
                             Ok(has_room) => !has_room,
                             Err(Fault::TooLarge) => false,
                             Err(Fault::Unreadable) => return Err(unreadable(source, position)),
@@ -283,6 +275,7 @@ impl Cleaning {
         let Self { plan, keys, filter, transactions, thinned, has_passed_over, .. } = self;
         let mut judge = Judge {
             keys,
+            dirty_from: plan.dirty_from,
             last_read: self.last_read,
             now: plan.now,
             delete_retention_ms: plan.delete_retention_ms,
