@@ -57,6 +57,7 @@ impl Chunk {
         self.len = bytes.len();
     }
 
+    #[inline]
     fn filled(&self) -> &[u8] {
         &self.bytes[..self.len]
     }
@@ -152,6 +153,7 @@ impl<'s, 'p> Unpacker<'s, 'p> {
     }
 
     /// The chunk given out last.
+    #[inline]
     pub(crate) fn chunk(&self) -> &[u8] {
         self.scratch.chunk.filled()
     }

@@ -5,7 +5,7 @@
 
 use crate::compress::{Codec, Scratch, UnpackError, Unpacker};
 use crate::records::batch::BatchView;
-use crate::records::record::RecordError;
+use crate::records::record::{Record, RecordError};
 use crate::varint::{VARINT_SIZE_MAX, VARLONG_SIZE_MAX, read_varint, read_varlong};
 
 /// Why a walk ended early.
@@ -65,7 +65,23 @@ impl<'s, 'p> RecordStream<'s, 'p> {
     }
 
     /// The next record; `None` behind the last one that the header promises. Bytes behind that one are an error.
+    #[inline]
     pub fn next_record(&mut self) -> Result<Option<PartialRecord>, WalkError> {
+        // Nearly every record lies within one chunk. The strict parser accepts nothing that the lenient walk rejects.
+        if self.left > 1
+            && let Ok(record) = Record::parse(self.ahead())
+            && record.body_size as i64 <= i64::from(self.body_size_max)
+        {
+            let Record { timestamp_delta, offset_delta, size, .. } = record;
+            let has_key = record.key.is_some();
+            (self.left, self.position) = (self.left - 1, self.position + size);
+            return Ok(Some(PartialRecord { timestamp_delta, offset_delta, has_key }));
+        }
+        self.next_across_chunks()
+    }
+
+    #[inline(never)]
+    fn next_across_chunks(&mut self) -> Result<Option<PartialRecord>, WalkError> {
         if self.left == 0 {
             return Ok(None);
         }
