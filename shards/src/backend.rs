@@ -206,6 +206,12 @@ pub trait Backend: Sized {
         sys::net::sendfile(socket, file, position, len)
     }
 
+    /// Holds partial packets back, or sends them. A failure shows in the next send.
+    fn cork(&mut self, socket: BorrowedFd<'_>, is_on: bool) {
+        self.calls().other += 1;
+        let _ = sys::net::cork(socket, is_on);
+    }
+
     /// Writes slices to a file at once, on this core.
     fn pwritev(&mut self, file: i32, slices: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
         self.calls().pwritev += 1;

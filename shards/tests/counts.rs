@@ -71,6 +71,8 @@ fn a_fetch_costs_a_send_and_a_sendfile() {
         assert_about("recv", calls.recv, ROUNDS);
         assert_about("send", calls.send, ROUNDS * 8);
         assert_about("sendfile", calls.sendfile, ROUNDS * 8);
+        assert!(calls.other >= ROUNDS, "the responses of a turn are corked together");
+        assert_about("setsockopt", calls.other, ROUNDS * 2);
         assert_about("enter", calls.enter, ROUNDS);
         node.stop();
     }

@@ -145,6 +145,14 @@ impl Output {
     ) -> Flushed {
         let socket = transport.socket.as_fd();
         let flushed = match &mut transport.tls {
+            None if self.has_bytes_after_file() => {
+                // `sendfile` ends its last packet, so the few bytes after each range would be a packet of their own and wake the
+                // client once more. That costs more than these two calls.
+                backend.cork(socket, true);
+                let flushed = self.flush_plain(socket, backend, share);
+                backend.cork(socket, false);
+                flushed
+            }
             None => self.flush_plain(socket, backend, share),
             Some(session) => self.flush_encrypted(session, &mut Sender { backend, socket }, share),
         };
@@ -157,6 +165,10 @@ impl Output {
             }
         }
         flushed
+    }
+
+    fn has_bytes_after_file(&self) -> bool {
+        self.in_files > 0 && self.pieces.iter().rev().skip(1).any(|piece| matches!(piece, Piece::File { .. }))
     }
 
     fn flush_encrypted<B: Backend>(

@@ -49,6 +49,11 @@ pub fn sendfile(socket: BorrowedFd<'_>, file: i32, position: u64, len: usize) ->
     check(unsafe { libc::sendfile(socket.as_raw_fd(), file, &raw mut offset, len) })
 }
 
+/// Sets or clears `TCP_CORK`. While it is set only full packets leave; clearing it sends the rest.
+pub fn cork(socket: BorrowedFd<'_>, is_on: bool) -> io::Result<()> {
+    set_option(&socket, libc::IPPROTO_TCP, libc::TCP_CORK, i32::from(is_on))
+}
+
 /// Takes the next waiting connection.
 pub fn accept(listener: BorrowedFd<'_>) -> io::Result<(OwnedFd, SocketAddr)> {
     let mut storage = MaybeUninit::<libc::sockaddr_storage>::zeroed();
@@ -163,7 +168,7 @@ pub fn prepare(socket: &OwnedFd, send_buffer: Option<i32>) {
     }
 }
 
-fn set_option(socket: &OwnedFd, level: i32, name: i32, value: i32) -> io::Result<()> {
+fn set_option(socket: &impl AsRawFd, level: i32, name: i32, value: i32) -> io::Result<()> {
     let len = size_of::<i32>() as libc::socklen_t;
     // SAFETY: `value` is an int of the length given.
     let result = unsafe { libc::setsockopt(socket.as_raw_fd(), level, name, (&raw const value).cast(), len) };
