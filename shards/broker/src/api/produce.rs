@@ -202,9 +202,15 @@ fn ask(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &[Plan
     let last_of = gather.repeats.then(|| -> Map<PartitionKey, u32> {
         planned.iter().map(|planned| (planned.key, planned.row)).collect()
     });
-    for &Planned { row, key, at, len, ref topic } in planned {
+    for (index, &Planned { row, key, at, len, ref topic }) in planned.iter().enumerate() {
         body.advance(at - consumed);
-        let mut records = body.split_to(len);
+        let mut records = if index + 1 < planned.len() {
+            body.split_to(len)
+        } else {
+            // The last batch takes the body's reference to the buffer, which spares two atomic operations.
+            body.truncate(len);
+            std::mem::take(&mut body)
+        };
         consumed = at + len;
         if last_of.as_ref().is_some_and(|last_of| last_of.get(&key) != Some(&row)) {
             gather.fill(row, ShardResponse::Superseded);
