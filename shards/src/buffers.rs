@@ -4,6 +4,9 @@
 //! A core keeps a handle on every buffer it has ever given slices of, and tries again and again whether it has become
 //! the only one. So memory is accounted for as long as anybody holds a part of it, and nothing is allocated in steady state.
 //!
+//! A large buffer costs a page fault for every 4 KiB when it is new, and an interrupt of every CPU when it is unmapped. So a busy
+//! core keeps them in up to a quarter of its share of the budget, and frees those that it has not used for a while.
+//!
 //! Knows of connections only whose frames are in a buffer. The budget is shared by all cores of the node.
 
 use std::collections::VecDeque;
@@ -11,7 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 use broker::messages::ids::ConnId;
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 
 /// Bytes that all cores together may hold in received and unanswered requests.
 pub struct Budget {
@@ -60,6 +63,8 @@ pub struct Buffer {
     /// Whose frames it holds.
     pub owner: Option<ConnId>,
     size: usize,
+    /// It has been free since the last [`Buffers::expire`].
+    is_stale: bool,
 }
 
 impl Buffer {
@@ -79,13 +84,19 @@ pub struct Buffers {
     /// This core's parts of what the budget counts.
     used: usize,
     unsent: usize,
+    /// Its owner calls [`Buffers::expire`], so it may keep more and larger buffers.
+    expires: bool,
     budget: Arc<Budget>,
 }
 
-/// Buffers larger than this are given back to the allocator instead of being kept.
+/// The largest free buffer that is kept whatever the budget, and the bytes of all such.
 const KEPT_SIZE_MAX: usize = 1 << 20;
-/// Free bytes a core keeps for the next receive.
 const FREE_BYTES_MAX: usize = 4 << 20;
+/// The same where buffers expire and the budget allows. The largest holds a default `replica.fetch.response.max.bytes`.
+pub const LARGE_KEPT_SIZE_MAX: usize = 16 << 20;
+const LARGE_FREE_BYTES_MAX: usize = 64 << 20;
+/// Free bytes that never expire.
+const IDLE_BYTES_MAX: usize = 256 << 10;
 /// Unsent answers may take this, and what requests leave of the budget.
 const UNSENT_BYTES_SPARED: u64 = 32 << 20;
 /// Lent buffers looked at per call, so that a turn never walks a long list.
@@ -95,19 +106,38 @@ impl Buffers {
     /// No buffers yet.
     pub fn new(budget: Arc<Budget>) -> Self {
         budget.cores.fetch_add(1, Ordering::Relaxed);
-        Self { free: Vec::new(), lent: VecDeque::new(), free_bytes: 0, used: 0, unsent: 0, budget }
+        Self {
+            free: Vec::new(),
+            lent: VecDeque::new(),
+            free_bytes: 0,
+            used: 0,
+            unsent: 0,
+            expires: false,
+            budget,
+        }
+    }
+
+    /// The same for an owner that calls [`Buffers::expire`] at intervals while [`Buffers::may_expire`].
+    pub fn expiring(budget: Arc<Budget>) -> Self {
+        let mut buffers = Self::new(budget);
+        buffers.expires = true;
+        buffers
     }
 
     /// An empty buffer of at least `size` bytes, and of less than four times as much unless it is small.
     pub fn take(&mut self, size: usize) -> Buffer {
+        self.take_free(size).unwrap_or_else(|| {
+            self.charge(size);
+            Buffer { bytes: BytesMut::with_capacity(size), owner: None, size, is_stale: false }
+        })
+    }
+
+    /// The same, unless it would have to be allocated.
+    pub fn take_free(&mut self, size: usize) -> Option<Buffer> {
         let fits = |buffer: &Buffer| buffer.size >= size && buffer.size <= (size * 4).max(64 << 10);
-        if let Some(index) = self.free.iter().rposition(fits) {
-            let buffer = self.free.swap_remove(index);
-            self.free_bytes -= buffer.size;
-            return buffer;
-        }
-        self.charge(size);
-        Buffer { bytes: BytesMut::with_capacity(size), owner: None, size }
+        let buffer = self.free.swap_remove(self.free.iter().rposition(fits)?);
+        self.free_bytes -= buffer.size;
+        Some(Buffer { is_stale: false, ..buffer })
     }
 
     /// Makes a buffer larger of which nobody else holds a part. One that is large keeps its memory and gets more, without a
@@ -115,7 +145,10 @@ impl Buffers {
     pub fn grow(&mut self, buffer: &mut Buffer, size: usize) {
         self.charge(size.saturating_sub(buffer.size));
         buffer.size = buffer.size.max(size);
-        buffer.bytes.reserve(size.saturating_sub(buffer.bytes.len()));
+        // `BytesMut::reserve` would take up to twice what is charged. None of these conversions copies.
+        let mut bytes = Vec::from(std::mem::take(&mut buffer.bytes));
+        bytes.reserve_exact(buffer.size - bytes.len());
+        buffer.bytes = BytesMut::from(Bytes::from(bytes));
     }
 
     /// Gives a buffer back; slices of it may still be held elsewhere. What it holds itself is dropped.
@@ -134,6 +167,25 @@ impl Buffers {
             let Some(buffer) = self.lent.pop_front() else { break };
             self.give(buffer);
         }
+    }
+
+    /// Frees the buffers that have not been used since the last call.
+    pub fn expire(&mut self) {
+        let mut free = std::mem::take(&mut self.free);
+        free.sort_unstable_by_key(|buffer| std::cmp::Reverse(buffer.size));
+        for buffer in free {
+            if buffer.is_stale && self.free_bytes > IDLE_BYTES_MAX {
+                self.free_bytes -= buffer.size;
+                self.release(buffer);
+            } else {
+                self.free.push(Buffer { is_stale: true, ..buffer });
+            }
+        }
+    }
+
+    /// Whether it holds more than an idle core keeps.
+    pub fn may_expire(&self) -> bool {
+        self.expires && self.used > IDLE_BYTES_MAX
     }
 
     /// Gives everything back that can be given back, because memory is short.
@@ -219,11 +271,18 @@ impl Buffers {
     }
 
     fn keep(&mut self, buffer: Buffer) {
-        if buffer.size > KEPT_SIZE_MAX || self.free_bytes + buffer.size > FREE_BYTES_MAX {
-            self.release(buffer);
-        } else {
-            self.free_bytes += buffer.size;
+        let free_bytes = self.free_bytes + buffer.size;
+        let is_small = buffer.size <= KEPT_SIZE_MAX && free_bytes <= FREE_BYTES_MAX;
+        let is_affordable = || {
+            buffer.size <= LARGE_KEPT_SIZE_MAX
+                && free_bytes <= (self.share() / 4).min(LARGE_FREE_BYTES_MAX)
+                && !self.is_waited_for()
+        };
+        if is_small || (self.expires && is_affordable()) {
+            self.free_bytes = free_bytes;
             self.free.push(buffer);
+        } else {
+            self.release(buffer);
         }
     }
 
@@ -286,6 +345,50 @@ mod tests {
         drop(slice);
         buffers.collect();
         assert_eq!(budget.used(), 0);
+    }
+
+    #[test]
+    fn a_large_buffer_is_kept_while_it_is_used_and_expires_afterwards() {
+        let budget = Budget::new(64 << 20);
+        let mut buffers = Buffers::expiring(budget.clone());
+        let taken = [10 << 20, 10 << 20, 16 << 10].map(|size| buffers.take(size));
+        taken.into_iter().for_each(|buffer| buffers.give(buffer));
+        assert_eq!(budget.used(), (10 << 20) + (16 << 10), "a quarter of the budget holds one of them");
+        for _ in 0..3 {
+            buffers.expire();
+            let large = buffers.take_free(9 << 20).expect("it was kept");
+            buffers.give(large);
+        }
+        buffers.expire();
+        assert!(buffers.may_expire());
+        buffers.expire();
+        assert_eq!((budget.used(), buffers.may_expire()), (0, false));
+    }
+
+    #[test]
+    fn no_large_buffer_is_kept_while_a_connection_waits_for_memory() {
+        let budget = Budget::new(64 << 20);
+        let mut buffers = Buffers::expiring(budget.clone());
+        let large = buffers.take(2 << 20);
+        buffers.note_waiting(true);
+        buffers.give(large);
+        assert_eq!(budget.used(), 0);
+    }
+
+    #[test]
+    fn a_buffer_grows_by_what_is_charged() {
+        let budget = Budget::new(u64::MAX);
+        let mut buffers = Buffers::new(budget.clone());
+        let mut buffer = buffers.take(100_000);
+        drop(buffer.bytes.split());
+        buffers.give(buffer);
+        let mut buffer = buffers.take(100_000);
+        buffer.bytes.extend_from_slice(b"begun");
+        buffers.grow(&mut buffer, 120_000);
+        assert_eq!(
+            (&buffer.bytes[..], buffer.bytes.capacity(), budget.used()),
+            (&b"begun"[..], 120_000, 120_000)
+        );
     }
 
     #[test]

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use broker::machine::Machine;
 use broker::messages::ids::CoreId;
 use broker::messages::log::{Level, LogLine};
-use metadata::config::static_config::QUEUED_REQUEST_BYTES_DEFAULT;
+use metadata::config::static_config::queued_request_bytes_default;
 
 use crate::backend::epoll::Epoll;
 use crate::backend::pool::FilePools;
@@ -210,7 +210,11 @@ where
             idle: setup.idle,
             inter_broker: setup.inter_broker,
         }),
-        budget: Budget::new(setup.queued_request_bytes_max.unwrap_or(QUEUED_REQUEST_BYTES_DEFAULT)),
+        budget: Budget::new(
+            setup
+                .queued_request_bytes_max
+                .unwrap_or_else(|| queued_request_bytes_default(setup.shards, crate::memory::available())),
+        ),
         releases: Releases::new(controls.bell.clone()),
         controls: controls.clone(),
         ring,
@@ -378,7 +382,7 @@ impl<M: Machine, F: Fn(Seat) -> M> Shared<F> {
             machine,
             backend,
             sockets: Sockets::new(
-                Buffers::new(self.budget.clone()),
+                Buffers::expiring(self.budget.clone()),
                 self.limits.clone(),
                 self.releases.clone(),
                 post.load,

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - a frame's size prefix never sizes a buffer. A buffer grows by doubling, or by a step of at most 1 MiB that depends on the
-//!   frames received before;
+//!   frames received before. A large buffer that is allocated already goes only to a connection whose last frame was large too;
 //! - an idle connection holds no buffer.
 
 use std::io;
@@ -14,7 +14,7 @@ use bytes::Buf;
 use super::conn::{Ended, SMALL_SIZE_MAX};
 use super::transport::{Arrived, Transport};
 use crate::backend::Backend;
-use crate::buffers::{Buffer, Buffers};
+use crate::buffers::{Buffer, Buffers, LARGE_KEPT_SIZE_MAX};
 
 /// The initial receive buffer size.
 pub const RECEIVE_SIZE_MIN: usize = 16 << 10;
@@ -60,6 +60,8 @@ pub struct Input {
     receive_size: usize,
     /// The allocation for a frame that spans several reads, sized by this connection's earlier frames.
     frame_room: usize,
+    /// The size of the last frame delivered.
+    last_frame_size: usize,
     small_receives: u8,
     /// The size of the first buffered frame, including its prefix; 0 until the prefix is complete.
     needed: usize,
@@ -86,6 +88,7 @@ impl Input {
             buffer: None,
             receive_size: RECEIVE_SIZE_MIN,
             frame_room: RECEIVE_SIZE_MIN,
+            last_frame_size: 0,
             small_receives: 0,
             needed: 0,
             has_frame: false,
@@ -128,6 +131,7 @@ impl Input {
     pub fn be_modest(&mut self) {
         self.receive_size = RECEIVE_SIZE_MIN;
         self.frame_room = RECEIVE_SIZE_MIN;
+        self.last_frame_size = 0;
     }
 
     /// Delivers up to `frames_max` complete frames. Reads from the socket once, unless a complete frame is already buffered.
@@ -201,7 +205,7 @@ impl Input {
             return None;
         }
         let step = if self.needed > self.receive_size { self.frame_room } else { 0 }.max(self.receive_size);
-        let size = self.needed.min((have * 2).max(step)).max(have + 1).max(self.receive_size);
+        let size = reusable_size(self.needed).min((have * 2).max(step)).max(have + 1).max(self.receive_size);
         (size > capacity && (size >= self.needed || room < self.receive_size)).then_some(size)
     }
 
@@ -215,10 +219,13 @@ impl Input {
     /// Ensures capacity for at least one more byte.
     fn make_room(&mut self, id: ConnId, buffers: &mut Buffers) {
         if let Some(size) = self.next_buffer() {
+            let expected = if self.needed == 0 { self.last_frame_size } else { self.needed };
+            let is_usual = expected > RECEIVE_SIZE_MAX && expected / 8 <= self.last_frame_size;
+            let free = if is_usual { buffers.take_free(expected) } else { None };
             match &mut self.buffer {
-                Some(buffer) if self.is_whole => buffers.grow(buffer, size),
+                Some(buffer) if self.is_whole && free.is_none() => buffers.grow(buffer, size),
                 old => {
-                    let mut larger = buffers.take(size);
+                    let mut larger = free.unwrap_or_else(|| buffers.take(size));
                     larger.owner = Some(id);
                     if let Some(old) = old.take() {
                         larger.bytes.extend_from_slice(&old.bytes);
@@ -284,7 +291,7 @@ impl Input {
             if self.needed > self.frame_room {
                 self.frame_room = self.needed.next_power_of_two().min(FRAME_ROOM_MAX);
             }
-            self.is_whole = false;
+            (self.is_whole, self.last_frame_size) = (false, self.needed);
             buffer.bytes.advance(4);
             events.push(Event::Frame { conn: id, frame: buffer.bytes.split_to(len) });
         }
@@ -297,5 +304,14 @@ impl Input {
         } else {
             (self.frame_share / 2).max(1)
         };
+    }
+}
+
+/// Rounds the size of a large frame up by at most a quarter, so that its buffer also fits a slightly larger one.
+fn reusable_size(size: usize) -> usize {
+    if (RECEIVE_SIZE_MAX..LARGE_KEPT_SIZE_MAX).contains(&size) {
+        size.next_multiple_of(size.next_power_of_two() / 8)
+    } else {
+        size
     }
 }

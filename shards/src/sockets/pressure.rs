@@ -22,7 +22,7 @@ use crate::net::input::{FRAME_ROOM_MAX, RECEIVE_SIZE_MIN};
 
 /// How often starved connections are looked at.
 const STARVED_LOOK: Duration = Duration::from_millis(10);
-/// How often a core that holds much looks whether other cores need it.
+/// How often a core that holds much looks whether other cores need it, or it still does itself.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a connection may keep memory without progress while others wait.
 pub(super) const PATIENCE: Duration = Duration::from_secs(5);
@@ -118,7 +118,7 @@ impl Pressure {
     pub fn deadline(&self, buffers: &Buffers, now: Mono) -> Mono {
         if !self.starved.is_empty() || self.holder.is_some() {
             now.after(STARVED_LOOK)
-        } else if !self.bulky.is_empty() || buffers.in_use() > buffers.share() / 2 {
+        } else if !self.bulky.is_empty() || buffers.may_expire() || buffers.in_use() > buffers.share() / 2 {
             self.sweep_at
         } else {
             Mono::NEVER
@@ -186,6 +186,7 @@ impl Sockets {
         if now >= self.pressure.sweep_at {
             self.pressure.sweep_at = now.after(SWEEP_INTERVAL);
             self.recount_unsent();
+            self.buffers.expire();
             if self.buffers.is_waited_for() {
                 self.end_stuck(now, backend, events);
             }

@@ -16,8 +16,12 @@ use super::static_quotas::{self, StaticQuotas};
 use super::value::Value;
 use crate::authorizer::Authorizer;
 
-/// What requests may hold where `queued.max.request.bytes` says nothing. Kafka has no bound then.
-pub const QUEUED_REQUEST_BYTES_DEFAULT: u64 = 256 << 20;
+/// What requests may hold where `queued.max.request.bytes` says nothing: 32 MiB a shard, within an eighth of the memory, and
+/// 256 MiB at least. Kafka has no bound then.
+#[must_use]
+pub fn queued_request_bytes_default(shards: u16, memory_bytes: u64) -> u64 {
+    (u64::from(shards) * (32 << 20)).min(memory_bytes / 8).max(256 << 20)
+}
 
 /// The file of a node that may start, once `Notices::refused` is empty.
 #[derive(Clone, PartialEq, Debug)]

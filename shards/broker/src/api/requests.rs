@@ -8,6 +8,7 @@
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
+use metadata::config::static_config::queued_request_bytes_default;
 use metadata::delta::Delta;
 use protocol::{ApiKey, Mono, Rng};
 
@@ -87,17 +88,20 @@ impl Requests {
         // Shared out over the shards; none at all where none is wanted.
         let wanted = identity.config.fixed.max_incremental_fetch_session_cache_slots;
         let slots = usize::try_from(wanted).unwrap_or(0).div_ceil(usize::from(identity.shards.max(1)));
-        let shared = Shared {
-            waiting: Waiting::new(
-                ColdMemory::new(identity.memory_bytes, identity.shards),
-                identity.config.fixed.queued_request_bytes_max(),
-                identity.shards,
-            ),
-            fetch_sessions: SessionCache::new(slots, core.0, identity.shards, rng),
-            auto_create: AutoCreate::default(),
-            telemetry: Instances::new(identity.memory_bytes, identity.shards),
-            scratch: Scratch::default(),
-        };
+        let shared =
+            Shared {
+                waiting: Waiting::new(
+                    ColdMemory::new(identity.memory_bytes, identity.shards),
+                    identity.config.fixed.queued_request_bytes_max().unwrap_or_else(|| {
+                        queued_request_bytes_default(identity.shards, identity.memory_bytes)
+                    }),
+                    identity.shards,
+                ),
+                fetch_sessions: SessionCache::new(slots, core.0, identity.shards, rng),
+                auto_create: AutoCreate::default(),
+                telemetry: Instances::new(identity.memory_bytes, identity.shards),
+                scratch: Scratch::default(),
+            };
         Self { connections: Connections::default(), shared, timed: Vec::new() }
     }
 

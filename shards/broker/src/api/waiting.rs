@@ -3,7 +3,6 @@
 use std::collections::hash_map::{Entry, OccupiedEntry};
 
 use bytes::{Bytes, BytesMut};
-use metadata::config::static_config::QUEUED_REQUEST_BYTES_DEFAULT;
 use protocol::{EncodeError, ErrorCode, Map, Mono};
 
 use crate::api::alter_configs::{self, Alteration};
@@ -215,7 +214,7 @@ impl Wait {
 }
 
 /// How many spare gathers, and how many fetches, are kept: of those that are small, so that it comes to a few megabytes.
-const SPARE_MAX: usize = 256;
+const SPARE_MAX: usize = 512;
 /// What the fetches that wait on a core may hold for partitions that are not there: some 40,000 rows.
 const ABSENT_SIZE_MAX: usize = 8 << 20;
 /// What the large fetches that wait on a node may hold in all, however little `queued.max.request.bytes` allows.
@@ -243,8 +242,8 @@ pub struct Waiting {
 impl Waiting {
     /// None waits on this core, which is one of `shards`.
     #[must_use]
-    pub fn new(cold: ColdMemory, queued_request_bytes_max: Option<u64>, shards: u16) -> Self {
-        let allowed = queued_request_bytes_max.unwrap_or(QUEUED_REQUEST_BYTES_DEFAULT).max(FETCHES_SIZE_MIN);
+    pub fn new(cold: ColdMemory, queued_request_bytes_max: u64, shards: u16) -> Self {
+        let allowed = queued_request_bytes_max.max(FETCHES_SIZE_MIN);
         Self {
             cold,
             has_throttled: false,
@@ -407,7 +406,7 @@ mod tests {
     #[test]
     fn the_memory_of_a_large_request_is_kept_for_no_other() {
         let head = RequestHead { key: ApiKey::Fetch, version: 11, correlation_id: 1 };
-        let (mut waiting, mut timers) = (Waiting::new(ColdMemory::new(0, 1), None, 1), Wheel::default());
+        let (mut waiting, mut timers) = (Waiting::new(ColdMemory::new(0, 1), 256 << 20, 1), Wheel::default());
         let request = RequestRef { conn: ConnId(1), sequence: 0 };
         let long = "x".repeat(i16::MAX as usize);
         for (name, rows_count, is_kept) in [("t", 100, true), ("t", 1000, false), (&*long, 1, false)] {
@@ -428,7 +427,7 @@ mod tests {
     #[test]
     fn a_fetch_that_is_over_leaves_no_timer() {
         let head = RequestHead { key: ApiKey::Fetch, version: 11, correlation_id: 1 };
-        let (mut waiting, mut timers) = (Waiting::new(ColdMemory::new(0, 1), None, 1), Wheel::default());
+        let (mut waiting, mut timers) = (Waiting::new(ColdMemory::new(0, 1), 256 << 20, 1), Wheel::default());
         for sequence in 0..10 {
             let request = RequestRef { conn: ConnId(1), sequence };
             let mut fetch = waiting.fetch(head);
