@@ -24,7 +24,7 @@ use std::sync::Arc;
 use broker::messages::ids::{ConnId, Token};
 use bytes::{Bytes, BytesMut};
 use protocol::{Mono, Now};
-use storage::FileRef;
+use storage::{Disk, FileRef};
 
 use crate::buffers::Buffer;
 use crate::direct::DirectRead;
@@ -80,12 +80,12 @@ pub struct FileTask {
 }
 
 impl FileTask {
-    /// `file` is open, with the descriptor `fd`.
+    /// `file` is open, with the descriptor `fd`, unless `op` opens it.
     pub fn new(token: Token, file: FileRef, fd: i32, op: FileOp) -> Self {
         let access = match op {
             FileOp::Write { .. } | FileOp::Allocate { .. } => Some(Access::Write),
             FileOp::Read { is_cached: false, .. } | FileOp::Direct(_) => Some(Access::Read),
-            FileOp::Read { is_cached: true, .. } | FileOp::Sync => None,
+            FileOp::Read { is_cached: true, .. } | FileOp::Sync | FileOp::Open(_) => None,
         };
         Self { _lock_use: access.and_then(|access| disk::use_lock(&file, access)), token, file, fd, op }
     }
@@ -104,6 +104,8 @@ pub enum FileOp {
     Sync,
     /// Keep space without changing the length.
     Allocate { from: u64, len: u64 },
+    /// Open or create it, always on a file thread.
+    Open(Arc<dyn Disk>),
 }
 
 /// System calls by kind, counted where they are made.

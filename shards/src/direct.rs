@@ -99,10 +99,21 @@ fn pages(position: u64, len: usize) -> (u64, usize) {
     (begin, (position + len as u64).next_multiple_of(PAGE_SIZE).saturating_sub(begin) as usize)
 }
 
-/// The start and length, in whole pages of the kernel, of the range that must be cached for a read to count as cached.
-fn cache_window(position: u64, len: usize, page_size: u64) -> (u64, u64) {
+/// The start and length of a range in whole pages of the kernel.
+fn cache_window(position: u64, len: u64, page_size: u64) -> (u64, u64) {
     let begin = position - position % page_size;
-    (begin, (position + len as u64 + AHEAD_SIZE).next_multiple_of(page_size) - begin)
+    (begin, (position + len).next_multiple_of(page_size) - begin)
+}
+
+/// Where a range lies.
+enum Location {
+    Cached,
+    /// Not all in the page cache, of a file that has this length. `is_dirty` if the disk lacks a part too.
+    Disk {
+        end: u64,
+        is_dirty: bool,
+    },
+    Unknown,
 }
 
 struct Opened {
@@ -132,26 +143,14 @@ pub struct Direct {
 impl Direct {
     /// How a range of a file is best read now.
     pub fn way(&mut self, file: &FileRef, fd: i32, position: u64, len: usize, now: Mono) -> Way {
-        let (begin, size) = pages(position, len);
-        if self.is_blind || size > PLACE_SIZE {
+        if pages(position, len).1 > PLACE_SIZE {
             return Way::Kernel;
         }
-        let page_size = file::page_size();
-        let (begin, wide) = cache_window(begin, size, page_size);
-        let Ok(cached) = cached(fd, begin, wide) else {
-            self.is_blind = true;
-            return Way::Kernel;
+        let end = match self.locate(fd, position, len as u64 + AHEAD_SIZE) {
+            Location::Cached => return Way::Cached,
+            Location::Disk { end, is_dirty: false } if now >= self.rests_until => end,
+            Location::Disk { .. } | Location::Unknown => return Way::Kernel,
         };
-        if cached.all >= wide {
-            return Way::Cached;
-        }
-        let Ok(end) = file::size(fd) else { return Way::Kernel };
-        if cached.all >= end.next_multiple_of(page_size).saturating_sub(begin) {
-            return Way::Cached;
-        }
-        if cached.unwritten > 0 || now < self.rests_until {
-            return Way::Kernel;
-        }
         let key = Arc::as_ptr(file) as usize;
         if !self.opened.contains_key(&key) && self.opened.len() == FILES_MAX {
             return Way::Kernel;
@@ -166,6 +165,39 @@ impl Direct {
         self.in_flight += 1;
         self.used_at = now;
         Way::Direct(DirectRead { file, key, place, position, len, end, began: now, beside: self.in_flight })
+    }
+
+    /// Whether the page cache has a range, as far as the file goes.
+    pub fn is_cached(&mut self, fd: i32, position: u64, len: usize) -> bool {
+        matches!(self.locate(fd, position, len as u64), Location::Cached)
+    }
+
+    /// Whether `sendfile` can send a range without waiting. Pages count as cached while the kernel is still reading them ahead.
+    pub fn is_sendable(&mut self, fd: i32, position: u64, len: usize) -> bool {
+        self.is_cached(fd, position, len + AHEAD_SIZE as usize)
+            && !file::would_block(fd, position + (len as u64).saturating_sub(1))
+    }
+
+    fn locate(&mut self, fd: i32, position: u64, len: u64) -> Location {
+        if self.is_blind {
+            return Location::Unknown;
+        }
+        let page_size = file::page_size();
+        let (begin, wide) = cache_window(position, len, page_size);
+        let Ok(cached) = cached(fd, begin, wide) else {
+            self.is_blind = true;
+            return Location::Unknown;
+        };
+        if cached.all >= wide {
+            return Location::Cached;
+        }
+        match file::size(fd) {
+            Ok(end) if cached.all >= end.next_multiple_of(page_size).saturating_sub(begin) => {
+                Location::Cached
+            }
+            Ok(end) => Location::Disk { end, is_dirty: cached.unwritten > 0 },
+            Err(_) => Location::Unknown,
+        }
     }
 
     /// What a read has brought; nothing if it has to be done through the page cache.
@@ -211,8 +243,8 @@ mod tests {
 
     #[test]
     fn the_cache_window_is_whole_pages_of_any_size() {
-        assert_eq!(cache_window(69_632, 8192, 4096), (69_632, 8192 + AHEAD_SIZE));
-        assert_eq!(cache_window(69_632, 8192, 16_384), (65_536, 16_384 + AHEAD_SIZE));
-        assert_eq!(cache_window(126_976, 8192, 65_536), (65_536, 131_072 + AHEAD_SIZE));
+        assert_eq!(cache_window(69_632, 8192, 4096), (69_632, 8192));
+        assert_eq!(cache_window(69_632, 8192, 16_384), (65_536, 16_384));
+        assert_eq!(cache_window(126_976, 8192, 65_536), (65_536, 131_072));
     }
 }

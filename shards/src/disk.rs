@@ -1,6 +1,6 @@
 //! The real disk behind the file trait, for jobs and for opening what the loop then works on by descriptor.
 //!
-//! Everything here may block; only job threads, the start of a node and an occasional open on a core come here.
+//! Everything here may block; only job threads, file threads and the start of a node come here.
 
 use std::any::Any;
 use std::fs;
@@ -16,6 +16,7 @@ use storage::jobs::boot::BootNote;
 use storage::jobs::disk::{self, StdDisk};
 use storage::{Disk, File, FileRef, OpenMode, Room};
 
+use crate::files::background;
 use crate::sys;
 use crate::volume::{Access, LockUse, LockUsers, Volume};
 
@@ -51,10 +52,37 @@ impl LogDir {
 
 /// A file of it.
 struct RealFile {
-    file: fs::File,
+    /// Taken when it is dropped.
+    file: Option<fs::File>,
     log_dir: Option<Arc<LogDir>>,
     volume: Option<Arc<Volume>>,
     lock_users: Option<Arc<LockUsers>>,
+}
+
+impl RealFile {
+    fn file(&self) -> &fs::File {
+        self.file.as_ref().expect("only the drop takes it")
+    }
+
+    fn use_lock(&self, access: Access) -> Option<LockUse> {
+        self.lock_users.as_ref().map(|users| users.enter(access))
+    }
+}
+
+impl Drop for RealFile {
+    fn drop(&mut self) {
+        if let Some(file) = self.file.take() {
+            background::close(self.volume.as_ref().map_or(0, |volume| volume.device), file);
+        }
+    }
+}
+
+/// Each of `devices` once, or device 0 if there is none.
+pub fn distinct_devices(devices: &[u64]) -> Vec<u64> {
+    let mut devices = if devices.is_empty() { vec![0] } else { devices.to_vec() };
+    devices.sort_unstable();
+    devices.dedup();
+    devices
 }
 
 fn real(file: &FileRef) -> Option<&RealFile> {
@@ -78,45 +106,46 @@ pub fn is_locked_for(file: &FileRef, access: Access) -> bool {
 
 /// Announces an operation that a worker thread will perform on an open file.
 pub fn use_lock(file: &FileRef, access: Access) -> Option<LockUse> {
-    Some(real(file)?.lock_users.as_ref()?.enter(access))
+    real(file)?.use_lock(access)
 }
 
 impl File for RealFile {
     fn read_at(&self, buf: &mut [u8], position: u64) -> io::Result<usize> {
-        let _use = self.lock_users.as_ref().map(|users| users.enter(Access::Read));
-        self.file.read_at(buf, position)
+        let _use = self.use_lock(Access::Read);
+        self.file().read_at(buf, position)
     }
 
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
-        self.file.write_all_at(bytes, position)
+        self.file().write_all_at(bytes, position)
     }
 
     fn write_vectored_at(&self, bytes: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
-        sys::file::pwritev(self.file.as_raw_fd(), bytes, position)
+        sys::file::pwritev(self.file().as_raw_fd(), bytes, position)
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.file.sync_data().inspect_err(|_| self.sync_failed())
+        self.file().sync_data().inspect_err(|_| self.sync_failed())
     }
 
     fn sync_all(&self) -> io::Result<()> {
-        self.file.sync_all().inspect_err(|_| self.sync_failed())
+        self.file().sync_all().inspect_err(|_| self.sync_failed())
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.file.set_len(len)
+        let _use = self.use_lock(Access::Write);
+        self.file().set_len(len)
     }
 
     fn len(&self) -> io::Result<u64> {
-        Ok(self.file.metadata()?.len())
+        Ok(self.file().metadata()?.len())
     }
 
     fn allocate(&self, from: u64, len: u64) -> io::Result<()> {
-        sys::file::allocate_keeping_size(self.file.as_raw_fd(), from, len)
+        sys::file::allocate_keeping_size(self.file().as_raw_fd(), from, len)
     }
 
     fn raw_fd(&self) -> Option<i32> {
-        Some(self.file.as_raw_fd())
+        Some(self.file().as_raw_fd())
     }
 
     fn as_any(&self) -> Option<&dyn Any> {
@@ -158,6 +187,10 @@ impl RealDisk {
         self.volumes.iter().map(|(_, volume)| &**volume)
     }
 
+    fn volume_at(&self, path: &Path) -> Option<&Arc<Volume>> {
+        self.volumes.iter().find(|(dir, _)| path.starts_with(dir)).map(|(_, volume)| volume)
+    }
+
     /// The log dir that a path lies in.
     fn log_dir_of(&self, path: &Path) -> Option<&Arc<LogDir>> {
         // One may be mounted inside another.
@@ -170,10 +203,18 @@ impl Disk for RealDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Box<dyn File>> {
         let file = disk::open(path, mode)?;
         sys::file::keep_access_time(file.as_raw_fd());
-        let volume =
-            self.volumes.iter().find(|(dir, _)| path.starts_with(dir)).map(|(_, volume)| Arc::clone(volume));
+        let volume = self.volume_at(path).cloned();
         let lock_users = volume.as_ref().and_then(|volume| volume.lock_users());
-        Ok(Box::new(RealFile { file, log_dir: self.log_dir_of(path).cloned(), volume, lock_users }))
+        Ok(Box::new(RealFile {
+            file: Some(file),
+            log_dir: self.log_dir_of(path).cloned(),
+            volume,
+            lock_users,
+        }))
+    }
+
+    fn device_of(&self, path: &Path) -> u64 {
+        self.volume_at(path).map_or(0, |volume| volume.device)
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {

@@ -4,6 +4,8 @@
 //! for each file and in order. That is the case while the kernel throttles writes to the device (`stalls.rs`), and while a worker
 //! thread may hold the file's lock and wait for the disk: for `fallocate`, and on XFS for a cold read (`volume.rs`).
 //!
+//! Files are opened (`opens.rs`), written back (`pacing.rs`) and closed (`background.rs`) on other threads.
+//!
 //! Knows nothing of partitions; what a failed write means is decided by whoever asked for it.
 //!
 //! Invariants:
@@ -11,8 +13,13 @@
 //! - allocations are started in that order too: a disk that is nearly full grants the first ones;
 //! - every effect with a token ends in exactly one event.
 
+pub mod background;
+mod opens;
+mod pacing;
+
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,6 +38,9 @@ use crate::stalls::{Slowness, Stalls};
 use crate::sys::file::SLICES_MAX;
 use crate::volume::{Access, Volume};
 use crate::{disk, sys};
+use background::Background;
+use opens::{Opens, Pending};
+use pacing::Pacing;
 
 /// How often detours are checked for their end. All files of a device may have one.
 const EXPIRY_INTERVAL: Duration = Duration::from_millis(20);
@@ -74,6 +84,9 @@ pub struct Files {
     appends: Vec<Append>,
     allocations: Vec<FileTask>,
     detours: Map<usize, Detour>,
+    opens: Opens,
+    pacing: Pacing,
+    background: Arc<Background>,
     reads: Reads,
     stalls: Stalls,
     expires_at: Mono,
@@ -82,12 +95,20 @@ pub struct Files {
 
 impl Files {
     /// Nothing to do yet.
-    pub fn new(disk: Arc<dyn Disk>, slowness: Slowness, log: Box<dyn Fn(LogLine)>) -> Self {
+    pub fn new(
+        disk: Arc<dyn Disk>,
+        background: Arc<Background>,
+        slowness: Slowness,
+        log: Box<dyn Fn(LogLine)>,
+    ) -> Self {
         Self {
             disk,
             appends: Vec::new(),
             allocations: Vec::new(),
             detours: Map::default(),
+            opens: Opens::default(),
+            pacing: Pacing::default(),
+            background,
             reads: Reads::default(),
             stalls: Stalls::new(slowness),
             expires_at: Mono(0),
@@ -95,18 +116,23 @@ impl Files {
         }
     }
 
-    /// The descriptor of a file, which is opened if it is not.
+    /// The descriptor of a file. Only `sendfile` comes with one that is not open: it was written lately, so its inode is in memory.
     pub fn descriptor(&self, file: &FileRef) -> io::Result<i32> {
         file.get(&*self.disk)?.raw_fd().ok_or_else(|| io::Error::from_raw_os_error(libc::EBADF))
     }
 
     /// Takes an append; it is written by [`Files::write_out`].
     pub fn append(&mut self, token: Token, file: FileRef, position: u64, buffers: Vec<Bytes>) {
-        self.appends.push(Append { token, file, position, buffers });
+        let append = Append { token, file, position, buffers };
+        match self.opens.queue_of(&append.file) {
+            Some(queue) => queue.push(Pending::Append(append)),
+            None => self.appends.push(append),
+        }
     }
 
     /// Writes the appends taken, and then starts keeping space: the append that has asked for it need not wait.
     pub fn write_out<B: Backend>(&mut self, backend: &mut B, events: &mut Vec<Event>) {
+        self.opens.start(&self.disk, backend);
         self.write_appends(backend, events);
         for task in self.allocations.drain(..) {
             self.detours.entry(key_of(&task.file)).or_default().allocations_count += 1;
@@ -161,11 +187,19 @@ impl Files {
             Ok(fd) => self.write_now(fd, group, total, backend),
             Err(error) => (0, Some(io_failure(&error))),
         };
+        self.write_back(&group[0].file, group[0].position..group[0].position + written as u64, backend);
         let mut end = 0;
         for append in group {
             end += append.len();
             let result = if end <= written { Ok(()) } else { Err(failure.unwrap_or(IoFailure::Short)) };
             events.push(ended(append.token, result, std::mem::take(&mut append.buffers)));
+        }
+    }
+
+    fn write_back<B: Backend>(&mut self, file: &FileRef, appended: Range<u64>, backend: &B) {
+        let chunks = pacing::completed_chunks(appended);
+        if !chunks.is_empty() && self.pacing.admit(chunks.end - chunks.start, backend.mono()) {
+            self.background.write_back(file, chunks);
         }
     }
 
@@ -247,6 +281,9 @@ impl Files {
         backend: &mut B,
         events: &mut Vec<Event>,
     ) {
+        if let Some(queue) = self.opens.queue_of(&file) {
+            return queue.push(Pending::Sync(token));
+        }
         match self.descriptor(&file) {
             Ok(fd) => backend.start(FileTask::new(token, file, fd, FileOp::Sync)),
             Err(error) => events.push(Event::Synced { token, result: Err(io_failure(&error)) }),
@@ -255,7 +292,9 @@ impl Files {
 
     /// Takes a wish for space; it begins with [`Files::write_out`]. Only a lack of support is logged.
     pub fn allocate(&mut self, file: FileRef, from: u64, len: u64) {
-        if let Ok(fd) = self.descriptor(&file)
+        if let Some(queue) = self.opens.queue_of(&file) {
+            queue.push(Pending::Allocate { from, len });
+        } else if let Ok(fd) = self.descriptor(&file)
             && disk::volume_of(&file).is_none_or(Volume::can_allocate)
         {
             let op = FileOp::Allocate { from, len };
@@ -265,7 +304,17 @@ impl Files {
 
     /// Takes a read; it begins with [`Files::start_reads`].
     pub fn read(&mut self, token: Token, file: FileRef, position: u64, len: u32) {
-        self.reads.take(Read { token, conn: None, file, position, len: len as usize });
+        let read = Read { token, conn: None, file, position, len: len as usize };
+        match self.opens.queue_of(&read.file) {
+            Some(queue) => queue.push(Pending::Read(read)),
+            None => self.reads.take(read),
+        }
+    }
+
+    /// Whether `sendfile` would find all of a range in memory.
+    pub fn is_cached(&mut self, file: &FileRef, position: u64, len: u32) -> bool {
+        let fd = file.get_if_open().and_then(storage::File::raw_fd);
+        fd.is_some_and(|fd| self.reads.is_sendable(fd, position, len as usize))
     }
 
     /// Takes a read that replaces a `sendfile`; its result comes from [`Files::take_loaded`].
@@ -317,7 +366,7 @@ impl Files {
         let failure = |errno| io_failure(&io::Error::from_raw_os_error(errno));
         let key = key_of(&task.file);
         match task.op {
-            FileOp::Write { buffers: ref written, position: _, ref mut done } => {
+            FileOp::Write { buffers: ref written, position, ref mut done } => {
                 let total: usize = written.iter().map(Bytes::len).sum();
                 let result = match outcome.map_err(failure) {
                     Ok(0) if *done < total => Err(IoFailure::Broken(libc::EIO)),
@@ -331,6 +380,9 @@ impl Files {
                     }
                     Err(failure) => Err(failure),
                 };
+                if result.is_ok() {
+                    self.write_back(&task.file, position..position + total as u64, backend);
+                }
                 if let FileOp::Write { buffers, .. } = task.op {
                     events.push(ended(task.token, result, buffers));
                 }
@@ -359,8 +411,41 @@ impl Files {
                     self.go_on(key, backend, events);
                 }
             }
+            FileOp::Open(_) => self.on_opened(&task.file, outcome.err().map(failure), backend, events),
             FileOp::Read { .. } | FileOp::Direct(_) => {}
         }
+    }
+
+    /// Performs the effects that have waited for a file, or fails them.
+    fn on_opened<B: Backend>(
+        &mut self,
+        file: &FileRef,
+        failure: Option<IoFailure>,
+        backend: &mut B,
+        events: &mut Vec<Event>,
+    ) {
+        for pending in self.opens.take(file) {
+            match (pending, failure) {
+                (Pending::Append(append), None) => self.appends.push(append),
+                (Pending::Allocate { from, len }, None) => self.allocate(file.clone(), from, len),
+                (Pending::Sync(token), None) => {
+                    self.write_out(backend, events);
+                    self.sync(token, file.clone(), backend, events);
+                }
+                (Pending::Read(read), None) => self.reads.take(read),
+                (Pending::Append(append), Some(failure)) => {
+                    events.push(ended(append.token, Err(failure), append.buffers));
+                }
+                (Pending::Allocate { .. }, Some(_)) => {}
+                (Pending::Sync(token), Some(failure)) => {
+                    events.push(Event::Synced { token, result: Err(failure) })
+                }
+                (Pending::Read(Read { token, .. }), Some(failure)) => {
+                    events.push(Event::Read { token, result: Err(failure) });
+                }
+            }
+        }
+        self.write_out(backend, events);
     }
 
     /// Whether something waits to be given to the backend.

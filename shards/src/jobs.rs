@@ -1,7 +1,8 @@
 //! Jobs: long computations and file work of several steps, on threads of their own in several lanes.
 //!
-//! Each core has a thread for *Compute* and one for *File*; *Long* is a pool of the whole node. So a validation that a client
-//! waits for never stands behind a sync, and neither behind a compaction. The threads of a *Sasl* lane start with its first job.
+//! Each core has a thread for *Compute* and one for *File*; *Failover* and *Long* are pools of the whole node. So a validation that a
+//! client waits for never stands behind a sync, and no failover behind a compaction or a deletion.
+//! The threads of a *Sasl* lane start with its first job.
 //!
 //! Invariants:
 //! - every job ends in exactly one `JobDone`, with nothing in it when it was cancelled before it began;
@@ -24,6 +25,7 @@ use crate::sys;
 /// How much lower than a core the threads for files stand with the scheduler, and those of the long pool.
 const FILE_NICE: i32 = 5;
 const LONG_NICE: i32 = 15;
+const LONG_CPUS_MAX: usize = 32;
 /// While one waits for a JWKS, the other checks tokens.
 const SASL_THREADS_COUNT: usize = 2;
 
@@ -67,27 +69,27 @@ impl Shared {
 }
 
 /// Threads that take jobs out of one queue.
-pub struct Pool {
+struct Pool {
     shared: Arc<Shared>,
     threads: Vec<JoinHandle<()>>,
 }
 
 impl Pool {
-    /// Starts `count` threads that stand `nice` below the caller with the scheduler.
-    fn start(name: &str, count: usize, nice: i32, disk: &Arc<dyn Disk>) -> io::Result<Self> {
+    /// Starts `count` threads that stand `nice` below the caller with the scheduler, on `cpus` or, without any, on the caller's.
+    fn start(name: &str, count: usize, nice: i32, cpus: &[usize], disk: &Arc<dyn Disk>) -> io::Result<Self> {
         let mut pool = Self { shared: Arc::default(), threads: Vec::new() };
         for _ in 0..count {
             let (shared, disk) = (Arc::clone(&pool.shared), Arc::clone(disk));
             let thread = std::thread::Builder::new().name(name.to_owned());
-            pool.threads.push(thread.spawn(move || work(&shared, nice, &*disk))?);
+            let cpus = cpus.to_vec();
+            pool.threads.push(thread.spawn(move || {
+                if !cpus.is_empty() {
+                    let _ = sys::thread::keep_on(&cpus);
+                }
+                work(&shared, nice, &*disk);
+            })?);
         }
         Ok(pool)
-    }
-
-    /// The pool for long jobs, one for the whole node. A compaction, of which there is one at a time, keeps one thread busy; what
-    /// coordinators load has the others.
-    pub fn long(disk: &Arc<dyn Disk>, cpus_count: usize) -> io::Result<Self> {
-        Self::start("jobs-long", 1 + cpus_count.div_ceil(4), LONG_NICE, disk)
     }
 
     fn put(&self, order: Order) {
@@ -106,11 +108,30 @@ impl Drop for Pool {
     }
 }
 
+/// The pools that all cores share.
+pub struct NodePools {
+    /// The CPUs of the node; empty for all that the process may use.
+    cpus: Vec<usize>,
+    failover: Pool,
+    long: Pool,
+}
+
+impl NodePools {
+    /// Long jobs get a thread for each CPU, and one more for a job that waits for a disk.
+    pub fn start(disk: &Arc<dyn Disk>, cpus: Vec<usize>, cpus_count: usize) -> io::Result<Arc<Self>> {
+        Ok(Arc::new(Self {
+            failover: Pool::start("jobs-failover", 1 + cpus_count.div_ceil(4), FILE_NICE, &cpus, disk)?,
+            long: Pool::start("jobs-long", 1 + cpus_count.clamp(1, LONG_CPUS_MAX), LONG_NICE, &cpus, disk)?,
+            cpus,
+        }))
+    }
+}
+
 /// A core's end of its lanes.
 pub struct Jobs {
     compute: Pool,
     files: Pool,
-    long: Arc<Pool>,
+    node: Arc<NodePools>,
     sasl: Vec<(JobQueue, Pool)>,
     disk: Arc<dyn Disk>,
     inbox: Arc<Inbox>,
@@ -120,11 +141,16 @@ pub struct Jobs {
 
 impl Jobs {
     /// Starts the threads of a core; what their jobs bring back goes to `inbox`.
-    pub fn start(core: u16, disk: &Arc<dyn Disk>, inbox: Arc<Inbox>, long: Arc<Pool>) -> io::Result<Self> {
+    pub fn start(
+        core: u16,
+        disk: &Arc<dyn Disk>,
+        inbox: Arc<Inbox>,
+        node: Arc<NodePools>,
+    ) -> io::Result<Self> {
         Ok(Self {
-            compute: Pool::start(&format!("compute-{core}"), 1, 0, disk)?,
-            files: Pool::start(&format!("files-{core}"), 1, FILE_NICE, disk)?,
-            long,
+            compute: Pool::start(&format!("compute-{core}"), 1, 0, &node.cpus, disk)?,
+            files: Pool::start(&format!("files-{core}"), 1, FILE_NICE, &[], disk)?,
+            node,
             sasl: Vec::new(),
             disk: Arc::clone(disk),
             inbox,
@@ -141,14 +167,15 @@ impl Jobs {
         match lane {
             JobQueue::Compute => self.compute.put(order),
             JobQueue::File => self.files.put(order),
-            JobQueue::Long => self.long.put(order),
+            JobQueue::Failover => self.node.failover.put(order),
+            JobQueue::Long => self.node.long.put(order),
             JobQueue::Sasl(_) => {
                 if self.sasl.iter().all(|(known, _)| *known != lane) {
-                    let started = Pool::start("jobs-sasl", SASL_THREADS_COUNT, FILE_NICE, &self.disk);
+                    let started = Pool::start("jobs-sasl", SASL_THREADS_COUNT, FILE_NICE, &[], &self.disk);
                     self.sasl.extend(started.map(|pool| (lane, pool)));
                 }
                 let pool = self.sasl.iter().find(|(known, _)| *known == lane);
-                pool.map_or(&*self.long, |(_, pool)| pool).put(order);
+                pool.map_or(&self.node.long, |(_, pool)| pool).put(order);
             }
         }
     }
@@ -199,5 +226,41 @@ fn work(shared: &Shared, nice: i32, disk: &dyn Disk) {
     while let Some(Order { job, inbox, epoch, current }) = shared.next() {
         let is_current = current.load(Ordering::Relaxed) == epoch;
         inbox.put(Command::JobDone(is_current.then(|| job(disk, &mut scratch))));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{RwLock, mpsc};
+    use std::time::Duration;
+
+    use broker::messages::job::JobResult;
+
+    use super::*;
+    use crate::backend::Bell;
+    use crate::disk::RealDisk;
+
+    #[test]
+    fn long_jobs_run_side_by_side_and_a_failover_waits_for_none_of_them() {
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk::default());
+        let inbox = Inbox::new(Arc::new(Bell::new().unwrap()));
+        let mut jobs = Jobs::start(0, &disk, inbox, NodePools::start(&disk, Vec::new(), 4).unwrap()).unwrap();
+        let gate = Arc::new(RwLock::new(()));
+        let _closed = gate.write().unwrap();
+        let (began, begins) = mpsc::channel();
+        let mut run = |queue: JobQueue| {
+            let (gate, began) = (Arc::clone(&gate), began.clone());
+            let job = move |_: &dyn Disk, _: &mut Scratch| {
+                let _ = began.send(queue);
+                drop(gate.read());
+                JobResult::Untracked
+            };
+            jobs.run(queue, Box::new(job));
+        };
+        let next = || begins.recv_timeout(Duration::from_secs(60));
+        (0..10).for_each(|_| run(JobQueue::Long));
+        (0..5).for_each(|_| assert_eq!(next(), Ok(JobQueue::Long)));
+        run(JobQueue::Failover);
+        assert_eq!(next(), Ok(JobQueue::Failover));
     }
 }

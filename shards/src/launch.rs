@@ -26,6 +26,7 @@ use crate::buffers::{Budget, Buffers};
 use crate::channels::Channels;
 use crate::event_loop::{Loop, Notify, Parts};
 use crate::files::Files;
+use crate::files::background::Background;
 use crate::inbox::Inbox;
 use crate::jobs::{self, Jobs};
 use crate::net::acceptor::{Controls, Host, Load, TurnedAway};
@@ -155,7 +156,8 @@ struct Shared<F> {
     shard_pools: Arc<FilePools>,
     quorum_pools: Arc<FilePools>,
     on_task_limit: Arc<dyn Fn() + Send + Sync>,
-    long: Arc<jobs::Pool>,
+    background: Arc<Background>,
+    node_pools: Arc<jobs::NodePools>,
     quorum: Option<CoreId>,
     /// There is a CPU for each shard, and one more.
     has_room: bool,
@@ -186,12 +188,15 @@ where
     let has_room = !setup.pinned.is_empty() || plan.cpus_count > usize::from(setup.shards);
     // A CPU that was taken away meanwhile is not worth failing for.
     let keep_on = |cpus: &[usize]| drop(sys::thread::keep_on(cpus));
+    let mut all_cpus = Vec::new();
     if !setup.others.is_empty() {
         // File threads and long jobs work for all shards. Long jobs yield to the shards by their priority.
-        keep_on(&[&setup.others[..], &setup.pinned].concat());
+        all_cpus = [&setup.others[..], &setup.pinned].concat();
+        keep_on(&all_cpus);
     }
     let (shard_threads, quorum_threads) = match runtime {
-        Runtime::Ring => (1, 1),
+        // These open the shards' files.
+        Runtime::Ring => (2 + usize::from(setup.shards / 8).min(FILE_THREADS_FOR_SHARDS_MAX), 1),
         Runtime::Epoll | Runtime::Glommio => {
             let for_shards = usize::from(setup.shards).min(FILE_THREADS_FOR_SHARDS_MAX);
             (setup.tuning.file_threads.max(for_shards), QUORUM_FILE_THREADS)
@@ -199,7 +204,9 @@ where
     };
     let shard_pools = FilePools::new(&setup.devices, shard_threads).map_err(StartError::Thread)?;
     let quorum_pools = FilePools::new(&[], quorum_threads).map_err(StartError::Thread)?;
-    let long = Arc::new(jobs::Pool::long(&setup.disk, plan.cpus_count).map_err(StartError::Thread)?);
+    let background = Background::start(&setup.devices).map_err(StartError::Thread)?;
+    let node_pools =
+        jobs::NodePools::start(&setup.disk, all_cpus, plan.cpus_count).map_err(StartError::Thread)?;
     if !setup.others.is_empty() {
         keep_on(&setup.others);
     }
@@ -221,7 +228,8 @@ where
         shard_pools,
         quorum_pools,
         on_task_limit: task_limit_warning(setup.notify.clone()),
-        long,
+        background,
+        node_pools,
         quorum: setup.quorum.then_some(CoreId(setup.shards)),
         has_room,
         word: Word::default(),
@@ -318,7 +326,7 @@ impl<M: Machine, F: Fn(Seat) -> M> Shared<F> {
         let core = post.core;
         let setup = &self.plan.setup;
         if let Some(cpu) = setup.pinned.get(usize::from(core.0)) {
-            // With its own job threads, which are started from here.
+            // With its thread for file jobs, which is started from here.
             let _ = sys::thread::keep_on(&[*cpu]);
         }
         let pools =
@@ -342,7 +350,7 @@ impl<M: Machine, F: Fn(Seat) -> M> Shared<F> {
     fn drive<B: Backend>(&self, backend: Result<B, StartError>, post: Post, run: Run<M, B>) {
         let setup = &self.plan.setup;
         let jobs = || {
-            Jobs::start(post.core.0, &setup.disk, post.inbox.clone(), self.long.clone())
+            Jobs::start(post.core.0, &setup.disk, post.inbox.clone(), self.node_pools.clone())
                 .map_err(StartError::Thread)
         };
         let means = backend.and_then(|backend| Ok((backend, jobs()?)));
@@ -365,6 +373,7 @@ impl<M: Machine, F: Fn(Seat) -> M> Shared<F> {
     fn run<B: Backend>(&self, backend: B, jobs: Jobs, post: Post, run: Run<M, B>) {
         let (core, setup) = (post.core, &self.plan.setup);
         sys::thread::run_as_soon_as_awake();
+        self.background.close_for_this_thread();
         let machine = (self.plan.machine)(Seat {
             core,
             shards: setup.shards,
@@ -387,7 +396,7 @@ impl<M: Machine, F: Fn(Seat) -> M> Shared<F> {
                 self.releases.clone(),
                 post.load,
             ),
-            files: Files::new(setup.disk.clone(), setup.tuning.slowness, log),
+            files: Files::new(setup.disk.clone(), self.background.clone(), setup.tuning.slowness, log),
             channels: post.channels,
             jobs,
             tls: setup.tls.clone(),

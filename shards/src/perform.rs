@@ -69,6 +69,11 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 // What was appended before it is seen, since reads begin when the turn ends.
                 self.files.read(token, file, position, len);
             }
+            Effect::CheckCache { token, ranges } => {
+                let cached =
+                    ranges.iter().map(|(file, position, len)| self.files.is_cached(file, *position, *len));
+                self.events.push(Event::CacheChecked { token, cached: cached.collect() });
+            }
             Effect::Job { queue: lane, job } => self.jobs.run(lane, job),
             Effect::Mesh { to, message } if to == self.channels.me() => {
                 self.events.push(Event::Mesh { from: to, message });

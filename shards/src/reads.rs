@@ -112,6 +112,7 @@ impl Reads {
             // The machine uses `sendfile` only for cached ranges.
             _ if read.conn.is_some() => Way::Cached,
             true => self.direct.way(&read.file, fd, read.position, read.len, backend.mono()),
+            false if self.direct.is_cached(fd, read.position, read.len) => Way::Cached,
             false => Way::Kernel,
         };
         match way {
@@ -178,6 +179,11 @@ impl Reads {
         };
         self.ended(task.token, conn, result, events);
         self.in_flight -= 1;
+    }
+
+    /// See [`Direct::is_sendable`].
+    pub fn is_sendable(&mut self, fd: i32, position: u64, len: usize) -> bool {
+        self.direct.is_sendable(fd, position, len)
     }
 
     /// Whether reads wait that may begin in the next turn.

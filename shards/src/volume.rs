@@ -70,7 +70,7 @@ impl Volume {
 pub enum Access {
     /// A read of bytes that may not be cached.
     Read,
-    /// An append or `fallocate`.
+    /// An append, `fallocate` or `ftruncate`.
     Write,
 }
 

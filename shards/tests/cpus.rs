@@ -30,10 +30,8 @@ fn a_shard_keeps_to_its_cpu_with_its_jobs_and_the_others_keep_to_theirs() {
         };
         let expected = [
             ("shard-0", other),
-            ("compute-0", other),
             ("files-0", other),
             ("shard-1", one),
-            ("compute-1", one),
             ("files-1", one),
             ("quorum", one),
             ("acceptor", one),
@@ -43,7 +41,8 @@ fn a_shard_keeps_to_its_cpu_with_its_jobs_and_the_others_keep_to_theirs() {
             let threads = threads();
             let mut all = vec![one, other];
             all.dedup();
-            threads.contains(&("jobs-long".to_owned(), all))
+            let unpinned = ["jobs-long", "jobs-failover", "write-back", "compute-0", "compute-1"];
+            unpinned.iter().all(|name| threads.contains(&((*name).to_owned(), all.clone())))
                 && expected.iter().all(|(name, cpu)| threads.contains(&((*name).to_owned(), vec![*cpu])))
         });
         node.stop();

@@ -93,7 +93,7 @@ fn a_core_writes_no_file_itself_while_space_is_kept_for_it() {
         assert_eq!(client.call(b'G', b"twice"), 0u64.to_be_bytes());
         assert_eq!(client.reply().expect("alive"), 5u64.to_be_bytes());
         let calls = || node.running.stats()[0].calls;
-        eventually("the space and the second append are the backend's", || calls().file_ops == 2);
+        eventually("the open, the space and the second append are the backend's", || calls().file_ops == 3);
         assert_eq!(calls().pwritev, 1);
         eventually("the detour ends", || node.running.stats()[0].detours == 0);
         assert_eq!(client.call(b'A', b"more"), 10u64.to_be_bytes());

@@ -121,6 +121,10 @@ pub trait Disk: Send + Sync {
     }
     /// How much room there is where `path` lies.
     fn room(&self, path: &Path) -> io::Result<Room>;
+    /// The device under `path`, told without I/O; 0 if it is not known.
+    fn device_of(&self, _path: &Path) -> u64 {
+        0
+    }
 
     /// Reads a whole file, refusing one larger than `len_max`.
     fn read_all(&self, path: &Path, len_max: u64) -> io::Result<Vec<u8>> {

@@ -5,6 +5,7 @@
 //! - Offsets in the segment are at least `base` and at most `base + i32::MAX`.
 //! - Sizes fit into 31 bits, as positions in indexes must.
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use protocol::{Offset, Timestamp};
@@ -104,6 +105,10 @@ pub struct Segment {
     pub allocated: u64,
     /// Where its first byte stands in the count of all bytes of this log since it was opened; negative for what was there.
     pub origin: i64,
+    /// The batches from this position on were appended to this file in this run, and had their CRCs checked before.
+    pub appended_from: u32,
+    /// Positions of batches whose CRCs cold reads have checked in this run.
+    pub checked: Range<u32>,
     /// Whether it is still appended to.
     pub stage: Stage,
     /// The tip at which its files were last complete: sidecars written, nothing behind the end, all synced.
@@ -131,6 +136,8 @@ impl Segment {
             jitter_ms,
             allocated: 0,
             origin,
+            appended_from: 0,
+            checked: 0..0,
             stage: Stage::Active,
             complete: None,
             index_file: None,
@@ -142,6 +149,13 @@ impl Segment {
     #[must_use]
     pub fn id(&self) -> SegmentId {
         SegmentId { base: self.base, copy: self.copy }
+    }
+
+    /// Whether the CRCs of all batches in a range of positions were checked in this run.
+    #[must_use]
+    pub fn is_checked(&self, range: Range<u32>) -> bool {
+        range.start >= self.appended_from
+            || (self.checked.start <= range.start && range.end.min(self.appended_from) <= self.checked.end)
     }
 
     /// The offset index's file.
@@ -181,6 +195,7 @@ impl Segment {
         self.name_log(names::segment_path(dir, self.base, names::LOG));
         (self.index_file, self.timeindex_file) = (None, None);
         self.copy = copy;
+        (self.appended_from, self.checked) = (self.written.size, 0..0);
         self.allocated = u64::from(self.written.size);
     }
 

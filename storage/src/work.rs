@@ -55,8 +55,8 @@ pub struct SidecarsDone {
     pub entries: (u32, u32, usize),
 }
 
-/// Finishing a segment: at a roll, and for the active one at a clean stop. Order: trim the log, write the sidecars, the
-/// producer snapshot, sync all, sync the directory.
+/// Finishing a segment: at a roll, and for the active one at a clean stop. Order: sync and trim the log, write and sync the
+/// sidecars and the producer snapshot, sync the directory.
 #[derive(Clone, Debug)]
 pub struct Finish {
     /// The partition's directory.
@@ -111,11 +111,9 @@ impl Replace {
     }
 }
 
-/// Space to keep ahead of the tail with `File::allocate`. A refusal is silent: tell the log and go on.
+/// Space to keep ahead of the tail with `File::allocate`. Errors are ignored.
 #[derive(Clone, Debug)]
 pub struct Preallocate {
-    /// Whose segment.
-    pub segment: Offset,
     /// The file.
     pub file: FileRef,
     /// From here on.

@@ -444,33 +444,26 @@ fn a_follower_truncates_behind_damage_too() {
 }
 
 #[test]
-fn space_is_kept_in_doubling_steps_behind_the_first_mebibyte() {
-    let disk = MemDisk::default();
-    let mut log = fresh(&disk, &LogConfig::default());
-    let mut kept = Vec::new();
-    let mut bytes = batch(1, 60_000, 1000);
-    let size = bytes.len() as u64;
-    for n in 0..3000u64 {
+fn only_a_log_with_preallocate_keeps_space_and_asks_once_a_segment() {
+    let asked = |preallocate: bool, bytes_max: u64| {
+        let config = LogConfig { preallocate, segment_bytes: 4 << 20, ..LogConfig::default() };
+        let mut log = fresh(&MemDisk::default(), &config);
+        let mut bytes = batch(1, 60_000, 1000);
         let info = BatchInfo::parse(&bytes).unwrap();
-        let placement = log.plan_append(now(0), LeaderEpoch(0), Origin::Client, &mut bytes, &info).unwrap();
-        log.written(Offset(placement.last.0 + 1));
-        if let Some(wanted) = log.preallocation(u64::MAX) {
-            assert!(wanted.from >= (n + 1) * size, "only space beyond the records");
-            assert!((n + 1) * size >= 1 << 20, "nothing before the first MiB");
-            kept.push(wanted.len >> 20);
-        }
-        assert!(log.preallocated_bytes() <= 80 << 20, "a step, and the quarter left of the one before");
-    }
-    assert_eq!(kept[..8], [1, 2, 4, 8, 16, 32, 64, 64]);
-    let more = (0..2000).find_map(|_| {
-        let info = BatchInfo::parse(&bytes).unwrap();
-        let placement = log.plan_append(now(0), LeaderEpoch(0), Origin::Client, &mut bytes, &info).unwrap();
-        log.written(Offset(placement.last.0 + 1));
-        log.preallocation(1 << 20)
-    });
-    assert_eq!(more.as_ref().map(|wanted| wanted.len), Some(1 << 20), "no more than the share of free space");
-    log.preallocation_refused(&more.unwrap());
-    assert!(log.preallocation(u64::MAX).is_none());
+        let ends = (0..100).filter_map(|_| {
+            let placed = log.plan_append(now(0), LeaderEpoch(0), Origin::Client, &mut bytes, &info).unwrap();
+            log.written(Offset(placed.last.0 + 1));
+            let wanted = log.preallocation(bytes_max)?;
+            assert_eq!(wanted.from, placed.position + bytes.len() as u64, "only space beyond the records");
+            assert!(wanted.len <= bytes_max, "no more than the share of free space");
+            Some((wanted.from + wanted.len) >> 20)
+        });
+        ends.collect::<Vec<u64>>()
+    };
+    assert_eq!(asked(false, u64::MAX), [0; 0]);
+    assert_eq!(asked(true, u64::MAX), [4, 4]);
+    assert_eq!(asked(true, 3 << 20), [3, 4, 3]);
+    assert_eq!(asked(true, 0), [0; 0]);
 }
 
 #[test]

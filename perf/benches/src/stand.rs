@@ -336,6 +336,7 @@ fn identity(dir: &Path, has_authorizer: bool) -> Identity {
         secret_seed: Default::default(),
         throttles: Default::default(),
         cleaner_throttle: Default::default(),
+        cold_bytes: Default::default(),
         owners: broker::node::owners::Owners::new(1),
         id: ID,
         cluster: "bench".to_owned(),

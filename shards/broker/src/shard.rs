@@ -300,6 +300,10 @@ impl Machine for Shard {
                 self.partitions.synced(now, &mut self.node, token, result, effects);
             }
             Event::Read { token, result } => self.on_read(now, token, result, effects),
+            Event::CacheChecked { token, cached } => {
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.on_cache_checked(&mut turn, token, cached);
+            }
             Event::Job(done) => self.on_job(now, done, effects),
             Event::Mesh { from, message } => self.on_mesh(now, from, message, effects),
             Event::PeerRequest { from, token, .. } => {

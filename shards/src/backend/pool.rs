@@ -1,4 +1,4 @@
-//! Threads that do file operations for cores without a ring, and for rings to which the kernel gives no worker.
+//! Threads that do file operations for cores without a ring. For a ring they open files, and step in when the kernel gives it no worker.
 //!
 //! The shards share one pool for each device and the quorum has its own, so a disk that hangs blocks only its own operations. All
 //! threads are started with the node: a task limit that is reached later does not affect them. An operation is moved in with
@@ -66,16 +66,17 @@ pub struct FilePools(Vec<(u64, FilePool)>);
 impl FilePools {
     /// Starts `count` threads for each distinct device, or for one pool if no device is named.
     pub fn new(devices: &[u64], count: usize) -> io::Result<Arc<Self>> {
-        let mut devices = if devices.is_empty() { vec![0] } else { devices.to_vec() };
-        devices.sort_unstable();
-        devices.dedup();
+        let devices = disk::distinct_devices(devices);
         let pools = devices.into_iter().map(|device| Ok((device, FilePool::new(count)?)));
         Ok(Arc::new(Self(pools.collect::<io::Result<_>>()?)))
     }
 
     /// Hands an operation over. Bounded by the callers: a core limits what it has in flight.
     pub fn start(&self, task: FileTask, finished: Arc<Finished>) {
-        let device = disk::device_of(&task.file);
+        let device = match &task.op {
+            FileOp::Open(disk) => disk.device_of(task.file.path()),
+            _ => disk::device_of(&task.file),
+        };
         let (_, pool) = self.0.iter().find(|(other, _)| *other == device).unwrap_or(&self.0[0]);
         pool.start(task, finished);
     }
@@ -119,6 +120,7 @@ impl Drop for FilePool {
 }
 
 fn work(shared: &Shared) {
+    sys::thread::run_as_soon_as_awake();
     loop {
         let mut queue = shared.queue.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut task, finished) = loop {
@@ -131,9 +133,18 @@ fn work(shared: &Shared) {
             queue = shared.more.wait(queue).unwrap_or_else(PoisonError::into_inner);
         };
         drop(queue);
-        let result = perform(&mut task).map_err(|error| error.raw_os_error().unwrap_or(libc::EIO));
+        let result = perform(&mut task).map_err(|error| errno(&error));
         finished.put(task, result);
     }
+}
+
+/// A file that its log has given up is not found, without a call having failed.
+pub fn errno(error: &io::Error) -> i32 {
+    error.raw_os_error().unwrap_or(if error.kind() == io::ErrorKind::NotFound {
+        libc::ENOENT
+    } else {
+        libc::EIO
+    })
 }
 
 /// Does an operation on the calling thread.
@@ -150,6 +161,7 @@ pub fn perform(task: &mut FileTask) -> io::Result<usize> {
             sys::file::pread(fd, &mut buffer.bytes, *len - have, *position + have as u64)
         }
         FileOp::Direct(read) => read.perform(),
+        FileOp::Open(disk) => task.file.get(&**disk).map(|_| 0),
         FileOp::Sync => sys::file::fdatasync(fd).map(|()| 0),
         FileOp::Allocate { from, len } => sys::file::allocate_keeping_size(fd, *from, *len).map(|()| 0),
     }

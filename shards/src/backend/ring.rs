@@ -107,10 +107,10 @@ impl RingSize {
     }
 }
 
-/// Threads for the operations that the kernel has no worker for.
+/// Threads for opens, and for the operations that the kernel has no worker for.
 pub struct Reserve {
     pub pools: Arc<FilePools>,
-    /// Called for each such operation.
+    /// Called for each operation that found no worker.
     pub on_use: Arc<dyn Fn() + Send + Sync>,
 }
 
@@ -274,6 +274,11 @@ impl Ring {
         self.reserved_count > 0 && self.finished.any()
     }
 
+    fn start_in_reserve(&mut self, task: FileTask) {
+        self.reserved_count += 1;
+        self.reserve.pools.start(task, self.finished.clone());
+    }
+
     fn take_back(&mut self, index: u32, result: i32) -> Option<Ready> {
         let slot = self.slots.get_mut(index as usize)?;
         let mut task = slot.task.take()?;
@@ -282,8 +287,7 @@ impl Ring {
         self.in_flight -= 1;
         if result == -libc::ECANCELED {
             (self.reserve.on_use)();
-            self.reserved_count += 1;
-            self.reserve.pools.start(task, self.finished.clone());
+            self.start_in_reserve(task);
             return None;
         }
         let outcome = usize::try_from(result).map_err(|_| -result);
@@ -355,6 +359,10 @@ impl Backend for Ring {
     }
 
     fn start(&mut self, task: FileTask) {
+        self.calls.file_ops += 1;
+        if matches!(task.op, FileOp::Open(_)) {
+            return self.start_in_reserve(task);
+        }
         let index = self.slot();
         let slot = &mut self.slots[index as usize];
         slot.task = Some(task);
@@ -389,13 +397,13 @@ impl Backend for Ring {
                 let read = opcode::Read::new(direct, place.memory(), len as u32).offset(position);
                 read.rw_flags(libc::RWF_NOWAIT).build()
             }
+            FileOp::Open(_) => unreachable!("the reserve has taken it"),
             FileOp::Sync => opcode::Fsync::new(fd).flags(types::FsyncFlags::DATASYNC).build(),
             FileOp::Allocate { from, len } => {
                 opcode::Fallocate::new(fd, *len).offset(*from).mode(libc::FALLOC_FL_KEEP_SIZE).build()
             }
         };
         self.in_flight += 1;
-        self.calls.file_ops += 1;
         self.push(entry.user_data(KIND_TASK | u64::from(index)));
     }
 

@@ -93,6 +93,7 @@ impl Core {
         let sink = Arc::clone(&log);
         let files = Files::new(
             disk.clone(),
+            Background::start(&[]).unwrap(),
             Slowness::default(),
             Box::new(move |line| sink.lock().unwrap().push(line)),
         );
@@ -102,8 +103,11 @@ impl Core {
         Self { dir, disk, files, backend, events: Vec::new(), log }
     }
 
+    /// An open file.
     fn file(&self, name: &str) -> FileRef {
-        FileHandle::new(self.dir.join(name))
+        let file = FileHandle::new(self.dir.join(name));
+        file.get(&*self.disk).unwrap();
+        file
     }
 
     /// Whether the append was written inline.
@@ -117,7 +121,7 @@ impl Core {
     /// Performs and completes the oldest operation in flight.
     fn complete(&mut self) {
         let mut task = self.backend.started.pop_front().expect("an operation in flight");
-        let outcome = Ok(pool::perform(&mut task).unwrap());
+        let outcome = pool::perform(&mut task).map_err(|error| pool::errno(&error));
         self.files.completed(task, outcome, &mut self.backend, &mut self.events);
     }
 
@@ -156,19 +160,26 @@ fn appends_wait_off_the_core_for_a_cold_read_only_on_xfs() {
     for (kind, is_inline) in [(EXT4, true), (XFS, false)] {
         let mut core = Core::new("cold", kind);
         let file = core.file("a/0");
-        assert!(core.append(&file, 0, b"old"));
+        // The start of the file is a hole, which is not in the page cache.
+        const END: u64 = 8 << 20;
+        assert!(core.append(&file, END, b"old"));
         // The reader is another core.
-        let mut reader = Files::new(core.disk.clone(), Slowness::default(), Box::new(drop));
+        let mut reader = Files::new(
+            core.disk.clone(),
+            Background::start(&[]).unwrap(),
+            Slowness::default(),
+            Box::new(drop),
+        );
         reader.read(Token::NONE, file.clone(), 0, 3);
         reader.start_reads(&mut core.backend, &mut core.events);
         let read = core.backend.started.pop_front().expect("the read is in flight");
-        assert_eq!(core.append(&file, 3, b"new"), is_inline);
+        assert_eq!(core.append(&file, END + 3, b"new"), is_inline);
         drop(read);
         if !is_inline {
             core.complete();
         }
-        assert!(core.append(&file, 6, b"more"));
-        assert_eq!(std::fs::read(file.path()).unwrap(), b"oldnewmore");
+        assert!(core.append(&file, END + 6, b"more"));
+        assert_eq!(&std::fs::read(file.path()).unwrap()[END as usize..], b"oldnewmore");
     }
 }
 
@@ -234,4 +245,80 @@ fn reading_a_segment_does_not_update_its_access_time() {
     let fd = core.files.descriptor(&file).unwrap();
     // SAFETY: plain call without pointers.
     assert_ne!(unsafe { libc::fcntl(fd, libc::F_GETFL) } & libc::O_NOATIME, 0);
+}
+
+#[test]
+fn a_new_segment_is_created_off_the_core_and_its_effects_keep_their_order() {
+    let mut core = Core::new("open", EXT4);
+    let (new, neighbour) = (FileHandle::new(core.dir.join("a/new")), core.file("a/0"));
+    assert!(!core.append(&new, 0, b"one") && !new.path().exists());
+    assert!(core.append(&neighbour, 0, b"x"));
+    let mut open = core.backend.started.pop_front().expect("the open is in flight");
+    assert!(pool::perform(&mut open).is_ok());
+    assert!(!core.append(&new, 0, b"two"), "the file is open, but the first append has not been written");
+    core.files.sync(Token::NONE, new.clone(), &mut core.backend, &mut core.events);
+    assert!(core.backend.started.is_empty());
+    core.files.completed(open, Ok(0), &mut core.backend, &mut core.events);
+    assert_eq!(std::fs::read(new.path()).unwrap(), b"two");
+    core.complete();
+    assert!(matches!(
+        core.events[..],
+        [_, _, Event::Appended { result: Ok(()), .. }, Event::Synced { result: Ok(()), .. }]
+    ));
+    assert!(core.append(&new, 3, b"inline"));
+}
+
+#[test]
+fn a_failed_open_fails_every_effect_that_has_waited_for_it() {
+    let mut core = Core::new("gone", EXT4);
+    let file = FileHandle::new(core.dir.join("a/gone"));
+    file.set_gone();
+    core.files.read(Token::NONE, file.clone(), 0, 1);
+    core.files.allocate(file.clone(), 0, 4096);
+    core.files.sync(Token::NONE, file.clone(), &mut core.backend, &mut core.events);
+    assert!(!core.append(&file, 0, b"x"));
+    core.complete();
+    assert!(matches!(
+        core.events[..],
+        [
+            Event::Read { result: Err(IoFailure::NotFound), .. },
+            Event::Synced { result: Err(IoFailure::NotFound), .. },
+            Event::Appended { result: Err(IoFailure::NotFound), .. },
+        ]
+    ));
+    assert!(core.backend.started.is_empty() && !file.path().exists());
+}
+
+#[test]
+fn inline_and_detoured_appends_write_back_the_chunks_that_they_complete() {
+    const CHUNK: u64 = pacing::CHUNK_SIZE;
+    let mut core = Core::new("paced", EXT4);
+    core.files.background = Background::without_thread();
+    let file = core.file("a/0");
+    assert!(core.append(&file, CHUNK - 2, b"x") && core.append(&file, CHUNK - 1, b"xx"));
+    core.files.allocate(file.clone(), 0, 4096);
+    core.files.write_out(&mut core.backend, &mut core.events);
+    assert!(!core.append(&file, 2 * CHUNK - 1, b"x"));
+    core.complete();
+    core.complete();
+    let ranges = core.files.background.take_tasks().into_iter().map(|task| match task {
+        background::Task::WriteBack(_, range) => range,
+        background::Task::Close(_) => panic!("nothing is closed"),
+    });
+    assert_eq!(ranges.collect::<Vec<_>>(), [0..CHUNK, CHUNK..2 * CHUNK]);
+}
+
+#[test]
+fn a_range_counts_as_cached_only_with_the_two_mebibytes_behind_it() {
+    let mut core = Core::new("cached", EXT4);
+    let file = core.file("a/0");
+    assert!(core.append(&file, 0, &[1; 8192]));
+    let can_tell = sys::file::cached(core.files.descriptor(&file).unwrap(), 0, 1).is_ok();
+    assert_eq!(core.files.is_cached(&file, 100, 4096), can_tell);
+    assert!(core.append(&file, 64 << 20, b"behind a hole"));
+    assert!(!core.files.is_cached(&file, 100, 4096));
+    assert!(
+        !core.files.is_cached(&FileHandle::existing(file.path().to_owned()), 64 << 20, 1),
+        "it is not open"
+    );
 }

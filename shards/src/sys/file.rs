@@ -80,6 +80,15 @@ pub fn read_direct(file: i32, place: &mut Place, len: usize, position: u64) -> i
     check(unsafe { libc::preadv2(file, &raw const slice, 1, position as libc::off_t, libc::RWF_NOWAIT) })
 }
 
+/// Whether a read at `position` would wait, as it does for a page that the disk is still filling.
+pub fn would_block(file: i32, position: u64) -> bool {
+    let mut byte = 0_u8;
+    let slice = libc::iovec { iov_base: (&raw mut byte).cast(), iov_len: 1 };
+    // SAFETY: the slice is the byte above.
+    let read = unsafe { libc::preadv2(file, &raw const slice, 1, position as libc::off_t, libc::RWF_NOWAIT) };
+    check(read).is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
+}
+
 /// Bytes of a range that lie in the page cache.
 pub struct Cached {
     /// All of them, in whole pages.
@@ -116,6 +125,13 @@ pub fn size(file: i32) -> io::Result<u64> {
 pub fn fdatasync(file: i32) -> io::Result<()> {
     // SAFETY: plain call without pointers.
     check(unsafe { libc::fdatasync(file) as isize }).map(drop)
+}
+
+/// Starts writing the dirty pages of a range. With a flag that waits, the call would consume the error that the next sync must report.
+pub fn start_write_back(file: i32, range: std::ops::Range<u64>) {
+    let (from, len) = (range.start as libc::off64_t, (range.end - range.start) as libc::off64_t);
+    // SAFETY: plain call without pointers.
+    unsafe { libc::sync_file_range(file, from, len, libc::SYNC_FILE_RANGE_WRITE) };
 }
 
 /// Makes everything durable that lies on the filesystem of an open file. What could not be written is an error of this call,

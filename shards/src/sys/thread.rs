@@ -43,6 +43,11 @@ pub fn run_in_background() {
     schedule(libc::SCHED_BATCH, 10, SLICE_NS * 3 / 2);
 }
 
+/// The calling thread takes the CPU from nobody when it wakes, and keeps its share of the time.
+pub fn run_without_preempting() {
+    schedule(libc::SCHED_BATCH, 0, 0);
+}
+
 fn schedule(policy: i32, nicer: i32, slice_ns: u64) {
     let mut scheduling = Scheduling::default();
     let size = size_of::<Scheduling>() as u32;

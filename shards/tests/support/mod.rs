@@ -299,6 +299,7 @@ impl Machine for TestMachine {
                 }
             }
             Event::Dialed { .. } => panic!("nobody dials"),
+            Event::CacheChecked { .. } => panic!("nobody asks"),
             Event::PeerRequest { from, token, request } => {
                 assert_eq!(Some(self.seat.core), self.seat.quorum);
                 effects.push(Effect::PeerResponse { to: from, token, result: Ok(request.body) });

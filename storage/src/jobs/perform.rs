@@ -21,8 +21,15 @@ pub fn finish(disk: &dyn Disk, work: &Finish) -> io::Result<()> {
         return Ok(());
     }
     let log = work.log.get(disk)?;
-    log.set_len(work.log_len)?;
+    let is_cut = log.len()? != work.log_len;
+    if is_cut {
+        log.set_len(work.log_len)?;
+    }
     log.sync_all().map_err(never_retried)?;
+    if !is_cut {
+        // This only frees preallocated space. Before the sync, XFS would write all dirty pages here and lock out readers meanwhile.
+        log.set_len(work.log_len)?;
+    }
     write_sidecars(disk, &work.sidecars)?;
     if let Some(piece) = &work.snapshot {
         write_snapshot(disk, piece)?;

@@ -5,7 +5,7 @@
 use protocol::records;
 use protocol::{LeaderEpoch, Now, Offset, Timestamp};
 
-use super::{FIRST_PREALLOCATION, Log, Planned, Recent};
+use super::{Log, Planned, Recent};
 use crate::batch::BatchInfo;
 use crate::file::FileRef;
 use crate::producers::{BatchSeen, Origin, ProducerError};
@@ -231,7 +231,6 @@ impl Log {
         let jitter_ms = self.jitter();
         let origin = segment_origin_end(self.active());
         self.segments.push_back(Segment::new(&self.dir, base, now.wall, jitter_ms, origin));
-        self.preallocation_step = FIRST_PREALLOCATION;
         true
     }
 

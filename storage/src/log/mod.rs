@@ -199,7 +199,6 @@ pub struct Log {
     last_sync: protocol::Mono,
     files_new: bool,
     sidecars_under_way: bool,
-    preallocation_step: u64,
     resident: Resident,
     work: VecDeque<Work>,
 }
@@ -242,7 +241,6 @@ impl Log {
             last_sync: now.mono,
             files_new: loaded.names_new,
             sidecars_under_way: false,
-            preallocation_step: FIRST_PREALLOCATION,
             resident: Resident::default(),
             work: VecDeque::new(),
         };
@@ -475,6 +473,7 @@ impl Log {
         let mut segment = Segment::new(&self.dir, loaded.base, now, jitter_ms, origin);
         segment.tip = loaded.tip;
         segment.written = loaded.tip;
+        segment.appended_from = loaded.tip.size;
         segment.index = crate::index::Index::new(loaded.tip.index_entries);
         segment.timeindex = crate::index::Index::new(loaded.tip.time_entries);
         segment.aborted_persisted = loaded.aborted_persisted;
@@ -520,5 +519,3 @@ impl Log {
         if bound > 0 { self.rng.below(bound as u64) as i64 } else { 0 }
     }
 }
-
-const FIRST_PREALLOCATION: u64 = 1 << 20;

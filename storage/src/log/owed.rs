@@ -15,8 +15,6 @@ use crate::work::{Finish, Piece, Preallocate, SidecarWrite, SidecarsDone, SyncPl
 
 /// Index entries of the active segment that may gather in memory before they are owed to the file.
 const TAIL_ENTRIES_MAX: u32 = 1024;
-const PREALLOCATION_AFTER: u64 = 1 << 20;
-const PREALLOCATION_STEP_MAX: u64 = 64 << 20;
 
 impl Log {
     /// The next piece of file work, until there is none. Pieces are independent of each other, but those of one segment are
@@ -172,38 +170,21 @@ impl Log {
         self.assert_order();
     }
 
-    /// Space to keep ahead of the active segment's tail, if it is time: nothing before the first MiB, then steps that double
-    /// up to 64 MiB, at most up to `segment_bytes` and at most `bytes_max`, the log's share of free space.
+    /// With `preallocate=true`, the rest of the active segment unless it has space already; at most `bytes_max`, the log's share of
+    /// free space. Other logs preallocate nothing: `fallocate` holds the file's lock, so appends would wait for it.
     pub fn preallocation(&mut self, bytes_max: u64) -> Option<Preallocate> {
+        if !self.config.preallocate || self.preallocated_bytes() > 0 {
+            return None;
+        }
         let limit = u64::from(self.config.segment_bytes);
-        let whole = self.config.preallocate;
-        let step = if whole { limit } else { self.preallocation_step };
-        let segment = self.active();
-        let size = u64::from(segment.tip.size);
-        if step == 0 || (size < PREALLOCATION_AFTER && !whole) || segment.allocated >= limit {
-            return None;
-        }
-        // A step is asked for while a quarter of it is left, so that no append lands beyond what is kept.
-        if segment.allocated > size + step / 4 {
-            return None;
-        }
-        let from = size.max(segment.allocated);
-        let len = step.min(limit.saturating_sub(from)).min(bytes_max);
+        let segment = self.active_mut();
+        let from = u64::from(segment.tip.size);
+        let len = limit.saturating_sub(from).min(bytes_max);
         if len == 0 {
             return None;
         }
-        let wanted = Preallocate { segment: segment.base, file: segment.log.clone(), from, len };
-        self.active_mut().allocated = from + len;
-        self.preallocation_step = (self.preallocation_step * 2).min(PREALLOCATION_STEP_MAX);
-        Some(wanted)
-    }
-
-    /// The filesystem refused: no more of it for this segment.
-    pub fn preallocation_refused(&mut self, refused: &Preallocate) {
-        self.preallocation_step = 0;
-        if let Some(segment) = self.segment_mut(refused.segment) {
-            segment.allocated = refused.from;
-        }
+        segment.allocated = from + len;
+        Some(Preallocate { file: segment.log.clone(), from, len })
     }
 
     /// Space kept beyond the written bytes of the active segment.

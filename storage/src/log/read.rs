@@ -35,6 +35,8 @@ pub struct ReadRange {
     pub segment_span: u32,
     /// Whether all of it was appended recently enough to lie in the page cache: at or above the resident floor.
     pub resident: bool,
+    /// It is not resident, but its CRCs were checked in this run: if it is still cached, it can be sent without being read.
+    pub is_checked: bool,
     /// Whether the limit lies in a later segment. This one will never hold more, so there is nothing to wait for.
     pub on_older_segment: bool,
 }
@@ -173,7 +175,7 @@ impl Log {
             return Located::Lookup(Box::new(Lookup::from_position(ground, offset, start)));
         }
         let segment = &self.segments[at];
-        let floor = self.resident_floor();
+        let resident = segment.origin + i64::from(start) >= self.resident_floor();
         Located::Range(ReadRange {
             file: segment.log.clone(),
             segment: segment.id(),
@@ -181,7 +183,8 @@ impl Log {
             len: available.min(enough),
             first_len: size.unwrap_or(u32::MAX).min(available.min(enough)),
             segment_span: self.span_of(at),
-            resident: segment.origin + i64::from(start) >= floor,
+            resident,
+            is_checked: !resident && segment.is_checked(start..start + available.min(enough)),
             on_older_segment: limit >= segment_end && at + 1 < self.segments.len(),
         })
     }
@@ -228,6 +231,17 @@ impl Log {
             self.spots.pop_front();
         }
         self.spots.push_back(spot);
+    }
+
+    /// A cold read has found the batches at these positions valid. A segment remembers one range: the longest without a gap.
+    pub fn mark_checked(&mut self, segment: SegmentId, range: std::ops::Range<u32>) {
+        let Some(at) = self.index_of(segment) else { return };
+        let known = &mut self.segments[at].checked;
+        if range.start <= known.end && known.start <= range.end {
+            *known = known.start.min(range.start)..known.end.max(range.end);
+        } else if range.len() > known.len() {
+            *known = range;
+        }
     }
 
     /// What to do about damage: a look-up that ends in `Outcome::Damaged`, or a cold read whose checksum does not fit, names
@@ -337,6 +351,7 @@ impl Log {
             first_len: spot.size,
             segment_span: self.span_of(at),
             resident: segment.origin + i64::from(spot.position) >= floor,
+            is_checked: false,
             on_older_segment: at + 1 < self.segments.len(),
         })
     }

@@ -1,4 +1,4 @@
-//! Space that is kept ahead of a log's tail: there behind the first MiB of a segment, beyond the file's end, and given back by
+//! Space that is kept ahead of a log's tail: there with `preallocate=true` only, beyond the file's end, and given back by
 //! a stop, by recovery and by a roll. Skipped, with the reason printed, where the file system keeps none or keeps some
 //! of its own accord.
 
@@ -55,6 +55,22 @@ fn logs(node: &Node) -> Vec<PathBuf> {
     logs
 }
 
+const PREALLOCATING: &[(&str, &str)] =
+    &[("corelog.shards", "1"), ("log.preallocate", "true"), ("log.segment.bytes", "134217728")];
+
+/// Returns the first segment. A node preallocates only once it has measured its free space.
+fn write_until_space_is_kept(node: &Node) -> PathBuf {
+    let mut connection = connect(node);
+    write(&mut connection, 1, 0);
+    let (log, end) = (logs(node).remove(0), Instant::now() + Duration::from_secs(60));
+    while kept(&log) <= ROUNDING {
+        assert!(Instant::now() < end, "no space is kept");
+        std::thread::sleep(Duration::from_millis(100));
+        write(&mut connection, 1, 0);
+    }
+    log
+}
+
 fn keeps_space() -> bool {
     let folder = Folder::new("allocate");
     let path = folder.join("file");
@@ -73,27 +89,21 @@ fn keeps_space() -> bool {
 }
 
 #[test]
-fn space_is_kept_behind_the_first_mebibyte_and_given_back_at_a_stop_and_by_recovery() {
+fn space_is_given_back_at_a_stop_and_by_recovery() {
     if !keeps_space() {
         return;
     }
     for backend in ["ring", "epoll"] {
-        let mut node = Node::up("kept", &[("corelog.runtime", backend), ("corelog.shards", "1")]);
+        let mut node = Node::up("kept", &[&[("corelog.runtime", backend)], PREALLOCATING].concat());
         let mut connection = connect(&node);
         connection.create_topic("t", 1, 1, TOPIC).expect("it is created");
-        write(&mut connection, 8, 0);
-        let [log] = &logs(&node)[..] else { panic!("one segment") };
-        assert!(kept(log) <= ROUNDING, "{backend}: {} bytes in the first MiB", kept(log));
-        write(&mut connection, 10, 0);
-        node.wait_until("space is kept", |_| kept(log) > ROUNDING);
+        let log = &write_until_space_is_kept(&node);
         assert!(node.stop().success());
         assert!(kept(log) <= ROUNDING, "{backend}: {} bytes after a stop", kept(log));
 
         node.start();
         node.wait_until_it_serves();
-        let mut connection = connect(&node);
-        write(&mut connection, 10, 0);
-        node.wait_until("space is kept again", |_| kept(log) > ROUNDING);
+        assert_eq!(&write_until_space_is_kept(&node), log);
         node.kill();
         assert!(kept(log) > ROUNDING, "{backend}: a kill gives nothing back");
         node.start();
@@ -107,12 +117,10 @@ fn space_is_given_back_when_a_segment_is_rolled() {
     if !keeps_space() {
         return;
     }
-    let node = &mut Node::up("rolled", &[("corelog.shards", "1")]);
+    let node = &mut Node::up("rolled", PREALLOCATING);
     let mut connection = connect(node);
     connection.create_topic("t", 1, 1, TOPIC).expect("it is created");
-    write(&mut connection, 18, 0);
-    let first = logs(node).remove(0);
-    node.wait_until("space is kept", |_| kept(&first) > ROUNDING);
+    let first = write_until_space_is_kept(node);
     write(&mut connection, 1, 2);
     assert_eq!(logs(node).len(), 2);
     node.wait_until("it is given back", |_| kept(&first) <= ROUNDING);
@@ -126,10 +134,10 @@ fn a_whole_segment_is_kept_once_its_topic_says_preallocate() {
     let mut node = Node::up("whole", &[("corelog.shards", "1"), ("log.segment.bytes", "8388608")]);
     let mut connection = connect(&node);
     connection.create_topic("t", 1, 1, TOPIC).expect("it is created");
-    write(&mut connection, 1, 0);
+    write(&mut connection, 18, 0);
     assert!(kept(&logs(&node)[0]) <= ROUNDING);
     node.tool("configs --alter --topic t --add-config preallocate=true");
-    // Each write begins a segment, which stays far below its first MiB.
+    // Each write begins a segment.
     node.wait_until("a segment is kept whole", |node| {
         let logs = logs(node);
         let is_kept = kept(&logs[logs.len() - 1]) > 7 << 20;

@@ -91,7 +91,7 @@ impl Requests {
         let shared =
             Shared {
                 waiting: Waiting::new(
-                    ColdMemory::new(identity.memory_bytes, identity.shards),
+                    ColdMemory::new(identity.cold_bytes.clone(), identity.memory_bytes, identity.shards),
                     identity.config.fixed.queued_request_bytes_max().unwrap_or_else(|| {
                         queued_request_bytes_default(identity.shards, identity.memory_bytes)
                     }),
@@ -229,6 +229,13 @@ impl Requests {
     pub fn read(&mut self, turn: &mut Turn<'_>, token: Token, result: IoResult<Bytes>) {
         if let Some(request) = self.shared.waiting.disown(token) {
             self.wake(turn, request, Wake::Read(token, result));
+        }
+    }
+
+    /// It is known which of a fetch's ranges are in the page cache.
+    pub fn on_cache_checked(&mut self, turn: &mut Turn<'_>, token: Token, cached: Vec<bool>) {
+        if let Some(request) = self.shared.waiting.disown(token) {
+            self.wake(turn, request, Wake::CacheChecked(cached));
         }
     }
 

@@ -75,6 +75,8 @@ pub enum Wake {
     SecurityValidated(Box<SecurityVerdicts>),
     /// Cold bytes are read.
     Read(Token, IoResult<Bytes>),
+    /// Which of a fetch's checked ranges are in the page cache.
+    CacheChecked(Vec<bool>),
     /// The client has taken what it was sent.
     Drained,
     /// A peer has answered, or nobody did.
@@ -147,6 +149,10 @@ impl Wait {
             }
             (Self::Fetch(fetch), Wake::Read(token, result)) => {
                 fetch.came(token, &result).then_some(Wake::Complete)
+            }
+            (Self::Fetch(fetch), Wake::CacheChecked(cached)) => {
+                fetch.on_cache_checked(&cached);
+                Some(Wake::Complete)
             }
             (Self::Stream(stream), Wake::Read(token, result)) => {
                 stream.came(token, &result).then_some(Wake::Complete)
@@ -406,7 +412,8 @@ mod tests {
     #[test]
     fn the_memory_of_a_large_request_is_kept_for_no_other() {
         let head = RequestHead { key: ApiKey::Fetch, version: 11, correlation_id: 1 };
-        let (mut waiting, mut timers) = (Waiting::new(ColdMemory::new(0, 1), 256 << 20, 1), Wheel::default());
+        let (mut waiting, mut timers) =
+            (Waiting::new(ColdMemory::new(Default::default(), 0, 1), 256 << 20, 1), Wheel::default());
         let request = RequestRef { conn: ConnId(1), sequence: 0 };
         let long = "x".repeat(i16::MAX as usize);
         for (name, rows_count, is_kept) in [("t", 100, true), ("t", 1000, false), (&*long, 1, false)] {
@@ -427,7 +434,8 @@ mod tests {
     #[test]
     fn a_fetch_that_is_over_leaves_no_timer() {
         let head = RequestHead { key: ApiKey::Fetch, version: 11, correlation_id: 1 };
-        let (mut waiting, mut timers) = (Waiting::new(ColdMemory::new(0, 1), 256 << 20, 1), Wheel::default());
+        let (mut waiting, mut timers) =
+            (Waiting::new(ColdMemory::new(Default::default(), 0, 1), 256 << 20, 1), Wheel::default());
         for sequence in 0..10 {
             let request = RequestRef { conn: ConnId(1), sequence };
             let mut fetch = waiting.fetch(head);

@@ -520,7 +520,7 @@ impl Coordinators {
         match fetched.plan {
             Some(range) => {
                 let (life, piece) = (host.life, load.piece(range));
-                turn.effects.job(JobQueue::Long, move |disk| {
+                turn.effects.job(JobQueue::Failover, move |disk| {
                     JobResult::CoordinatorLoaded(Box::new(LoadedChunk {
                         key,
                         generation: life,

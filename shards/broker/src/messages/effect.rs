@@ -91,6 +91,11 @@ pub enum Effect {
         position: u64,
         len: u32,
     },
+    /// Finds out which ranges (file, position, length) `SendFile` could send without waiting; completes with `CacheChecked`.
+    CheckCache {
+        token: Token,
+        ranges: Vec<(FileRef, u64, u32)>,
+    },
     /// Runs on a worker thread; completes with `Event::Job`.
     Job {
         queue: JobQueue,

@@ -40,6 +40,8 @@ pub enum Event {
     Synced { token: Token, result: IoResult<()> },
     /// Completes `Effect::Read`, with fewer bytes than requested only at the end of the file.
     Read { token: Token, result: IoResult<Bytes> },
+    /// Completes `Effect::CheckCache`, with an entry for each range.
+    CacheChecked { token: Token, cached: Vec<bool> },
     /// Completes `Effect::Job`.
     Job(JobResult),
     /// A message from another core.

@@ -32,7 +32,9 @@ pub enum JobQueue {
     Compute,
     /// File operations, in submission order. One thread per core.
     File,
-    /// Replay, compaction, recovery. One unordered pool per node. Work of more than a second is split into several jobs.
+    /// What a failover waits for: truncation, and loading a coordinator. One unordered pool per node.
+    Failover,
+    /// Compaction, deletion, copying, large responses. One unordered pool per node. Work of more than a second is split into several jobs.
     Long,
     /// SASL steps that may wait for an identity provider or a KDC. A core has threads for each listener's clients, and with
     /// `None` for its own logins, so that one cannot hold up another.

@@ -114,6 +114,12 @@ pub enum Mesh {
         key: PartitionKey,
         outcome: Outcome,
     },
+    /// To the partition's owner: a cold read has checked the batches in this range of a segment.
+    RangeChecked {
+        key: PartitionKey,
+        segment: storage::SegmentId,
+        range: std::ops::Range<u32>,
+    },
     Cleaner(CleanerPermit),
 }
 

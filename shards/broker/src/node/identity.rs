@@ -205,6 +205,7 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
         slices: super::Slices::DEFAULT,
         throttles: Default::default(),
         cleaner_throttle: Default::default(),
+        cold_bytes: Default::default(),
         owners: super::owners::Owners::new(origin.shards),
         config: origin.config,
     })

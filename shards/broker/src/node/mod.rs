@@ -216,6 +216,8 @@ pub struct Identity {
     /// `log.cleaner.io.max.bytes.per.second`, likewise.
     pub cleaner_throttle: Bucket,
     pub owners: Owners,
+    /// Bytes of cold reads that all shards hold between disks and sockets.
+    pub cold_bytes: Arc<std::sync::atomic::AtomicU64>,
 }
 
 impl Identity {

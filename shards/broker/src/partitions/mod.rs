@@ -205,7 +205,7 @@ impl Partitions {
             ahead: Vec::new(),
             page_cache: PageCache::new(identity.memory_bytes, identity.shards),
             finds: InTurn::of(JobQueue::Compute),
-            truncations: InTurn::of(JobQueue::Long),
+            truncations: InTurn::of(JobQueue::Failover),
             begins: InTurn::of(JobQueue::File),
             removals: InTurn::of(JobQueue::Long),
             changed: Vec::new(),
@@ -477,6 +477,18 @@ impl Partitions {
     pub fn learn(&mut self, key: PartitionKey, outcome: &Outcome) {
         if let Some(partition) = self.get(key) {
             partition.log.learn(outcome);
+        }
+    }
+
+    /// A cold read has found the batches in this range of a segment valid.
+    pub fn mark_checked(
+        &mut self,
+        key: PartitionKey,
+        segment: storage::SegmentId,
+        range: std::ops::Range<u32>,
+    ) {
+        if let Some(partition) = self.get(key) {
+            partition.log.mark_checked(segment, range);
         }
     }
 

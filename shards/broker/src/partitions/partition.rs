@@ -496,7 +496,7 @@ impl Partition {
     pub fn write(&mut self, token: Token, room: &mut u64, effects: &mut Effects) {
         let Some(queued) = self.queued.pop_front() else { return };
         assert!(self.flight.is_none(), "one write is under way at a time");
-        if let Some(ahead) = self.log.preallocation(PREALLOCATION_BYTES_MAX.min(*room)) {
+        if let Some(ahead) = self.log.preallocation(*room) {
             *room = room.saturating_sub(ahead.len);
             effects.push(Effect::Allocate { file: ahead.file, from: ahead.from, len: ahead.len });
         }
@@ -711,9 +711,6 @@ impl Partition {
         self.log.high_watermark()
     }
 }
-
-/// How much may be kept ahead of one partition's tail at most.
-const PREALLOCATION_BYTES_MAX: u64 = 64 << 20;
 
 /// The answer to ListOffsets where there is no such offset.
 #[must_use]

@@ -253,6 +253,7 @@ impl Shard {
             Mesh::SetLogLevel { logger, level } => self.node.loggers.set(logger, level),
             Mesh::Stop => effects.push(Effect::Stopped),
             Mesh::BatchLocated { key, outcome } => self.partitions.learn(key, &outcome),
+            Mesh::RangeChecked { key, segment, range } => self.partitions.mark_checked(key, segment, range),
             Mesh::Cleaner(permit) => {
                 self.partitions.on_cleaner_permit(now, &mut self.node, from, permit, effects)
             }

@@ -114,3 +114,37 @@ fn what_was_appended_long_ago_is_read_before_it_is_sent() {
     (0..10).for_each(|_| rig.produce_sized("u", 0, 500_000));
     assert_eq!(reads(&mut rig), 1);
 }
+
+/// Fetches the start of the log; whether that took a read of a whole piece.
+fn is_read(rig: &mut Rig, max_bytes: i32) -> bool {
+    rig.seen().reads.clear();
+    let sent = rig.send(11, &fetch_from(0, max_bytes));
+    let log = rig.read(LOG).expect("it is there");
+    assert!(records(rig, sent).as_deref() == Some(&log[..max_bytes as usize]));
+    rig.seen().reads.contains(&READ_SIZE_MAX)
+}
+
+#[test]
+fn a_cached_range_goes_out_by_sendfile_once_its_crcs_were_checked_in_this_run() {
+    let mut rig = cold();
+    rig.hold().evictions = true;
+    assert!(is_read(&mut rig, 520_000), "nothing is checked yet");
+    assert!(!is_read(&mut rig, 500_000));
+    assert!(is_read(&mut rig, 520_000), "the batch that was cut is not checked");
+    assert!(is_read(&mut rig, 1 << 20));
+    assert!(!is_read(&mut rig, 1_000_000));
+    rig.hold().evictions = false;
+    assert!(is_read(&mut rig, 1_000_000), "what comes from the disk is checked again");
+    rig.restart();
+    rig.hold().evictions = true;
+    assert!(is_read(&mut rig, 500_000), "a new run has checked nothing");
+}
+
+#[test]
+fn what_was_appended_in_this_run_goes_out_by_sendfile_as_long_as_it_is_cached() {
+    let mut rig = with_topic(&[]);
+    (0..12).for_each(|_| rig.produce_sized("t", 0, 500_000));
+    assert!(is_read(&mut rig, 1 << 20), "it is too old to count as resident");
+    rig.hold().evictions = true;
+    assert!(!is_read(&mut rig, 1 << 20));
+}

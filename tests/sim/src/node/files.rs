@@ -60,7 +60,7 @@ fn lane_index(lane: JobQueue) -> usize {
     match lane {
         JobQueue::Compute => 0,
         JobQueue::File => 1,
-        JobQueue::Long => 2,
+        JobQueue::Failover | JobQueue::Long => 2,
         JobQueue::Sasl(_) => 3,
     }
 }
@@ -76,6 +76,8 @@ pub struct Hold {
     pub jobs: bool,
     /// What clients take: nothing that is sent to them leaves the node.
     pub drains: bool,
+    /// Eviction: the page cache has every range that it is asked about. Otherwise it has none.
+    pub evictions: bool,
 }
 
 impl Files {

@@ -486,6 +486,9 @@ impl RunningNode {
                 self.seen.reads.push(len);
                 self.file_soon(queue, core, FileOp::Read(token, file, position, len));
             }
+            Effect::CheckCache { token, ranges } => {
+                events.push(Event::CacheChecked { token, cached: vec![self.hold.evictions; ranges.len()] });
+            }
             Effect::Job { queue: lane, job } => self.job(queue, core, lane, job),
             Effect::Mesh { to, message } => {
                 self.note_question(&message);

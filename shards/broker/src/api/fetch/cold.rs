@@ -25,6 +25,7 @@ pub struct ColdRange {
     /// The file they lie in.
     pub segment: SegmentId,
     file: FileRef,
+    begin: u64,
     asked: u64,
     sent: u64,
     end: u64,
@@ -54,6 +55,7 @@ impl ColdRange {
             key,
             segment: plan.segment,
             file: FileRef::clone(&plan.file),
+            begin: plan.position,
             asked: plan.position,
             sent: plan.position,
             end: plan.position + u64::from(len),
@@ -174,6 +176,12 @@ impl ColdRange {
         self.sent = begin;
         self.pieces.push_front((token, Piece::Checked(sound)));
         self.end > begin
+    }
+
+    /// Once all is handed on: the positions of the whole batches, which are valid.
+    #[must_use]
+    pub fn checked(&self) -> std::ops::Range<u32> {
+        self.begin as u32..self.checker.position().min(self.end) as u32
     }
 
     /// Once all is handed on: where the reader's next fetch begins.

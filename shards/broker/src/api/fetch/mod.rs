@@ -1,7 +1,8 @@
 //! Fetch, versions 4 to 18.
 //!
 //! The fetch waits on its connection's core; the owners are asked for plans, never for bytes. Header fields and file
-//! ranges leave in order, the ranges straight from the page cache where they are resident. Of what is cold the first piece is
+//! ranges leave in order, the ranges straight from the page cache where they are resident. So does an older range whose CRCs were
+//! checked in this run, if the kernel confirms that it is cached. Of what is cold the first piece is
 //! read before anything is said, and the CRC of its batches checked: a batch that is broken ends the row before it. As the
 //! first one it sends the row back to its owner, who measures the damage and answers again: KAFKA_STORAGE_ERROR inside the
 //! hole. The rest is read while the answer is sent (`stream`).
@@ -149,12 +150,17 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
             return cx.wait(Wait::Fetch(fetch));
         }
     }
-    if fetch.reading == 0 && fetch.rows.iter().all(|row| row.cold.is_none()) {
+    if fetch.is_shared_out {
+        fetch.is_shared_out = false;
+        read_cold(cx, &mut fetch);
+    } else if fetch.reading == 0 && fetch.rows.iter().all(|row| row.cold.is_none()) {
         fetch.share();
         if cx.node.quotas.are_set(QuotaKind::Fetch) && !fetch.is_of_follower() {
             charge(cx, &mut fetch);
         }
-        read_cold(cx, &mut fetch);
+        if fetch.rows.iter().any(FetchRow::is_cold) {
+            check_cache_or_read(cx, &mut fetch);
+        }
     }
     if fetch.reading > 0 {
         return cx.wait(Wait::Fetch(fetch));
@@ -491,8 +497,23 @@ fn charge(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     }
 }
 
+/// Asks the page cache for the cold ranges that need no CRC check. Without any, the reads start at once.
+#[inline(never)]
+fn check_cache_or_read(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
+    let plans = fetch.checked_plans().take(READS_MAX as usize);
+    let ranges: Vec<_> = plans.map(|(plan, given)| (plan.file.clone(), plan.position, given)).collect();
+    if ranges.is_empty() {
+        return read_cold(cx, fetch);
+    }
+    let token = cx.node.token(Issuer::Request);
+    cx.waiting.own(token, cx.request);
+    cx.effects.push(Effect::CheckCache { token, ranges });
+    fetch.reading += 1;
+}
+
 /// Starts the first reads of what may have to come from a disk: a piece of it, over as many rows as that takes. What is found
 /// broken there can still be said in the answer.
+#[inline(never)]
 fn read_cold(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     let mut left = cx.waiting.cold.piece(0);
     for row in &mut fetch.rows {

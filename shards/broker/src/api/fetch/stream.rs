@@ -10,6 +10,8 @@
 //!   smallest pieces, one at a time, so that clients who do not read hold up nobody.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use protocol::{LeaderEpoch, Mono};
@@ -28,34 +30,46 @@ use crate::messages::partition::{FetchParams, FetchedBy, PartitionRequest};
 /// A piece: small enough to stay in a core's cache between being read, checked and sent.
 pub const PIECE_SIZE: u32 = 256 << 10;
 /// So many pieces of an answer are read while one is sent: a disk serves several reads in the time of one.
-const AHEAD_COUNT: u32 = 2;
+const AHEAD_COUNT: u32 = 4;
 /// A piece where memory is short.
 const PIECE_SIZE_MIN: u32 = 16 << 10;
 /// Reads of one answer that may be under way: rows can be much smaller than a piece.
 const READS_MAX: u32 = 16;
 
-/// What a core holds of cold bytes between disks and sockets.
+/// What a core holds of cold bytes between disks and sockets, out of a budget that all cores share.
 #[derive(Debug)]
 pub struct ColdMemory {
     held: u64,
+    /// The core may hold this much even if the clients of other cores have used the budget up.
+    guaranteed: u64,
+    held_by_node: Arc<AtomicU64>,
     most: u64,
 }
 
-/// All cores together hold this part of the memory at most, and not more than so much.
+/// The budget is this part of the memory at most.
 const SHARE: u64 = 64;
-const SIZE_MAX: u64 = 64 << 20;
+/// Within that it is the larger of these two.
+const NODE_SIZE: u64 = 64 << 20;
+const SHARD_SIZE: u64 = 4 << 20;
+/// The guarantees of all cores add up to this part of the budget.
+const GUARANTEED_SHARE: u64 = 4;
 
 impl ColdMemory {
     /// For one of `shards` cores that have `memory` bytes together.
     #[must_use]
-    pub fn new(memory: u64, shards: u16) -> Self {
-        Self { held: 0, most: (memory / SHARE).min(SIZE_MAX) / u64::from(shards.max(1)) }
+    pub fn new(held_by_node: Arc<AtomicU64>, memory: u64, shards: u16) -> Self {
+        let shards = u64::from(shards.max(1));
+        let most = (memory / SHARE).min(NODE_SIZE.max(SHARD_SIZE * shards));
+        Self { held: 0, guaranteed: most / GUARANTEED_SHARE / shards, held_by_node, most }
     }
 
     /// How much an answer may ask for that holds `held` bytes.
     #[must_use]
     pub fn piece(&self, held: u32) -> u32 {
-        match self.held + u64::from(PIECE_SIZE) <= self.most {
+        let size = u64::from(PIECE_SIZE);
+        match self.held + size <= self.guaranteed
+            || self.held_by_node.load(Ordering::Relaxed) + size <= self.most
+        {
             true => PIECE_SIZE,
             false if held == 0 => PIECE_SIZE_MIN,
             false => 0,
@@ -65,12 +79,17 @@ impl ColdMemory {
     /// So much was asked for.
     pub fn take(&mut self, bytes: u32) {
         self.held += u64::from(bytes);
+        self.held_by_node.fetch_add(u64::from(bytes), Ordering::Relaxed);
     }
 
     /// So much has left, or is wanted no more.
     pub fn give(&mut self, bytes: u32) {
         debug_assert!(self.held >= u64::from(bytes), "nothing is given back that was not taken");
-        self.held = self.held.saturating_sub(u64::from(bytes));
+        if bytes > 0 {
+            let bytes = self.held.min(u64::from(bytes));
+            self.held -= bytes;
+            self.held_by_node.fetch_sub(bytes, Ordering::Relaxed);
+        }
     }
 
     /// Bytes that are held.
@@ -183,8 +202,9 @@ fn hand_over(cx: &mut Cx<'_>, stream: &mut Stream) -> Result<(), (Box<ColdRange>
                     if !range.is_empty() {
                         continue;
                     }
+                    let (owner, key, segment) = (cx.node.identity.owner(range.key), range.key, range.segment);
+                    cx.node.send(owner, Mesh::RangeChecked { key, segment, range: range.checked() });
                     if let Some(outcome) = range.behind() {
-                        let (owner, key) = (cx.node.identity.owner(range.key), range.key);
                         cx.node.send(owner, Mesh::BatchLocated { key, outcome });
                     }
                 }
@@ -245,4 +265,25 @@ fn report(cx: &mut Cx<'_>, range: &ColdRange, unsound: Unsound) {
         position: unsound.position as u32,
     };
     cx.ask_owner(0, range.key, ask);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_core_may_use_the_whole_budget_and_the_others_keep_their_guarantee() {
+        let held_by_node = Arc::new(AtomicU64::new(0));
+        let [mut busy, mut other] = [(); 2].map(|()| ColdMemory::new(held_by_node.clone(), 256 << 30, 128));
+        let fill = |memory: &mut ColdMemory| {
+            while memory.piece(0) == PIECE_SIZE {
+                memory.take(PIECE_SIZE);
+            }
+            memory.held()
+        };
+        assert_eq!((fill(&mut busy), fill(&mut other)), (512 << 20, 1 << 20));
+        assert_eq!((other.piece(0), other.piece(1)), (PIECE_SIZE_MIN, 0));
+        busy.give(512 << 20);
+        assert_eq!(fill(&mut other), 512 << 20);
+    }
 }

@@ -9,6 +9,7 @@
 use bytes::Bytes;
 use metadata::topics::NAME_LENGTH_MAX;
 use protocol::{ErrorCode, Mono, Uuid};
+use storage::ReadRange;
 
 use crate::api::fetch::cold::ColdRange;
 use crate::api::gather::is_small;
@@ -50,6 +51,13 @@ impl FetchRow {
     #[must_use]
     pub fn is_of_another_id(&self) -> bool {
         self.answer.as_ref().is_some_and(|answer| answer.error == ErrorCode::InconsistentTopicId)
+    }
+
+    /// Whether what is given may have to come from a disk.
+    #[must_use]
+    pub fn is_cold(&self) -> bool {
+        self.given > 0
+            && self.answer.as_ref().and_then(|it| it.plan.as_ref()).is_some_and(|plan| !plan.resident)
     }
 
     /// What is given, if that may have to come from a disk.
@@ -113,6 +121,8 @@ pub struct FetchWait {
     pub missing: u32,
     /// Cold reads under way.
     pub reading: u32,
+    /// The budget was shared out before the page cache was checked, and stays as it is.
+    pub is_shared_out: bool,
     /// Cold bytes that were asked for.
     pub held: u32,
     /// Its memory, with the watches that it may leave; 0 in a small one.
@@ -143,6 +153,7 @@ impl FetchWait {
             rows: Vec::new(),
             missing: 0,
             reading: 0,
+            is_shared_out: false,
             held: 0,
             size: 0,
             absent_size: 0,
@@ -162,6 +173,7 @@ impl FetchWait {
         self.rows.clear();
         self.missing = 0;
         self.reading = 0;
+        self.is_shared_out = false;
         self.held = 0;
         self.size = 0;
         self.absent_size = 0;
@@ -288,6 +300,22 @@ impl FetchWait {
             row.damage = Damage::Met;
         }
         self.reading == 0
+    }
+
+    /// The cold plans whose CRCs were checked in this run, each with the bytes that are given of it.
+    pub fn checked_plans(&mut self) -> impl Iterator<Item = (&mut ReadRange, u32)> {
+        let rows = self.rows.iter_mut().filter(|row| row.given > 0);
+        rows.filter_map(|row| {
+            Some((row.answer.as_mut()?.plan.as_mut().filter(|plan| plan.is_checked)?, row.given))
+        })
+    }
+
+    /// Takes in which of the first [`FetchWait::checked_plans`] are in the page cache. Those go out by `sendfile`.
+    #[cold]
+    pub fn on_cache_checked(&mut self, cached: &[bool]) {
+        self.checked_plans().zip(cached).for_each(|((plan, _), is_cached)| plan.resident = *is_cached);
+        self.reading -= 1;
+        self.is_shared_out = true;
     }
 
     /// A row is about to be asked for again. False if it is being asked for already.

@@ -1,0 +1,166 @@
+//! File work that nobody waits for, on one thread per device: starting write-back, and closing files.
+//!
+//! The last close of a deleted segment frees its pages and blocks, which takes up to 200 ms a GiB, and on NFS every close flushes.
+//! A slow reader can leave that close to any core, so a core passes all its closes here.
+//!
+//! Invariant: no caller waits for a queue. If one is full, write-back is left to the kernel and the caller closes the file itself.
+
+use std::cell::OnceCell;
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::{fs, io};
+
+use storage::FileRef;
+
+use crate::{disk, sys};
+
+const QUEUE_COUNT_MAX: usize = 256;
+
+pub(super) enum Task {
+    WriteBack(FileRef, Range<u64>),
+    Close(fs::File),
+}
+
+/// Not a channel of the standard library: that wakes the receiver with its lock held, and a core that is preempted by the wake-up
+/// blocks the other cores.
+#[derive(Default)]
+struct Queue {
+    state: Mutex<State>,
+    changed: Condvar,
+}
+
+#[derive(Default)]
+struct State {
+    tasks: VecDeque<Task>,
+    is_closed: bool,
+}
+
+impl Queue {
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn next(&self) -> Option<Task> {
+        let state = self.changed.wait_while(self.lock(), |state| state.tasks.is_empty() && !state.is_closed);
+        state.unwrap_or_else(PoisonError::into_inner).tasks.pop_front()
+    }
+}
+
+/// The queues by device. The first also serves files on other devices. The threads end with it and are not waited for.
+pub struct Background(Vec<(u64, Arc<Queue>)>);
+
+thread_local! {
+    /// Set on the threads of cores.
+    static CLOSER: OnceCell<Arc<Background>> = const { OnceCell::new() };
+}
+
+impl Background {
+    pub fn start(devices: &[u64]) -> io::Result<Arc<Self>> {
+        let queues = disk::distinct_devices(devices).into_iter().map(|device| (device, Arc::default()));
+        let background = Self(queues.collect());
+        for (_, queue) in &background.0 {
+            let queue = Arc::clone(queue);
+            std::thread::Builder::new().name("write-back".to_owned()).spawn(move || work(&queue))?;
+        }
+        Ok(Arc::new(background))
+    }
+
+    #[cfg(test)]
+    pub(super) fn without_thread() -> Arc<Self> {
+        Arc::new(Self(vec![(0, Arc::default())]))
+    }
+
+    #[cfg(test)]
+    pub(super) fn take_tasks(&self) -> VecDeque<Task> {
+        std::mem::take(&mut self.0[0].1.lock().tasks)
+    }
+
+    /// Takes over the closes of the calling thread.
+    pub fn close_for_this_thread(self: &Arc<Self>) {
+        CLOSER.with(|closer| drop(closer.set(Arc::clone(self))));
+    }
+
+    pub fn write_back(&self, file: &FileRef, range: Range<u64>) {
+        self.offer(disk::device_of(file), Task::WriteBack(file.clone(), range));
+    }
+
+    fn offer(&self, device: u64, task: Task) {
+        let (_, queue) = self.0.iter().find(|(other, _)| *other == device).unwrap_or(&self.0[0]);
+        let mut state = queue.lock();
+        if state.tasks.len() == QUEUE_COUNT_MAX {
+            // Dropping the task may close a file, which comes here again.
+            drop(state);
+            return;
+        }
+        state.tasks.push_back(task);
+        drop(state);
+        queue.changed.notify_one();
+    }
+}
+
+impl Drop for Background {
+    fn drop(&mut self) {
+        for (_, queue) in &self.0 {
+            queue.lock().is_closed = true;
+            queue.changed.notify_one();
+        }
+    }
+}
+
+/// Closes a file of `device`: in the background if a core calls, otherwise at once.
+pub fn close(device: u64, file: fs::File) {
+    // While the thread ends, the variable may be gone; the file is then dropped with the closure.
+    let _ = CLOSER.try_with(|closer| {
+        if let Some(background) = closer.get() {
+            background.offer(device, Task::Close(file));
+        }
+    });
+}
+
+fn work(queue: &Queue) {
+    // At a lower priority it could be preempted for long while it holds a lock that an append needs.
+    sys::thread::run_without_preempting();
+    while let Some(task) = queue.next() {
+        match task {
+            Task::WriteBack(file, range) => {
+                if let Some(fd) = file.get_if_open().and_then(storage::File::raw_fd) {
+                    sys::file::start_write_back(fd, range);
+                }
+            }
+            Task::Close(file) => drop(file),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use storage::{Disk, OpenMode};
+
+    use super::*;
+    use crate::disk::RealDisk;
+
+    #[test]
+    fn a_core_passes_its_closes_on_until_the_queue_is_full() {
+        let background = Background::without_thread();
+        let open = || RealDisk::default().open("/dev/null".as_ref(), OpenMode::Read).unwrap();
+        let of_core = Arc::clone(&background);
+        let core = std::thread::spawn(move || {
+            drop(open());
+            of_core.close_for_this_thread();
+            let file = storage::FileHandle::opened("/dev/null".into(), open());
+            (1..QUEUE_COUNT_MAX).for_each(|_| of_core.write_back(&file, 0..1));
+            [open(), open()].map(|file| file.raw_fd().unwrap())
+        });
+        let [first, _] = core.join().unwrap();
+        let tasks = background.take_tasks();
+        assert_eq!(tasks.len(), QUEUE_COUNT_MAX);
+        assert!(
+            matches!(tasks.front(), Some(Task::WriteBack(..))),
+            "other threads close their files themselves"
+        );
+        assert!(
+            matches!(tasks.back(), Some(Task::Close(file)) if std::os::fd::AsRawFd::as_raw_fd(file) == first)
+        );
+    }
+}

@@ -1,0 +1,55 @@
+//! File effects that wait while a file thread opens their file.
+//!
+//! Creating a segment waits for the directory's lock and the journal, and opening an old one may read the disk, so no core does
+//! either.
+//!
+//! Invariant: the effects on one file come back in the order in which they were asked for, and none overtakes them.
+
+use std::sync::Arc;
+
+use broker::messages::ids::Token;
+use protocol::Map;
+use storage::{Disk, FileRef};
+
+use super::{Append, key_of};
+use crate::backend::{Backend, FileOp, FileTask};
+use crate::reads::Read;
+
+/// An effect whose file is not open yet.
+pub(super) enum Pending {
+    Append(Append),
+    Allocate { from: u64, len: u64 },
+    Sync(Token),
+    Read(Read),
+}
+
+/// The opens of one core. Bounded by the machine, which limits the effects that it has in flight.
+#[derive(Default)]
+pub(super) struct Opens {
+    pending: Map<usize, Vec<Pending>>,
+    unstarted: Vec<FileRef>,
+}
+
+impl Opens {
+    /// The list in which an effect on `file` has to wait, unless the file is ready.
+    pub fn queue_of(&mut self, file: &FileRef) -> Option<&mut Vec<Pending>> {
+        if file.get_if_open().is_some() {
+            return if self.pending.is_empty() { None } else { self.pending.get_mut(&key_of(file)) };
+        }
+        Some(self.pending.entry(key_of(file)).or_insert_with(|| {
+            self.unstarted.push(file.clone());
+            Vec::new()
+        }))
+    }
+
+    pub fn start<B: Backend>(&mut self, disk: &Arc<dyn Disk>, backend: &mut B) {
+        while let Some(file) = self.unstarted.pop() {
+            backend.start(FileTask::new(Token::NONE, file, -1, FileOp::Open(Arc::clone(disk))));
+        }
+    }
+
+    /// The open of `file` has ended: what has waited for it.
+    pub fn take(&mut self, file: &FileRef) -> Vec<Pending> {
+        self.pending.remove(&key_of(file)).unwrap_or_default()
+    }
+}
