@@ -1,0 +1,46 @@
+//! Finds a record in a batch of any format. A compressed batch is decompressed for that, so this never runs on a shard.
+
+use protocol::compress::Scratch;
+use protocol::records::{BatchView, MixedBatch, RecordStream};
+use protocol::{Offset, Timestamp};
+
+/// What may come out of one batch while it is searched.
+const UNPACKED_BYTES_MAX: u64 = 2_147_483_647;
+
+/// The first record of the batch at the front of `bytes` that `fits`, by offset and timestamp.
+pub fn find_record(bytes: &[u8], fits: impl Fn(Offset, Timestamp) -> bool) -> Option<(Offset, Timestamp)> {
+    match MixedBatch::parse(bytes).ok()? {
+        MixedBatch::V2(batch) => find_in_batch(&batch, fits),
+        MixedBatch::Old(message) => {
+            let (mut scratch, mut buffer) = (Scratch::default(), Vec::new());
+            let mut records = message.records(UNPACKED_BYTES_MAX, &mut scratch, &mut buffer).ok()?;
+            records.find_map(|record| {
+                let place = (record.offset, record.timestamp);
+                fits(place.0, place.1).then_some(place)
+            })
+        }
+    }
+}
+
+fn find_in_batch(
+    batch: &BatchView<'_>,
+    fits: impl Fn(Offset, Timestamp) -> bool,
+) -> Option<(Offset, Timestamp)> {
+    let place = |offset_delta: i32, timestamp_delta: i64| {
+        let place =
+            (batch.base_offset().plus(i64::from(offset_delta)), batch.record_timestamp(timestamp_delta));
+        fits(place.0, place.1).then_some(place)
+    };
+    if let Some(mut records) = batch.records() {
+        return records.find_map(|record| record.ok().and_then(|r| place(r.offset_delta, r.timestamp_delta)));
+    }
+    let mut scratch = Scratch::default();
+    let codec = batch.codec().ok()?;
+    let mut stream = RecordStream::new(batch, codec, UNPACKED_BYTES_MAX, i32::MAX, &mut scratch);
+    while let Ok(Some(record)) = stream.next_record() {
+        if let Some(found) = place(record.offset_delta, record.timestamp_delta) {
+            return Some(found);
+        }
+    }
+    None
+}
