@@ -167,6 +167,12 @@ pub trait Backend: Sized {
     /// Ends the watch; to be called before the socket is closed. A late report may still come.
     fn unwatch(&mut self, key: WatchKey);
 
+    /// Ends the watch of a socket that stays open. After an error it is still watched.
+    fn release(&mut self, key: WatchKey, _socket: BorrowedFd<'_>) -> io::Result<()> {
+        self.unwatch(key);
+        Ok(())
+    }
+
     /// Starts a file operation. It comes back as [`Ready::File`].
     fn start(&mut self, task: FileTask);
 

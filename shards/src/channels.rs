@@ -25,6 +25,7 @@ use broker::messages::peer::{PeerError, PeerRequest};
 use bytes::Bytes;
 
 use crate::backend::{Backend, Bell};
+use crate::sockets::Moving;
 use crate::spsc::{self, Receiver, Sender};
 
 /// What travels in a lane.
@@ -35,6 +36,8 @@ pub enum Parcel {
     PeerRequest(Token, Box<PeerRequest>),
     /// Its answer.
     PeerResponse(Token, Result<Bytes, PeerError>),
+    /// A connection that moves to the receiver.
+    Connection(Box<Moving>),
 }
 
 const _: () = assert!(size_of::<Parcel>() <= 152);
@@ -124,6 +127,8 @@ pub struct Channels {
     /// The cores for which parcels wait.
     backlogged: Vec<u16>,
     backlog_max: usize,
+    /// Connections that have arrived, for the loop to take.
+    pub connections: Vec<Moving>,
 }
 
 impl Channels {
@@ -140,6 +145,7 @@ impl Channels {
                 used: Vec::with_capacity(count),
                 backlogged: Vec::with_capacity(count),
                 backlog_max: 0,
+                connections: Vec::new(),
             })
             .collect();
         for from in 0..count {
@@ -203,6 +209,10 @@ impl Channels {
                 Parcel::Mesh(message) => Event::Mesh { from, message },
                 Parcel::PeerRequest(token, request) => Event::PeerRequest { from, token, request },
                 Parcel::PeerResponse(token, result) => Event::PeerResponse { token, result },
+                Parcel::Connection(moving) => {
+                    self.connections.push(*moving);
+                    continue;
+                }
             });
         }
         if taken == TURN_PARCELS_MAX {

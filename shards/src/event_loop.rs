@@ -28,6 +28,7 @@ use broker::turn;
 use protocol::{Mono, Now};
 
 use crate::backend::{Backend, Ready, Wait};
+use crate::busy::Busy;
 use crate::channels::Channels;
 use crate::files::Files;
 use crate::inbox::{Command, Inbox};
@@ -110,6 +111,7 @@ pub struct Loop<M, B> {
     lane_pauses: u64,
     life: Life,
     spin: Spin,
+    busy: Busy,
 }
 
 impl<M: Machine, B: Backend> Loop<M, B> {
@@ -138,6 +140,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             lane_pauses: 0,
             life: Life::Running,
             spin: Spin::new(parts.spin),
+            busy: Busy::default(),
         }
     }
 
@@ -174,6 +177,14 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         }
         self.channels.drain(&mut self.events, &mut self.backend);
         self.take_commands();
+        // After the commands, so that a connection's listener is known here.
+        while let Some(moving) = self.channels.connections.pop() {
+            self.sockets.adopt(moving, self.now.mono, &mut self.backend, &mut self.events);
+        }
+        if self.busy.is_due(self.now.mono) {
+            let percent = self.busy.measure(self.now.mono, crate::sys::thread::cpu_time());
+            self.events.extend(percent.map(|busy_percent| Event::Load { busy_percent }));
+        }
         if self.life != Life::Running {
             // Whoever was handed over meanwhile is sent away.
             self.sockets.close_all_when_flushed(self.now.mono);
@@ -335,16 +346,19 @@ impl<M: Machine, B: Backend> Loop<M, B> {
 
     /// Looks for work for a short while; whether it found some.
     fn spin_until_work(&mut self, until: Mono) -> bool {
-        let end = self.backend.mono().after(self.spin.limit).min(until);
-        while self.backend.mono() < end {
-            if self.channels.has_work() || self.inbox.any() || self.backend.peek() {
-                self.spin.found(true);
-                return true;
+        let began = self.backend.mono();
+        let (end, mut now, mut is_found) = (began.after(self.spin.limit).min(until), began, false);
+        while now < end {
+            is_found = self.channels.has_work() || self.inbox.any() || self.backend.peek();
+            if is_found {
+                break;
             }
             std::hint::spin_loop();
+            now = self.backend.mono();
         }
-        self.spin.found(false);
-        false
+        self.busy.spun += now.since(began);
+        self.spin.found(is_found);
+        is_found
     }
 
     fn publish(&mut self) {

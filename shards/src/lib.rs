@@ -7,6 +7,7 @@
 pub mod assemble;
 mod backend;
 mod buffers;
+mod busy;
 mod channels;
 mod clock;
 pub mod cpus;

@@ -53,6 +53,12 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 Err(_) => self.sockets.close_when_flushed(conn, now),
             },
             Effect::Close { conn } => self.sockets.close_when_flushed(conn, now),
+            Effect::Move { conn, to, moved } => {
+                if let Some(moving) = self.sockets.depart(conn, moved, &mut self.backend, &mut self.events) {
+                    let is_known = self.channels.send(to, Parcel::Connection(moving));
+                    debug_assert!(is_known, "a move to a core that does not exist");
+                }
+            }
             Effect::Drain { conn } => self.sockets.tell_drained(conn, &mut self.events),
             Effect::LimitFrames { conn, size_max } => self.sockets.limit_frames(conn, size_max),
             Effect::SetReading { conn, on } => self.sockets.set_reading(conn, on),

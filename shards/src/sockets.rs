@@ -5,9 +5,10 @@
 //! Invariants:
 //! - a connection stands at most once in each list, and a list may name connections that are gone;
 //! - a turn receives and sends a bounded number of bytes, and what is small does not wait for what is large;
-//! - every connection that was announced by `Opened` or `Dialed` ends with exactly one `Closed`, and nothing follows it;
+//! - every connection that was announced by `Accepted`, `Moved` or `Dialed` moves on or ends with one `Closed`; nothing follows;
 //! - requests and unsent answers take a bounded amount of memory ([`pressure`]).
 
+mod moves;
 mod pressure;
 
 use std::cmp::Reverse;
@@ -21,7 +22,7 @@ use std::time::Duration;
 use broker::messages::event::Event;
 use broker::messages::ids::{ConnId, ListenerId};
 use bytes::Bytes;
-use protocol::Mono;
+use protocol::{Map, Mono};
 use storage::FileRef;
 
 use crate::backend::{Backend, Bell, Readiness, WatchKey};
@@ -32,6 +33,7 @@ use crate::net::input::Received;
 use crate::net::output::{FileLoad, Flushed};
 use crate::net::transport::Transport;
 use crate::table::Table;
+pub use moves::Moving;
 use pressure::Pressure;
 
 /// What holds for every connection of a node.
@@ -85,6 +87,9 @@ pub struct Traffic {
     pub opened: u64,
     /// Connections that have ended.
     pub closed: u64,
+    /// Connections that came from other shards, and that left for them.
+    pub moved_in: u64,
+    pub moved_out: u64,
     /// Bytes from clients.
     pub received: u64,
     /// Bytes to clients.
@@ -110,6 +115,8 @@ pub struct Sockets {
     lingering: VecDeque<(Mono, ConnId)>,
     /// Their listener is there no more.
     leaving: Vec<ConnId>,
+    /// How often each listener was closed. All shards count the same closures.
+    closures_counts: Map<ListenerId, u32>,
     spare: Vec<Vec<u8>>,
     releases: Arc<Releases>,
     /// Open connections, for the acceptor.
@@ -166,6 +173,7 @@ impl Sockets {
             idle: BinaryHeap::new(),
             lingering: VecDeque::new(),
             leaving: Vec::new(),
+            closures_counts: Map::default(),
             spare: Vec::new(),
             releases,
             load,
@@ -193,11 +201,7 @@ impl Sockets {
             // Nobody has heard of it yet, so it goes without an event.
             return self.release(listener, address.ip());
         };
-        let place = usize::from(listener.0);
-        if self.traffic.len() <= place {
-            self.traffic.resize(place + 1, Traffic::default());
-        }
-        self.traffic[place].opened += 1;
+        self.traffic_of(listener).opened += 1;
         events.push(Event::Accepted { conn, listener, address });
         events.extend(user.map(|user| Event::Certified { conn, user }));
     }
@@ -212,7 +216,16 @@ impl Sockets {
         now: Mono,
         backend: &mut B,
     ) -> Option<ConnId> {
-        let id = self.table.insert(|id| Conn::new(id, transport, listener, address, frame_size_max, now));
+        self.register(|id| Conn::new(id, transport, listener, address, frame_size_max, now), now, backend)
+    }
+
+    fn register<B: Backend>(
+        &mut self,
+        make: impl FnOnce(ConnId) -> Conn,
+        now: Mono,
+        backend: &mut B,
+    ) -> Option<ConnId> {
+        let id = self.table.insert(make);
         let conn = self.table.get(id).expect("inserted in the line above");
         if backend.watch(WatchKey(id.0), conn.transport.socket.as_fd()).is_err() {
             self.table.remove(id);
@@ -242,6 +255,7 @@ impl Sockets {
 
     /// Closes what came in by a listener that is there no more, without sending what is owed. Many take several turns.
     pub fn leave(&mut self, listener: ListenerId) {
+        *self.closures_of(listener) += 1;
         let of_listener = self.table.iter().filter(|conn| conn.listener == Some(listener));
         self.leaving.extend(of_listener.map(|conn| conn.id));
     }
@@ -249,6 +263,14 @@ impl Sockets {
     /// What went over the connections of each listener that has had some.
     pub fn traffic(&self) -> &[Traffic] {
         &self.traffic
+    }
+
+    fn traffic_of(&mut self, listener: ListenerId) -> &mut Traffic {
+        let place = usize::from(listener.0);
+        if self.traffic.len() <= place {
+            self.traffic.resize(place + 1, Traffic::default());
+        }
+        &mut self.traffic[place]
     }
 
     /// A connection that was counted is gone.

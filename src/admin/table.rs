@@ -129,7 +129,7 @@ pub static TABLE: &[Metric] = table! {
     total("kafka.server:type=client-metrics", "unknown-subscription-request-count", |v, out| one(out, of_shards(v, |s| s.telemetry_unknown_subscriptions)));
     // Connections, and how busy the cores are that serve them.
     /// Open connections, by listener and core.
-    attribute("kafka.server:type=socket-server-metrics,listener=*,networkProcessor=*", "connection-count", |v, out| traffic(v, out, |t| t.opened - t.closed));
+    attribute("kafka.server:type=socket-server-metrics,listener=*,networkProcessor=*", "connection-count", |v, out| traffic(v, out, |t| t.opened + t.moved_in - t.closed - t.moved_out));
     /// Connections accepted, by listener and core.
     total("kafka.server:type=socket-server-metrics,listener=*,networkProcessor=*", "connection-creation-total", |v, out| traffic(v, out, |t| t.opened));
     /// Connections closed, by listener and core.
@@ -499,6 +499,11 @@ pub static TABLE: &[Metric] = table! {
     gauge("corelog.shards:type=Core,name=IdlePercent,core=*", |v, out| cores(v, out, |core| Value::Float(core.idle)));
     /// Open connections of each core, those to other nodes included.
     gauge("corelog.shards:type=Core,name=Connections,core=*", |v, out| cores(v, out, |core| core.loop_.connections.into()));
+    /// Connections that moved to another shard: to the owner of most of their requests, or away from a saturated shard.
+    meter("corelog.shards:type=Connections,name=MovesPerSec,reason=*", "connections", |v, out| {
+        out(&["owner"], of_shards(v, |s| s.moves.to_owner).into());
+        out(&["load"], of_shards(v, |s| s.moves.for_load).into());
+    });
     /// Jobs of each core that are queued or running on worker threads.
     gauge("corelog.shards:type=Core,name=Jobs,core=*", |v, out| cores(v, out, |core| core.loop_.jobs.into()));
     /// Messages of each core that wait for space in a channel to another core.

@@ -338,6 +338,7 @@ fn identity(dir: &Path, has_authorizer: bool) -> Identity {
         cleaner_throttle: Default::default(),
         cold_bytes: Default::default(),
         owners: broker::node::owners::Owners::new(1),
+        loads: broker::node::moves::Loads::new(1),
         id: ID,
         cluster: "bench".to_owned(),
         listeners: vec![

@@ -68,6 +68,14 @@ pub struct Metrics {
     pub loads: [LoadTimes; 3],
     /// Of WriteShareGroupState, per partition, from its arrival at the coordinator to its response.
     pub share_writes: LoadTimes,
+    pub moves: MoveCounts,
+}
+
+/// Connections that have moved to this shard, by `MoveReason`.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct MoveCounts {
+    pub to_owner: u64,
+    pub for_load: u64,
 }
 
 /// Of share sessions and of the share-partitions that a shard leads.

@@ -100,6 +100,7 @@ pub struct CoreReport {
 /// What only a shard has.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct ShardReport {
+    pub moves: crate::metrics::MoveCounts,
     /// Fetch sessions (KIP-227).
     pub fetch_sessions: u64,
     /// Partitions in them.
@@ -300,6 +301,7 @@ impl Report {
                     share_writes: node.metrics.share_writes,
                     share_coordinators: coordinators.count_share_coordinators(),
                     share: shares.report(node),
+                    moves: node.metrics.moves,
                     throttled_bytes: partitions.throttles.total_bytes,
                     transaction_timeout_ms_max: node.identity.config.fixed.transaction_max_timeout_ms as u64,
                     ..requests.report()

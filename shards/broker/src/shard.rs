@@ -286,6 +286,14 @@ impl Machine for Shard {
                 self.requests.connections().accept(now.mono, &self.node, (conn, listener, address), effects);
             }
             Event::Certified { conn, user } => self.requests.connections().certify(conn, &user),
+            Event::Moved { conn, moved } => {
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.on_moved(&mut turn, conn, *moved);
+            }
+            Event::Load { busy_percent } => {
+                let (requests, mut turn) = self.requests(now, effects);
+                requests.on_load(&mut turn, busy_percent);
+            }
             Event::Frame { conn, frame } => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.arrived(&mut turn, conn, frame);
@@ -390,6 +398,10 @@ impl Machine for Shard {
         replicas.finish(&mut turn);
         self.partitions.finish(&mut self.node, effects);
         self.links.finish(now.mono, &mut self.node, effects);
+        if !self.node.pending_moves.is_empty() {
+            let (requests, mut turn) = self.requests(now, effects);
+            requests.advance_moves(&mut turn);
+        }
         self.node.audit.flush(now.mono, effects);
         self.node.loggers.filter(effects);
         self.share_meters(effects);

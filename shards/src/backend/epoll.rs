@@ -83,6 +83,11 @@ impl Backend for Epoll {
         // Closing the only descriptor of a socket takes it out of the set.
     }
 
+    fn release(&mut self, _: WatchKey, socket: BorrowedFd<'_>) -> io::Result<()> {
+        self.calls.other += 1;
+        wait::epoll_remove(self.set.as_fd(), socket)
+    }
+
     fn start(&mut self, task: FileTask) {
         self.in_flight += 1;
         self.calls.file_ops += 1;

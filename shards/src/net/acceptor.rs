@@ -54,12 +54,13 @@ pub struct Load {
 }
 
 impl Load {
-    fn joined(&self, is_client: bool) {
+    /// A connection was handed to the core, or has moved there.
+    pub fn joined(&self, is_client: bool) {
         self.connections.fetch_add(1, Ordering::Relaxed);
         self.clients.fetch_add(u32::from(is_client), Ordering::Relaxed);
     }
 
-    /// A connection has ended.
+    /// A connection has ended, or has moved away.
     pub fn left(&self, is_client: bool) {
         self.connections.fetch_sub(1, Ordering::Relaxed);
         self.clients.fetch_sub(u32::from(is_client), Ordering::Relaxed);

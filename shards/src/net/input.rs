@@ -107,6 +107,21 @@ impl Input {
         }
     }
 
+    /// The bytes that were received and not delivered.
+    pub fn buffered(&self) -> &[u8] {
+        self.buffer.as_ref().map_or(&[], |buffer| &buffer.bytes)
+    }
+
+    /// Puts back what was [`Self::buffered`] on another shard.
+    pub fn restore(&mut self, id: ConnId, bytes: &[u8], buffers: &mut Buffers) {
+        if !bytes.is_empty() {
+            let mut buffer = buffers.take(bytes.len().max(self.receive_size));
+            buffer.owner = Some(id);
+            buffer.bytes.extend_from_slice(bytes);
+            (self.buffer, self.is_whole) = (Some(buffer), true);
+        }
+    }
+
     /// Whether only a partial frame is buffered.
     pub fn is_mid_frame(&self) -> bool {
         self.buffer.is_some() && !self.has_frame

@@ -96,6 +96,11 @@ impl Output {
         self.queued + self.in_files > SMALL_SIZE_MAX
     }
 
+    /// Whether a [`FileLoad`] is in flight.
+    pub fn is_loading(&self) -> bool {
+        self.is_loading
+    }
+
     /// Queues a copy of `bytes`.
     pub fn queue_copy(&mut self, bytes: &[u8]) {
         if bytes.is_empty() {

@@ -124,6 +124,15 @@ pub fn sleep_count() -> u64 {
     usage.ru_nvcsw as u64
 }
 
+/// The CPU time of the calling thread.
+pub fn cpu_time() -> std::time::Duration {
+    // SAFETY: an all-zero timespec is valid.
+    let mut time: libc::timespec = unsafe { mem::zeroed() };
+    // SAFETY: the kernel fills one timespec.
+    unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &raw mut time) };
+    std::time::Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
+}
+
 /// Raises the limit of open descriptors as far as it may go; says where it stands then.
 pub fn raise_descriptor_limit() -> u64 {
     raise_limit(libc::RLIMIT_NOFILE as _).unwrap_or(1024)

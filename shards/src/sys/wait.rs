@@ -57,6 +57,15 @@ pub fn epoll_add(set: BorrowedFd<'_>, fd: BorrowedFd<'_>, events: u32, key: u64)
     check(result as isize).map(drop)
 }
 
+/// Takes a descriptor out that stays open.
+pub fn epoll_remove(set: BorrowedFd<'_>, fd: BorrowedFd<'_>) -> io::Result<()> {
+    // SAFETY: this operation ignores the event.
+    let result = unsafe {
+        libc::epoll_ctl(set.as_raw_fd(), libc::EPOLL_CTL_DEL, fd.as_raw_fd(), std::ptr::null_mut())
+    };
+    check(result as isize).map(drop)
+}
+
 /// Room for what one wait reports.
 pub struct EpollEvents(Vec<libc::epoll_event>);
 

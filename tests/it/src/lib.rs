@@ -17,7 +17,7 @@ pub mod http;
 pub mod kdc;
 pub mod lease;
 pub mod node;
-mod ports;
+pub mod ports;
 pub mod probe;
 pub mod process;
 pub mod prometheus;

@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 
 use broker::messages::event::Event;
 use broker::messages::ids::{ConnId, ListenerId};
+use broker::messages::moves::MovedConnection;
 use bytes::{Bytes, BytesMut};
 use protocol::Map;
 use storage::FileRef;
@@ -45,6 +46,8 @@ pub struct Conn {
     /// Whether the client has it.
     client_open: bool,
     paused: bool,
+    /// It is on its way to `core`, which has yet to hear of it.
+    is_moving: bool,
     closing: bool,
     frames: VecDeque<BytesMut>,
     out: VecDeque<Piece>,
@@ -87,6 +90,7 @@ impl Net {
             server_open: true,
             client_open: true,
             paused: false,
+            is_moving: false,
             closing: false,
             frames: VecDeque::new(),
             out: VecDeque::new(),
@@ -158,7 +162,7 @@ impl Net {
         if !conn.server_open || conn.closing {
             return None;
         }
-        if conn.paused {
+        if conn.paused || conn.is_moving {
             conn.frames.push_back(frame);
             return None;
         }
@@ -172,14 +176,41 @@ impl Net {
             return None;
         }
         conn.out.clear();
-        Some((conn.core, Event::Closed { conn: conn.id }))
+        (!conn.is_moving).then_some((conn.core, Event::Closed { conn: conn.id }))
+    }
+
+    /// The connection leaves for another core, where it has another id. False if it is closing.
+    pub fn depart(&mut self, number: usize, to: u16) -> bool {
+        let conn = &mut self.conns[number];
+        if conn.closing || !conn.server_open {
+            return false;
+        }
+        self.by_id.remove(&(conn.run, conn.core, conn.id));
+        let slot = (u64::from(conn.id.0 as u32) + 1) % SLOTS_COUNT;
+        (conn.core, conn.id, conn.is_moving) = (to, ConnId((number as u64) << 32 | slot), true);
+        self.by_id.insert((conn.run, conn.core, conn.id), number);
+        true
+    }
+
+    /// The events for the new core: the connection, and what has happened to it on its way.
+    pub fn arrive(&mut self, number: usize, moved: Box<MovedConnection>) -> Vec<Event> {
+        let conn = &mut self.conns[number];
+        conn.is_moving = false;
+        let mut events = vec![Event::Moved { conn: conn.id, moved }];
+        if !conn.server_open {
+            conn.frames.clear();
+            events.push(Event::Closed { conn: conn.id });
+        } else if !conn.paused {
+            events.extend(self.set_reading(number, true));
+        }
+        events
     }
 
     /// The client's last byte has reached the node, which may still answer.
     #[must_use]
     pub fn finished(&self, number: usize) -> Option<(u16, Event)> {
         let conn = &self.conns[number];
-        let is_read = conn.server_open && !conn.closing && !conn.paused;
+        let is_read = conn.server_open && !conn.closing && !conn.paused && !conn.is_moving;
         is_read.then_some((conn.core, Event::InputClosed { conn: conn.id }))
     }
 
@@ -256,7 +287,7 @@ impl Net {
         if is_broken || (conn.closing && is_done) {
             conn.server_open = false;
             queue.push(conn.down_at, Thing::Gone(number));
-            return Some((conn.core, Event::Closed { conn: conn.id }));
+            return (!conn.is_moving).then_some((conn.core, Event::Closed { conn: conn.id }));
         }
         if !is_done {
             conn.is_flushing = true;

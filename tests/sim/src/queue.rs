@@ -5,6 +5,7 @@ use std::collections::BinaryHeap;
 
 use broker::messages::event::Event;
 use broker::messages::job::JobQueue;
+use broker::messages::moves::MovedConnection;
 use bytes::BytesMut;
 use protocol::{Mono, Now, Timestamp};
 
@@ -29,6 +30,8 @@ pub enum Thing {
     File(u16, FileOp),
     /// A connection reaches the node, with the event for its core.
     Opened(usize, Event),
+    /// A connection reaches the shard that it moves to.
+    Moved(usize, Box<MovedConnection>),
     /// A frame reaches the node.
     Frame(usize, BytesMut),
     /// The node learns that the client has closed.

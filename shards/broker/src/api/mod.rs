@@ -57,6 +57,7 @@ use crate::messages::ids::{CoreId, PartitionKey, RequestRef, Requester};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
+use crate::node::moves::REQUEST_VOTES;
 use crate::node::{ListenerKind, Node};
 use crate::partitions::Partitions;
 
@@ -153,12 +154,20 @@ impl Cx<'_> {
     pub fn ask_owner(&mut self, row: u32, key: PartitionKey, ask: PartitionRequest) -> Option<ShardResponse> {
         let to = self.node.identity.owner(key);
         let requester = Requester::row_of(self.node.core, self.request, row);
+        self.vote(to, REQUEST_VOTES);
         if to == self.node.core {
             return self.partitions.ask(self.now, self.node, requester, key, ask, self.effects);
         }
         let message = Mesh::PartitionRequest { requester, key, request: ask };
         self.effects.push(Effect::Mesh { to, message });
         None
+    }
+
+    /// Counts this request towards moving its connection to the shard `owner` (`node/moves.rs`). [`Self::ask_owner`] and the
+    /// requests to coordinators do so; an API that sends its own message to another shard calls this too.
+    #[inline]
+    pub fn vote(&mut self, owner: CoreId, votes: u32) {
+        self.node.vote(self.now.mono, self.request.conn, &mut self.client.affinity, owner, votes);
     }
 
     /// Asks a core what some of its logs take, or all; `None` when its answer comes later, for that row of the gather.

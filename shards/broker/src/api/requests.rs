@@ -5,6 +5,8 @@
 //!
 //! Invariant: every request that was started is answered once, or its connection is closed.
 
+mod moves;
+
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
@@ -191,6 +193,7 @@ impl Requests {
         if let Some(tag) = self.connections.client_mut(conn).and_then(|client| client.share_tag.take()) {
             super::share::on_disconnected(turn.node, tag);
         }
+        let session_id = self.connections.client(conn).map_or(0, |client| client.fetch_session);
         if let Some(request) = self.connections.closed(conn) {
             let wait = waiting.remove(request);
             if let Some(wait) = &wait {
@@ -202,6 +205,12 @@ impl Requests {
                 Some(Wait::Share(mut share)) => share.hurry(turn.node, request),
                 _ => {}
             }
+        }
+        // The client's next connection looks for the session on the shard that its id names.
+        if fetch_sessions.core_of(session_id) != turn.node.core.0
+            && let Some(session) = fetch_sessions.take(session_id)
+        {
+            fetch::send_home(turn.node, fetch_sessions, session_id, session);
         }
         self.pump(turn, conn);
     }

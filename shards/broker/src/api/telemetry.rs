@@ -230,6 +230,27 @@ impl Instances {
         self.release(conn);
         let Some(series) = series else { return };
         self.left_out += series.left_out;
+        self.store(now, conn, Arc::new(series));
+    }
+
+    /// The client's connection moves to another shard.
+    pub fn take(&mut self, conn: ConnId) -> Option<ClientInstance> {
+        let series = self.of.get(&conn)?.series.clone();
+        self.release(conn);
+        self.of.remove(&conn).map(|instance| ClientInstance { series, ..instance })
+    }
+
+    /// The client's connection has moved here.
+    pub fn adopt(&mut self, conn: ConnId, mut instance: ClientInstance) {
+        let (series, at) = (instance.series.take(), instance.series_at);
+        self.of.insert(conn, instance);
+        if let Some(series) = series {
+            self.store(at, conn, series);
+        }
+    }
+
+    /// Keeps the series of a client that has none, if there is room.
+    fn store(&mut self, now: Mono, conn: ConnId, series: Arc<Series>) {
         let size = series.size();
         if self.held + size > self.room {
             let Some(&(_, largest)) = self.by_size.last().filter(|(most, _)| *most > size) else {
@@ -239,7 +260,7 @@ impl Instances {
             self.without_room += self.release(largest);
         }
         let Some(instance) = self.of.get_mut(&conn) else { return };
-        (instance.series, instance.series_at) = (Some(Arc::new(series)), now);
+        (instance.series, instance.series_at) = (Some(series), now);
         self.held += size;
         self.by_size.insert((size, conn));
     }

@@ -31,6 +31,7 @@ use crate::messages::client::Client;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{ConnId, ListenerId, RequestRef};
 use crate::messages::log::Level;
+use crate::messages::moves::SaslSession;
 use crate::node::Node;
 use crate::node::authentication::ScramLookup;
 use crate::node::token_credentials::token_login;
@@ -238,6 +239,23 @@ impl Connections {
 }
 
 impl Auth {
+    /// `None` while the client authenticates.
+    pub(super) fn session(&self) -> Option<SaslSession> {
+        let State::Session { end } = self.state else { return None };
+        Some(SaslSession { mechanism: self.mechanism?, end, reauthenticated_at: self.reauthenticated_at })
+    }
+
+    /// Continues a session of another shard.
+    pub(super) fn resume(SaslSession { mechanism, end, reauthenticated_at }: SaslSession) -> Self {
+        Self {
+            state: State::Session { end },
+            mechanism: Some(mechanism),
+            reauthenticated_at,
+            deadline: Mono::NEVER,
+            external: Default::default(),
+        }
+    }
+
     fn step(&mut self, clocks: Now, node: &mut Node, client: &mut Client, frame: &[u8]) -> Verdict {
         let now = clocks.mono;
         let reject =

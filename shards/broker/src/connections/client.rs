@@ -9,6 +9,7 @@ use protocol::wire::Str;
 
 use crate::messages::client::{ANONYMOUS, Client};
 use crate::messages::ids::ListenerId;
+use crate::messages::moves::Affinity;
 use crate::messages::partition::Transactional;
 use crate::messages::quota::QuotaKind;
 use crate::node::Node;
@@ -35,6 +36,8 @@ impl Client {
             writable_topics: protocol::Set::default(),
             writable_generation: 0,
             share_tag: None,
+            fetch_session: 0,
+            affinity: Affinity::default(),
         }
     }
 

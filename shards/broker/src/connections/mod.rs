@@ -22,6 +22,7 @@
 pub mod auth;
 mod authorization;
 pub mod client;
+pub(crate) mod moves;
 pub mod reply;
 
 use std::cmp::Reverse;
@@ -68,6 +69,10 @@ struct Connection {
     first_sequence: u32,
     /// Bytes that were answered since the edge last said that little is unsent; those it sends out of files take no memory.
     unsent: usize,
+    /// It is not read, so that its requests in flight complete and it can move.
+    is_leaving: bool,
+    /// `first_sequence` when the connections were last ranked by activity.
+    ranked_sequence: u32,
 }
 
 /// How far the life of a connection is. It only goes down this list.
@@ -139,6 +144,8 @@ impl Connections {
             started: VecDeque::new(),
             first_sequence: 0,
             unsent: 0,
+            is_leaving: false,
+            ranked_sequence: 0,
         };
         self.connections.insert(conn, connection);
     }
@@ -411,7 +418,11 @@ impl Connection {
     /// Goes on reading where few frames wait, and the client need not.
     fn maybe_read(&mut self, conn: ConnId, effects: &mut Effects) {
         let has_few = self.waiting.len() <= WAITING_RESUME_COUNT && self.gate != Gate::Draining;
-        if self.state == (State::Open { is_read: false }) && has_few && self.muted_until == Mono(0) {
+        if self.state == (State::Open { is_read: false })
+            && has_few
+            && self.muted_until == Mono(0)
+            && !self.is_leaving
+        {
             self.state = State::Open { is_read: true };
             effects.push(Effect::SetReading { conn, on: true });
         }

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use super::ids::ListenerId;
+use super::moves::Affinity;
 use super::partition::Transactional;
 
 /// The principal of a client that has not authenticated.
@@ -39,4 +40,7 @@ pub struct Client {
     pub writable_generation: u64,
     /// Set by its first share request: the share sessions that it opens end with the connection.
     pub share_tag: Option<super::share::ConnectionTag>,
+    /// The session of its last Fetch; 0 for none.
+    pub fetch_session: i32,
+    pub affinity: Affinity,
 }

@@ -18,6 +18,7 @@ use super::ids::{ConnId, CoreId, Token};
 use super::job::{Job, JobQueue, JobResult};
 use super::log::{Level, LogLine};
 use super::mesh::Mesh;
+use super::moves::MovedConnection;
 use super::peer::{Address, LinkKind, Peer, PeerError, PeerRequest};
 
 pub enum Effect {
@@ -52,6 +53,13 @@ pub enum Effect {
     /// Closes the connection once its queue has been sent.
     Close {
         conn: ConnId,
+    },
+    /// Hands the connection to another shard, with its unsent and its undelivered bytes; completes there with `Event::Moved`.
+    /// Emitted only at the end of a pass, when the machine has seen all the connection's events.
+    Move {
+        conn: ConnId,
+        to: CoreId,
+        moved: Box<MovedConnection>,
     },
     /// Mutes or unmutes the connection (back-pressure).
     SetReading {

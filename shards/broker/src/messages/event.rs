@@ -12,6 +12,7 @@ use super::ids::{ConnId, CoreId, ListenerId, Token};
 use super::io::IoResult;
 use super::job::JobResult;
 use super::mesh::Mesh;
+use super::moves::MovedConnection;
 use super::peer::{DialError, PeerError, PeerRequest};
 use super::security::SecurityUpdate;
 
@@ -24,6 +25,10 @@ pub enum Event {
     Accepted { conn: ConnId, listener: ListenerId, address: SocketAddr },
     /// Follows `Accepted` at once if the client has authenticated with a TLS certificate.
     Certified { conn: ConnId, user: String },
+    /// A connection has arrived by `Effect::Move`, under a new id. If it could not leave, it comes back under its old id.
+    Moved { conn: ConnId, moved: Box<MovedConnection> },
+    /// The share of a CPU that this core has recently used. Repeated at least every `LOAD_INTERVAL_MS` while the core works hard.
+    Load { busy_percent: u8 },
     /// Completes `Effect::Dial`. From here on the connection is like an accepted one.
     Dialed { token: Token, result: Result<ConnId, DialError> },
     /// A whole frame without its size prefix. It is not empty and, for a request, within `socket.request.max.bytes`.

@@ -19,6 +19,7 @@ pub mod job;
 pub mod log;
 pub mod mesh;
 pub mod meter;
+pub mod moves;
 pub mod partition;
 pub mod peer;
 pub mod quorum;

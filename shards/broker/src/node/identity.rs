@@ -207,6 +207,7 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
         cleaner_throttle: Default::default(),
         cold_bytes: Default::default(),
         owners: super::owners::Owners::new(origin.shards),
+        loads: super::moves::Loads::new(origin.shards),
         config: origin.config,
     })
 }

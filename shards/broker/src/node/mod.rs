@@ -13,6 +13,7 @@ pub mod log_dirs;
 pub mod log_limiter;
 mod logger_names;
 pub mod loggers;
+pub mod moves;
 pub mod owners;
 pub mod quotas;
 pub mod token_credentials;
@@ -52,6 +53,7 @@ use crate::node::bucket::Bucket;
 use crate::node::found::FoundPartitions;
 use crate::node::log_dirs::LogDirs;
 use crate::node::loggers::Loggers;
+use crate::node::moves::{Loads, PendingMove};
 use crate::node::owners::Owners;
 use crate::node::quotas::Quotas;
 
@@ -218,6 +220,7 @@ pub struct Identity {
     pub owners: Owners,
     /// Bytes of cold reads that all shards hold between disks and sockets.
     pub cold_bytes: Arc<std::sync::atomic::AtomicU64>,
+    pub loads: Loads,
 }
 
 impl Identity {
@@ -314,6 +317,7 @@ pub struct Node {
     pub metrics: Metrics,
     /// Messages to other cores, or to this one itself; whoever runs the core takes them away after every event.
     pub outbox: VecDeque<(CoreId, Mesh)>,
+    pub pending_moves: Vec<PendingMove>,
     by_name: Map<Arc<str>, Arc<TopicEntry>>,
     by_id: Map<Uuid, Arc<TopicEntry>>,
     /// The configs of every topic that has none of its own, which nearly all have in common.
@@ -361,6 +365,7 @@ impl Node {
             opening: None,
             log_limiter: log_limiter::LogLimiter::default(),
             outbox: VecDeque::new(),
+            pending_moves: Vec::new(),
             by_name: Map::default(),
             by_id: Map::default(),
             plain_topic,

@@ -588,6 +588,7 @@ impl Machine for Quorum {
             | Event::Job(_)
             | Event::CacheChecked { .. }
             | Event::Store { .. } => {}
+            Event::Moved { .. } | Event::Load { .. } => {}
         }
     }
 

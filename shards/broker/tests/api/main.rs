@@ -7,6 +7,7 @@ mod cleaning;
 mod cluster;
 mod cold;
 mod configs;
+mod connection_moves;
 mod controller;
 mod delete_records;
 mod denied;

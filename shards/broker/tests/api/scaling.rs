@@ -26,6 +26,22 @@ fn assert_adds_a_tenth_at_most(what: &str, without: u64, with: u64) {
     assert!(with * 10 <= without * 11, "{what}: {with} turns, {without} without");
 }
 
+#[test]
+fn a_produce_takes_at_most_1_2_turns_once_its_connection_has_moved() {
+    let (mut rig, conns) = many_shards();
+    let mut turns_of = |conn: ConnRef, count: u64| {
+        let before = rig.running().turns;
+        for _ in 0..count {
+            assert_eq!(produce(&mut rig, conn, 100), Some(0));
+            rig.pass(1);
+        }
+        (rig.running().turns - before) as f64 / count as f64
+    };
+    let costs: Vec<_> = conns.iter().map(|conn| (turns_of(*conn, 16), turns_of(*conn, 50))).collect();
+    assert_eq!(costs.iter().filter(|(before, _)| *before >= 3.0).count(), usize::from(SHARDS) - 1);
+    assert!(costs.iter().all(|(_, after)| *after <= 1.2), "{costs:?}");
+}
+
 /// The client uses 500 kB a second of a quota of 600.
 #[test]
 fn a_quota_adds_at_most_a_tenth_to_the_turns_of_a_produce() {

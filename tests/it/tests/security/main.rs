@@ -5,6 +5,7 @@ mod cluster;
 mod dynamic;
 mod local;
 mod mechanisms;
+mod moves;
 mod providers;
 mod sasl;
 mod tls;

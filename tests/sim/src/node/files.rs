@@ -78,6 +78,8 @@ pub struct Hold {
     pub drains: bool,
     /// Eviction: the page cache has every range that it is asked about. Otherwise it has none.
     pub evictions: bool,
+    /// Connections that move do not reach their new shard.
+    pub moves: bool,
 }
 
 impl Files {
@@ -197,6 +199,9 @@ impl RunningNode {
         }
         for (core, conn) in std::mem::take(&mut self.held_drains) {
             self.drained(queue, core, conn);
+        }
+        for thing in std::mem::take(&mut self.held_moves) {
+            queue.push_of(self.run, queue.now(), thing);
         }
     }
 

@@ -38,6 +38,8 @@ use crate::trace::Trace;
 const PASSES_MAX: usize = 8;
 /// How soon a machine that is due without an end is run again.
 const STEP: u64 = MS / 10;
+/// In one turn of so many a shard is told a random load.
+const LOAD_ONE_IN: u64 = 100;
 
 /// Which cores have their machines; the test speaks for the others.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -114,6 +116,7 @@ pub struct RunningNode {
     held: Vec<(u16, FileOp)>,
     held_jobs: Vec<(u16, Job)>,
     held_drains: Vec<(u16, ConnId)>,
+    held_moves: Vec<Thing>,
     verbose: bool,
 }
 
@@ -130,6 +133,8 @@ pub struct Seen {
     pub allocated: Vec<(u64, u64)>,
     /// How many messages cores have sent to one another.
     pub messages_count: u64,
+    /// How many connections have left for another shard.
+    pub moves_count: u64,
 }
 
 impl Core {
@@ -219,6 +224,7 @@ impl RunningNode {
             held: Vec::new(),
             held_jobs: Vec::new(),
             held_drains: Vec::new(),
+            held_moves: Vec::new(),
             verbose: std::env::var_os("SIM_LOG").is_some(),
         };
         for core in 0..node.cores.len() as u16 {
@@ -355,6 +361,11 @@ impl RunningNode {
             Thing::File(core, op) => return self.file(queue, core, op),
             Thing::Deliver(core, event) => Some((core, event)),
             Thing::Opened(conn, event) => Some((net.get(conn).core, event)),
+            Thing::Moved(conn, moved) => {
+                let core = net.get(conn).core;
+                net.arrive(conn, moved).into_iter().for_each(|event| self.deliver(queue, core, event));
+                None
+            }
             Thing::Frame(conn, frame) => net.arrived(conn, frame),
             Thing::Hangup(conn) => net.hung_up(conn),
             Thing::Flush(conn) => net.flush(queue, conn, &self.disk),
@@ -385,6 +396,9 @@ impl RunningNode {
         self.disk.set_now(now.wall);
         self.trace.add(u64::from(number) << 48 | now.mono.0);
         let mut events = std::mem::take(&mut self.cores[place].events);
+        if number < self.shards && self.dice.one_in(LOAD_ONE_IN) {
+            events.push(Event::Load { busy_percent: [0, 60, 100][self.dice.below(3) as usize] });
+        }
         let mut effects = std::mem::take(&mut self.effects);
         for _ in 0..PASSES_MAX {
             if events.is_empty() && self.cores[place].deadline() > now.mono {
@@ -463,6 +477,21 @@ impl RunningNode {
                 }
             }
             Effect::Close { conn } => net.close_when_flushed(queue, conn_of(net, conn)),
+            Effect::Move { conn, to, moved } => {
+                let number = conn_of(net, conn);
+                // A real loop has no such events waiting when it performs effects.
+                let has_input = self.cores[usize::from(core)].events.iter().any(|event| {
+                    matches!(event, Event::Frame { conn: of, .. } | Event::InputClosed { conn: of } if *of == conn)
+                });
+                if has_input || self.dice.one_in(8) || !net.depart(number, to.0) {
+                    return events.push(Event::Moved { conn, moved });
+                }
+                self.seen.moves_count += 1;
+                match self.hold.moves {
+                    true => self.held_moves.push(Thing::Moved(number, moved)),
+                    false => self.send_in_order(queue, core, to, Thing::Moved(number, moved)),
+                }
+            }
             Effect::Drain { conn } if self.hold.drains => self.held_drains.push((core, conn)),
             Effect::Drain { conn } => self.drained(queue, core, conn),
             // Simulated connections carry whole frames.
@@ -579,11 +608,15 @@ impl RunningNode {
             events.push(event);
             return;
         }
+        self.send_in_order(queue, from, to, Thing::Deliver(to.0, event));
+    }
+
+    fn send_in_order(&mut self, queue: &mut Queue, from: u16, to: CoreId, thing: Thing) {
         let most = if self.dice.one_in(30) { 5 * MS } else { MS / 20 };
         let at = queue.now() + self.dice.below(most);
         let last = self.lanes.entry((from, to.0)).or_default();
         *last = (*last).max(at);
-        queue.push_of(self.run, *last, Thing::Deliver(to.0, event));
+        queue.push_of(self.run, *last, thing);
     }
 }
 

@@ -113,6 +113,12 @@ impl Rig {
         ConnRef(number)
     }
 
+    /// The core that has the connection, or that it moves to.
+    #[must_use]
+    pub fn core_of(&self, conn: ConnRef) -> u16 {
+        self.stage.net.get(conn.0).core
+    }
+
     /// Sends a request over a connection of its own: to core 0, or to the quorum where there is nothing else.
     pub fn send<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Sent<Q::Response<'static>> {
         let listener = if self.cast == Cast::Quorum { CONTROLLER } else { PLAIN };

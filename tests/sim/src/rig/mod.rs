@@ -234,7 +234,7 @@ impl Rig {
     pub fn release(&mut self) {
         let Stage { node, queue, .. } = &mut self.stage;
         let node = node.as_mut().expect("it runs");
-        (node.hold.appends, node.hold.syncs, node.hold.drains) = (false, false, false);
+        node.hold = Hold { appends: false, syncs: false, drains: false, moves: false, ..node.hold };
         node.release(queue);
         self.settle();
     }

@@ -29,7 +29,8 @@ use plan::{Plan, Weather};
 const COUNT: usize = 6;
 
 /// What has to happen within so many lives, or they show too little.
-const MARKS: [(usize, &str); 20] = [
+const MARKS: [(usize, &str); 21] = [
+    (COUNT, "a connection moves"),
     (COUNT, "a batch is acknowledged"),
     (COUNT, "an election from the ISR"),
     (100, "an election from the ELR"),

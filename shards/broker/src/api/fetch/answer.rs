@@ -71,7 +71,7 @@ fn note_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
         return;
     }
     let (id, incremental, core) = (fetch.session, fetch.incremental, cx.node.core);
-    let may_sleep = fetch.is_of_follower() && cx.fetch_sessions.core_of(id) == core.0;
+    let may_sleep = fetch.is_of_follower() && cx.fetch_sessions.holds(id);
     let Some(session) = cx.fetch_sessions.get(fetch.session) else { return };
     if let Some(standing) = &mut session.standing {
         standing.parked = None;

@@ -58,7 +58,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let (id, epoch) = (request.session_id, request.session_epoch);
     let by_id = cx.head.version >= 13;
     let home = CoreId(cx.fetch_sessions.core_of(id));
-    if id > 0 && home != cx.node.core && home.0 < cx.node.identity.shards {
+    if id > 0 && home != cx.node.core && home.0 < cx.node.identity.shards && !cx.fetch_sessions.holds(id) {
         if epoch > 0 {
             cx.node.send(
                 home,
@@ -204,9 +204,14 @@ pub fn abandon(
 /// A session that was borrowed from another core goes back.
 fn return_session(node: &mut Node, sessions: &mut SessionCache, id: i32) {
     if let Some(session) = sessions.give_back(id) {
-        let home = CoreId(sessions.core_of(id));
-        node.send(home, Mesh::FetchSession(SessionTransfer::Return { id, session: Box::new(session) }));
+        send_home(node, sessions, id, session);
     }
+}
+
+/// Sends a session to the shard that its id names.
+pub fn send_home(node: &mut Node, sessions: &SessionCache, id: i32, session: FetchSession) {
+    let home = CoreId(sessions.core_of(id));
+    node.send(home, Mesh::FetchSession(SessionTransfer::Return { id, session: Box::new(session) }));
 }
 
 /// An error at the top, with no rows.
@@ -273,13 +278,7 @@ fn collect(
     is_replica: bool,
     fetch: &mut FetchWait,
 ) {
-    let (client, node) = (&*cx.client, &*cx.node);
-    // A replica needs the right to act as the cluster, a consumer that to read each topic.
-    let acts = client.is_follower;
-    let reads = |name: &str| match is_replica {
-        true => acts,
-        false => client.allows(node, AclOperation::Read, ResourceType::Topic, name),
-    };
+    let acts = cx.client.is_follower;
     // It decodes the request once more, so only sessions ask for it.
     let count = || request.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>();
     let by_id = cx.head.version >= 13;
@@ -300,6 +299,15 @@ fn collect(
             })
         }
         Opening::Sessionless | Opening::Error(_) => None,
+    };
+    if session.is_some() {
+        cx.client.fetch_session = fetch.session;
+    }
+    let (client, node) = (&*cx.client, &*cx.node);
+    // A replica needs the right to act as the cluster, a consumer that to read each topic.
+    let reads = |name: &str| match is_replica {
+        true => acts,
+        false => client.allows(node, AclOperation::Read, ResourceType::Topic, name),
     };
     // Names may be long and partitions many, so that a name is looked at once.
     let entry_of = |name: &str, id| {
@@ -323,6 +331,7 @@ fn collect(
         refuse_absent(node, fetch, by_id, reads);
         return;
     };
+    let size_before = session.size();
     for topic in request.topics {
         let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
         session.want(reference, topic.partitions.iter().map(|part| (part.partition, wanted(&part))));
@@ -372,7 +381,7 @@ fn collect(
     }
     let is_over = fetch.incremental && session.is_empty();
     // Names that are no UTF-8 have become longer than they came.
-    if is_over || (cx.fetch_sessions.is_overfull() && count() > 0) {
+    if is_over || (session.size() > size_before && cx.fetch_sessions.is_overfull()) {
         cx.fetch_sessions.remove(fetch.session);
         fetch.session = 0;
         fetch.incremental = false;

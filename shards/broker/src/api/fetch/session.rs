@@ -1,7 +1,7 @@
 //! Incremental fetch sessions (KIP-227): what a consumer fetches, remembered between its requests.
 //!
-//! A session id's low bits name the core that holds it, since a client may go on with a session from another
-//! connection. Rules of Kafka's `FetchManager` and `FetchSessionCache`:
+//! A session id's low bits name its home shard, since a client may go on with a session from another connection. A session
+//! moves with its connection, and returns home when that closes. Rules of Kafka's `FetchManager` and `FetchSessionCache`:
 //! - epoch 0 opens a session (and ends the one named, if any), epoch -1 ends it and fetches without one;
 //! - any other epoch must be the session's next one (error 71), of a session that is there (70), and speak of topics in
 //!   the way it was opened (names or ids, 106);
@@ -10,7 +10,8 @@
 //! - the number of sessions is bounded; a new one takes the place of one that was not used for a while, or of a
 //!   smaller one, else there is none. A follower's counts as larger than any consumer's.
 //!
-//! Ours alone: what all sessions of a core take is bounded too, since a request may name as much as it likes.
+//! Ours alone: what all sessions of a core take is bounded too, since a request may name as much as it likes. A follower has
+//! a session for each of its shards, so that many of them share one slot.
 
 use protocol::{ErrorCode, Map, Mono, Rng};
 
@@ -30,6 +31,7 @@ pub struct SessionCache {
     borrowed: Map<i32, FetchSession>,
     capacity: usize,
     core: u16,
+    cores: u16,
     core_bits: u32,
     rng: Rng,
     /// How many sessions had to give way, for the metric.
@@ -61,6 +63,7 @@ impl SessionCache {
             borrowed: Map::default(),
             capacity,
             core,
+            cores: cores.max(1),
             core_bits,
             rng,
             evictions: 0,
@@ -68,7 +71,7 @@ impl SessionCache {
         }
     }
 
-    /// Which core holds the session of this id.
+    /// The home shard of the session of this id.
     #[must_use]
     pub fn core_of(&self, id: i32) -> u16 {
         (id as u32 & ((1 << self.core_bits) - 1)) as u16
@@ -102,6 +105,26 @@ impl SessionCache {
             None => self.borrowed.get_mut(&id),
             held => held,
         }
+    }
+
+    /// Whether the session is here for more than one request.
+    #[must_use]
+    pub fn holds(&self, id: i32) -> bool {
+        self.sessions.contains_key(&id)
+    }
+
+    /// Takes a session out, for good.
+    pub fn take(&mut self, id: i32) -> Option<FetchSession> {
+        self.sessions.remove(&id)
+    }
+
+    /// Takes in the session of a connection that has moved here. Returns it if there is no room, as for a new one.
+    pub fn adopt(&mut self, id: i32, session: FetchSession, now: Mono) -> Option<FetchSession> {
+        if self.make_room(session.weight(), session.size(), now).is_none() {
+            return Some(session);
+        }
+        self.take_back(id, session);
+        None
     }
 
     /// Hands a session to another core for one request, once it is opened there.
@@ -168,25 +191,7 @@ impl SessionCache {
         size: usize,
         now: Mono,
     ) -> Option<(i32, &mut FetchSession)> {
-        if self.capacity == 0 || size > SESSIONS_SIZE_MAX {
-            return None;
-        }
-        while self.sessions.len() >= self.capacity || self.size() + size > SESSIONS_SIZE_MAX {
-            let (oldest, session) = self.sessions.iter().min_by_key(|(id, s)| (s.used, **id))?;
-            let stale = now.since(session.used).as_millis() as i64 > EVICTION_MS;
-            let victim = if stale {
-                *oldest
-            } else {
-                let (smallest, session) = self.sessions.iter().min_by_key(|(id, s)| (s.weight(), **id))?;
-                // For memory alone, others make way only for a follower.
-                if session.weight() >= count || (self.sessions.len() < self.capacity && count != usize::MAX) {
-                    return None;
-                }
-                *smallest
-            };
-            self.sessions.remove(&victim);
-            self.evictions += 1;
-        }
+        self.make_room(count, size, now)?;
         let id = loop {
             let random = self.rng.next_u64() as i32 & i32::MAX;
             let id = (random >> self.core_bits << self.core_bits) | i32::from(self.core);
@@ -195,6 +200,35 @@ impl SessionCache {
             }
         };
         Some((id, self.sessions.entry(id).or_insert_with(|| FetchSession::new(by_id, now))))
+    }
+
+    /// Whether all slots are taken.
+    fn is_full(&self) -> bool {
+        let followers_count = self.sessions.values().filter(|session| session.standing.is_some()).count();
+        self.sessions.len() - followers_count + followers_count / usize::from(self.cores) >= self.capacity
+    }
+
+    fn make_room(&mut self, count: usize, size: usize, now: Mono) -> Option<()> {
+        if self.capacity == 0 || size > SESSIONS_SIZE_MAX {
+            return None;
+        }
+        while self.is_full() || self.size() + size > SESSIONS_SIZE_MAX {
+            let (oldest, session) = self.sessions.iter().min_by_key(|(id, s)| (s.used, **id))?;
+            let stale = now.since(session.used).as_millis() as i64 > EVICTION_MS;
+            let victim = if stale {
+                *oldest
+            } else {
+                let (smallest, session) = self.sessions.iter().min_by_key(|(id, s)| (s.weight(), **id))?;
+                // For memory alone, others make way only for a follower.
+                if session.weight() >= count || (!self.is_full() && count != usize::MAX) {
+                    return None;
+                }
+                *smallest
+            };
+            self.sessions.remove(&victim);
+            self.evictions += 1;
+        }
+        Some(())
     }
 
     /// How many partitions are in them.
@@ -320,6 +354,17 @@ pub mod tests {
         assert!(cache.create(false, 3, 0, Mono(1)).is_some());
         assert!(cache.create(false, 1, 0, Mono(1).after_ms(EVICTION_MS + 1)).is_some());
         assert_eq!(cache.len(), 1);
+    }
+
+    #[test]
+    fn sessions_of_the_shards_of_nine_followers_leave_room_for_consumers_on_127_shards() {
+        let mut cache = SessionCache::new(1000_usize.div_ceil(127), 0, 127, Rng::new(1));
+        for _ in 0..9 {
+            let (_, session) = cache.create(true, usize::MAX, 0, Mono(0)).expect("there is room");
+            session.standing = Some(Box::default());
+        }
+        let consumers_count = (0..20).filter(|_| cache.create(true, 0, 0, Mono(0)).is_some()).count();
+        assert_eq!((consumers_count, cache.evictions), (8, 0));
     }
 
     #[test]

@@ -27,6 +27,7 @@ use crate::api::gather::{Finish, Gather};
 use crate::coordinators::{self, refusal};
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::partition::ShardResponse;
+use crate::node::moves;
 
 /// How often a request may ask for all of a group again: that can be a million times as long as the group's name.
 pub const REPEATS_COUNT_MAX: usize = 10;
@@ -129,6 +130,7 @@ fn ask(cx: &mut Cx<'_>, row: u32, key: PartitionKey, request: Request) {
     };
     let client = Client { version: cx.head.version, id, host, describable };
     let requester = Requester::row_of(cx.node.core, cx.request, row);
+    cx.vote(cx.node.identity.owner(key), moves::votes_of(cx.head.key));
     coordinators::send_request(cx.node, requester, key, client, request);
 }
 

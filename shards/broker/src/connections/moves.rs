@@ -1,0 +1,94 @@
+//! Takes a connection out of a shard between two requests, and puts it into another.
+//!
+//! Invariant: a connection leaves only when all its requests are complete and no frame waits, so nothing that it sent to the
+//! old shard can be overtaken from the new one.
+
+use std::cmp::Reverse;
+
+use protocol::Mono;
+
+use super::auth::Auth;
+use super::{Connections, Gate, State};
+use crate::messages::effect::Effects;
+use crate::messages::ids::ConnId;
+use crate::messages::moves::ConnectionState;
+
+/// A saturated shard sends one in so many of its active connections away at a time.
+const SHED_ONE_IN: usize = 8;
+
+pub(crate) enum Departure {
+    /// The connection is forgotten here.
+    Left(Box<ConnectionState>),
+    /// It has requests in flight.
+    Pending,
+    /// It is closing or authenticating.
+    Impossible,
+}
+
+impl Connections {
+    /// A client that pipelines always has a request in flight, so it is not read until it has left or [`Self::stay`] is called.
+    pub(crate) fn try_leave(&mut self, conn: ConnId, effects: &mut Effects) -> Departure {
+        let Some(connection) = self.connections.get_mut(&conn) else { return Departure::Impossible };
+        let State::Open { is_read } = connection.state else { return Departure::Impossible };
+        let sasl = match connection.auth.as_deref().map(Auth::session) {
+            Some(None) => return Departure::Impossible,
+            session => session.flatten(),
+        };
+        if !connection.waiting.is_empty() || connection.started.back().is_some_and(|last| last.is_produce) {
+            connection.is_leaving = true;
+            connection.pause(conn, effects);
+            return Departure::Pending;
+        }
+        if !connection.started.is_empty() || connection.gate != Gate::Open {
+            return Departure::Pending;
+        }
+        let connection = self.connections.remove(&conn).expect("it was found above");
+        Departure::Left(Box::new(ConnectionState {
+            client: connection.client,
+            sasl,
+            is_read,
+            muted_until: connection.muted_until,
+            next_sequence: connection.first_sequence,
+            unsent: connection.unsent,
+        }))
+    }
+
+    /// The connection's move is given up.
+    pub(crate) fn stay(&mut self, conn: ConnId, effects: &mut Effects) {
+        if let Some(connection) = self.connections.get_mut(&conn) {
+            connection.is_leaving = false;
+            connection.maybe_read(conn, effects);
+        }
+    }
+
+    pub(crate) fn adopt(&mut self, now: Mono, conn: ConnId, state: ConnectionState, effects: &mut Effects) {
+        let ConnectionState { mut client, sasl, is_read, muted_until, next_sequence, unsent } = state;
+        // These grants are of the other shard's image.
+        client.writable_topics.clear();
+        client.affinity.on_moved(now);
+        self.open(conn, client);
+        let connection = self.connections.get_mut(&conn).expect("it was opened in the line above");
+        connection.auth = sasl.map(|session| Box::new(Auth::resume(session)));
+        (connection.state, connection.muted_until) = (State::Open { is_read }, muted_until);
+        (connection.first_sequence, connection.ranked_sequence) = (next_sequence, next_sequence);
+        connection.unsent = unsent;
+        connection.maybe_read(conn, effects);
+    }
+
+    /// The connections that a saturated shard sends away: those with the most requests since the last call. One that is
+    /// active alone stays.
+    pub(crate) fn most_active(&mut self, now: Mono) -> Vec<ConnId> {
+        let (mut movable, mut active_count) = (Vec::new(), 0_usize);
+        for (conn, connection) in &mut self.connections {
+            let before = std::mem::replace(&mut connection.ranked_sequence, connection.first_sequence);
+            let requests_count = connection.first_sequence.wrapping_sub(before);
+            active_count += usize::from(requests_count > 0);
+            if requests_count > 0 && connection.client.affinity.is_settled(now) {
+                movable.push((Reverse(requests_count), *conn));
+            }
+        }
+        movable.sort_unstable();
+        let count = active_count.saturating_sub(1).div_ceil(SHED_ONE_IN);
+        movable.into_iter().take(count).map(|(_, conn)| conn).collect()
+    }
+}

@@ -1,0 +1,60 @@
+//! What a connection takes along when it moves to another shard. `node/moves.rs` decides when it does.
+
+use protocol::Mono;
+use security::sasl::Mechanism;
+
+use super::client::Client;
+use super::fetch_session::FetchSession;
+use super::ids::CoreId;
+use super::telemetry::ClientInstance;
+
+/// A shard's state of a connection that has no request in flight.
+pub struct MovedConnection {
+    pub(crate) from: CoreId,
+    pub(crate) reason: MoveReason,
+    pub(crate) state: ConnectionState,
+    /// The session of its last Fetch, with the id.
+    pub(crate) fetch_session: Option<(i32, FetchSession)>,
+    pub(crate) telemetry: Option<ClientInstance>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum MoveReason {
+    /// The new shard owns most of what the connection requests.
+    Owner,
+    /// The old shard is saturated, and the new one is not.
+    Load,
+}
+
+/// See `Connection` in `connections/` for the fields.
+pub(crate) struct ConnectionState {
+    pub client: Client,
+    pub sasl: Option<SaslSession>,
+    pub is_read: bool,
+    pub muted_until: Mono,
+    pub next_sequence: u32,
+    pub unsent: usize,
+}
+
+/// A SASL session that expires (KIP-368).
+pub(crate) struct SaslSession {
+    pub mechanism: Mechanism,
+    pub end: Mono,
+    pub reauthenticated_at: Option<Mono>,
+}
+
+/// Which shards a connection's recent requests went to, in votes.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub struct Affinity {
+    /// For the connection's own shard.
+    pub(crate) local: u64,
+    /// For all other shards.
+    pub(crate) remote: u32,
+    /// The shard that has the majority of the remote votes, if one has it (Boyer-Moore).
+    pub(crate) candidate: u16,
+    /// The candidate's votes minus the others', and its own alone, since it became the candidate.
+    pub(crate) candidate_lead: u32,
+    pub(crate) candidate_votes: u32,
+    pub(crate) moves_count: u32,
+    pub(crate) moved_at: Option<Mono>,
+}

@@ -1,0 +1,260 @@
+//! Connections move to the shard that owns what they request, and away from a saturated one.
+
+use broker::messages::event::Event;
+use broker::messages::ids::{CoreId, PartitionKey};
+use broker::messages::mesh::Mesh;
+use broker::report::{Question, Report, ShardReport};
+use protocol::client::fetch::{FetchRequest, FetchResponse};
+use protocol::client::get_telemetry_subscriptions::GetTelemetrySubscriptionsRequest;
+use protocol::client::heartbeat::HeartbeatRequest;
+use protocol::client::metadata::MetadataRequest;
+use protocol::client::produce::ProduceResponse;
+use protocol::{ErrorCode, PartitionIndex};
+use sim::assemble::Shape;
+use sim::rig::Rig;
+use sim::rig::clients::{ConnRef, PLAIN, Sent};
+use sim::rig::records::{self, uuid};
+
+use crate::quotas::{produce, quota, record};
+use crate::trouble::fetch_from;
+
+const SHARDS: u16 = 4;
+/// Requests to another shard until a connection's first move.
+const WINDOW: usize = 16;
+
+/// A node with the topic `t`, whose partitions are on different shards, and a connection to a shard that lacks partition 0.
+fn node(settings: &[(&'static str, &str)]) -> (Rig, ConnRef) {
+    let mut rig = Rig::shards_of(Shape { shards: SHARDS, ..Shape::with(settings) });
+    rig.topic("t", 1, SHARDS.into());
+    let conn = rig.connect(owner(&rig, 1), PLAIN);
+    (rig, conn)
+}
+
+fn owner(rig: &Rig, partition: i32) -> u16 {
+    rig.running().identity.owner(PartitionKey { topic: uuid(1), partition: PartitionIndex(partition) }).0
+}
+
+fn send(rig: &mut Rig, conn: ConnRef, partition: i32) -> Sent<ProduceResponse<'static>> {
+    let mut request = record(10);
+    request.topic_data[0].partition_data[0].index = partition;
+    rig.send_over(conn, 9, &request)
+}
+
+fn offset(rig: &mut Rig, sent: Sent<ProduceResponse<'static>>) -> Option<i64> {
+    rig.answer(sent).map(|response| response.responses[0].partition_responses[0].base_offset)
+}
+
+fn produce_to(rig: &mut Rig, conn: ConnRef, partitions: impl IntoIterator<Item = i32>) {
+    for partition in partitions {
+        let sent = send(rig, conn, partition);
+        assert!(offset(rig, sent) >= Some(0));
+    }
+}
+
+fn report(rig: &Rig, core: u16) -> ShardReport {
+    let Some(Report::Core(report)) = rig.running().look(core, &Question::Core) else {
+        panic!("it is a core")
+    };
+    report.shard.expect("it is a shard")
+}
+
+fn fetch(rig: &mut Rig, conn: ConnRef, request: &FetchRequest<'static>) -> FetchResponse<'static> {
+    let sent = rig.send_over(conn, 12, request);
+    rig.pass(request.max_wait_ms as u64 + 1);
+    rig.answer(sent).expect("its time is up")
+}
+
+/// Opens a session and fetches in it until the connection has moved. Returns the session's next request.
+fn move_with_session(rig: &mut Rig, conn: ConnRef, first: FetchRequest<'static>) -> FetchRequest<'static> {
+    let session_id = fetch(rig, conn, &FetchRequest { session_epoch: 0, ..first.clone() }).session_id;
+    let mut next = FetchRequest { session_id, session_epoch: 1, ..first };
+    for _ in 0..WINDOW + 2 {
+        let response = fetch(rig, conn, &next);
+        assert_eq!((response.error_code, response.session_id), (0, session_id));
+        next.session_epoch += 1;
+    }
+    assert_eq!(rig.core_of(conn), owner(rig, 0));
+    next
+}
+
+#[test]
+fn a_connection_moves_only_to_a_shard_with_two_thirds_of_its_requests() {
+    for (pattern, to) in [(&[0][..], 0), (&[0, 0, 0, 2], 0), (&[0, 1], 1), (&[0, 2], 1), (&[0, 1, 2, 3], 1)] {
+        let (mut rig, conn) = node(&[]);
+        produce_to(&mut rig, conn, pattern.iter().copied().cycle().take(8 * WINDOW));
+        assert_eq!(rig.core_of(conn), owner(&rig, to), "{pattern:?}");
+        assert_eq!(report(&rig, owner(&rig, 0)).moves.to_owner, u64::from(to == 0));
+    }
+}
+
+#[test]
+fn a_pipelining_producer_moves_when_its_requests_in_flight_are_complete_and_keeps_its_order() {
+    let (mut rig, conn) = node(&[]);
+    rig.hold().appends = true;
+    let sent: Vec<_> = (0..3 * WINDOW).map(|_| send(&mut rig, conn, 0)).collect();
+    assert_eq!(rig.core_of(conn), owner(&rig, 1));
+    rig.release();
+    assert_eq!(rig.core_of(conn), owner(&rig, 0));
+    assert!(sent.into_iter().map(|sent| offset(&mut rig, sent)).eq((0..3 * WINDOW as i64).map(Some)));
+}
+
+#[test]
+fn a_move_is_given_up_behind_slow_requests_and_the_connection_is_read_again() {
+    let (mut rig, conn) = node(&[]);
+    rig.hold().appends = true;
+    (0..WINDOW).for_each(|_| _ = send(&mut rig, conn, 0));
+    let last = send(&mut rig, conn, 0);
+    rig.pass(3_000);
+    rig.release();
+    assert_eq!((rig.core_of(conn), offset(&mut rig, last)), (owner(&rig, 1), Some(WINDOW as i64)));
+}
+
+#[test]
+fn a_producer_that_changes_its_partition_in_bursts_moves_ever_more_seldom() {
+    let (mut rig, conn) = node(&[]);
+    for burst in 0..40 {
+        produce_to(&mut rig, conn, [burst % 3; 3 * WINDOW]);
+        rig.pass(1_000);
+    }
+    let moves_count = rig.seen().moves_count;
+    assert!((1..=3).contains(&moves_count), "{moves_count} moves");
+}
+
+#[test]
+fn a_fetch_session_moves_with_its_connection_and_goes_home_when_that_closes() {
+    let (mut rig, conn) = node(&[]);
+    let mut next = move_with_session(&mut rig, conn, fetch_from(0, 1 << 20));
+    let sessions = |rig: &Rig| [0, 1].map(|partition| report(rig, owner(rig, partition)).fetch_sessions);
+    assert_eq!(sessions(&rig), [1, 0]);
+    let messages_count = rig.seen().messages_count;
+    let sent = rig.send_over(conn, 12, &next);
+    assert_eq!(rig.answer(sent).map(|response| response.error_code), Some(0));
+    assert_eq!(rig.seen().messages_count, messages_count);
+    rig.hang_up(sent);
+    assert_eq!(sessions(&rig), [0, 1]);
+    next.session_epoch += 1;
+    let other = rig.connect(owner(&rig, 2), PLAIN);
+    assert_eq!(fetch(&mut rig, other, &next).error_code, 0);
+}
+
+#[test]
+fn a_fetch_session_without_room_on_the_new_shard_goes_on_from_its_home() {
+    let (mut rig, conn) = node(&[("max.incremental.fetch.session.cache.slots", "4")]);
+    let resident = rig.connect(owner(&rig, 0), PLAIN);
+    fetch(&mut rig, resident, &FetchRequest { session_epoch: 0, ..fetch_from(0, 1) });
+    move_with_session(&mut rig, conn, fetch_from(0, 1));
+    assert_eq!([0, 1].map(|partition| report(&rig, owner(&rig, partition)).fetch_sessions), [1, 1]);
+}
+
+#[test]
+fn a_follower_that_has_moved_gets_the_records_of_an_idle_partition_at_once() {
+    let (mut rig, conn) = node(&[]);
+    rig.apply(&[records::broker(2, false), records::partition_in(6, 1, 0, &[1, 2], &[1, 2], 1)]);
+    let first = FetchRequest { replica_id: 2, min_bytes: 1, max_wait_ms: 100, ..fetch_from(0, 1 << 20) };
+    let next = FetchRequest { topics: Vec::new(), ..move_with_session(&mut rig, conn, first) };
+    let parked = rig.send_over(conn, 12, &next);
+    assert!(rig.answer(parked).is_none());
+    let producer = rig.connect(owner(&rig, 0), PLAIN);
+    produce_to(&mut rig, producer, [0]);
+    let response = rig.answer(parked).expect("there are records");
+    assert!(response.responses[0].partitions[0].records.as_ref().is_some_and(|records| !records.is_empty()));
+}
+
+#[test]
+fn a_group_member_moves_to_its_coordinator_after_two_heartbeats() {
+    let (mut rig, _) = node(&[]);
+    rig.topic("__consumer_offsets", 2, 1);
+    let coordinator =
+        rig.running().identity.owner(PartitionKey { topic: uuid(2), partition: PartitionIndex(0) });
+    let conn = rig.connect((coordinator.0 + 1) % SHARDS, PLAIN);
+    for _ in 0..2 {
+        rig.send_over(conn, 4, &HeartbeatRequest { group_id: "g".into(), ..Default::default() });
+    }
+    assert_eq!(rig.core_of(conn), coordinator.0);
+}
+
+#[test]
+fn a_throttled_connection_stays_muted_on_its_new_shard() {
+    let (mut rig, conn) = node(&[]);
+    produce_to(&mut rig, conn, [0; WINDOW - 1]);
+    rig.apply(&[quota("producer_byte_rate", 1000.0)]);
+    let throttle_ms = produce(&mut rig, conn, 11_000).expect("it gets a response at once");
+    assert_eq!(rig.core_of(conn), owner(&rig, 0));
+    let sent = rig.send_over(conn, 9, &MetadataRequest::default());
+    rig.pass(throttle_ms as u64 - 1);
+    assert!(rig.answer(sent).is_none());
+    rig.pass(1);
+    assert!(rig.answer(sent).is_some());
+}
+
+#[test]
+fn a_telemetry_subscription_moves_with_its_connection() {
+    let (mut rig, conn) = node(&[]);
+    let subscribe = |rig: &mut Rig| {
+        let sent = rig.send_over(conn, 0, &GetTelemetrySubscriptionsRequest { client_instance_id: uuid(9) });
+        rig.answer(sent).expect("it gets a response at once").error_code
+    };
+    assert_eq!(subscribe(&mut rig), 0);
+    produce_to(&mut rig, conn, [0; WINDOW]);
+    assert_eq!([0, 1].map(|partition| report(&rig, owner(&rig, partition)).telemetry_instances), [1, 0]);
+    assert_eq!(subscribe(&mut rig), ErrorCode::ThrottlingQuotaExceeded.code());
+}
+
+#[test]
+fn a_client_that_closes_during_the_move_leaves_nothing_on_either_shard() {
+    let (mut rig, conn) = node(&[]);
+    rig.send_over(conn, 0, &GetTelemetrySubscriptionsRequest { client_instance_id: uuid(9) });
+    rig.hold().moves = true;
+    produce_to(&mut rig, conn, [0; WINDOW]);
+    let sent = send(&mut rig, conn, 0);
+    assert_eq!((rig.seen().moves_count, offset(&mut rig, sent)), (1, None));
+    rig.hang_up(sent);
+    rig.release();
+    assert_eq!(report(&rig, owner(&rig, 0)).moves.to_owner, 1);
+    assert!((0..SHARDS).all(|core| report(&rig, core).telemetry_instances == 0));
+}
+
+#[test]
+fn a_node_shuts_down_while_one_connection_is_on_its_way_and_another_is_about_to_leave() {
+    let (mut rig, conn) = node(&[]);
+    rig.hold().moves = true;
+    produce_to(&mut rig, conn, [0; WINDOW]);
+    let other = rig.connect(owner(&rig, 2), PLAIN);
+    rig.hold().appends = true;
+    (0..WINDOW).for_each(|_| _ = send(&mut rig, other, 0));
+    (0..SHARDS).for_each(|core| rig.tell(core, Event::Mesh { from: CoreId(0), message: Mesh::CloseLogs }));
+    rig.release();
+    rig.close();
+    assert!(rig.read(".kafka_cleanshutdown").is_some());
+    assert_eq!((rig.seen().moves_count, rig.core_of(other)), (1, owner(&rig, 2)));
+}
+
+#[test]
+fn a_busy_owner_takes_no_connection_of_an_idle_shard_but_one_of_an_equally_busy_shard() {
+    let (mut rig, conn) = node(&[]);
+    let (there, here) = (owner(&rig, 0), owner(&rig, 1));
+    rig.tell(there, Event::Load { busy_percent: 80 });
+    produce_to(&mut rig, conn, [0; WINDOW]);
+    assert_eq!(rig.core_of(conn), here);
+    rig.tell(here, Event::Load { busy_percent: 75 });
+    produce_to(&mut rig, conn, [0; WINDOW]);
+    assert_eq!(rig.core_of(conn), there);
+}
+
+#[test]
+fn a_saturated_shard_sends_its_connections_to_idle_shards_until_one_is_left() {
+    let (mut rig, _) = node(&[]);
+    let there = owner(&rig, 0);
+    let conns: Vec<_> = (0..12).map(|number| rig.connect(number % SHARDS, PLAIN)).collect();
+    let count_there = |rig: &Rig| conns.iter().filter(|conn| rig.core_of(**conn) == there).count();
+    let round = |rig: &mut Rig, busy_percent| {
+        conns.iter().for_each(|conn| produce_to(rig, *conn, [0; WINDOW]));
+        rig.tell(there, Event::Load { busy_percent });
+        rig.pass(200);
+    };
+    (0..10).for_each(|_| round(&mut rig, 40));
+    assert_eq!(count_there(&rig), 12);
+    (0..20).for_each(|_| round(&mut rig, 100));
+    assert_eq!(count_there(&rig), 1);
+    assert_eq!((0..SHARDS).map(|core| report(&rig, core).moves.for_load).sum::<u64>(), 11);
+}

@@ -1,0 +1,86 @@
+//! Hands a connection to another shard: its socket, TLS session, unsent responses and undelivered input.
+//!
+//! Invariants:
+//! - the old shard has stopped watching the socket before the new one begins;
+//! - the acceptor counts the connection all the time, and is told of its end once.
+
+use std::os::fd::AsFd;
+
+use broker::messages::event::Event;
+use broker::messages::ids::{ConnId, ListenerId};
+use broker::messages::moves::MovedConnection;
+use protocol::Mono;
+
+use super::Sockets;
+use crate::backend::{Backend, WatchKey};
+use crate::net::conn::Conn;
+
+/// Undelivered input is copied, so a connection that has buffered more stays where it is.
+const INPUT_SIZE_MAX: usize = 2 << 20;
+
+/// A connection on its way to another shard.
+pub struct Moving {
+    conn: Conn,
+    listener: ListenerId,
+    input: Vec<u8>,
+    /// How often the old shard had closed the listener.
+    closures_count: u32,
+    moved: Box<MovedConnection>,
+}
+
+impl Sockets {
+    /// Takes a connection out. One that cannot leave now is given back to the machine.
+    pub fn depart<B: Backend>(
+        &mut self,
+        id: ConnId,
+        moved: Box<MovedConnection>,
+        backend: &mut B,
+        events: &mut Vec<Event>,
+    ) -> Option<Box<Moving>> {
+        let conn = self.table.get(id)?;
+        let listener = conn.listener?;
+        let is_tied = conn.closing
+            || conn.input.is_passing
+            || conn.input.is_reserved
+            || conn.input.buffered().len() > INPUT_SIZE_MAX
+            || conn.output.is_loading()
+            || !self.leaving.is_empty();
+        if is_tied || backend.release(WatchKey(id.0), conn.transport.socket.as_fd()).is_err() {
+            events.push(Event::Moved { conn: id, moved });
+            return None;
+        }
+        let mut conn = self.table.remove(id)?;
+        let input = conn.input.buffered().to_vec();
+        conn.input.release(&mut self.buffers);
+        self.load.left(self.limits.inter_broker != Some(listener));
+        self.traffic_of(listener).moved_out += 1;
+        let closures_count = *self.closures_of(listener);
+        Some(Box::new(Moving { conn, listener, input, closures_count, moved }))
+    }
+
+    /// Takes a connection of another shard in.
+    pub fn adopt<B: Backend>(&mut self, moving: Moving, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
+        let Moving { conn, listener, input, closures_count, moved } = moving;
+        let address = conn.address.ip();
+        self.load.joined(self.limits.inter_broker != Some(listener));
+        if closures_count < *self.closures_of(listener) {
+            // Its listener was closed while it was on its way.
+            return self.release(listener, address);
+        }
+        let here = |id| Conn { id, to_read: false, to_flush: false, is_bulky: false, ..conn };
+        let Some(id) = self.register(here, now, backend) else { return self.release(listener, address) };
+        self.traffic_of(listener).moved_in += 1;
+        let conn = self.table.get(id).expect("it was registered above");
+        conn.input.restore(id, &input, &mut self.buffers);
+        self.pressure.note_queued(conn);
+        if conn.backlog().1 > 0 {
+            conn.to_flush = true;
+            self.to_flush.push(id);
+        }
+        events.push(Event::Moved { conn: id, moved });
+    }
+
+    pub(super) fn closures_of(&mut self, listener: ListenerId) -> &mut u32 {
+        self.closures_counts.entry(listener).or_default()
+    }
+}
