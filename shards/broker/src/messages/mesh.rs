@@ -70,7 +70,7 @@ pub enum Mesh {
     },
     FetchSession(SessionTransfer),
     Share(Box<ShareMessage>),
-    /// To every shard.
+    /// To every shard; to shard 0 alone if only the offset has changed.
     MetadataPublished(Arc<MetadataUpdate>),
     /// To the shard that owns the log dir's checkpoint files.
     CheckpointRequest(Box<CheckpointEntries>),

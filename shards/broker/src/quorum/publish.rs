@@ -156,8 +156,11 @@ impl Quorum {
 
     fn send_to_shards(&mut self, update: MetadataUpdate, effects: &mut Effects) {
         self.placement.place(&self.identity.owners, &update.delta);
+        // A NoOp record only advances the offset, which shard 0 reports in its heartbeats. The others may sleep on.
+        let count =
+            if matches!(self.feed, Feed::Live) && update.delta.is_empty() { 1 } else { self.identity.shards };
         let update = Arc::new(update);
-        for to in (0..self.identity.shards).map(CoreId) {
+        for to in (0..count).map(CoreId) {
             effects.push(Effect::Mesh { to, message: Mesh::MetadataPublished(Arc::clone(&update)) });
         }
     }

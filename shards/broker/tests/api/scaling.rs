@@ -113,3 +113,15 @@ fn a_replication_throttle_adds_at_most_a_tenth_to_the_turns_of_a_fetch() {
 fn what_one_shard_sends_to_a_throttled_replica_counts_on_all() {
     assert_eq!([None, Some(1)].map(|rate| catch_up(&[1], rate).1), [100, 1]);
 }
+
+#[test]
+fn no_op_records_reach_one_shard_however_many_there_are() {
+    let [few, many] = [1, SHARDS].map(|shards| {
+        let mut rig = Rig::node(Shape { shards, ..Shape::default() });
+        rig.pass(1_000);
+        let before = rig.seen().messages_count;
+        rig.pass(3_000);
+        rig.seen().messages_count - before
+    });
+    assert!(few > 0 && many == few, "{few} messages on one shard, {many} on {SHARDS}");
+}
