@@ -88,6 +88,33 @@ fn of_200_leaders_on_63_shards_the_fullest_has_at_most_1_3_times_the_mean() {
     }
 }
 
+/// The share of the partitions that broker 1 follows on the shard number that their leader has them on, in per cent.
+fn aligned_percent(shards: u16, topics: usize, partitions: i32, seed: u64) -> usize {
+    let brokers = [1, 2, 3].map(|id| {
+        let mut broker =
+            Broker { placement: Placement::new(BrokerId(id), shards), ..Broker::new(shards, seed) };
+        (0..topics).for_each(|_| _ = broker.create(partitions, &[1, 2, 3]));
+        broker
+    });
+    let followed = brokers[0].image.partitions().filter(|(_, _, state)| state.replicas[0] != OWN);
+    let aligned: Vec<_> = followed
+        .map(|(topic, partition, state)| {
+            let key = PartitionKey { topic: topic.id, partition };
+            brokers[0].owners.of(key) == brokers[state.replicas[0].0 as usize - 1].owners.of(key)
+        })
+        .collect();
+    aligned.iter().filter(|is_aligned| **is_aligned).count() * 100 / aligned.len()
+}
+
+#[test]
+fn followers_have_most_partitions_on_the_same_shard_number_as_the_leader() {
+    for (shards, topics, partitions) in [(2, 1, 6), (2, 10, 12), (4, 1, 96), (8, 20, 12), (63, 50, 12)] {
+        let percent = (0..5).map(|seed| aligned_percent(shards, topics, partitions, seed)).sum::<usize>() / 5;
+        println!("{shards} shards, {topics} topics of {partitions}: {percent} %");
+        assert!(percent >= 75, "{shards} shards, {topics} topics of {partitions}: {percent} %");
+    }
+}
+
 #[test]
 fn replicas_that_are_reassigned_to_the_broker_are_spread_too() {
     let mut broker = Broker::new(63, 1);
