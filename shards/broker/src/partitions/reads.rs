@@ -202,10 +202,10 @@ impl Partition {
             (follower, from) = (replica.id, row.log_start);
             // A follower's high watermark goes no further than its log.
             if replica.hw < ask.offset {
-                hw = replica.hw;
+                hw = replica.hw.max(row.hw);
             }
             let is_awaited = !self.deletions.is_empty() && (Offset::ZERO..from).contains(&replica.log_start);
-            if hw < row.hw || is_awaited {
+            if is_awaited {
                 row.readiness = Readiness::Urgent;
             }
             row.is_throttled = self.is_throttled;

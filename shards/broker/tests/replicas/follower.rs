@@ -29,6 +29,7 @@ fn a_follower_has_the_leaders_bytes_and_shows_what_is_committed() {
     let waiting = pair.two.send(18, &FetchRequest { min_bytes: 1, max_wait_ms: 10_000, ..fetch(0) });
     write(&mut pair.one, "a b+c+d+e+f g h");
     assert!(is_replicated(&mut pair, 0, 0) && pair.two.answer(waiting).is_some());
+    pair.pass(51);
     assert_eq!(row(&mut pair.two, &fetch(0)).high_watermark, 9, "without waiting for the next fetch");
     pair.agree_on("0@5 1@5 6@5 7@5 8@5");
     pair.pass(5_000);
@@ -60,7 +61,11 @@ fn a_round_costs_the_same_however_many_partitions_are_idle() {
         (pair.one.seen().messages_count - before, pair.named)
     };
     let few = cost(2);
-    assert_eq!(few.1, [1; 20], "one fetch acknowledges, and the next knows the high watermark");
+    assert_eq!(
+        few.1,
+        [1, 2, 2, 2, 2, 2, 2, 2, 2, 2],
+        "one fetch a round, which also has the last round's high watermark"
+    );
     assert_eq!(cost(200), few);
 }
 

@@ -89,6 +89,8 @@ fn a_fetch_that_is_refused_or_diverges_acknowledges_nothing() {
 #[test]
 fn a_parked_follower_hears_of_records_and_if_it_wants_of_the_high_watermark() {
     let mut rig = leader();
+    // A new leader responds early for a second.
+    rig.pass(1_000);
     let park = |rig: &mut Rig, offset, hw| {
         let mut request = FetchRequest { min_bytes: 1, max_wait_ms: 500, ..fetch_of(2, offset) };
         request.topics[0].partitions[0].high_watermark = hw;
@@ -101,10 +103,31 @@ fn a_parked_follower_hears_of_records_and_if_it_wants_of_the_high_watermark() {
     assert!(rig.answer(sent).is_some());
     let both = [park(&mut rig, 1, 0), park(&mut rig, 1, i64::MAX)];
     reach(&mut rig, 3, 1);
+    rig.pass(49);
+    assert!(both.iter().all(|sent| rig.answer(*sent).is_none()), "records may still come");
+    rig.pass(2);
     assert_eq!(
         both.map(|sent| rig.answer(sent).map(|it| it.responses[0].partitions[0].high_watermark)),
         [Some(1), None]
     );
+}
+
+#[test]
+fn a_new_high_watermark_travels_with_the_next_records_or_with_a_replica_selector_at_once() {
+    for has_selector in [false, true] {
+        let selector = ("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector");
+        let mut rig = broker_of(1, Shape::with(has_selector.then_some(selector).as_slice()), &[1, 2, 3], 1);
+        write(&mut rig, "a");
+        let mut request = FetchRequest { min_bytes: 1, max_wait_ms: 500, ..fetch_of(2, 1) };
+        request.topics[0].partitions[0].high_watermark = 0;
+        let sent = rig.send(18, &request);
+        reach(&mut rig, 3, 1);
+        write(&mut rig, "b");
+        let response = rig.answer(sent).expect("there is news");
+        let row = &response.responses[0].partitions[0];
+        let has_records = row.records.as_ref().is_some_and(|records| !records.is_empty());
+        assert_eq!((row.high_watermark, has_records), (1, !has_selector));
+    }
 }
 
 #[test]

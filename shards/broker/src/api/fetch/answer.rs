@@ -71,7 +71,8 @@ fn note_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
         return;
     }
     let (id, incremental, core) = (fetch.session, fetch.incremental, cx.node.core);
-    let may_sleep = fetch.is_of_follower() && cx.fetch_sessions.holds(id);
+    let is_of_follower = fetch.is_of_follower();
+    let may_sleep = is_of_follower && cx.fetch_sessions.holds(id);
     let Some(session) = cx.fetch_sessions.get(fetch.session) else { return };
     if let Some(standing) = &mut session.standing {
         standing.parked = None;
@@ -83,7 +84,9 @@ fn note_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
             hw: answer.hw,
             log_start: answer.log_start,
             records: row.given,
-            is_urgent: answer.diverging.is_some() || answer.readiness == Readiness::Urgent,
+            is_urgent: answer.diverging.is_some()
+                || answer.readiness == Readiness::Urgent
+                || (is_of_follower && row.has_newer_hw()),
         };
         let say = session.note(row.place, row_said);
         if may_sleep

@@ -142,7 +142,7 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
 /// Goes on with a fetch that was told something or whose time is up: it is answered, or waits on.
 pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
     if !fetch.is_due(cx.now.mono) {
-        return cx.wait(Wait::Fetch(fetch));
+        return if fetch.is_of_follower() { standing::park(cx, fetch) } else { cx.wait(Wait::Fetch(fetch)) };
     }
     if fetch.reading == 0 && fetch.rows.iter().any(|row| row.damage == Damage::Met) {
         ask_damaged(cx, &mut fetch);

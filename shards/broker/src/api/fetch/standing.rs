@@ -17,6 +17,7 @@ use protocol::{BrokerId, ErrorCode, Mono};
 
 use super::wait::{FetchRow, FetchWait};
 use super::{ask_again, key_in, place_of, proceed};
+use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
 use crate::messages::fetch_session::FollowerSession;
 use crate::messages::ids::RequestRef;
@@ -29,6 +30,8 @@ const SWEEP_MS_MAX: i64 = 8_000;
 /// For so long after this broker has begun to lead something, no follower waits longer than that.
 pub const HURRY_MS: i64 = 1_000;
 pub(super) const HURRIED_WAIT_MS: i64 = 25;
+/// How long a new high watermark waits for records to travel with. Sent alone, it doubles the fetches of a steady producer.
+const HW_LINGER_MS: i64 = 50;
 
 impl FollowerSession {
     /// A fetch begins. The places that it has rows for; `None` for all.
@@ -74,11 +77,26 @@ pub fn add_row(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, place: u64) -> Outcom
 }
 
 /// A parked fetch waits no longer.
-pub fn hurry(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
+pub fn hurry(cx: &mut Cx<'_>, fetch: Box<FetchWait>) -> Outcome {
+    let now = cx.now.mono;
+    shorten(cx, fetch, now)
+}
+
+/// A follower's fetch that has no records waits on, but not for long if it has a newer high watermark.
+pub(super) fn park(cx: &mut Cx<'_>, fetch: Box<FetchWait>) -> Outcome {
+    // Consumers may read from the follower only with a replica selector (KIP-392).
+    let deadline = cx.now.mono.after_ms(if cx.node.selects_by_rack { 0 } else { HW_LINGER_MS });
+    if deadline < fetch.deadline && fetch.rows.iter().any(FetchRow::has_newer_hw) {
+        return shorten(cx, fetch, deadline);
+    }
+    cx.wait(Wait::Fetch(fetch))
+}
+
+fn shorten(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, deadline: Mono) -> Outcome {
     if std::mem::take(&mut fetch.timed) {
         cx.node.timers.remove(fetch.deadline, &Timer::Request(cx.request));
     }
-    fetch.deadline = cx.now.mono;
+    fetch.deadline = deadline;
     proceed(cx, fetch)
 }
 

@@ -60,6 +60,12 @@ impl FetchRow {
             && self.answer.as_ref().and_then(|it| it.plan.as_ref()).is_some_and(|plan| !plan.resident)
     }
 
+    /// Whether it has a high watermark that the follower lacks. A follower's goes no further than its log.
+    #[must_use]
+    pub fn has_newer_hw(&self) -> bool {
+        self.answer.as_ref().is_some_and(|answer| self.wanted.hw < answer.hw.min(self.wanted.offset))
+    }
+
     /// What is given, if that may have to come from a disk.
     #[must_use]
     pub fn cold_range(&self, answer: &FetchResult) -> Option<Box<ColdRange>> {
