@@ -14,6 +14,7 @@ use crate::api::Cx;
 use crate::messages::ids::{CoreId, PartitionKey, RequestRef, Requester};
 use crate::messages::share::{Demand, FetchRequest, Holder, ShareMessage, ShareResponse};
 use crate::node::Node;
+use crate::node::moves::REQUEST_VOTES;
 
 /// Lower rows are those of acknowledgements.
 const FIRST_ROW: u32 = 1 << 30;
@@ -129,6 +130,7 @@ impl Acquisition {
             let (id, group, partitions) = ((cx.node.core, cx.request), Arc::clone(group), Arc::clone(keys));
             let request = FetchRequest { id, group, partitions, demand: self.demand, deadline, is_probe };
             let requester = Requester::row_of(cx.node.core, cx.request, row);
+            cx.vote(*shard, REQUEST_VOTES);
             send(cx.node, *shard, ShareMessage::Fetch(requester, request));
         }
     }

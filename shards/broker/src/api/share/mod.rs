@@ -29,6 +29,7 @@ use crate::messages::share::{
     SessionRequest, SessionState, SessionUpdate, ShareMessage, ShareResponse,
 };
 use crate::node::Node;
+use crate::node::moves::REQUEST_VOTES;
 use acquire::Acquisition;
 
 /// The length of a UUID in its usual form.
@@ -239,7 +240,9 @@ impl ShareWait {
                     let (group, holder, key) = (Arc::clone(&self.group), session.holder, row.key);
                     let message =
                         ShareMessage::Acknowledge { requester, group, holder, key, acknowledgements };
-                    send(cx.node, cx.node.identity.owner(key), message);
+                    let owner = cx.node.identity.owner(key);
+                    cx.vote(owner, REQUEST_VOTES);
+                    send(cx.node, owner, message);
                     self.pending_count += 1;
                 }
                 result => row.acknowledged = Some(result.map(|_| ()).map_err(|error| (error, None))),
