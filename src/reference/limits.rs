@@ -20,6 +20,13 @@ const SECTIONS: [(&str, &[Limit]); 6] = [
     ("Groups and transactions", &[
         ("Protocols in a JoinGroup", "shards/coordinator/src/checks.rs", "PROTOCOLS_COUNT_MAX"),
         ("Pending members of a group", "shards/coordinator/src/classic/join.rs", "PENDING_MEMBERS_COUNT_MAX"),
+        ("Topics in a share member's subscription", "shards/coordinator/src/share/heartbeat.rs", "TOPICS_COUNT_MAX"),
+        ("Requests that wait for a share group's state operation", "shards/coordinator/src/share/state.rs", "QUEUED_COUNT_MAX"),
+        ("Partitions that a DescribeShareGroupOffsets names", "shards/broker/src/api/groups/share_offsets.rs", "PARTITIONS_COUNT_MAX"),
+        ("Subtopologies, topics and configs of a streams topology", "shards/coordinator/src/streams/validation.rs", "TOPOLOGY_ENTRIES_COUNT_MAX"),
+        ("Input partitions of a streams topology", "shards/coordinator/src/streams/topology.rs", "INPUT_PARTITIONS_COUNT_MAX"),
+        ("Bytes of a subtopology id", "shards/coordinator/src/streams/validation.rs", "SUBTOPOLOGY_ID_LEN_MAX"),
+        ("Client tags of a streams member", "shards/coordinator/src/streams/validation.rs", "CLIENT_TAGS_COUNT_MAX"),
         ("A compiled subscription regex", "shards/coordinator/src/consumer/expression.rs", "SIZE_MAX"),
         ("Names in the records of one offset commit", "shards/coordinator/src/offsets.rs", "KEYS_SIZE_MAX"),
         ("Repeated partitions in an OffsetFetch", "shards/broker/src/api/groups/offset_fetch.rs", "PARTITIONS_REPEATED_MAX"),

@@ -20,12 +20,14 @@ use crate::programs;
 use crate::report::Report;
 
 /// The groups of tests that are run by default: those about what is built.
-const GROUPS: [&str; 13] = [
+const GROUPS: [&str; 15] = [
     "@produce-fetch",
     "@requests",
     "@quorum",
     "@groups",
     "@groups-848",
+    "@share",
+    "@streams",
     "@tools-groups",
     "@transactions",
     "@topics-admin",

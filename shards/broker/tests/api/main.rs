@@ -17,6 +17,7 @@ mod fetch_sessions;
 mod groups;
 mod leaving;
 mod metadata;
+mod modern_groups;
 mod moving;
 mod odd;
 mod offsets;

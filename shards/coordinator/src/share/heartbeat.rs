@@ -155,13 +155,13 @@ fn stay(
     } else {
         find_change(groups, world, name).map(Cause::new)
     };
-    if let Some(cause) = cause {
-        bump(groups, world, name, &cause);
+    if let Some(cause) = &cause {
+        bump(groups, world, name, cause);
     }
 
     let settings = (world.group_settings)(name).share;
     maybe_assign(groups, world, name, settings.assignment_interval_ms, out);
-    let has_new_partitions = reconcile(groups, world, name, id, has_new_topics);
+    let has_new_partitions = reconcile(groups, world, name, id, cause.is_some());
     state::maybe_initialize(groups, world, name, out);
 
     let group = groups.known_mut::<Group>(name);
@@ -320,13 +320,13 @@ fn aim(
 }
 
 /// Moves the member to its target. Returns whether its partitions have changed.
-fn reconcile(groups: &mut Groups, world: &World<'_>, name: &str, id: &str, has_new_topics: bool) -> bool {
+fn reconcile(groups: &mut Groups, world: &World<'_>, name: &str, id: &str, has_new_epoch: bool) -> bool {
     let group = groups.known::<Group>(name);
     let (current, epoch) = (group.current(id), group.assignment_epoch());
-    let Some(about) = group.member(id).filter(|_| has_new_topics || current.epoch != epoch) else {
+    let Some(about) = group.member(id).filter(|_| has_new_epoch || current.epoch != epoch) else {
         return false;
     };
-    // The target may be older than the subscription.
+    // The target may be older than the subscription, or than the deletion of a topic.
     let topics = subscribed_ids(about, world);
     let mut assigned = group.target(id).map(|target| (**target).clone()).unwrap_or_default();
     assigned.retain(|topic, _| topics.contains(topic));

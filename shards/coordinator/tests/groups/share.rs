@@ -198,6 +198,14 @@ fn a_deleted_topic_leaves_its_share_groups() {
 }
 
 #[test]
+fn a_deleted_topic_leaves_a_share_members_assignment_before_the_next_target() {
+    let mut host = stable();
+    host.group_settings.share.assignment_interval_ms = 15_000;
+    host.run("forget t");
+    assert_eq!(beat(&mut host, "a", 3), Ok((3, Some(vec![]))));
+}
+
+#[test]
 fn a_share_groups_name_is_of_no_other_type() {
     let mut host = stable();
     for command in ["x beat g", "x commit g t:0=1", "x describe g", "x drop g t:0", "x show g"] {

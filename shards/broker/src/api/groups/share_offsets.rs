@@ -40,6 +40,8 @@ use crate::peers;
 const SLICE_COUNT: usize = 1_000;
 /// Groups whose partitions are listed at a time.
 const GROUPS_SLICE_COUNT: usize = 32;
+/// A request that names more partitions closes its connection. Each costs a request to a share coordinator.
+const PARTITIONS_COUNT_MAX: usize = 200_000;
 const UNKNOWN: i64 = -1;
 
 /// A request in progress.
@@ -82,7 +84,10 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::Close;
     };
     let whole = request.groups.iter().filter(|group| group.topics.is_none());
-    if repeats_count(whole.map(|group| &group.group_id)) > REPEATS_COUNT_MAX {
+    let topics = request.groups.iter().flat_map(|group| group.topics.iter().flatten());
+    if repeats_count(whole.map(|group| &group.group_id)) > REPEATS_COUNT_MAX
+        || topics.map(|topic| topic.partitions.len()).sum::<usize>() > PARTITIONS_COUNT_MAX
+    {
         return Outcome::Close;
     }
     let (mut groups, mut whole_groups) = (Vec::new(), Vec::new());
