@@ -23,7 +23,7 @@ long_parts() {
     tools:{kafka,ours,cluster} \
     container:all \
     prometheus:all quotas:all suites:{kgo,librdkafka,librdkafka-consumer} \
-    kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,tools-groups} \
+    kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
     kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl} \
     packages:{debian,cargo-install,targets} \
     appliance:qemu \

@@ -77,7 +77,7 @@ pub(super) const GROUP: &[Key] = &[
     int("streams.num.warmup.replicas", "2").at_least(0).internal().tuning(),
     list("streams.rack.aware.assignment.tags", ""),
     long("streams.acceptable.recovery.lag", "10000").at_least(0).internal(),
-    string("streams.assignor.name", "").or_null(),
+    string("streams.assignor.name", "").or_null().tuning(),
     string("errors.deadletterqueue.topic.name", ""),
     boolean("errors.deadletterqueue.copy.record.enable", "false"),
 ];
