@@ -292,3 +292,14 @@ fn the_persister_gives_up_and_says_why() {
     rig.pass(5_000);
     assert_eq!(log(&rig), "");
 }
+
+#[test]
+fn every_api_needs_cluster_action() {
+    let mut rig = Rig::shards(&[crate::acls::AUTHORIZER]);
+    crate::acls::publish(&mut rig, &crate::denied::May::NotCluster.acls());
+    rig.topic("t", TOPIC, 1);
+    rig.topic("__share_group_state", STATE, 1);
+    let codes = [initialize(&mut rig, 0, 1, 0), write(&mut rig, (1, 0), (0, 0), &[]), delete(&mut rig, 0)];
+    assert_eq!((codes, summary(&mut rig, 0).0), ([31; 3], 31));
+    assert_eq!((read(&mut rig, 0), log(&rig)), ("error 31".to_owned(), String::new()));
+}
