@@ -11,6 +11,7 @@
 //! - a dead letter may be written twice, or not at all.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 /// A record by partition and offset.
 pub type Record = (u32, i64);
@@ -39,6 +40,8 @@ pub enum Event {
     Fetch { member: u32, at_ms: i64 },
     /// The response to a ShareFetch was lost while its broker may have lived on. It may have counted a delivery of any record.
     FetchLost,
+    /// The same, where it is known which records the ShareFetch can have acquired.
+    MaybeAcquired { partition: u32, offsets: Range<i64> },
     /// The member's last ShareFetch returned a record. `leader_epoch` is that of the metadata by which it was routed.
     Acquired { member: u32, record: Record, delivery_count: i16, leader_epoch: i32, at_ms: i64 },
     /// An acknowledgement is about to be sent.
@@ -102,6 +105,10 @@ struct RecordHistory {
 #[must_use]
 pub fn check(limits: Limits, events: &[Event]) -> Vec<Violation> {
     let lost_fetches = events.iter().filter(|event| **event == Event::FetchLost).count();
+    let maybe_acquired = Vec::from_iter(events.iter().filter_map(|event| match event {
+        Event::MaybeAcquired { partition, offsets } => Some((*partition, offsets)),
+        _ => None,
+    }));
     let drained: Vec<&Event> = events.iter().filter(|event| matches!(event, Event::Drained { .. })).collect();
     let mut found = Vec::new();
     for (record, history) in by_record(limits, events) {
@@ -124,7 +131,9 @@ pub fn check(limits: Limits, events: &[Event]) -> Vec<Violation> {
             }
         }
         let count_max = deliveries.iter().map(|delivery| delivery.count).max().unwrap_or(0);
-        let is_exhausted = i64::from(count_max) + lost_fetches as i64 >= i64::from(limits.delivery_count_max);
+        let unseen = maybe_acquired.iter().filter(|it| it.0 == record.0 && it.1.contains(&record.1)).count();
+        let is_exhausted =
+            i64::from(count_max) + (lost_fetches + unseen) as i64 >= i64::from(limits.delivery_count_max);
         let is_finished = is_exhausted || deliveries.iter().any(Delivery::may_have_finished);
         if history.is_written && !is_finished && drained.contains(&&Event::Drained { partition: record.0 }) {
             found.push(Violation::Lost { record });
@@ -168,7 +177,7 @@ fn by_record(limits: Limits, events: &[Event]) -> BTreeMap<Record, RecordHistory
             Event::NotHeld { member, record } => {
                 last_delivery(&mut records, record, member).outcome = Outcome::NotHeld;
             }
-            Event::FetchLost | Event::Drained { .. } => {}
+            Event::FetchLost | Event::MaybeAcquired { .. } | Event::Drained { .. } => {}
         }
     }
     records

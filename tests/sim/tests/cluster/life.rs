@@ -38,6 +38,9 @@ pub fn run(plan: &Plan) -> Report {
     let mut life = Life::new(plan);
     life.settle();
     life.add(Client::make_topics);
+    if let Some(group) = plan.share_group {
+        life.add(|client| client.configure_share_group(group));
+    }
     life.settle();
 
     life.schedule(plan);
@@ -60,6 +63,9 @@ pub fn run(plan: &Plan) -> Report {
         client.check_transaction_states().await;
     });
     life.settle();
+    if let Some(group) = plan.share_group {
+        life.finish_share_group(group);
+    }
     life.end()
 }
 

@@ -16,6 +16,7 @@ mod life;
 mod openings;
 mod outages;
 mod plan;
+mod share;
 mod shrink;
 mod wires;
 
@@ -55,7 +56,11 @@ const MARKS: [(usize, &str); 21] = [
 
 /// Lives through a seed, without the clients and faults that `SIM_WITHOUT` names. With `SIM_SHRINK` it finds those that a failure does not need.
 fn live(seed: u64, weather: Weather) -> Report {
-    let plan = Plan::new(seed, weather);
+    live_by(Plan::new(seed, weather))
+}
+
+fn live_by(plan: Plan) -> Report {
+    let seed = plan.seed;
     let without = std::env::var("SIM_WITHOUT").unwrap_or_default();
     let mut without: Vec<usize> = without.split(',').filter_map(|part| part.parse().ok()).collect();
     let mut timing = std::env::var("SIM_TIMING").map_or(0, |timing| timing.parse().expect("a number"));

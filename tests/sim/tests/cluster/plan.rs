@@ -9,6 +9,9 @@ use sim::disk::Crash;
 use sim::faults::Kind;
 use sim::groups::{HEARTBEAT_MS, SESSION_MS};
 
+use crate::clients::MIN_ISR;
+use crate::share::ShareGroup;
+
 pub const BROKER_PORT: u16 = 9092;
 pub const CONTROLLER_PORT: u16 = 9093;
 
@@ -129,6 +132,9 @@ pub enum Work {
     Zombie,
     /// With these kinds of steps, a bit for each.
     Administer(u64),
+    ShareMember,
+    /// Follows the share group's start offsets.
+    ShareMonitor,
 }
 
 /// See the module's comment.
@@ -149,6 +155,7 @@ pub struct Plan {
     pub length_ms: u64,
     /// After the other faults, some log dirs stay full (`full_disks`).
     pub has_lasting_full_disks: bool,
+    pub share_group: Option<ShareGroup>,
 }
 
 /// One of these.
@@ -169,11 +176,15 @@ pub fn host_of(id: i32) -> String {
 
 impl Plan {
     pub fn new(seed: u64, weather: Weather) -> Self {
-        let rng = &mut Rng::new(seed);
-        // Controllers come first: how many, the first broker, and how many nodes.
         let layouts =
             [(3, 0, 3), (3, 0, 3), (3, 0, 3), (3, 0, 4), (1, 1, 4), (1, 0, 3), (3, 3, 6), (5, 1, 5)];
-        let (controllers, first_broker, count) = pick(rng, &layouts);
+        Self::with_layouts(seed, weather, &layouts)
+    }
+
+    /// A layout is the number of controllers, which come first, the first broker, and the number of nodes.
+    pub fn with_layouts(seed: u64, weather: Weather, layouts: &[(i32, i32, i32)]) -> Self {
+        let rng = &mut Rng::new(seed);
+        let (controllers, first_broker, count) = pick(rng, layouts);
         let voters: Vec<Voter> = (0..controllers).map(|id| voter(rng, id)).collect();
         let (is_synced, dynamic) = (rng.one_in(3), rng.one_in(2));
         let mut props = settings(rng, weather);
@@ -217,12 +228,21 @@ impl Plan {
             faults,
             length_ms,
             has_lasting_full_disks: false,
+            share_group: None,
         };
-        if weather == Weather::Rough {
+        if weather == Weather::Rough && count > 1 {
             plan.maybe_add_opening(rng);
             plan.has_lasting_full_disks = rng.one_in(3);
         }
         plan
+    }
+
+    pub fn replication_factor(&self) -> usize {
+        self.brokers.len().min(3)
+    }
+
+    pub fn min_isr(&self) -> usize {
+        self.brokers.len().min(MIN_ISR)
     }
 
     /// How many clients and faults there are.

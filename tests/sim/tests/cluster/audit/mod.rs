@@ -32,6 +32,7 @@ pub struct Audit {
     pub cues: Vec<(Cue, usize)>,
     pub transactions: transactions::Transactions,
     quorum: quorum::Known,
+    min_isr: usize,
     partitions: Map<PartitionKey, replicas::Known>,
     /// Those of which a leader has committed more in this turn, before it was removed.
     bequeathed: Vec<PartitionKey>,
@@ -48,6 +49,7 @@ impl Audit {
             cues: Vec::new(),
             transactions: transactions::Transactions::default(),
             quorum: quorum::Known::new(plan),
+            min_isr: plan.min_isr(),
             partitions: Map::default(),
             bequeathed: Vec::new(),
             loudness: std::env::var("SIM_LOG").map_or(0, |level| level.parse().unwrap_or(1)),

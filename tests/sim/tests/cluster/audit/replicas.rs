@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use broker::Shard;
+use broker::coordinators::{SHARE_STATE_TOPIC, TRANSACTION_TOPIC};
 use broker::messages::ids::PartitionKey;
 use broker::partitions::partition::{Partition, Role};
 use metadata::delta::Delta;
@@ -16,7 +17,7 @@ use storage::epochs::Epochs;
 
 use super::ledger::{Entry, Ledger};
 use super::{Audit, Files};
-use crate::clients::{KEPT, LOOSE, MIN_ISR};
+use crate::clients::{KEPT, LOOSE};
 use crate::cluster::Host;
 use crate::plan::Cue;
 
@@ -197,7 +198,11 @@ impl Audit {
         while let Some(key) = self.bequeathed.pop() {
             self.check_candidates(hosts, key);
         }
-        for partition in shard.partitions().open() {
+        // On one node a decision and its markers are committed in the same turn.
+        let of = |is_state| {
+            shard.partitions().open().filter(move |it| (&*it.topic == TRANSACTION_TOPIC) == is_state)
+        };
+        for partition in of(true).chain(of(false)) {
             let (now, key) = (Replica::of(partition), partition.key);
             let known = self.partitions.entry(key).or_default();
             if now.role == Role::Offline {
@@ -273,7 +278,7 @@ impl Audit {
         let noted = log.epochs().latest().map(|latest| Role::Leader(latest.epoch));
         assert_eq!(noted, Some(now.role), "P8 a leader has not noted where its epoch begins: {at}");
         let own = if log.config().flush_messages == 1 { log.synced_end() } else { log.end() };
-        let is_due = isr.members.len() >= MIN_ISR && isr.replicated(own).0 > now.hw;
+        let is_due = isr.members.len() >= self.min_isr && isr.replicated(own).0 > now.hw;
         assert!(!is_due, "L1 a high watermark waits for nobody: {at}");
         let state = self.image.partition(key.topic, key.partition);
         if let Some(state) = state.filter(|state| now.role == Role::Leader(state.leader_epoch)) {
@@ -292,6 +297,10 @@ impl Audit {
     ) -> bool {
         let known = self.partitions.entry(partition.key).or_default();
         let (now, is_compacted) = (Replica::of(partition), is_internal(&partition.topic));
+        if &*partition.topic == SHARE_STATE_TOPIC && now.start > known.deleted {
+            known.deleted = now.start;
+            *self.marks.entry("share state is pruned").or_default() += 1;
+        }
         assert!(now.start <= known.deleted || is_compacted, "S9 records are deleted unasked: {at}");
         let (mut next, mut has_grown) = (known.compared[number].min(now.hw).max(now.start), false);
         // A follower that knows of a hole fetches it again; the rest is compared then.
@@ -327,7 +336,7 @@ impl Audit {
         known.compared[number] = next;
         if has_grown {
             let holders = known.reached.iter().filter(|end| **end >= next).count();
-            assert!(holders >= MIN_ISR, "P11 too few have what is committed: {at}");
+            assert!(holders >= self.min_isr, "P11 too few have what is committed: {at}");
         }
         if &*partition.topic == KEPT && now.hw == known.ledger.end() && matches!(now.role, Role::Leader(_)) {
             let first_open = known.open.values().min().copied().unwrap_or(now.hw);
@@ -399,7 +408,7 @@ impl Audit {
                 .iter()
                 .all(|id| is_alive(id) && state.replicas.contains(id) && !state.elr.contains(id))
                 && (!state.has_leader() || state.isr.contains(&state.leader))
-                && (state.isr.len() < MIN_ISR || state.elr.is_empty());
+                && (state.isr.len() < self.min_isr || state.elr.is_empty());
             assert!(is_sound, "P5 an ISR that cannot be: {}-{partition} {}", topic.name, describe(state));
             self.check_candidates(hosts, PartitionKey { topic: topic.id, partition });
         }

@@ -21,7 +21,7 @@ use sim::assemble::CLUSTER;
 use sim::groups::TOPICS;
 use sim::notes::Verdict;
 
-use super::{Client, KEPT, LOOSE, MIN_ISR, TRIMMED, WAIT_MS, judge, partitions_of};
+use super::{Client, DEAD_LETTERS, KEPT, LOOSE, TRIMMED, WAIT_MS, judge, partitions_of};
 use crate::plan::{CONTROLLER_PORT, below_any, host_of, pick};
 
 /// All topics, with their partitions.
@@ -61,7 +61,7 @@ impl Client {
         }
     }
 
-    async fn tell<'m, Q: Request<'m> + std::fmt::Debug>(&mut self, version: i16, request: &Q) {
+    pub(super) async fn tell<'m, Q: Request<'m> + std::fmt::Debug>(&mut self, version: i16, request: &Q) {
         let broker = self.any_broker();
         self.say(format_args!("tells {broker} {request:?}"));
         self.ask(broker, version, request, |_, _| ()).await;
@@ -73,13 +73,14 @@ impl Client {
     }
 
     /// With segments of a few batches.
-    async fn make_topic(&mut self, name: &'static str, num_partitions: i32) {
-        let min_isr = if name == LOOSE { 1 } else { MIN_ISR }.to_string();
+    pub(super) async fn make_topic(&mut self, name: &'static str, num_partitions: i32) {
+        let min_isr = if name == LOOSE { 1 } else { self.world().cluster.plan.min_isr() }.to_string();
         let mut configs = vec![("internal.segment.bytes", "4000"), ("min.insync.replicas", &min_isr)];
         // A start looks at a segment from its last index entry on.
         configs.push(("index.interval.bytes", pick(&mut self.rng, &["100", "4096"])));
         match name {
             KEPT | TRIMMED => {}
+            DEAD_LETTERS => configs.push(("errors.deadletterqueue.group.enable", "true")),
             LOOSE => configs.push(("unclean.leader.election.enable", "true")),
             _ => configs.extend([("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", "0.01")]),
         }
@@ -89,7 +90,7 @@ impl Client {
         let topic = CreatableTopic {
             name: name.into(),
             num_partitions,
-            replication_factor: 3,
+            replication_factor: self.world().cluster.plan.replication_factor() as i16,
             configs: configs.collect(),
             ..Default::default()
         };

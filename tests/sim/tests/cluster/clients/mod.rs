@@ -7,6 +7,8 @@ mod admin;
 mod member;
 mod producer;
 mod reader;
+mod share_admin;
+mod share_member;
 mod transactions;
 mod zombie;
 
@@ -31,6 +33,7 @@ use sim::queue::{MS, Thing};
 
 use crate::cluster::Cluster;
 use crate::plan::{Weather, Work, pick};
+use crate::share::ShareHistory;
 
 /// The topic that keeps all its records; the history is about it.
 pub const KEPT: &str = TOPICS[0].0;
@@ -38,7 +41,9 @@ pub const KEPT: &str = TOPICS[0].0;
 pub const TRIMMED: &str = TOPICS[1].0;
 /// The one without promises: `acks=1`, unclean elections, and it is deleted and made again.
 pub const LOOSE: &str = "loose";
-/// `min.insync.replicas` of all others.
+/// The share group's dead-letter topic.
+pub const DEAD_LETTERS: &str = "dlq.t";
+/// `min.insync.replicas` of all others, where there is more than one broker.
 pub const MIN_ISR: usize = 2;
 /// How long a broker may make a request wait, and how long a client waits for the answer.
 const WAIT_MS: i32 = 2_000;
@@ -50,6 +55,7 @@ pub struct World {
     pub notes: Notes,
     pub book: Book,
     pub members: Vec<Member>,
+    pub share: ShareHistory,
     /// What has reached each client.
     pub inboxes: Vec<VecDeque<Heard>>,
     /// When faults come, from the first to the last.
@@ -112,6 +118,7 @@ impl World {
             notes: Notes::default(),
             book,
             members: Vec::new(),
+            share: ShareHistory::default(),
             inboxes: Vec::new(),
             faults_at: Vec::new(),
             ends_at: u64::MAX,
@@ -158,6 +165,8 @@ impl Client {
             Work::Member => self.take_part().await,
             Work::Zombie => self.haunt().await,
             Work::Administer(kinds) => self.administer(kinds).await,
+            Work::ShareMember => self.consume_shared().await,
+            Work::ShareMonitor => self.monitor_share_group().await,
         }
     }
 
@@ -275,7 +284,7 @@ impl Client {
             let (broker, request) =
                 (self.any_broker(), MetadataRequest { topics: None, ..Default::default() });
             self.ask(broker, 12, &request, |client, answer| {
-                for name in [KEPT, TRIMMED, LOOSE] {
+                for name in [KEPT, TRIMMED, LOOSE, DEAD_LETTERS] {
                     let Some(told) = answer.topics.iter().find(|told| told.name.as_deref() == Some(name))
                     else {
                         continue;
