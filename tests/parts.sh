@@ -13,13 +13,13 @@ LONG_ONLY="prometheus quotas suites kafka-tests appliance bench year"
 
 long_parts() {
   printf '%s\n' \
-    sim:{node,groups,transactions,crashes,directories,cluster,bugs} \
+    sim:{node,groups,transactions,crashes,directories,cluster,share,bugs} \
     it:{limits,group-crash,faults,kills-1,kills-2,glommio} \
     cases:slow smoke:{all,scram,mtls} transactions:all \
     clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic} \
     programs:{pipeline,streams,connect,spring,flink,spark,debezium,mirror} \
-    cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured} \
-    exchange:{untouched,stop,kill-1,kill-2,older} \
+    cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,groups} \
+    exchange:{untouched,groups,stop,kill-1,kill-2,older} \
     tools:{kafka,ours,cluster} \
     container:all \
     prometheus:all quotas:all suites:{kgo,librdkafka,librdkafka-consumer} \
@@ -126,6 +126,7 @@ long_part() {
     sim:cluster)
       ROUGH_SEEDS=${ROUGH_SEEDS:-1000} CALM_SEEDS=${CALM_SEEDS:-100} TWICE_SEEDS=${TWICE_SEEDS:-200} \
         lives --test cluster -- --skip bugs::;;
+    sim:share) SHARE_SEEDS=${SHARE_SEEDS:-1000} lives --test cluster share::;;
     sim:bugs) lives --test cluster bugs::;;
     it:limits) LIMITS_FULL=1 it --test hostile_limits;;
     it:group-crash) GROUP_CRASH_SECONDS=600 it --test group_crash;;
@@ -136,9 +137,11 @@ long_part() {
     smoke:scram | smoke:mtls) compat smoke "$2";;
     cases:* | smoke:* | transactions:*) compat "$1" --full;;
     # The number of kills is also the seed.
+    cluster:groups) compat share-streams mixed;;
     cluster:kills-*) CLUSTER_KILLS=$((248 + ${2#kills-})) compat cluster kills --full;;
     clients:* | programs:* | cluster:*) compat "$1" "$2" --full;;
     exchange:untouched) compat untouched;;
+    exchange:groups) compat share-streams handover;;
     exchange:stop) compat rounds stop --full;;
     exchange:kill-*) ROUNDS_SEED=$((5 * ${2#kill-} - 3)) ROUNDS_SEEDS=5 compat rounds kill --full;;
     exchange:older) ROUNDS_SEED=12 compat rounds 4.0 3.9 3.6 --full;;
@@ -164,7 +167,7 @@ long_part() {
     # A part as it will run in a year. Cargo and the compiler keep the real time, and elapsed time runs as usual.
     year:*)
       need faketime
-      unset SIM_SEEDS GROUPS_SEEDS TRANSACTIONS_SEEDS CRASHES_SEEDS DAMAGES_SEEDS ROUGH_SEEDS CALM_SEEDS TWICE_SEEDS
+      unset SIM_SEEDS GROUPS_SEEDS TRANSACTIONS_SEEDS CRASHES_SEEDS DAMAGES_SEEDS ROUGH_SEEDS CALM_SEEDS TWICE_SEEDS SHARE_SEEDS
       FAKETIME_DONT_FAKE_MONOTONIC=1 CARGO_RUNNER="target.'cfg(unix)'.runner = ['faketime', '+1 year']" short_part "$2";;
   esac
 }

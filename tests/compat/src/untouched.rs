@@ -1,4 +1,4 @@
-//! What Corelog keeps and does not serve is handed back: Kafka says the same of ACLs, SCRAM credentials, delegation tokens and share
+//! Stored state is handed back unchanged: Kafka says the same of ACLs, SCRAM credentials, delegation tokens and share
 //! groups before and after Corelog has had its directory, and has written the metadata snapshot that Kafka starts from.
 
 use crate::exchange::{kafka, said};

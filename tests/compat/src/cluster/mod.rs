@@ -12,6 +12,7 @@ use crate::report::Report;
 use it::cluster::{BOTH, BROKER, CONTROLLER, Voters};
 use protocol::Rng;
 use stage::Program::{self, Corelog, Earlier, Kafka};
+pub use stage::kafka_tool;
 use stage::{End, Stage};
 
 const KAFKA: Program = Kafka("4.4.0");

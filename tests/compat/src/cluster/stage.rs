@@ -249,7 +249,8 @@ impl Stage {
     }
 }
 
-fn kafka_tool(version: &str) -> Command {
+/// Runs one of the tools of this version of Apache Kafka.
+pub fn kafka_tool(version: &str) -> Command {
     let mut command = Command::new(here().join("peer/kafka"));
     command.arg("tool").env("KAFKA_VERSION", version).env("TOOL_HEAP", "384m");
     command
