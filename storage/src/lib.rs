@@ -16,6 +16,7 @@ pub mod lookup;
 pub mod meta_properties;
 pub mod names;
 pub mod producers;
+pub mod remote;
 pub mod search;
 pub mod segment;
 pub mod snapshot;
