@@ -49,7 +49,6 @@ const SECTIONS: [(&str, &[Limit]); 6] = [
     ]),
     ("Node and storage", &[
         ("Shards", "shards/src/cpus.rs", "SHARDS_MAX"),
-        ("Space preallocated ahead of a segment", "shards/broker/src/partitions/partition.rs", "PREALLOCATION_BYTES_MAX"),
         ("A decompressed batch that can be compacted", "storage/src/jobs/clean/filter.rs", "UNPACKED_BYTES_MAX"),
         ("Log messages waiting for a slow reader", "src/log/writer.rs", "QUEUE_BYTES_MAX"),
         ("`server.log`, before it is rolled", "src/start_script.rs", "SERVER_LOG_BYTES_MAX"),
