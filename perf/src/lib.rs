@@ -30,6 +30,7 @@ pub mod runtimes;
 pub mod scrape;
 pub mod security;
 pub mod servers;
+pub mod share;
 pub mod side_by_side;
 pub mod sys;
 pub mod template;

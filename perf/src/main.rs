@@ -18,7 +18,7 @@ use perf::servers::{self, Server};
 use perf::sys::Cpus;
 use perf::transactions;
 use perf::work::{self, Shape, Work};
-use perf::{growth, idle, recovery, runtimes, scrape, security};
+use perf::{growth, idle, recovery, runtimes, scrape, security, share};
 
 const HELP: &str = "\
 perf headline [--quick] [--only ROW,...] [--render] [--servers bare,corelog,kafka] [--rounds N] [--seconds S]
@@ -52,6 +52,10 @@ perf transactions [--servers corelog,kafka] [--producers 1,64] [--rounds N] [--s
 perf groups [--quick] [--servers corelog,kafka] [--members N] [--partitions N] [--rounds N] [--seconds S] [--binary FILE]
                   [--warm-seconds S] [--no-tuning] [--dir DIR] [--no-save] [--note TEXT]
         how long groups take to come to rest in both protocols, offsets committed a second, how long a coordinator loads
+perf share [--quick] [--servers corelog,kafka] [--rounds N] [--seconds S] [--warm-seconds S] [--no-tuning]
+                  [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
+        share groups: records acknowledged a second by 1 and by 100 consumers of one partition, the time from produce to
+        delivery, and the memory of an idle share-partition; --quick is a trial
 perf compaction [--quick] [--servers corelog,kafka] [--mib N] [--seconds S] [--binary FILE] [--dir DIR] [--no-preheat]
                   [--warm-seconds S] [--no-tuning] [--no-save] [--note TEXT]
         what a core compacts in a second, and what small produces feel meanwhile
@@ -113,6 +117,7 @@ fn main() -> ExitCode {
             "many" => many(&options),
             "transactions" => small_transactions(&options),
             "groups" => groups(&options),
+            "share" => share(&options),
             "compaction" => compaction(&options),
             "bare" => bare(&options),
             _ => load(&options),
@@ -368,6 +373,19 @@ fn groups(options: &Options<'_>) -> io::Result<()> {
         starts: if is_quick { 1 } else { 3 },
     };
     options.conclude(&run.setup, groups::compare(&run))
+}
+
+fn share(options: &Options<'_>) -> io::Result<()> {
+    let is_quick = options.has("--quick");
+    let run = share::Run {
+        setup: options.setup()?,
+        baseline: options.baseline(if is_quick { 2.0 } else { 90.0 })?,
+        rounds: options.positive("--rounds", if is_quick { 1 } else { 3 })?,
+        seconds: options.positive("--seconds", if is_quick { 0.5 } else { 1.5 })?,
+        backlog_batches_count: if is_quick { 8_000 } else { 30_000 },
+        idle_groups_count: if is_quick { 100 } else { 400 },
+    };
+    options.conclude(&run.setup, share::compare(&run))
 }
 
 fn compaction(options: &Options<'_>) -> io::Result<()> {

@@ -492,6 +492,9 @@ impl Window {
         if self.ranges.first().is_some_and(|range| range.state == State::Done) {
             self.start = self.ranges.remove(0).end;
         }
+        if self.ranges.is_empty() {
+            self.shrink();
+        }
     }
 }
 
