@@ -105,9 +105,9 @@ pub static TABLE: &[Metric] = table! {
     gauge("kafka.network:type=RequestChannel,name=RequestQueueSize", |v, out| one(out, sum(v, |core| core.loop_.lane_backlog)));
     /// Always 0: there is no response queue.
     gauge("kafka.network:type=RequestChannel,name=ResponseQueueSize", |_, out| one(out, 0_u64));
-    /// Produce and Fetch requests that await their response.
+    /// Produce, Fetch and ShareFetch requests that await their response.
     gauge("kafka.server:type=DelayedOperationPurgatory,name=PurgatorySize,delayedOperation=*", delayed);
-    /// Produce and Fetch requests that await their response. Equals the purgatory size.
+    /// Produce, Fetch and ShareFetch requests that await their response. Equals the purgatory size.
     gauge("kafka.server:type=DelayedOperationPurgatory,name=NumDelayedOperations,delayedOperation=*", delayed);
     /// Fetch requests that waited for their whole maximum wait time.
     meter("kafka.server:type=DelayedFetchMetrics,name=ExpiresPerSec,fetcherType=*", "requests", |v, out| {
@@ -127,6 +127,56 @@ pub static TABLE: &[Metric] = table! {
     attribute("kafka.server:type=client-metrics", "instance-count", |v, out| one(out, of_shards(v, |s| s.telemetry_instances)));
     /// PushTelemetry requests with an unknown subscription id.
     total("kafka.server:type=client-metrics", "unknown-subscription-request-count", |v, out| one(out, of_shards(v, |s| s.telemetry_unknown_subscriptions)));
+    // Share sessions and share-partitions (KIP-932).
+    /// ShareFetch responses with records or an error, counted once for each topic.
+    meter("kafka.server:type=BrokerTopicMetrics,name=TotalShareFetchRequestsPerSec", "requests", |v, out| all(v, out, |t| t.share_fetches)).of_topics();
+    /// ShareFetch responses with records or an error, counted once for each topic.
+    meter("kafka.server:type=BrokerTopicMetrics,name=TotalShareFetchRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.share_fetches)).of_topics();
+    /// ShareFetch responses with an error, counted once for each topic.
+    meter("kafka.server:type=BrokerTopicMetrics,name=FailedShareFetchRequestsPerSec", "requests", |v, out| all(v, out, |t| t.failed_share_fetches)).of_topics();
+    /// ShareFetch responses with an error, counted once for each topic.
+    meter("kafka.server:type=BrokerTopicMetrics,name=FailedShareFetchRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_share_fetches)).of_topics();
+    /// Requests with acknowledgements, counted once for each topic.
+    meter("kafka.server:type=BrokerTopicMetrics,name=TotalShareAcknowledgementRequestsPerSec", "requests", |v, out| all(v, out, |t| t.share_acknowledgements)).of_topics();
+    /// Requests with acknowledgements, counted once for each topic.
+    meter("kafka.server:type=BrokerTopicMetrics,name=TotalShareAcknowledgementRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.share_acknowledgements)).of_topics();
+    /// Requests with an acknowledgement that failed, counted once for each topic.
+    meter("kafka.server:type=BrokerTopicMetrics,name=FailedShareAcknowledgementRequestsPerSec", "requests", |v, out| all(v, out, |t| t.failed_share_acknowledgements)).of_topics();
+    /// Requests with an acknowledgement that failed, counted once for each topic.
+    meter("kafka.server:type=BrokerTopicMetrics,name=FailedShareAcknowledgementRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_share_acknowledgements)).of_topics();
+    /// Records that share consumers have acknowledged, by type.
+    meter("kafka.server:type=ShareGroupMetrics,name=RecordAcknowledgementsPerSec,ackType=*", "records", |v, out| {
+        out(&["Accept"], of_shards(v, |s| s.share.acknowledged[1]).into());
+        out(&["Release"], of_shards(v, |s| s.share.acknowledged[2]).into());
+        out(&["Reject"], of_shards(v, |s| s.share.acknowledged[3]).into());
+        out(&["Renew"], of_shards(v, |s| s.share.acknowledged[4]).into());
+    });
+    /// Time to load a share-partition, in milliseconds.
+    histogram("kafka.server:type=ShareGroupMetrics,name=PartitionLoadTimeMs", |v, out| {
+        let mut all = Histogram::default();
+        v.cores.iter().for_each(|core| all.add(&core.report.share_loads));
+        out(&[], Value::Spread(&all, 1.0));
+    });
+    /// Open share sessions.
+    gauge("kafka.server:type=ShareSessionCache,name=ShareSessionsCount", |v, out| one(out, of_shards(v, |s| s.share.sessions)));
+    /// Partitions in all share sessions.
+    gauge("kafka.server:type=ShareSessionCache,name=SharePartitionsCount", |v, out| one(out, of_shards(v, |s| s.share.session_partitions)));
+    /// Share sessions that ended because their connection closed.
+    meter("kafka.server:type=ShareSessionCache,name=ShareSessionEvictionsPerSec", "evictions", |v, out| one(out, of_shards(v, |s| s.share.sessions_evicted)));
+    /// ShareFetch requests that waited for their whole maximum wait time, counted once for each shard they waited on.
+    meter("kafka.server:type=DelayedShareFetchMetrics,name=ExpiresPerSec", "requests", |v, out| one(out, of_shards(v, |s| s.share.fetches_expired)));
+    /// Share-partitions in memory.
+    gauge("corelog.server:type=SharePartitions,name=Loaded", |v, out| one(out, of_shards(v, |s| s.share.partitions)));
+    /// Records whose acquisition lock has timed out.
+    meter("corelog.server:type=SharePartitions,name=AcquisitionLockTimeoutPerSec", "records", |v, out| one(out, of_shards(v, |s| s.share.locks_expired)));
+    /// Writes of share-partition state that failed.
+    meter("corelog.server:type=SharePartitions,name=FailedWritesPerSec", "writes", |v, out| one(out, of_shards(v, |s| s.share.failed_writes)));
+    /// Records written to dead-letter topics.
+    meter("corelog.server:type=SharePartitions,name=DeadLettersPerSec", "records", |v, out| one(out, of_shards(v, |s| s.share.dead_letters)));
+    /// Produce requests to dead-letter topics.
+    meter("corelog.server:type=SharePartitions,name=DeadLetterProduceRequestsPerSec", "requests", |v, out| one(out, of_shards(v, |s| s.share.dead_letter_produces)));
+    /// Produce requests to dead-letter topics that failed.
+    meter("corelog.server:type=SharePartitions,name=DeadLetterFailedProduceRequestsPerSec", "requests", |v, out| one(out, of_shards(v, |s| s.share.dead_letter_failed_produces)));
     // Connections, and how busy the cores are that serve them.
     /// Open connections, by listener and core.
     attribute("kafka.server:type=socket-server-metrics,listener=*,networkProcessor=*", "connection-count", |v, out| traffic(v, out, |t| t.opened + t.moved_in - t.closed - t.moved_out));
@@ -528,6 +578,8 @@ pub static TABLE: &[Metric] = table! {
         out(&["listing", "queue-full"], sum(v, |core| core.report.refused.listings).into());
         out(&["topic-creation", "queue-full"], sum(v, |core| core.report.refused.topic_creations).into());
         out(&["fetch-wait", "no-room"], sum(v, |core| core.report.refused.fetch_waits).into());
+        out(&["share-fetch", "no-room"], of_shards(v, |s| s.share.rejected).into());
+        out(&["dead-letter", "unwritable"], of_shards(v, |s| s.share.dead_letters_dropped).into());
         out(&["controller-request", "backlog"], sum(v, |core| core.report.quorum.as_ref().map_or(0, |q| q.backlog_refusals)).into());
         out(&["quota-usage", "no-room"], of_shards(v, |s| s.quotas_uncounted).into());
         out(&["fetch-session", "no-room"], of_shards(v, |s| s.fetch_session_evictions).into());
@@ -726,7 +778,7 @@ fn throttles(api: &ApiCounts) -> Histogram {
 
 /// Requests that wait for others than the core that has taken them up.
 fn delayed(view: &View, out: &mut Out<'_>) {
-    for name in ["Fetch", "Produce"] {
+    for name in ["Fetch", "Produce", "ShareFetch"] {
         let api = view.apis.get(name);
         let waiting = |api: &ApiCounts| api.requests.iter().sum::<u64>().saturating_sub(api.times.count());
         out(&[name], api.map_or(0, waiting).into());

@@ -30,6 +30,9 @@ const SECTIONS: [(&str, &[Limit]); 6] = [
         ("A compiled subscription regex", "shards/coordinator/src/consumer/expression.rs", "SIZE_MAX"),
         ("Names in the records of one offset commit", "shards/coordinator/src/offsets.rs", "KEYS_SIZE_MAX"),
         ("Repeated partitions in an OffsetFetch", "shards/broker/src/api/groups/offset_fetch.rs", "PARTITIONS_REPEATED_MAX"),
+        ("Partitions in one share session", "shards/broker/src/share/sessions.rs", "SESSION_PARTITIONS_COUNT_MAX"),
+        ("Partitions in all share sessions of a broker", "shards/broker/src/share/sessions.rs", "ALL_PARTITIONS_COUNT_MAX"),
+        ("Share-partitions in the memory of one shard", "shards/broker/src/share/mod.rs", "PARTITIONS_COUNT_MAX"),
         ("Filters in a ListTransactions", "shards/broker/src/api/transactions/administration.rs", "FILTERS_COUNT_MAX"),
     ]),
     ("Metadata", &[

@@ -64,6 +64,8 @@ pub struct Metrics {
     pub refused: RefusedCounts,
     pub deferred: DeferredCounts,
     pub share: ShareCounts,
+    /// How long share-partitions took to load, in milliseconds.
+    pub share_loads: Histogram,
     /// By `CoordinatorKind`.
     pub loads: [LoadTimes; 3],
     /// Of WriteShareGroupState, per partition, from its arrival at the coordinator to its response.
@@ -91,7 +93,6 @@ pub struct ShareCounts {
     /// Sessions and share-partitions beyond their limits.
     pub rejected: u64,
     pub failed_writes: u64,
-    pub loads: LoadTimes,
     pub dead_letters: u64,
     /// Offsets that were archived without their dead letter.
     pub dead_letters_dropped: u64,
@@ -101,7 +102,6 @@ pub struct ShareCounts {
     pub sessions: u64,
     pub session_partitions: u64,
     pub partitions: u64,
-    pub pending_fetches: u64,
 }
 
 /// Authorization checks by outcome, including those that only filter a list.

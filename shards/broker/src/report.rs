@@ -70,6 +70,8 @@ pub struct CoreReport {
     /// How long syncs of logs took, in microseconds.
     pub syncs: Histogram,
     /// See [`Metrics`].
+    pub share_loads: Histogram,
+    /// See [`Metrics`].
     pub fetches_expired: u64,
     /// See [`Metrics`].
     pub produces_expired: u64,
@@ -261,6 +263,7 @@ impl CoreReport {
         Box::new(Self {
             apis: node.metrics.apis().map(|(key, api)| (key, node.metrics.whole(key, api))).collect(),
             syncs: syncs.clone(),
+            share_loads: node.metrics.share_loads.clone(),
             fetches_expired: *fetches_expired,
             produces_expired: *produces_expired,
             replication: node.metrics.replication,

@@ -257,7 +257,6 @@ impl Shares {
             sessions: self.sessions.count as u64,
             session_partitions: self.sessions.partitions_count as u64,
             partitions: self.partitions.len() as u64,
-            pending_fetches: self.fetches.len() as u64,
             ..node.metrics.share
         }
     }

@@ -354,7 +354,7 @@ impl SharePartition {
             Stage::WritingStart => "set the start offset of a new share-partition",
             _ => "loaded share-partition",
         };
-        turn.node.metrics.share.loads.record(turn.now.mono.since(self.busy_since).as_millis() as u64);
+        turn.node.metrics.share_loads.record(turn.now.mono.since(self.busy_since).as_millis() as u64);
         let fields =
             [("start", self.window.start().to_string()), ("state.epoch", self.state_epoch.to_string())];
         self.log(turn, Level::Info, message, &fields);

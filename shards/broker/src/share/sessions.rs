@@ -13,7 +13,7 @@ use crate::messages::ids::PartitionKey;
 use crate::messages::share::{ConnectionTag, Holder, SessionRequest, SessionState, SessionUpdate};
 
 /// About 40 MB.
-const PARTITIONS_COUNT_MAX: usize = 2_000_000;
+const ALL_PARTITIONS_COUNT_MAX: usize = 2_000_000;
 /// Every ShareFetch walks the partitions of its session.
 const SESSION_PARTITIONS_COUNT_MAX: usize = 50_000;
 
@@ -68,7 +68,7 @@ impl Sessions {
             Some(update) if epoch > 0 => apply(before, update),
             _ => (before, Vec::new()),
         };
-        if partitions.len() > SESSION_PARTITIONS_COUNT_MAX.min(PARTITIONS_COUNT_MAX - others_count) {
+        if partitions.len() > SESSION_PARTITIONS_COUNT_MAX.min(ALL_PARTITIONS_COUNT_MAX - others_count) {
             return Err(ErrorCode::ShareSessionLimitReached);
         }
         self.partitions_count = others_count + partitions.len();
