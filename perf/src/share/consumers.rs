@@ -67,7 +67,10 @@ impl Shape {
 /// Makes `request` the next one of its session, which accepts the records of `response`. Returns their count.
 pub fn accept(request: &mut ShareFetchRequest<'_>, response: &ShareFetchResponse<'_>) -> io::Result<u64> {
     let rows = response.responses.iter().flat_map(|topic| &topic.partitions);
-    let mut codes = rows.clone().flat_map(|row| [row.error_code, row.acknowledge_error_code]).chain([response.error_code]);
+    let mut codes = rows
+        .clone()
+        .flat_map(|row| [row.error_code, row.acknowledge_error_code])
+        .chain([response.error_code]);
     if let Some(code) = codes.find(|code| *code != 0) {
         return Err(io::Error::other(format!("a ShareFetch failed with error {code}")));
     }
@@ -91,7 +94,8 @@ pub fn accept(request: &mut ShareFetchRequest<'_>, response: &ShareFetchResponse
 impl Consumers {
     pub fn connect(at: SocketAddr, group: &str, topic: &Topic, shape: Shape) -> io::Result<Self> {
         let epoll = Epoll::new()?;
-        let member = |token| Ok((Pipe::connect(at, &epoll, token, vec![Vec::new()])?, shape.request(group, topic)));
+        let member =
+            |token| Ok((Pipe::connect(at, &epoll, token, vec![Vec::new()])?, shape.request(group, topic)));
         let members = (0..shape.consumers).map(member).collect::<io::Result<_>>()?;
         Ok(Self { epoll, members })
     }
@@ -112,7 +116,13 @@ impl Consumers {
 
     /// Produces single records at `rate`, and measures from the time each was due until it is delivered. The first quarter of a
     /// second is not counted. The thread never sleeps, so that no wake-up of its own is measured.
-    pub fn follow(mut self, at: SocketAddr, topic: &Topic, rate: f64, nanoseconds: u64) -> io::Result<Outcome> {
+    pub fn follow(
+        mut self,
+        at: SocketAddr,
+        topic: &Topic,
+        rate: f64,
+        nanoseconds: u64,
+    ) -> io::Result<Outcome> {
         let (batch, token) = (Batch::new(1, super::VALUE_SIZE), self.members.len());
         let frames = vec![ProduceFrame::new(topic, 0, &batch); PRODUCES_IN_FLIGHT_MAX];
         let mut producer = Pipe::connect(at, &self.epoll, token, frames)?;
@@ -125,12 +135,16 @@ impl Consumers {
         while due_at(arrived) < end {
             let now = clock::now();
             if now > end + STALL {
-                return Err(io::Error::other(format!("{} of {sent} records have not arrived", sent - arrived)));
+                return Err(io::Error::other(format!(
+                    "{} of {sent} records have not arrived",
+                    sent - arrived
+                )));
             }
             while due_at(sent) < end.min(now)
                 && let Some(slot) = producer.queue()
             {
-                let patch = Patch { timestamp: clock::wall_ms(), producer: (-1, -1, -1), stamp: Some(due_at(sent)) };
+                let patch =
+                    Patch { timestamp: clock::wall_ms(), producer: (-1, -1, -1), stamp: Some(due_at(sent)) };
                 slot.frame.patch(sent as i32, &patch);
                 producer.flush(&self.epoll)?;
                 sent += 1;
@@ -143,7 +157,9 @@ impl Consumers {
                 }
                 arrived += self.receive(event.token(), |records| {
                     let now = clock::now();
-                    let stamps = Batches::new(records).map_while(Result::ok).filter_map(|it| batch.stamp_of(it.bytes()));
+                    let stamps = Batches::new(records)
+                        .map_while(Result::ok)
+                        .filter_map(|it| batch.stamp_of(it.bytes()));
                     for stamp in stamps.filter(|stamp| *stamp >= from) {
                         outcome.count(1, 0, now.saturating_sub(stamp));
                     }
@@ -168,7 +184,11 @@ impl Consumers {
             let mut reader = Reader::new(frame);
             read_response_header(&mut reader, ApiKey::ShareFetch, VERSION).map_err(io::Error::other)?;
             let response = ShareFetchResponse::decode(&mut reader, VERSION).map_err(io::Error::other)?;
-            response.responses.iter().flat_map(|topic| &topic.partitions).for_each(|row| on_records(&row.records));
+            response
+                .responses
+                .iter()
+                .flat_map(|topic| &topic.partitions)
+                .for_each(|row| on_records(&row.records));
             count = accept(request, &response)?;
             Ok(())
         })?;

@@ -81,13 +81,20 @@ const DRAINS: [(&str, Shape); 3] = [
 
 pub fn compare(run: &Run) -> io::Result<Report> {
     let frame = run.setup.begin()?;
-    let mut report = Report { frame, run: run.clone(), samples: Vec::new(), idle_bytes: None, warm_ups: Vec::new() };
+    let mut report =
+        Report { frame, run: run.clone(), samples: Vec::new(), idle_bytes: None, warm_ups: Vec::new() };
     Cpus::one(GENERATOR_CPU).enter()?;
     for server in run.setup.brokers() {
         let running = start(run, server)?;
-        let backlog = fill(&running, 1, Batch::new(BATCH_RECORDS_COUNT as usize, VALUE_SIZE), run.backlog_batches_count)?;
+        let backlog = fill(
+            &running,
+            1,
+            Batch::new(BATCH_RECORDS_COUNT as usize, VALUE_SIZE),
+            run.backlog_batches_count,
+        )?;
         let mut warmed = run.baseline.warm_on(&[&running], || {
-            round(run, &running, &backlog, run.baseline.work_seconds(DRAINS.len() + 1).min(run.seconds)).map(drop)
+            round(run, &running, &backlog, run.baseline.work_seconds(DRAINS.len() + 1).min(run.seconds))
+                .map(drop)
         })?;
         for _ in 0..run.rounds {
             for sample in warmed.during(|| round(run, &running, &backlog, run.seconds))? {
@@ -125,7 +132,8 @@ fn discard(running: Running) -> io::Result<()> {
 fn fill(running: &Running, partitions: i32, batch: Batch, batches_count: u64) -> io::Result<Topic> {
     let topic = create_topic(&mut connect(running.at)?, "share", partitions)?;
     let (at, connections, until) = (running.at.into(), partitions as usize, Until::Count(batches_count));
-    let load = Producing { at, topic, batch, connections, in_flight: 4, producers: Vec::new(), rate: None, until };
+    let load =
+        Producing { at, topic, batch, connections, in_flight: 4, producers: Vec::new(), rate: None, until };
     produce::run(&load)?;
     Ok(load.topic)
 }
@@ -135,14 +143,20 @@ fn new_group(running: &Running, topic: &Topic) -> io::Result<String> {
     let (group, mut connection) = (format!("perf-{}", clock::now()), connect(running.at)?);
     let find = FindCoordinatorRequest { coordinator_keys: vec![group.clone().into()], ..Default::default() };
     persist(|| of_code(connection.call_highest(&find)?.coordinators[0].error_code))?;
-    let partition = |partition_index| AlterShareGroupOffsetsRequestPartition { partition_index, start_offset: 0 };
+    let partition =
+        |partition_index| AlterShareGroupOffsetsRequestPartition { partition_index, start_offset: 0 };
     let partitions = (0..topic.partitions).map(partition).collect();
-    let topics = vec![AlterShareGroupOffsetsRequestTopic { topic_name: topic.name.clone().into(), partitions }];
+    let topics =
+        vec![AlterShareGroupOffsetsRequestTopic { topic_name: topic.name.clone().into(), partitions }];
     let request = AlterShareGroupOffsetsRequest { group_id: group.clone().into(), topics };
     persist(|| {
         let response = connection.call(&request, 0)?;
         of_code(response.error_code)?;
-        response.responses.iter().flat_map(|topic| &topic.partitions).try_for_each(|row| of_code(row.error_code))
+        response
+            .responses
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .try_for_each(|row| of_code(row.error_code))
     })?;
     Ok(group)
 }
@@ -157,7 +171,8 @@ fn round(run: &Run, running: &Running, backlog: &Topic, seconds: f64) -> io::Res
         while elapsed < duration {
             let consumers = Consumers::connect(running.at, &new_group(running, backlog)?, backlog, shape)?;
             let (begin, cpu_before) = (clock::now(), sys::cpu_seconds(running.pid)?);
-            records += consumers.drain(run.backlog_batches_count * BATCH_RECORDS_COUNT, duration - elapsed)?;
+            records +=
+                consumers.drain(run.backlog_batches_count * BATCH_RECORDS_COUNT, duration - elapsed)?;
             elapsed += clock::now() - begin;
             cpu_seconds += sys::cpu_seconds(running.pid)? - cpu_before;
         }
@@ -176,7 +191,8 @@ fn round(run: &Run, running: &Running, backlog: &Topic, seconds: f64) -> io::Res
 /// The growth of resident memory for each share-partition that has delivered a record, has had it accepted, and is still in a session.
 fn idle_bytes(running: &Running, groups_count: usize) -> io::Result<f64> {
     let topic = fill(running, IDLE_PARTITIONS_COUNT, Batch::new(1, VALUE_SIZE), 1)?;
-    let groups: Vec<String> = (0..=groups_count).map(|_| new_group(running, &topic)).collect::<io::Result<_>>()?;
+    let groups: Vec<String> =
+        (0..=groups_count).map(|_| new_group(running, &topic)).collect::<io::Result<_>>()?;
     let (mut connection, mut before_kib) = (connect(running.at)?, None);
     for group in &groups {
         let mut request = Shape::DEFAULT.request(group, &topic);
@@ -200,7 +216,9 @@ fn idle_bytes(running: &Running, groups_count: usize) -> io::Result<f64> {
 impl Report {
     /// One sample of each figure, with the sorted values of Corelog and of Kafka.
     fn rows(&self) -> impl Iterator<Item = (&Sample, [Vec<f64>; 2])> {
-        let is_first = |(index, sample): &(usize, &Sample)| self.samples[..*index].iter().all(|it| it.name != sample.name);
+        let is_first = |(index, sample): &(usize, &Sample)| {
+            self.samples[..*index].iter().all(|it| it.name != sample.name)
+        };
         self.samples.iter().enumerate().filter(is_first).map(|(_, first)| {
             let values = |server| {
                 let samples = self.samples.iter().filter(|it| it.server == server && it.name == first.name);
@@ -229,25 +247,33 @@ impl report::Report for Report {
              {RATE} single records a second.\n\n| | Corelog | Kafka | ratio | goal | met? |\n|---|---|---|---|---|---|"
         )?;
         for (sample, [corelog, kafka]) in self.rows() {
-            let ratio = report::median(&corelog).zip(report::median(&kafka)).map(|(ours, theirs)| ours / theirs);
+            let ratio =
+                report::median(&corelog).zip(report::median(&kafka)).map(|(ours, theirs)| ours / theirs);
             let (goal, is_met) = match sample.goal {
                 Goal::None => (String::new(), None),
                 Goal::AtLeast(bound) => (format!("at least {bound}"), ratio.map(|ratio| ratio >= bound)),
                 Goal::AtMost(bound) => (format!("at most {bound}"), ratio.map(|ratio| ratio <= bound)),
             };
-            let (ratio, met) = (ratio.map_or(String::new(), |it| format!("{it:.2}")), is_met.map_or("", report::met));
+            let (ratio, met) =
+                (ratio.map_or(String::new(), |it| format!("{it:.2}")), is_met.map_or("", report::met));
             let (corelog, kafka) = (report::range(&corelog), report::range(&kafka));
             writeln!(out, "| {} | {corelog} | {kafka} | {ratio} | {goal} | {met} |", sample.name)?;
         }
         if let Some(bytes) = self.idle_bytes {
-            let (count, met) = (idle_groups_count * IDLE_PARTITIONS_COUNT as usize, report::met(bytes <= IDLE_BYTES_MAX));
-            writeln!(out, "| resident bytes for each of {count} idle share-partitions | {bytes:.0} | | | at most {IDLE_BYTES_MAX} | {met} |")?;
+            let (count, met) =
+                (idle_groups_count * IDLE_PARTITIONS_COUNT as usize, report::met(bytes <= IDLE_BYTES_MAX));
+            writeln!(
+                out,
+                "| resident bytes for each of {count} idle share-partitions | {bytes:.0} | | | at most {IDLE_BYTES_MAX} | {met} |"
+            )?;
         }
         baseline.put_section(out, &self.warm_ups)
     }
 
     fn figures(&self) -> Option<Value> {
-        let rows = self.rows().map(|(sample, [corelog, kafka])| json!({ "name": sample.name, "corelog": corelog, "kafka": kafka }));
+        let rows = self.rows().map(
+            |(sample, [corelog, kafka])| json!({ "name": sample.name, "corelog": corelog, "kafka": kafka }),
+        );
         Some(json!({
             "rows": rows.collect::<Vec<_>>(),
             "idle_share_partition_bytes": self.idle_bytes,

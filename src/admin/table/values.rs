@@ -1,0 +1,233 @@
+//! Computes the values of metrics from a view of the node, for the rows of the table.
+
+use crate::admin::metric::{Out, Value};
+use crate::admin::view::{Core, View};
+use shards::metrics::{ApiCounts, Histogram, LoadTimes, TopicCounts};
+use shards::report::{PartitionReport, QuorumReport, ShardReport};
+
+pub fn one<'a>(out: &mut Out<'_>, value: impl Into<Value<'a>>) {
+    out(&[], value.into());
+}
+
+pub fn all(view: &View, out: &mut Out<'_>, of: fn(&TopicCounts) -> u64) {
+    one(out, of(&view.all_topics));
+}
+
+pub fn each(view: &View, out: &mut Out<'_>, of: fn(&TopicCounts) -> u64) {
+    view.topics.iter().for_each(|(name, counts)| out(&[name], of(counts).into()));
+}
+
+pub fn sum(view: &View, of: fn(&Core) -> u64) -> u64 {
+    view.cores.iter().map(of).sum()
+}
+
+pub fn of_shards(view: &View, of: fn(&ShardReport) -> u64) -> u64 {
+    view.cores.iter().filter_map(|core| core.report.shard.as_ref()).map(of).sum()
+}
+
+/// The greatest of all shards.
+pub fn most(view: &View, of: fn(&ShardReport) -> u64) -> u64 {
+    view.cores.iter().filter_map(|core| core.report.shard.as_ref()).map(of).max().unwrap_or(0)
+}
+
+/// Of the logs in each dir that cannot be compacted: the sum of something that follows from how much there would be.
+pub fn uncleanable(view: &View, out: &mut Out<'_>, of: fn(u64) -> u64) {
+    for (place, dir) in (0..).zip(&view.facts.log_dirs) {
+        let there = view.partitions.iter().filter(|partition| partition.dir == place);
+        out(&[dir], there.filter_map(|partition| partition.uncleanable_bytes).map(of).sum::<u64>().into());
+    }
+}
+
+pub fn cores(view: &View, out: &mut Out<'_>, of: fn(&Core) -> Value<'_>) {
+    view.cores.iter().enumerate().for_each(|(number, core)| out(&[&number.to_string()], of(core)));
+}
+
+pub fn idle(view: &View) -> Value<'static> {
+    let shards = view.shards();
+    Value::Float(shards.iter().map(|core| core.idle).sum::<f64>() / shards.len().max(1) as f64)
+}
+
+pub fn quorum_idle(view: &View, out: &mut Out<'_>) {
+    out(&[], Value::Float(view.cores.last().map_or(1.0, |core| core.idle)));
+}
+
+/// As in Kafka it is there once a replica has been throttled.
+pub fn throttled(view: &View, out: &mut Out<'_>, side: usize) {
+    if view.cores.iter().filter_map(|core| core.report.shard).any(|shard| shard.throttled_bytes[side] > 0) {
+        out(&[], Value::Float(view.cores.iter().map(|core| core.throttled_rates[side]).sum()));
+    }
+}
+
+/// One value for each role of the node. The quorum's core serves the controller.
+pub fn authorizer(view: &View, out: &mut Out<'_>, of: fn(&[Core]) -> Value<'static>) {
+    let Some((quorum, shards)) = view.cores.split_last() else { return };
+    if quorum.report.authorizer.is_none() {
+        return;
+    }
+    if shards.iter().any(|core| core.report.image.provenance.last.0 >= 0) {
+        out(&["broker"], of(shards));
+    }
+    if view.facts.is_controller {
+        out(&["controller"], of(std::slice::from_ref(quorum)));
+    }
+}
+
+pub fn checks(cores: &[Core], outcomes: std::ops::Range<usize>) -> Value<'static> {
+    Value::Float(cores.iter().flat_map(|core| &core.authorization_rates[outcomes.clone()]).sum())
+}
+
+pub fn mean_load(view: &View, out: &mut Out<'_>, of: fn(&ShardReport) -> LoadTimes) {
+    let loads = view.cores.iter().filter_map(|core| core.report.shard.as_ref()).map(of);
+    let (count, ms) = loads.fold((0, 0), |(count, ms), load| (count + load.count, ms + load.ms_sum));
+    out(&[], Value::Float(ms as f64 / count.max(1) as f64));
+}
+
+pub fn partitions(view: &View, out: &mut Out<'_>, of: fn(&PartitionReport) -> Value<'_>) {
+    for partition in view.partitions.iter().filter(|partition| !partition.is_offline) {
+        out(&[&partition.topic, &partition.partition.to_string()], of(partition));
+    }
+}
+
+pub fn count(view: &View, is_one: fn(&PartitionReport) -> bool) -> u64 {
+    view.partitions.iter().filter(|partition| is_one(partition)).count() as u64
+}
+
+pub fn is_under_replicated(partition: &PartitionReport) -> bool {
+    partition.is_led && partition.isr < partition.replicas
+}
+
+pub fn is_under_min_isr(partition: &PartitionReport) -> bool {
+    partition.is_led && partition.isr < partition.min_isr
+}
+
+pub fn is_at_min_isr(partition: &PartitionReport) -> bool {
+    partition.is_led && partition.isr == partition.min_isr
+}
+
+pub fn quorum(view: &View, out: &mut Out<'_>, of: fn(&QuorumReport) -> Value<'_>) {
+    let reports = view.cores.iter().filter_map(|core| core.report.quorum.as_ref());
+    reports.for_each(|report| out(&[], of(report)));
+}
+
+pub fn leader(quorum: &QuorumReport) -> Value<'static> {
+    Value::Int(quorum.leader.map_or(-1, |leader| leader.0.into()))
+}
+
+pub fn one_level(level: i16) -> Value<'static> {
+    Value::Int(level.into())
+}
+
+/// `group.version` is `groupVersion` there.
+pub fn camel_case(feature: &str) -> String {
+    let mut words = feature.split('.');
+    let first = words.next().unwrap_or_default().to_owned();
+    words.fold(first, |name, word| {
+        let (head, rest) = word.split_at(word.len().min(1));
+        name + &head.to_ascii_uppercase() + rest
+    })
+}
+
+pub fn groups(view: &View, kind: &str, state: &str) -> u64 {
+    let wanted =
+        view.groups.iter().filter(|row| row.kind == kind && (state.is_empty() || row.state == state));
+    wanted.map(|row| row.count).sum()
+}
+
+pub fn states(view: &View, out: &mut Out<'_>, kind: &str, states: &[&str]) {
+    states.iter().for_each(|state| out(&[state], groups(view, kind, state).into()));
+}
+
+/// Every API by its name. Kafka counts a Fetch also as that of a consumer or a follower.
+fn apis(view: &View, mut see: impl FnMut(&str, &ApiCounts)) {
+    for (name, api) in &view.apis {
+        see(name, api);
+        if *name == "Fetch" {
+            let mut followers = ApiCounts::default();
+            view.cores.iter().for_each(|core| followers.add(&core.report.follower_fetches));
+            see("FetchConsumer", &api.without(&followers));
+            if followers.sizes.count() > 0 {
+                see("FetchFollower", &followers);
+            }
+        }
+    }
+}
+
+pub fn requests(view: &View, out: &mut Out<'_>) {
+    apis(view, |name, api| {
+        for (version, count) in api.requests.iter().enumerate().filter(|(_, count)| **count > 0) {
+            out(&[name, &version.to_string()], (*count).into());
+        }
+    });
+}
+
+pub fn errors(view: &View, out: &mut Out<'_>) {
+    for (name, api) in &view.apis {
+        if api.successes > 0 {
+            out(&[name, "NONE"], api.successes.into());
+        }
+        api.errors.iter().for_each(|(code, count)| out(&[name, code.name()], (*count).into()));
+    }
+}
+
+pub fn times(view: &View, out: &mut Out<'_>, of: fn(&ApiCounts) -> Histogram, unit: f64) {
+    apis(view, |name, api| out(&[name], Value::Spread(&of(api), unit)));
+}
+
+pub fn zeros(api: &ApiCounts) -> Histogram {
+    let mut zeros = Histogram::default();
+    zeros.record_zeros(api.times.count());
+    zeros
+}
+
+pub fn throttles(api: &ApiCounts) -> Histogram {
+    let mut all = api.throttles.clone();
+    all.record_zeros(api.times.count().saturating_sub(all.count()));
+    all
+}
+
+/// Requests that wait for others than the core that has taken them up.
+pub fn delayed(view: &View, out: &mut Out<'_>) {
+    for name in ["Fetch", "Produce", "ShareFetch"] {
+        let api = view.apis.get(name);
+        let waiting = |api: &ApiCounts| api.requests.iter().sum::<u64>().saturating_sub(api.times.count());
+        out(&[name], api.map_or(0, waiting).into());
+    }
+}
+
+pub fn traffic(view: &View, out: &mut Out<'_>, of: fn(&shards::Traffic) -> u64) {
+    for (number, core) in view.cores.iter().enumerate() {
+        for (listener, traffic) in view.listeners.iter().zip(&core.traffic) {
+            out(&[listener, &number.to_string()], of(traffic).into());
+        }
+    }
+}
+
+pub fn authentications(
+    view: &View,
+    out: &mut Out<'_>,
+    of: fn(&shards::metrics::AuthenticationCounts) -> u64,
+) {
+    for (number, core) in view.cores.iter().enumerate() {
+        for (listener, counts) in view.listeners.iter().zip(&core.report.authentications) {
+            out(&[listener, &number.to_string()], of(counts).into());
+        }
+    }
+}
+
+pub fn calls(view: &View, out: &mut Out<'_>) {
+    for (number, core) in view.cores.iter().enumerate() {
+        let calls = core.loop_.calls;
+        for (name, count) in [
+            ("recv", calls.recv),
+            ("send", calls.send),
+            ("sendfile", calls.sendfile),
+            ("pwritev", calls.pwritev),
+            ("enter", calls.enter),
+            ("file", calls.file_ops),
+            ("wake", calls.wake),
+            ("other", calls.other),
+        ] {
+            out(&[&number.to_string(), name], count.into());
+        }
+    }
+}
