@@ -92,6 +92,8 @@ pub fn compare(run: &Run) -> io::Result<Report> {
             Batch::new(BATCH_RECORDS_COUNT as usize, VALUE_SIZE),
             run.backlog_batches_count,
         )?;
+        // The internal topics are created now: waiting for them would make the compiler look idle in the first pass.
+        round(run, &running, &backlog, 0.1)?;
         let mut warmed = run.baseline.warm_on(&[&running], || {
             round(run, &running, &backlog, run.baseline.work_seconds(DRAINS.len() + 1).min(run.seconds))
                 .map(drop)
