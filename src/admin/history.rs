@@ -122,6 +122,7 @@ mod tests {
     fn view(facts: &Arc<Facts>, after: Duration, producers_dropped: u64) -> View {
         let image = Arc::new(Image::empty());
         let report = CoreReport {
+            share_loads: Default::default(),
             authentications: Vec::new(),
             apis: Vec::new(),
             syncs: Histogram::default(),

@@ -141,6 +141,9 @@ impl Shares {
                 && let Some(index) = partition.fetches.iter().position(|other| *other == id)
             {
                 partition.fetches.remove(index);
+                if partition.fetches.is_empty() {
+                    partition.fetches.shrink_to_fit();
+                }
             }
         }
         respond(turn, fetch.requester, response);

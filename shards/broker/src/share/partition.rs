@@ -262,7 +262,6 @@ impl SharePartition {
             self.source.drop_scan();
         }
         self.window.shrink();
-        self.fetches.shrink_to_fit();
         let letters_at = self.dead_letters.as_ref().map_or(Mono::NEVER, |letters| letters.retry_at);
         let deadlines = [self.window.deadline(), self.source.deadline(), self.retry_at, letters_at];
         let next = deadlines.into_iter().filter(|at| *at > now).fold(now.after_ms(IDLE_MS), Mono::min);

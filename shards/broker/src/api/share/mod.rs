@@ -11,7 +11,6 @@ mod response;
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use metadata::features::SHARE_VERSION;
 use protocol::client::share_acknowledge::ShareAcknowledgeRequest;
 use protocol::client::share_fetch::ShareFetchRequest;
 use protocol::enums::{AclOperation, ResourceType};
@@ -21,6 +20,7 @@ use protocol::{ErrorCode, Mono, Offset, PartitionIndex, Uuid};
 use super::waiting::Wait;
 use super::{Cx, Outcome};
 use crate::connections::reply::RequestHead;
+use crate::coordinators::has_share_groups;
 use crate::messages::ids::{CoreId, PartitionKey, RequestRef, Requester};
 use crate::messages::mesh::Mesh;
 use crate::messages::quota::QuotaKind;
@@ -157,7 +157,7 @@ impl ShareWait {
         member: Option<&str>,
         epoch: i32,
     ) -> Result<Box<Self>, ErrorCode> {
-        if cx.node.image.features.level(SHARE_VERSION) < 1 {
+        if !has_share_groups(cx.node) {
             return Err(ErrorCode::UnsupportedVersion);
         }
         let group = group.ok_or(ErrorCode::InvalidRequest)?;

@@ -156,3 +156,13 @@ fn a_member_needs_read_on_the_group_and_on_the_topic() {
     acls::publish(&mut rig, &reads);
     assert_eq!(member.fetch(&mut rig), "0-0");
 }
+
+#[test]
+fn a_member_over_its_quota_gets_its_records_and_is_throttled() {
+    let mut rig = started(&[]);
+    (0..2).for_each(|_| produce_with(&mut rig, 0, BatchBuilder::new(Offset(0)), 20, 1_000));
+    rig.apply(&[crate::quotas::quota("consumer_byte_rate", 1000.0)]);
+    let sent = Member::new(&mut rig, "a").send(&mut rig, &[]);
+    let response = response(&mut rig, sent);
+    assert_eq!((show(&response), response.throttle_time_ms > 0), ("0-19".to_owned(), true));
+}
