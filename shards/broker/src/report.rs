@@ -305,7 +305,7 @@ impl Report {
                     share_coordinators: coordinators.count_share_coordinators(),
                     share: shares.report(node),
                     moves: node.metrics.moves,
-                    throttled_bytes: partitions.throttles.total_bytes,
+                    throttled_bytes: partitions.replication.throttles.total_bytes,
                     transaction_timeout_ms_max: node.identity.config.fixed.transaction_max_timeout_ms as u64,
                     ..requests.report()
                 });

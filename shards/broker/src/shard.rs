@@ -28,7 +28,7 @@ use crate::messages::security::SecurityValidator;
 use crate::messages::timer::Timer;
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
-use crate::partitions::checkpoints::Dirs;
+use crate::partitions::maintenance::checkpoints::Dirs;
 use crate::partitions::partition::Answers;
 use crate::peers::links::Links;
 use crate::replicas::Replicas;

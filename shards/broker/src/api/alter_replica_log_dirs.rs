@@ -25,7 +25,7 @@ use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::node::Node;
-use crate::partitions::moving::PREFERRED_MAX;
+use crate::partitions::maintenance::moves::PREFERRED_MAX;
 use crate::report::log_dir_name;
 
 /// Starts a request.

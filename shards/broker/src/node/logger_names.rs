@@ -169,9 +169,12 @@ pub(super) const LOGGERS: [(&str, &str); 181] = [
     ("org.apache.kafka.snapshot.Snapshots", "quorum/snapshots"),
     (
         "org.apache.kafka.storage.internals.checkpoint.CheckpointFileWithFailureHandler",
-        "partitions/checkpoints",
+        "partitions/maintenance/checkpoints",
     ),
-    ("org.apache.kafka.storage.internals.checkpoint.CleanShutdownFileHandler", "partitions/checkpoints"),
+    (
+        "org.apache.kafka.storage.internals.checkpoint.CleanShutdownFileHandler",
+        "partitions/maintenance/checkpoints",
+    ),
     ("org.apache.kafka.storage.internals.epoch.LeaderEpochFileCache", "-"),
     ("org.apache.kafka.storage.internals.log.AbstractIndex", "-"),
     ("org.apache.kafka.storage.internals.log.Cleaner", "partitions/maintenance/cleaner"),
@@ -179,7 +182,7 @@ pub(super) const LOGGERS: [(&str, &str); 181] = [
     ("org.apache.kafka.storage.internals.log.LogCleaner", "partitions/maintenance/cleaner"),
     ("org.apache.kafka.storage.internals.log.LogCleaner$CleanerThread", "partitions/maintenance/cleaner"),
     ("org.apache.kafka.storage.internals.log.LogDirFailureChannel", "partitions/"),
-    ("org.apache.kafka.storage.internals.log.LogLoader", "partitions/opening"),
+    ("org.apache.kafka.storage.internals.log.LogLoader", "partitions/lifecycle/opening"),
     ("org.apache.kafka.storage.internals.log.LogManager", "partitions/"),
     ("org.apache.kafka.storage.internals.log.LogSegment", "partitions/"),
     ("org.apache.kafka.storage.internals.log.OffsetIndex", "-"),

@@ -3,7 +3,7 @@
 use protocol::Map;
 
 use super::Partitions;
-use super::life::Life;
+use super::lifecycle::Life;
 use super::partition::Partition;
 use crate::messages::ids::{PartitionKey, Requester};
 

@@ -4,44 +4,24 @@
 //! when a write, a sync or a search has ended. Everything about one partition is decided here and nowhere else. This room
 //! knows neither connections nor who stands behind an `Requester`.
 //!
-//! `life` says how partitions come and go, `making` how they begin, `opening` how their logs are opened, `early` what waits for that, `closing` how they are
-//! closed, `leaving` how their directories go, `deleted` how they come back, `writes` and `reads` what is done to one, `upkeep` what the clock asks of all,
-//! `idle` what becomes of logs that nobody writes to, `maintenance` how logs are compacted, `moving` how they get to another log dir, `in_turn` what there may be thousands of jobs for, `checkpoints` what the files of a log dir say, `sizes` what logs take there, `report` how all stand,
-//! `transactions` what waits for their coordinator. `leading` and `isr` are about a leader's followers, `following` and `truncation` about a follower's log,
-//! `throttle` about how fast that may catch up. `unwritable` and `emptied` keep a replica out of the ISR and out of elections.
+//! `lifecycle` opens, closes and deletes logs; `replication` has the leader's and the follower's side; `maintenance` the background
+//! work. The files beside this one serve requests: `partition` and `writes` append, `reads` and `search` read, and `transactions` holds
+//! what waits for a coordinator.
 
-mod bundle;
 mod check;
-pub mod checkpoints;
-mod closing;
-mod deleted;
-mod early;
-mod emptied;
 mod events;
-pub mod following;
-mod holes;
-mod idle;
 mod in_turn;
-pub mod isr;
-mod leading;
-mod leaving;
-pub mod life;
-mod maintenance;
-mod making;
-pub mod moving;
-mod opening;
+pub mod lifecycle;
+pub mod maintenance;
 mod page_cache;
 pub mod partition;
 pub mod reads;
 pub mod records;
+pub mod replication;
 mod report;
 pub mod search;
 pub mod sizes;
-pub mod throttle;
 pub mod transactions;
-mod truncation;
-mod unwritable;
-pub mod upkeep;
 mod verifications;
 mod writes;
 
@@ -71,11 +51,16 @@ use crate::messages::mesh::Mesh;
 use crate::messages::partition::{FetchResult, FetchedBy, PartitionRequest, Readiness, ShardResponse};
 use crate::messages::timer::Timer;
 use in_turn::InTurn;
-use life::{Entry, Life};
+use lifecycle::{Entry, Life, Lifecycle, Stage};
+use maintenance::Schedule;
 use maintenance::cleaner::{Cleaner, Replacing};
+use maintenance::idle::Idle;
+use maintenance::moves::Moves;
+use maintenance::retention::Retention;
 use page_cache::PageCache;
 use partition::{Answers, Partition};
 use reads::FetchStep;
+use replication::Replication;
 use search::{Brought, Search, Step, Stopped};
 
 /// See the module's comment.
@@ -88,14 +73,6 @@ pub struct Partitions {
     pub verifications: verifications::Verifications,
     /// Partitions that begin to lead with transactions in doubt, likewise.
     pub in_doubt: Vec<PartitionKey>,
-    /// Partitions that follow another broker or did, and to which something has happened; taken away at the end of a pass.
-    pub stirred: Vec<PartitionKey>,
-    /// Partitions that propose another ISR, likewise.
-    pub proposed: Vec<PartitionKey>,
-    /// How fast replicas may catch up.
-    pub throttles: throttle::Throttles,
-    /// Partitions whose logs are cut at the end of the pass.
-    cuts: Vec<PartitionKey>,
     /// Batches that wait for those answers.
     admission: Admission<transactions::Batch>,
     core: CoreId,
@@ -106,37 +83,20 @@ pub struct Partitions {
     feeds: Map<PartitionKey, Vec<Requester>>,
     /// Partitions with something to write at the end of the pass.
     dirty: Vec<PartitionKey>,
-    /// Partitions whose directories get other names at the end of the pass.
-    leaving: Vec<PartitionKey>,
-    /// Partitions that have left, as long as their directories lie there.
-    deleted: Map<PartitionKey, deleted::Deleted>,
-    /// Partitions that keep room ahead of their logs' tails.
-    ahead: Vec<PartitionKey>,
     page_cache: PageCache,
     /// Batches that are searched.
     finds: InTurn,
-    /// Logs that are cut by reading their files.
-    truncations: InTurn,
-    /// Directories for copies in other log dirs, to be made.
-    begins: InTurn,
-    /// Files to be removed, which may take long.
-    removals: InTurn,
-    /// Partitions that are other than their log dir's checkpoint files say.
-    changed: Vec<PartitionKey>,
     spare: Vec<Vec<Bytes>>,
     /// File work that found its log dir full or no descriptor, to be tried again at `again_at`.
     again: Vec<(PartitionKey, Again)>,
     again_at: Option<Mono>,
-    queue: life::Queue,
-    early: early::Early,
-    upkeep: upkeep::Upkeep,
-    idle: idle::Idle,
+    lifecycle: Lifecycle,
+    pub replication: Replication,
+    schedule: Schedule,
+    retention: Retention,
+    idle: Idle,
     cleaner: Cleaner,
-    moves: moving::Moves,
-    unwritable: unwritable::Unwritable,
-    unreported: emptied::Unreported,
-    /// Directories without metadata that are being set aside.
-    strays_under_way: u32,
+    moves: Moves,
     rng: Rng,
 }
 
@@ -189,10 +149,6 @@ impl Partitions {
             fired: Vec::new(),
             verifications: verifications::Verifications::default(),
             in_doubt: Vec::new(),
-            stirred: Vec::new(),
-            proposed: Vec::new(),
-            throttles: throttle::Throttles::new(Arc::clone(identity)),
-            cuts: Vec::new(),
             admission: Admission::new(Patience::of(identity)),
             core,
             identity: Arc::clone(identity),
@@ -200,27 +156,18 @@ impl Partitions {
             operations: Map::default(),
             feeds: Map::default(),
             dirty: Vec::new(),
-            leaving: Vec::new(),
-            deleted: Map::default(),
-            ahead: Vec::new(),
             page_cache: PageCache::new(identity.memory_bytes, identity.shards),
             finds: InTurn::of(JobQueue::Compute),
-            truncations: InTurn::of(JobQueue::Failover),
-            begins: InTurn::of(JobQueue::File),
-            removals: InTurn::of(JobQueue::Long),
-            changed: Vec::new(),
             spare: Vec::new(),
             again: Vec::new(),
             again_at: None,
-            queue: life::Queue::default(),
-            early: early::Early::default(),
-            upkeep: upkeep::Upkeep::new(identity),
-            idle: idle::Idle::default(),
+            lifecycle: Lifecycle::default(),
+            replication: Replication::new(identity),
+            schedule: Schedule::new(identity),
+            retention: Retention::default(),
+            idle: Idle::default(),
             cleaner: Cleaner::default(),
-            moves: moving::Moves::default(),
-            unwritable: unwritable::Unwritable::default(),
-            unreported: emptied::Unreported::default(),
-            strays_under_way: 0,
+            moves: Moves::default(),
             rng,
         }
     }
@@ -262,7 +209,7 @@ impl Partitions {
             return Some(self.follow(requester, key));
         }
         // While the node stops nothing new is begun: a log that is never idle would never be closed.
-        let is_open = self.queue.stage < life::Stage::Closing;
+        let is_open = self.lifecycle.queue.stage < Stage::Closing;
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open).filter(|_| is_open) else {
             let ask = self.wait_for_log(now, node, requester, key, ask)?;
             return Some(absent(&ask, self.missing(node, key)));
@@ -553,7 +500,7 @@ impl Partitions {
         result: IoResult<()>,
         effects: &mut Effects,
     ) {
-        self.removals.ended(token, effects);
+        self.retention.removals.ended(token, effects);
         let Some((key, operation)) = self.end(token) else { return };
         match operation {
             Operation::Sync(plan) => self.on_synced(now, node, key, plan, result, effects),
@@ -635,13 +582,13 @@ impl Partitions {
                 partition.write(token, node.dirs.spare_bytes(partition.dir), effects);
                 if partition.log.preallocated_bytes() > 0 && !std::mem::replace(&mut partition.is_ahead, true)
                 {
-                    self.ahead.push(key);
+                    self.schedule.preallocating.push(key);
                 }
                 entry.under_way += 1;
                 self.operations.insert(token, (key, Operation::Append));
             }
         }
-        if !self.leaving.is_empty() {
+        if !self.lifecycle.leaving.is_empty() {
             self.rename_leaving(node, effects);
         }
     }

@@ -31,10 +31,10 @@ use crate::messages::io::IoResult;
 use crate::messages::partition::{Acks, ErrorDetails, PartitionChange, ShardResponse};
 use crate::metrics::TopicPlace;
 
-use super::following::Following;
-use super::isr::Isr;
-use super::leading::Deletion;
 use super::reads::Watch;
+use super::replication::following::Following;
+use super::replication::isr::Isr;
+use super::replication::leading::Deletion;
 
 /// What this broker is for the partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

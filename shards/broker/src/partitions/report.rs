@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::Partitions;
-use super::life::{Entry, Life};
+use super::lifecycle::{Entry, Life};
 use super::partition::{Partition, Role};
 use crate::messages::ids::PartitionKey;
 use crate::report::{CleanerReport, PartitionReport, SLICE_COUNT};

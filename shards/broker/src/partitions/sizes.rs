@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::Partitions;
-use super::life::{Entry, Life};
-use super::moving::FutureSize;
+use super::lifecycle::{Entry, Life};
+use super::maintenance::moves::FutureSize;
 use super::partition::Partition;
 use crate::messages::ids::PartitionKey;
 use crate::messages::partition::LogSize;
@@ -17,7 +17,7 @@ impl Partitions {
             None => self.entries.values().filter_map(of_entry).collect(),
         };
         let is_wanted = |key: &PartitionKey| wanted.is_none_or(|wanted| wanted.contains(key));
-        for (key, future) in self.future_sizes().filter(|(key, _)| is_wanted(key)) {
+        for (key, future) in self.moves.future_sizes().filter(|(key, _)| is_wanted(key)) {
             if let Some(Life::Open(partition)) = self.entries.get(&key).map(|entry| &entry.life) {
                 let log = &partition.log;
                 let lag = log.end().0 - future.end.unwrap_or(log.log_start()).0;

@@ -17,7 +17,7 @@ use storage::batch::{self, BatchInfo};
 use storage::producers::{Origin, ProducerEntry};
 
 use super::Partitions;
-use super::life::Entry;
+use super::lifecycle::Entry;
 use super::partition::{Partition, Role, refused};
 use crate::admission::{Decided, Place};
 use crate::error;

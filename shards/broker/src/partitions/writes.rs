@@ -9,9 +9,9 @@ use storage::jobs::perform;
 use storage::names::DirName;
 use storage::work::{SyncPlan, Work};
 
-use super::life::Entry;
+use super::lifecycle::Entry;
+use super::maintenance::retention::Removal;
 use super::partition::{Partition, Role};
-use super::upkeep::Removal;
 use super::{Again, Operation, Partitions};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{PartitionKey, Token};
@@ -211,7 +211,7 @@ impl Partitions {
             (Work::Sidecars(_), Err(_)) => partition.log.sidecars_failed(),
             (Work::Delete(segments), Ok(())) => {
                 partition.log.deleted(&segments);
-                self.remove_later(now, node, segments.delay_ms, Removal::Segments(segments));
+                self.retention.remove_later(now, node, segments.delay_ms, Removal::Segments(segments));
             }
             (work, Err(IoFailure::Full(_))) => self.later(now, node, key, Again::Work(Box::new(work))),
             _ => {}
@@ -284,7 +284,7 @@ impl Partitions {
                         self.work_on(node, key, *work, effects);
                     }
                     // A truncation may have waited for it.
-                    _ => self.cuts.push(key),
+                    _ => self.replication.cuts.push(key),
                 },
                 Again::Sync(plan) => {
                     if self.get(key).is_some() {

@@ -15,7 +15,7 @@ use super::{Backoff, by_topic, error_of};
 use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::log::Level;
 use crate::messages::peer::Peer;
-use crate::partitions::isr::Proposal;
+use crate::partitions::replication::isr::Proposal;
 use crate::peers;
 use crate::turn::Turn;
 

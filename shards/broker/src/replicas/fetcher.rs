@@ -19,7 +19,7 @@ use super::{Backoff, by_topic, error_of};
 use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::log::Level;
 use crate::messages::peer::Peer;
-use crate::partitions::following::{Position, Readiness, Setback};
+use crate::partitions::replication::following::{Position, Readiness, Setback};
 use crate::partitions::search::special;
 use crate::peers;
 use crate::turn::Turn;

@@ -57,14 +57,15 @@ impl Replicas {
     /// Ends a pass: what can be asked is.
     #[inline]
     pub fn finish(&mut self, turn: &mut Turn<'_>) {
-        let has_news = !turn.partitions.stirred.is_empty() || !turn.partitions.proposed.is_empty();
+        let has_news =
+            !turn.partitions.replication.dirty.is_empty() || !turn.partitions.replication.proposed.is_empty();
         if has_news || self.is_stirred || self.deadline() <= turn.now.mono {
             self.ask(turn);
         }
     }
 
     fn ask(&mut self, turn: &mut Turn<'_>) {
-        while let Some(key) = turn.partitions.stirred.pop() {
+        while let Some(key) = turn.partitions.replication.dirty.pop() {
             let leader = turn.partitions.leader_of(key);
             let before = match leader {
                 Some(leader) => self.leaders.insert(key, leader),
@@ -79,7 +80,7 @@ impl Replicas {
                 self.fetchers.entry(leader).or_insert_with(|| Fetcher::new(leader)).stir(key);
             }
         }
-        self.alterations.unsent.extend(turn.partitions.proposed.drain(..));
+        self.alterations.unsent.extend(turn.partitions.replication.proposed.drain(..));
         self.fetchers.retain(|_, fetcher| !fetcher.is_over());
         self.deadline = None;
         let own = turn.node.image.brokers.get(&turn.node.identity.id);

@@ -10,7 +10,7 @@ use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic, Forgotte
 use super::by_topic;
 use crate::messages::ids::PartitionKey;
 use crate::node::Node;
-use crate::partitions::following::Position;
+use crate::partitions::replication::following::Position;
 
 /// See the module's comment.
 #[derive(Default)]

@@ -19,7 +19,7 @@ use crate::messages::ids::{ListenerId, Requester, RequesterKind};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{FetchResult, FetchedBy, Readiness};
 use crate::node::Node;
-use crate::partitions::throttle::Side;
+use crate::partitions::replication::throttle::Side;
 
 /// The ranges that follow the header fields, each with its place behind them.
 struct Ranges<'a> {
@@ -32,7 +32,7 @@ struct Ranges<'a> {
 pub fn answer(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
     if fetch.is_of_follower() {
         let throttled = fetch.rows.iter().filter(|row| row.answer.as_ref().is_some_and(|it| it.is_throttled));
-        cx.partitions.throttles.record(
+        cx.partitions.replication.throttles.record(
             cx.now.mono,
             Side::Leader,
             throttled.map(|row| u64::from(row.given)).sum(),

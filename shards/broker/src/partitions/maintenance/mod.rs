@@ -1,219 +1,349 @@
-//! Background work on logs that has state of its own. [`cleaner`] decides about compaction; this file routes events to it, and runs
-//! its jobs as operations of their partitions, so that a partition outlives them.
+//! Background work on a shard's logs. This file schedules the periodic tasks: checkpoints, `flush.ms`, retention, compaction, producer
+//! and ISR expiration. The cleaner, log-dir moves and retention keep their own state.
+//!
+//! A task walks partitions in slices, a millisecond apart, and where it can only those that have changed: ten thousand of them must not
+//! hold a shard, and cost nothing while nothing happens.
 
+pub mod checkpoints;
 pub(super) mod cleaner;
+mod compaction;
+pub(super) mod idle;
+pub mod moves;
+mod moving;
 mod permits;
+pub(super) mod retention;
 
-use protocol::{Now, Rng};
-use storage::jobs::clean::Cleaning;
-use storage::jobs::replace;
+use protocol::Now;
+use storage::Room;
+use storage::work::Work;
 
-use super::life::Entry;
-use super::upkeep::Removal;
-use super::{Again, Operation, Partitions};
+use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
-use crate::messages::ids::{CoreId, PartitionKey, Token};
-use crate::messages::io::{IoFailure, IoResult, io_result};
-use crate::messages::job::{CleanerStep, JobQueue, JobResult};
-use crate::messages::mesh::CleanerPermit;
-use crate::messages::timer::MaintenanceTask;
-use crate::node::Node;
-use cleaner::{Next, Replacing};
+use crate::messages::ids::PartitionKey;
+use crate::messages::io::{IoResult, io_result};
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::mesh::Mesh;
+use crate::messages::timer::{MaintenanceTask, Timer};
+use crate::node::{Identity, Node};
+use crate::partitions::Partitions;
+use crate::partitions::lifecycle::{Entry, Stage};
+use crate::partitions::partition::Role;
+
+/// How often it is looked whether a log has to be synced for its age, at least.
+const SYNC_CHECK_MS: i64 = 5_000;
+/// Of what is free where a log dir lies, this part may be kept ahead of the tails of all its logs.
+const ROOM_PART: u64 = 100;
+/// How often it is looked for something to be compacted at most.
+const CLEAN_CHECK_MS_MIN: i64 = 100;
+/// Partitions that are gone over at once, and how long the next ones wait.
+const SLICE_COUNT: usize = 128;
+const SLICE_MS: i64 = 1;
+
+pub(super) struct Schedule {
+    intervals: Intervals,
+    /// Rounds under way, each with the partitions that are still to come.
+    rounds: Vec<(MaintenanceTask, Vec<PartitionKey>)>,
+    /// Partitions that differ from their log dir's checkpoint files.
+    changed: Vec<PartitionKey>,
+    /// Partitions that have space preallocated.
+    pub preallocating: Vec<PartitionKey>,
+    /// Partitions whose configs ask for a sync by age and that may have something unsynced.
+    unsynced: Vec<PartitionKey>,
+    /// Whether [`MaintenanceTask::IsrExpiration`] has begun.
+    has_followers: bool,
+}
+
+/// How often things are done, by the settings of the node.
+struct Intervals {
+    /// All checkpoints go along with the one that is wanted most often.
+    checkpoint_ms: i64,
+    sync_check_ms: i64,
+    retention_check_ms: i64,
+    expiry_ms: i64,
+    /// What the first retention waits for.
+    initial_ms: i64,
+}
+
+impl Schedule {
+    pub fn new(identity: &Identity) -> Self {
+        let fixed = &identity.config.fixed;
+        let checkpoint_ms = fixed
+            .replica_high_watermark_checkpoint_interval_ms
+            .min(fixed.log_flush_offset_checkpoint_interval_ms.into())
+            .min(fixed.log_flush_start_offset_checkpoint_interval_ms.into());
+        let intervals = Intervals {
+            checkpoint_ms: checkpoint_ms.max(1),
+            sync_check_ms: fixed.log_flush_scheduler_interval_ms.clamp(1, SYNC_CHECK_MS),
+            retention_check_ms: fixed.log_retention_check_interval_ms.max(1),
+            expiry_ms: i64::from(fixed.producer_id_expiration_check_interval_ms).max(1),
+            initial_ms: fixed.log_initial_task_delay_ms.max(0),
+        };
+        Self {
+            intervals,
+            rounds: Vec::new(),
+            changed: Vec::new(),
+            preallocating: Vec::new(),
+            unsynced: Vec::new(),
+            has_followers: false,
+        }
+    }
+
+    fn period_ms(&self, node: &Node, round: MaintenanceTask) -> i64 {
+        match round {
+            MaintenanceTask::Checkpoint => self.intervals.checkpoint_ms,
+            MaintenanceTask::Sync => self.intervals.sync_check_ms,
+            MaintenanceTask::Retention => self.intervals.retention_check_ms,
+            MaintenanceTask::Clean => {
+                node.layers.settings.read::<i64>("log.cleaner.backoff.ms").max(CLEAN_CHECK_MS_MIN)
+            }
+            MaintenanceTask::ProducerExpiration => self.intervals.expiry_ms,
+            MaintenanceTask::IsrExpiration => (node.identity.config.fixed.replica_lag_time_max_ms / 2).max(1),
+        }
+    }
+}
 
 impl Partitions {
-    /// The cleaner's round has come to a partition.
-    pub(super) fn weigh(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        if !self.is_moving(key)
-            && let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open)
-            && self.cleaner.weigh(now, node, partition)
-        {
-            self.note_changed(key);
-            self.work(node, key, effects);
+    /// The first metadata is in: the clock begins to ask.
+    pub(super) fn begin_maintenance(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
+        self.measure_room(node, effects);
+        for round in [
+            MaintenanceTask::Checkpoint,
+            MaintenanceTask::Sync,
+            MaintenanceTask::Retention,
+            MaintenanceTask::Clean,
+            MaintenanceTask::ProducerExpiration,
+        ] {
+            let first_ms = match round {
+                MaintenanceTask::Retention => self.schedule.intervals.initial_ms,
+                MaintenanceTask::Clean if !self.identity.config.fixed.log_cleaner_enable => continue,
+                _ => self.schedule.period_ms(node, round),
+            };
+            node.timers.insert(now.mono.after_ms(first_ms), Timer::Maintenance(round));
         }
     }
 
-    /// Handles a message between the cleaners of two shards.
-    pub fn on_cleaner_permit(
+    /// A partition has followers.
+    pub(super) fn begin_lag_checks(&mut self, now: Now, node: &mut Node) {
+        if !std::mem::replace(&mut self.schedule.has_followers, true) {
+            node.timers.insert(
+                now.mono.after_ms(self.schedule.period_ms(node, MaintenanceTask::IsrExpiration)),
+                Timer::Maintenance(MaintenanceTask::IsrExpiration),
+            );
+        }
+    }
+
+    /// Brokers have come or gone: nothing is to wait for one that is fenced.
+    pub(super) fn check_lags_anew(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
+        if self.schedule.has_followers && !self.are_closing() {
+            self.schedule.rounds.retain(|(round, _)| *round != MaintenanceTask::IsrExpiration);
+            self.begin_round(now, node, MaintenanceTask::IsrExpiration, effects);
+        }
+    }
+
+    /// Something of this room is due.
+    pub fn on_due(&mut self, now: Now, node: &mut Node, due: Timer, effects: &mut Effects) {
+        if self.lifecycle.queue.stage >= Stage::Closing {
+            return;
+        }
+        match due {
+            Timer::Maintenance(round) => {
+                node.timers.insert(now.mono.after_ms(self.schedule.period_ms(node, round)), due);
+                self.begin_round(now, node, round, effects);
+            }
+            Timer::MaintenanceSlice => self.slice(now, node, effects),
+            Timer::Clean(key) => self.wake_cleaning(node, key, effects),
+            Timer::Move(key) => self.wake_move(now, node, key, effects),
+            Timer::Unwritable(key) => self.on_unwritable_due(now, node, key, effects),
+            Timer::Probe(dir) => self.probe(node, dir, effects),
+            Timer::RetryFileWork => self.retry_all(node, effects),
+            Timer::Removal => self.remove_due(now, node, effects),
+            Timer::ProduceTimeout(key) => self.expire_produces(now, node, key),
+            Timer::DeleteRecordsTimeout(key) => self.settle_leader(now, node, key),
+            Timer::EarlyProduceTimeout(key) => self.expire_early(now, key),
+            Timer::RetryVerification => self.ask_again(now, node),
+            Timer::RetryOpen(key) => {
+                self.lifecycle.queue.waiting.push_back(key);
+                self.open_next(now, node, effects);
+                self.step(node, key, effects);
+            }
+            // Not of a partition.
+            Timer::Request(_)
+            | Timer::Unmute(_)
+            | Timer::Coordinator(_)
+            | Timer::RetryShareState(_)
+            | Timer::SharePartition(_)
+            | Timer::ShareFetch(_)
+            | Timer::Listings => {}
+        }
+    }
+
+    pub(super) fn begin_round(
         &mut self,
         now: Now,
         node: &mut Node,
-        from: CoreId,
-        permit: CleanerPermit,
+        round: MaintenanceTask,
         effects: &mut Effects,
     ) {
-        let Some(key) = self.cleaner.on_permit(node, from, permit) else { return };
-        let is_free = !self.are_closing() && !self.is_moving(key);
-        let partition = self.entries.get_mut(&key).and_then(Entry::open).filter(|_| is_free);
-        if let Some(cleaning) = self.cleaner.start(now, node, partition, &mut Rng::new(self.rng.next_u64())) {
-            self.run_cleaning(node, key, cleaning, effects);
+        if self.schedule.rounds.iter().any(|(under_way, _)| *under_way == round) {
+            return;
         }
-    }
-
-    /// A step of a compaction has ended.
-    pub fn cleaned(
-        &mut self,
-        now: Now,
-        node: &mut Node,
-        token: Token,
-        step: CleanerStep,
-        effects: &mut Effects,
-    ) {
-        let Some((key, _)) = self.end(token) else { return };
-        let is_running = !self.are_closing();
-        let partition = self.entries.get_mut(&key).and_then(Entry::open).filter(|_| is_running);
-        let dir = partition.as_ref().map(|partition| partition.dir);
-        match self.cleaner.on_step(now, node, partition, step, effects) {
-            Next::Continue(cleaning) => self.continue_cleaning(now, node, key, cleaning, effects),
-            Next::Replace(replacing) => self.replace(node, key, replacing, effects),
-            Next::Discard(cleaning, failure) => {
-                if let Some((dir, failure)) = dir.zip(failure) {
-                    self.failed(node, dir, failure, effects);
-                }
-                self.discard_cleaning(node, key, cleaning, effects);
+        let mut keys = match round {
+            MaintenanceTask::Checkpoint => {
+                self.measure_room(node, effects);
+                self.touch_checkpoints(node);
+                node.log_limiter.maybe_end_window(now.mono, effects);
+                std::mem::take(&mut self.schedule.changed)
             }
-            Next::Done => {
-                self.note_changed(key);
-                self.retain(now, node, key, effects);
-                self.begin_round(now, node, MaintenanceTask::Clean, effects);
-            }
-        }
-        self.step(node, key, effects);
-    }
-
-    /// A compaction has waited for the rate limit.
-    pub(super) fn wake_cleaning(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        let Some(cleaning) = self.cleaner.take_throttled(key) else { return };
-        if self.get(key).is_some() {
-            self.run_cleaning(node, key, cleaning, effects);
-        } else {
-            self.cleaner.end(node, key);
-        }
-    }
-
-    /// The node stops, or one partition leaves: throttled compactions do not continue.
-    pub(super) fn forget_cleaning(
-        &mut self,
-        node: &mut Node,
-        only: Option<PartitionKey>,
-        effects: &mut Effects,
-    ) {
-        let keys = self.cleaner.running().map(|(key, _)| key);
-        for key in keys.filter(|key| only.is_none_or(|only| only == *key)).collect::<Vec<_>>() {
-            if let Some(cleaning) = self.cleaner.take_throttled(key) {
-                self.discard_cleaning(node, key, cleaning, effects);
-            }
-        }
-    }
-
-    /// Renames the files of a compacted copy, in order with rolls and deletions.
-    pub(super) fn replace(
-        &mut self,
-        node: &mut Node,
-        key: PartitionKey,
-        replacing: Box<Replacing>,
-        effects: &mut Effects,
-    ) {
-        let work = replacing.work.clone();
-        let token = self.begin(node, key, Operation::Replace(replacing));
-        effects.job(JobQueue::File, move |disk| {
-            JobResult::FileWork(token, io_result(replace::replace(disk, &work)))
-        });
-    }
-
-    /// A copy has taken the place of some segments, or cannot.
-    pub(super) fn on_replaced(
-        &mut self,
-        now: Now,
-        node: &mut Node,
-        key: PartitionKey,
-        mut replacing: Box<Replacing>,
-        result: IoResult<()>,
-        effects: &mut Effects,
-    ) {
-        // Once renaming has begun, the next start completes it if this run does not.
-        replacing.cleaning.claim();
-        let Some(partition) = self.get(key) else {
-            return self.discard_cleaning(node, key, replacing.cleaning, effects);
+            MaintenanceTask::Sync => std::mem::take(&mut self.schedule.unsynced),
+            MaintenanceTask::Retention
+            | MaintenanceTask::Clean
+            | MaintenanceTask::ProducerExpiration
+            | MaintenanceTask::IsrExpiration => self.entries.keys().copied().collect(),
         };
-        let dir = partition.dir;
-        match result {
-            Ok(()) => {
-                let Replacing { cleaning, copy, work } = *replacing;
-                partition.log.replaced(copy.segment, &copy.old, now.wall);
-                self.remove_later(now, node, work.delay_ms, Removal::Segments(work.leftovers()));
-                self.note_changed(key);
-                if self.are_closing() {
-                    self.discard_cleaning(node, key, cleaning, effects);
-                } else {
-                    self.continue_cleaning(now, node, key, cleaning, effects);
-                }
+        if round == MaintenanceTask::Clean {
+            self.cleaner.begin_round(now);
+            if keys.is_empty() {
+                self.cleaner.end_round(node);
             }
-            Err(failure) => {
-                self.failed(node, dir, failure, effects);
-                if let IoFailure::Broken(_) = failure {
-                    self.discard_cleaning(node, key, replacing.cleaning, effects);
-                } else {
-                    // No segment of the log may be deleted until the copy has its place.
-                    self.later(now, node, key, Again::Replace(replacing));
+        }
+        if !keys.is_empty() {
+            // From the end, so that the first come first.
+            keys.sort_unstable_by(|a, b| b.cmp(a));
+            self.schedule.rounds.push((round, keys));
+            self.slice(now, node, effects);
+        }
+    }
+
+    /// Does the next part of every round.
+    fn slice(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
+        let mut rounds = std::mem::take(&mut self.schedule.rounds);
+        for (round, keys) in &mut rounds {
+            let part = keys.split_off(keys.len().saturating_sub(SLICE_COUNT));
+            match round {
+                MaintenanceTask::Checkpoint => self.checkpoint(now, node, &part, effects),
+                MaintenanceTask::Sync => {
+                    part.iter().for_each(|key| self.sync_if_due(now, node, *key, effects))
                 }
+                MaintenanceTask::Retention => {
+                    part.iter().for_each(|key| self.retain(now, node, *key, effects))
+                }
+                MaintenanceTask::Clean => part.iter().for_each(|key| self.weigh(now, node, *key, effects)),
+                MaintenanceTask::IsrExpiration => part.iter().for_each(|key| self.check_lag(now, node, *key)),
+                MaintenanceTask::ProducerExpiration => part.iter().for_each(|key| {
+                    if let Some(partition) = self.get(*key) {
+                        partition.log.expire_producers(now);
+                    }
+                }),
+            }
+        }
+        let all_weighed =
+            rounds.iter().any(|(round, keys)| *round == MaintenanceTask::Clean && keys.is_empty());
+        rounds.retain(|(_, keys)| !keys.is_empty());
+        if !rounds.is_empty() {
+            node.timers.insert(now.mono.after_ms(SLICE_MS), Timer::MaintenanceSlice);
+        }
+        self.schedule.rounds = rounds;
+        self.settle_idle(now, node, effects);
+        if all_weighed {
+            self.cleaner.end_round(node);
+        }
+    }
+
+    /// Checkpoint files that could not be written are tried again, whether anything has changed since or not.
+    fn touch_checkpoints(&self, node: &mut Node) {
+        for dir in
+            (0..self.identity.dirs.len() as u16).filter(|dir| self.identity.dir_owner(*dir) == self.core)
+        {
+            node.send(self.core, Mesh::CheckpointRequest(Box::new(CheckpointEntries::of(dir))));
+        }
+    }
+
+    /// The next checkpoints are to look at a partition.
+    pub(super) fn note_changed(&mut self, key: PartitionKey) {
+        if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open)
+            && !std::mem::replace(&mut partition.is_changed, true)
+        {
+            self.schedule.changed.push(key);
+        }
+    }
+
+    /// Sends what the checkpoint files should say of partitions that have changed.
+    fn checkpoint(&mut self, now: Now, node: &mut Node, part: &[PartitionKey], effects: &mut Effects) {
+        let mut by_dir: Vec<Option<CheckpointEntries>> =
+            (0..self.identity.dirs.len()).map(|_| None).collect();
+        for key in part {
+            let is_awake = self.weigh_idleness(now, *key);
+            let Some(partition) = self.entries.get_mut(key).and_then(Entry::open) else { continue };
+            partition.is_changed = is_awake;
+            if is_awake {
+                self.schedule.changed.push(*key);
+            }
+            let entries = &mut by_dir[usize::from(partition.dir)];
+            entries.get_or_insert_with(|| CheckpointEntries::of(partition.dir)).open(partition);
+            if partition.role != Role::Offline
+                && let Some(write) = partition.log.gathered_sidecars()
+            {
+                self.work_on(node, *key, Work::Sidecars(write), effects);
+            }
+        }
+        for (dir, entries) in (0u16..).zip(by_dir) {
+            if let Some(entries) = entries {
+                node.send(self.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
             }
         }
     }
 
-    /// Every compaction that holds a permit has exactly one thing in flight. For the simulator.
-    pub(super) fn check_cleaning(&self) {
-        let of_operations = self.operations.values().filter_map(|(key, operation)| {
-            matches!(operation, Operation::Clean | Operation::Replace(_)).then_some(*key)
-        });
-        let of_retries =
-            self.again.iter().filter_map(|(key, what)| matches!(what, Again::Replace(_)).then_some(*key));
-        let mut in_flight: Vec<PartitionKey> = of_operations.chain(of_retries).collect();
-        in_flight.sort_unstable();
-        let expected = self.cleaner.running().filter(|(_, is_throttled)| !is_throttled).map(|(key, _)| key);
-        assert_eq!(in_flight, Vec::from_iter(expected), "a permit is held as long as its compaction lasts");
+    /// Syncs what `flush.ms` has made due.
+    fn sync_if_due(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        let Some(partition) = self.get(key) else { return };
+        partition.is_unsynced = false;
+        if let Some(plan) = partition.sync_due(now) {
+            self.sync(node, key, plan, effects);
+        }
+        self.note_unsynced(key);
     }
 
-    fn continue_cleaning(
-        &mut self,
-        now: Now,
-        node: &mut Node,
-        key: PartitionKey,
-        mut cleaning: Box<Cleaning>,
-        effects: &mut Effects,
-    ) {
-        let moved_bytes = cleaning.take_moved();
-        self.page_cache.pass(moved_bytes);
-        if let Some(cleaning) = self.cleaner.throttle(now, node, key, cleaning, moved_bytes) {
-            self.run_cleaning(node, key, cleaning, effects);
+    /// Looks at a partition again with the next syncs for age, if it has reason to.
+    pub(super) fn note_unsynced(&mut self, key: PartitionKey) {
+        if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open)
+            && partition.ages()
+            && !std::mem::replace(&mut partition.is_unsynced, true)
+        {
+            self.schedule.unsynced.push(key);
         }
     }
 
-    fn run_cleaning(
-        &mut self,
-        node: &mut Node,
-        key: PartitionKey,
-        mut cleaning: Box<Cleaning>,
-        effects: &mut Effects,
-    ) {
-        let token = self.begin(node, key, Operation::Clean);
-        effects.job(JobQueue::Long, move |disk| {
-            let result = cleaning.step(disk);
-            JobResult::Cleaned(token, Box::new(CleanerStep { cleaning, result }))
-        });
+    fn measure_room(&self, node: &mut Node, effects: &mut Effects) {
+        for dir in 0..self.identity.dirs.len() as u16 {
+            // The question may hang there.
+            if node.dirs.is_failed(dir) {
+                node.quotas.measured(dir, None);
+                continue;
+            }
+            let path = self.identity.dirs[usize::from(dir)].path.clone();
+            effects.job(JobQueue::File, move |disk| JobResult::FreeSpace(dir, io_result(disk.room(&path))));
+        }
     }
 
-    /// Removes what a compaction has begun to write, and then ends it. What stays behind is removed when the log is opened next.
-    fn discard_cleaning(
-        &mut self,
-        node: &mut Node,
-        key: PartitionKey,
-        cleaning: Box<Cleaning>,
-        effects: &mut Effects,
-    ) {
-        let token = self.begin(node, key, Operation::Clean);
-        effects.job(JobQueue::File, move |disk| {
-            let _ = cleaning.discard(disk);
-            JobResult::FileWork(token, Ok(()))
+    /// It is known how much is free where a log dir lies. What this core's logs keep ahead of their tails already counts.
+    pub fn measured(&mut self, node: &mut Node, dir: u16, room: IoResult<Room>) {
+        // Nobody has to keep room free in a log dir that is out of service.
+        let Some(room) = room.ok().filter(|_| !node.dirs.is_failed(dir)) else {
+            return node.quotas.measured(dir, None);
+        };
+        node.quotas.measured(dir, Some(room));
+        let mut kept = 0;
+        // One that went and came again may be there twice.
+        self.schedule.preallocating.sort_unstable();
+        self.schedule.preallocating.dedup();
+        self.schedule.preallocating.retain(|key| {
+            let Some(partition) = self.entries.get_mut(key).and_then(Entry::open) else { return false };
+            let bytes = partition.log.preallocated_bytes();
+            kept += if partition.dir == dir { bytes } else { 0 };
+            partition.is_ahead = bytes > 0;
+            partition.is_ahead
         });
+        let share = room.free_bytes / ROOM_PART / u64::from(self.identity.shards.max(1));
+        *node.dirs.spare_bytes(dir) = share.saturating_sub(kept);
     }
 }

@@ -4,7 +4,7 @@
 
 use storage::Disk;
 
-use super::life::Queue;
+use super::Queue;
 use crate::messages::effect::Effects;
 use crate::messages::ids::Token;
 use crate::messages::job::{JobQueue, JobResult};

@@ -8,14 +8,14 @@
 
 use protocol::{ErrorCode, Map, Mono, Now};
 
-use super::life::{Entry, Life};
-use super::partition::refused;
-use super::{Partitions, life};
+use super::{Entry, Life, Stage};
 use crate::messages::effect::Effects;
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::partition::PartitionRequest;
 use crate::messages::timer::Timer;
 use crate::node::Node;
+use crate::partitions::Partitions;
+use crate::partitions::partition::refused;
 
 /// How long one waits, and no longer than half of what its client gives it.
 const WAIT_MS_MAX: i64 = 10_000;
@@ -34,7 +34,7 @@ struct Waiting {
 
 impl Partitions {
     /// Has a Produce wait whose partition is not open. Gives back what is not to wait.
-    pub(super) fn wait_for_log(
+    pub(in crate::partitions) fn wait_for_log(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -52,25 +52,25 @@ impl Partitions {
             is_new && matches!(entry.life, Life::Waiting | Life::Opening)
         };
         let is_opening =
-            self.queue.stage < life::Stage::Closing && self.entries.get(&key).is_some_and(is_made);
+            self.lifecycle.queue.stage < Stage::Closing && self.entries.get(&key).is_some_and(is_made);
         let image = node.image.partition(key.topic, key.partition);
         if !is_opening || image.is_none_or(|partition| partition.leader != self.identity.id) {
             return Some(ask);
         }
         let is_of = |ask: &PartitionRequest| matches!(ask, PartitionRequest::Produce { info, .. } if info.producer_id == producer);
         let follows = |waiting: &Vec<Waiting>| waiting.iter().any(|waiting| is_of(&waiting.ask));
-        if !is_first && !self.early.produces.get(&key).is_some_and(follows) {
+        if !is_first && !self.lifecycle.early.produces.get(&key).is_some_and(follows) {
             return Some(ask);
         }
         let until = now.mono.after_ms((timeout_ms / 2).clamp(0, WAIT_MS_MAX));
-        self.early.produces.entry(key).or_default().push(Waiting { until, requester, ask });
+        self.lifecycle.early.produces.entry(key).or_default().push(Waiting { until, requester, ask });
         node.timers.insert(until, Timer::EarlyProduceTimeout(key));
         None
     }
 
     /// The log is open: whoever has waited for that is asked for again.
     pub(super) fn ask_early(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        for Waiting { requester, ask, .. } in self.early.produces.remove(&key).unwrap_or_default() {
+        for Waiting { requester, ask, .. } in self.lifecycle.early.produces.remove(&key).unwrap_or_default() {
             let answer = self.ask(now, node, requester, key, ask, effects);
             self.answers.extend(answer.map(|answer| (requester, answer)));
         }
@@ -79,19 +79,20 @@ impl Partitions {
     /// The log will not be open soon, or not here.
     pub(super) fn refuse_early(&mut self, key: PartitionKey, code: ErrorCode) {
         let refused = |waiting: Waiting| (waiting.requester, refused(code, None));
-        self.answers.extend(self.early.produces.remove(&key).unwrap_or_default().into_iter().map(refused));
+        self.answers
+            .extend(self.lifecycle.early.produces.remove(&key).unwrap_or_default().into_iter().map(refused));
     }
 
     /// The node stops.
     pub(super) fn refuse_all_early(&mut self) {
-        for key in self.early.produces.keys().copied().collect::<Vec<_>>() {
+        for key in self.lifecycle.early.produces.keys().copied().collect::<Vec<_>>() {
             self.refuse_early(key, ErrorCode::NotLeaderOrFollower);
         }
     }
 
     /// The time of some may be up. The others are refused with them: they may follow one of those.
-    pub(super) fn expire_early(&mut self, now: Now, key: PartitionKey) {
-        let waiting = self.early.produces.get(&key);
+    pub(in crate::partitions) fn expire_early(&mut self, now: Now, key: PartitionKey) {
+        let waiting = self.lifecycle.early.produces.get(&key);
         if waiting.is_some_and(|waiting| waiting.iter().any(|waiting| waiting.until <= now.mono)) {
             self.refuse_early(key, ErrorCode::NotLeaderOrFollower);
         }

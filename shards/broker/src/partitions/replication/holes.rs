@@ -19,15 +19,15 @@ use storage::log::Hole;
 use storage::producers::Origin;
 
 use super::following::Setback;
-use super::life::Entry;
-use super::partition::{Partition, Role};
 use super::throttle::Side;
 use super::truncation::Cut;
-use super::{Partitions, damaged};
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::messages::log::Level;
 use crate::node::Node;
+use crate::partitions::lifecycle::Entry;
+use crate::partitions::partition::{Partition, Role};
+use crate::partitions::{Partitions, damaged};
 
 /// What batches of the leader show to a follower with a hole.
 enum Shown {
@@ -53,7 +53,7 @@ impl Partitions {
         let partition = self.entries.get_mut(&key).and_then(Entry::open).ok_or(Setback::Retry)?;
         let records = row.records.as_deref().unwrap_or_default();
         if partition.is_throttled {
-            self.throttles.record(now.mono, Side::Follower, records.len() as u64);
+            self.replication.throttles.record(now.mono, Side::Follower, records.len() as u64);
         }
         let leaders_end = Offset(row.high_watermark).max(partition.following.epoch_start.unwrap_or_default());
         let (from, committed_end) = (partition.shown_end(hole), partition.log.end().min(leaders_end));
@@ -74,7 +74,7 @@ impl Partitions {
             Shown::Upto(end) if end == from && end < committed_end => {}
             Shown::Upto(end) if end < committed_end => {
                 partition.following.shown_end = Some(end);
-                self.stirred.push(key);
+                self.replication.dirty.push(key);
                 return Ok(());
             }
             Shown::Upto(_) | Shown::All => self.cut(node, key, Cut::back_to(hole.from), effects),

@@ -15,10 +15,8 @@ use storage::names::{DirKind, DirName};
 use storage::{Disk, Loaded, Log};
 
 use super::bundle::Bundle;
-use super::life::{Life, Stage, is_electable, is_wanted};
 use super::making::New;
-use super::partition::Partition;
-use super::{Operation, Partitions, damaged, log_config};
+use super::{Life, Stage, is_electable, is_wanted};
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{CoreId, PartitionKey, Token};
@@ -29,6 +27,8 @@ use crate::messages::mesh::Mesh;
 use crate::messages::timer::Timer;
 use crate::node::found::FoundDir;
 use crate::node::{LogDir, Node};
+use crate::partitions::partition::Partition;
+use crate::partitions::{Operation, Partitions, damaged, log_config};
 
 /// How long to wait before a log that found its log dir full is opened again.
 const FULL_RETRY_MS: i64 = 1_000;
@@ -64,10 +64,10 @@ struct Unknown {
 
 impl Partitions {
     /// Opens logs that wait and makes those that are to begin, many at a time. One that may take long is opened by itself.
-    pub(super) fn open_next(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
+    pub(in crate::partitions) fn open_next(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         let (mut sound, mut new) = (Bundle::default(), New::default());
-        while self.queue.has_room() && self.queue.stage < Stage::Closing {
-            let Some(key) = self.queue.waiting.pop_front() else { break };
+        while self.lifecycle.queue.has_room() && self.lifecycle.queue.stage < Stage::Closing {
+            let Some(key) = self.lifecycle.queue.waiting.pop_front() else { break };
             let Some(entry) = self.entries.get_mut(&key) else { continue };
             if !matches!(entry.life, Life::Waiting) {
                 continue;
@@ -88,7 +88,7 @@ impl Partitions {
                 continue;
             }
             let future = self.abandoned_future(node, key, found);
-            let known = self.deleted.get(&key).and_then(|deleted| deleted.known);
+            let known = self.lifecycle.deleted.get(&key).and_then(|deleted| deleted.known);
             // What was found at the start is out of date where the log has been open since.
             let future = future.filter(|_| known.is_none());
             let was_emptied = is_awaited
@@ -169,10 +169,10 @@ impl Partitions {
             let bundle = if is_sound { &mut sound } else { &mut alone };
             bundle.push(token, Opening { path, rules, directory });
             if !is_sound || bundle.is_full() {
-                bundle.hand_over(&mut self.queue, effects, open_all, JobResult::LogsOpened);
+                bundle.hand_over(&mut self.lifecycle.queue, effects, open_all, JobResult::LogsOpened);
             }
         }
-        sound.hand_over(&mut self.queue, effects, open_all, JobResult::LogsOpened);
+        sound.hand_over(&mut self.lifecycle.queue, effects, open_all, JobResult::LogsOpened);
         self.make_rest(now, new, effects);
     }
 
@@ -204,7 +204,7 @@ impl Partitions {
     }
 
     /// The log dir that the metadata names for this broker's replica.
-    pub(super) fn named_dir(&self, node: &Node, key: PartitionKey) -> Option<Uuid> {
+    pub(in crate::partitions) fn named_dir(&self, node: &Node, key: PartitionKey) -> Option<Uuid> {
         let partition = node.image.partition(key.topic, key.partition)?;
         let at = partition.replicas.iter().position(|id| *id == self.identity.id)?;
         partition.directories.get(at).copied()
@@ -229,7 +229,7 @@ impl Partitions {
     }
 
     /// Has the controller told where a partition lies, if it has it elsewhere.
-    pub(super) fn tell_place(&mut self, node: &mut Node, key: PartitionKey, place: u16) {
+    pub(in crate::partitions) fn tell_place(&mut self, node: &mut Node, key: PartitionKey, place: u16) {
         if self.must_stay_lost(node, key) {
             return;
         }
@@ -261,7 +261,7 @@ impl Partitions {
         opened: Vec<(Token, IoResult<OpenedLog>)>,
         effects: &mut Effects,
     ) {
-        self.queue.under_way -= 1;
+        self.lifecycle.queue.under_way -= 1;
         for (token, opened) in opened {
             let Some((key, Operation::Open(place))) = self.end(token) else { continue };
             self.take_in(now, node, key, place, opened, effects);
@@ -273,7 +273,7 @@ impl Partitions {
 
     /// A bundle has come back, so there is room for the next one.
     pub(super) fn next_bundle(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
-        if self.queue.stage == Stage::Closing {
+        if self.lifecycle.queue.stage == Stage::Closing {
             self.close_next(node, effects);
         } else {
             self.open_next(now, node, effects);
@@ -300,7 +300,7 @@ impl Partitions {
         let topic = node.topic(key.topic).filter(|_| is_wanted(node, key)).map(Arc::clone);
         if topic.is_some() && matches!(opened, Ok(OpenedLog::Suspect)) {
             (entry.life, entry.is_suspect) = (Life::Waiting, true);
-            return self.queue.waiting.push_back(key);
+            return self.lifecycle.queue.waiting.push_back(key);
         }
         self.settle(key);
         let Some(entry) = self.entries.get_mut(&key) else { return };
@@ -320,7 +320,7 @@ impl Partitions {
                 let log_dir = &self.identity.dirs[usize::from(place)];
                 let mut config = log_config(&topic.config, node);
                 config.has_gaps |= !is_new && log_dir.was_compacted(&topic.name, key.partition);
-                let known = self.deleted.remove(&key).and_then(|deleted| deleted.known);
+                let known = self.lifecycle.deleted.remove(&key).and_then(|deleted| deleted.known);
                 config.has_gaps |= !is_new && known.is_some_and(|known| known.has_gaps);
                 let mut log = Log::new(loaded, config, now, Rng::new(self.rng.next_u64()));
                 // Its row is all that tells the next start of gaps in a topic that is compacted no more.

@@ -21,8 +21,6 @@ use storage::names::DirName;
 use storage::{Disk, Loaded};
 
 use super::following::Following;
-use super::life::{Life, is_wanted};
-use super::{Operation, Partitions, log_config};
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{PartitionKey, Token};
@@ -31,9 +29,11 @@ use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::node::Node;
+use crate::partitions::lifecycle::{Life, is_wanted};
+use crate::partitions::{Operation, Partitions, log_config};
 
 /// What is to become of a log.
-pub(super) struct Cut {
+pub(in crate::partitions) struct Cut {
     /// Where it ends afterwards, at most.
     to: Offset,
     /// Where nothing of it is kept: the batches that it begins with.
@@ -78,7 +78,7 @@ impl Partitions {
 
     /// Begins the cuts of logs on which no operation is in flight.
     pub fn begin_cuts(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
-        while let Some(key) = self.cuts.pop() {
+        while let Some(key) = self.replication.cuts.pop() {
             let is_busy = self.cleaner.is_cleaning(key) || self.again.iter().any(|(other, _)| *other == key);
             let Some(entry) = self.entries.get_mut(&key).filter(|it| it.under_way == 0 && !is_busy) else {
                 continue;
@@ -124,14 +124,14 @@ impl Partitions {
                     io_result(cut(disk, &dir, to, &rules)).map(|(loaded, _)| Box::new(loaded)),
                 )
             };
-            self.truncations.add(token, job, effects);
+            self.replication.truncations.add(token, job, effects);
         }
     }
 
     /// Whether [`Self::begin_cuts`] has something to look at.
     #[must_use]
     pub fn has_cuts(&self) -> bool {
-        !self.cuts.is_empty()
+        !self.replication.cuts.is_empty()
     }
 
     /// The files of a log are cut, or cannot be.
@@ -143,7 +143,7 @@ impl Partitions {
         result: IoResult<Box<Loaded>>,
         effects: &mut Effects,
     ) {
-        self.truncations.ended(token, effects);
+        self.replication.truncations.ended(token, effects);
         let Some((key, _)) = self.end(token) else { return };
         let is_closing = self.are_closing();
         let Some(entry) = self.entries.get_mut(&key) else { return };
@@ -181,12 +181,12 @@ impl Partitions {
             }
         }
         node.send(self.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
-        self.stirred.push(key);
+        self.replication.dirty.push(key);
         self.step(node, key, effects);
     }
 
     /// Whether a log that was cut may still be appended to one day.
-    pub(super) fn may_truncate_again(&self, node: &Node, key: PartitionKey) -> bool {
+    pub(in crate::partitions) fn may_truncate_again(&self, node: &Node, key: PartitionKey) -> bool {
         let life = self.entries.get(&key).map(|entry| &entry.life);
         matches!(life, Some(Life::Truncating(it)) if !node.dirs.is_failed(it.dir))
             && is_wanted(node, key)
@@ -194,7 +194,13 @@ impl Partitions {
     }
 
     /// The checkpoints say where a log ends that was cut: it serves again, and takes in all that it has missed meanwhile.
-    pub(super) fn reopen(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+    pub(in crate::partitions) fn reopen(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) {
         let Some(entry) = self.entries.get_mut(&key) else { return };
         let Life::Truncating(mut partition) = std::mem::replace(&mut entry.life, Life::Offline) else {
             unreachable!("a partition stays as it is while it is truncated");

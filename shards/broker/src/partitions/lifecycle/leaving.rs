@@ -9,8 +9,7 @@ use storage::jobs::dir;
 use storage::names::{DirKind, DirName};
 
 use super::bundle::Bundle;
-use super::life::{Life, Stage, is_wanted};
-use super::{Operation, Partitions};
+use super::{Life, Stage, is_wanted};
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{PartitionKey, Token};
@@ -20,6 +19,7 @@ use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::timer::Timer;
 use crate::node::Node;
+use crate::partitions::{Operation, Partitions};
 
 /// How long to wait before something that is in a directory's way is looked at again: longer each time, up to a second.
 const FIRST_RETRY_MS: i64 = 10;
@@ -39,11 +39,11 @@ impl Partitions {
     pub(super) fn forget(&mut self, node: &mut Node, key: PartitionKey, place: u16, topic: &Arc<str>) {
         let mut entries = CheckpointEntries::of(place);
         entries.remove(topic, key.partition);
-        if self.queue.stage < Stage::Closing {
+        if self.lifecycle.queue.stage < Stage::Closing {
             let token = self.begin(node, key, Operation::Forget);
             entries.tell_noted(self.core, token);
         } else {
-            self.leaving.push(key);
+            self.lifecycle.leaving.push(key);
         }
         node.send(self.identity.dir_owner(place), Mesh::CheckpointRequest(Box::new(entries)));
     }
@@ -73,15 +73,15 @@ impl Partitions {
                 );
             }
             Some((key, Operation::Truncate)) => self.reopen(now, node, key, effects),
-            Some((key, _)) => self.leaving.push(key),
+            Some((key, _)) => self.lifecycle.leaving.push(key),
             None => {}
         }
     }
 
     /// Ends a pass: nothing works on the logs of these partitions any more.
-    pub(super) fn rename_leaving(&mut self, node: &mut Node, effects: &mut Effects) {
+    pub(in crate::partitions) fn rename_leaving(&mut self, node: &mut Node, effects: &mut Effects) {
         let mut bundles: Vec<Bundle<Leaving>> = Vec::new();
-        for key in std::mem::take(&mut self.leaving) {
+        for key in std::mem::take(&mut self.lifecycle.leaving) {
             let Some(entry) = self.entries.get(&key).filter(|entry| entry.under_way == 0) else { continue };
             let Life::Leaving(path) = &entry.life else { continue };
             let (path, topic) = (path.clone(), entry.topic.clone());
@@ -119,7 +119,7 @@ impl Partitions {
             };
             renamed.into_iter().map(|renamed| renamed.and(synced)).collect()
         };
-        bundle.hand_over(&mut self.queue, effects, rename, JobResult::DirsRenamed);
+        bundle.hand_over(&mut self.lifecycle.queue, effects, rename, JobResult::DirsRenamed);
     }
 
     /// Directories have their other names, so that their own are free again, or could not get them.
@@ -130,18 +130,18 @@ impl Partitions {
         left: Vec<(Token, IoResult<()>)>,
         effects: &mut Effects,
     ) {
-        self.queue.under_way -= 1;
+        self.lifecycle.queue.under_way -= 1;
         for (token, result) in left {
             let Some((key, Operation::Rename(to))) = self.end(token) else { continue };
             match result {
-                Err(IoFailure::Full(_)) if self.queue.stage < Stage::Closing => {
+                Err(IoFailure::Full(_)) if self.lifecycle.queue.stage < Stage::Closing => {
                     let what = "failed to rename the directory of a deleted partition; retrying";
                     self.try_later(now, node, key, what, effects);
                     continue;
                 }
                 Err(failure) => {
                     let place = self.dir_of(&to).unwrap_or_default();
-                    self.deleted.remove(&key);
+                    self.lifecycle.deleted.remove(&key);
                     self.failed(node, place, failure, effects);
                 }
                 Ok(()) => self.keep_deleted(now, node, key, to),
@@ -155,7 +155,7 @@ impl Partitions {
     }
 
     /// Something is in the way of a partition's directory.
-    pub(super) fn try_later(
+    pub(in crate::partitions) fn try_later(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -176,7 +176,7 @@ impl Partitions {
     }
 
     /// The log dir in which a partition's directory lies.
-    pub(super) fn dir_of(&self, path: &std::path::Path) -> Option<u16> {
+    pub(in crate::partitions) fn dir_of(&self, path: &std::path::Path) -> Option<u16> {
         self.identity.dirs.iter().position(|dir| path.parent() == Some(&dir.path)).map(|place| place as u16)
     }
 }

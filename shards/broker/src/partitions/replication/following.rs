@@ -20,15 +20,15 @@ use storage::Placement;
 use storage::batch::{Broken, Header};
 use storage::names::DirName;
 
-use super::Partitions;
-use super::life::{Entry, Life, Stage};
-use super::partition::{Partition, Role};
 use super::throttle::Side;
 use super::truncation::Cut;
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::messages::log::Level;
 use crate::node::Node;
+use crate::partitions::Partitions;
+use crate::partitions::lifecycle::{Entry, Life, Stage};
+use crate::partitions::partition::{Partition, Role};
 
 /// No log reaches it. A fetch from here acknowledges nothing, and is told where the epoch ends that it names.
 pub(super) const BEYOND: Offset = Offset(1 << 62);
@@ -39,7 +39,7 @@ const SHARED_PART_MIN: usize = 16;
 
 /// What a follower knows within one leader epoch.
 #[derive(Default)]
-pub(super) struct Following {
+pub(in crate::partitions) struct Following {
     /// As the leader last said while the logs agreed.
     pub leader_hw: Offset,
     leader_start: Offset,
@@ -73,7 +73,7 @@ pub struct Position {
     pub hw: Offset,
 }
 
-/// Whether a follower can be fetched for. It is among [`Partitions::stirred`] when that may have changed.
+/// Whether a follower can be fetched for. It is among [`Replication::dirty`](super::Replication::dirty) when that may have changed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Readiness {
     /// From here.
@@ -108,7 +108,7 @@ impl Partitions {
     /// Whether the node stops, so that nothing is to be asked of others any more.
     #[must_use]
     pub fn are_closing(&self) -> bool {
-        self.queue.stage >= Stage::Closing
+        self.lifecycle.queue.stage >= Stage::Closing
     }
 
     /// Whether a follower can be fetched for.
@@ -121,7 +121,7 @@ impl Partitions {
             && !is_in_sync
             && (partition.log.end() < partition.following.leader_hw
                 || partition.following.shown_end.is_some())
-            && let wait_ms @ 1.. = self.throttles.wait_ms(now.mono, Side::Follower)
+            && let wait_ms @ 1.. = self.replication.throttles.wait_ms(now.mono, Side::Follower)
         {
             return Readiness::Throttled(wait_ms);
         }
@@ -160,7 +160,7 @@ impl Partitions {
         }
         if asked.offset == BEYOND {
             partition.following.epoch_start = Some(Offset(row.diverging_epoch.end_offset));
-            self.stirred.push(key);
+            self.replication.dirty.push(key);
             return Ok(());
         }
         if row.diverging_epoch.epoch >= 0 {
@@ -300,7 +300,7 @@ impl Partitions {
             node.metrics.replication.reassignment_bytes_in += size;
         }
         if partition.is_throttled {
-            self.throttles.record(now.mono, Side::Follower, size);
+            self.replication.throttles.record(now.mono, Side::Follower, size);
         }
         let planned = partition.plan_replicated(now, records, &mut self.spare);
         partition.follow_leader();
@@ -320,7 +320,7 @@ impl Partitions {
 
 impl Partition {
     /// The other broker that leads it, and in which epoch.
-    pub(super) fn followed(&self) -> Option<(BrokerId, LeaderEpoch)> {
+    pub(in crate::partitions) fn followed(&self) -> Option<(BrokerId, LeaderEpoch)> {
         match self.role {
             Role::Follower(leader, epoch) if leader != BrokerId::NONE => Some((leader, epoch)),
             _ => None,
@@ -328,7 +328,7 @@ impl Partition {
     }
 
     /// Moves high watermark and log start to the leader's, as far as this log goes.
-    pub(super) fn follow_leader(&mut self) {
+    pub(in crate::partitions) fn follow_leader(&mut self) {
         let hw = self.following.leader_hw.min(self.safe_end());
         if hw > self.hw() {
             self.log.on_high_watermark(hw);

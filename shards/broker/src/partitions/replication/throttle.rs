@@ -40,12 +40,12 @@ struct Bounds {
 }
 
 impl Throttles {
-    pub(super) fn new(identity: Arc<Identity>) -> Self {
+    pub(in crate::partitions) fn new(identity: Arc<Identity>) -> Self {
         Self { identity, bounds: [None; 3], total_bytes: [0; 3] }
     }
 
     /// The broker's configs may be others.
-    pub(super) fn configure(&mut self, now: Mono, node: &Node) {
+    pub(in crate::partitions) fn configure(&mut self, now: Mono, node: &Node) {
         let config = BrokerConfig::read(&node.layers);
         let read = |name| f64::from(node.layers.settings.read::<i32>(name));
         let credit_seconds_max = read("replication.quota.window.size.seconds");
@@ -63,7 +63,7 @@ impl Throttles {
     }
 
     /// How long it takes until the rate is kept again.
-    pub(super) fn wait_ms(&self, now: Mono, side: Side) -> i64 {
+    pub(in crate::partitions) fn wait_ms(&self, now: Mono, side: Side) -> i64 {
         self.bounds[side as usize].map_or(0, |_| self.bucket(side).wait_ms(now))
     }
 

@@ -13,6 +13,16 @@
 //!   later one.
 //! - Logs are opened in the order in which the metadata named them, but those that must be read whole behind all others.
 
+mod bundle;
+mod closing;
+mod deleted;
+mod early;
+mod emptied;
+mod leaving;
+mod making;
+mod opening;
+mod strays;
+
 use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -20,19 +30,33 @@ use std::sync::Arc;
 use metadata::config::topic::is_throttled;
 use metadata::delta::TopicChange;
 use metadata::topics::{self, directory};
-use protocol::{BrokerId, ErrorCode, LeaderEpoch, Now, PartitionIndex};
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Now, PartitionIndex};
 use storage::names::DirName;
 
-use super::Partitions;
-use super::deleted::Deleted;
-use super::partition::{Partition, Role};
-use super::unwritable::is_online;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::mesh::{Mesh, MetadataUpdate};
 use crate::messages::partition::{PartitionChange, ShardResponse};
 use crate::node::Node;
 use crate::node::found::FoundDir;
+use crate::partitions::Partitions;
+use crate::partitions::partition::{Partition, Role};
+use crate::partitions::replication::unwritable::is_online;
+use deleted::Deleted;
+
+/// The state of opening, closing and deleting a shard's logs.
+#[derive(Default)]
+pub(super) struct Lifecycle {
+    pub queue: Queue,
+    /// Partitions whose directories are renamed at the end of the pass.
+    pub leaving: Vec<PartitionKey>,
+    /// Deleted partitions whose directories still exist.
+    deleted: Map<PartitionKey, Deleted>,
+    early: early::Early,
+    unreported: emptied::Unreported,
+    /// Stray directories that are being renamed.
+    strays_in_flight: u32,
+}
 
 /// What is here of a partition, from the metadata that names it to the end of the last operation on it.
 pub struct Entry {
@@ -122,11 +146,11 @@ impl Partitions {
         let layers = Arc::clone(&node.layers);
         let before = Arc::clone(&node.image);
         let changed = node.publish(published);
-        if self.core == CoreId(0) && self.queue.stage != Stage::Blank {
-            super::events::log_configs(now.mono, node, &before, &published.delta, effects);
+        if self.core == CoreId(0) && self.lifecycle.queue.stage != Stage::Blank {
+            crate::partitions::events::log_configs(now.mono, node, &before, &published.delta, effects);
         }
         if !Arc::ptr_eq(&layers, &node.layers) {
-            self.throttles.configure(now.mono, node);
+            self.replication.throttles.configure(now.mono, node);
         }
         // Configs first: a smaller ISR is measured against the `min.insync.replicas` that comes with it.
         for entry in changed {
@@ -152,7 +176,7 @@ impl Partitions {
                 }
                 if self.identity.owner(key) != self.core {
                     // Whoever owns it has it begin where it was wanted.
-                    self.take_preferred(&topic.topic.name, key);
+                    self.moves.take_preferred(&topic.topic.name, key);
                     continue;
                 }
                 let is_wanted = topic.kind != TopicChange::Deleted && is_wanted(node, key);
@@ -160,7 +184,13 @@ impl Partitions {
                     (true, false) => self.enter(key, Arc::clone(&topic.topic.name)),
                     (true, true) => self.lead(now, node, key, effects),
                     (false, true) => {
-                        super::events::log_deleted(now.mono, node, &topic.topic.name, key, effects);
+                        crate::partitions::events::log_deleted(
+                            now.mono,
+                            node,
+                            &topic.topic.name,
+                            key,
+                            effects,
+                        );
                         self.leave(node, key, effects);
                     }
                     (false, false) => {}
@@ -173,15 +203,15 @@ impl Partitions {
         if !published.delta.brokers.is_empty() {
             self.check_lags_anew(now, node, effects);
         }
-        if self.queue.stage == Stage::Blank {
-            self.queue.stage = Stage::Starting;
-            self.queue.first_count = self.queue.awaited;
+        if self.lifecycle.queue.stage == Stage::Blank {
+            self.lifecycle.queue.stage = Stage::Starting;
+            self.lifecycle.queue.first_count = self.lifecycle.queue.awaited;
             if self.core == CoreId(0) {
                 self.clear_strays(node, effects);
             }
             self.find_deleted(now, node);
             self.find_unreported(node);
-            self.begin_upkeep(now, node, effects);
+            self.begin_maintenance(now, node, effects);
         }
         self.check_unreported(node);
         self.open_next(now, node, effects);
@@ -190,11 +220,11 @@ impl Partitions {
     }
 
     pub(super) fn enter(&mut self, key: PartitionKey, topic: Arc<str>) {
-        if self.queue.stage >= Stage::Closing {
+        if self.lifecycle.queue.stage >= Stage::Closing {
             return;
         }
-        let is_awaited = self.queue.stage == Stage::Blank;
-        self.queue.awaited += u32::from(is_awaited);
+        let is_awaited = self.lifecycle.queue.stage == Stage::Blank;
+        self.lifecycle.queue.awaited += u32::from(is_awaited);
         // A directory that was there at the start is one of the topics that were; what is made later begins anew.
         let found = &self.identity.found;
         let found = if is_awaited { found.dir_of(&topic, key.partition, key.topic) } else { None };
@@ -209,7 +239,7 @@ impl Partitions {
             tries_count: 0,
         };
         self.entries.insert(key, entry);
-        self.queue.waiting.push_back(key);
+        self.lifecycle.queue.waiting.push_back(key);
     }
 
     /// The node waits for this partition no longer.
@@ -217,15 +247,15 @@ impl Partitions {
         if let Some(entry) = self.entries.get_mut(&key)
             && std::mem::take(&mut entry.is_awaited)
         {
-            self.queue.awaited -= 1;
+            self.lifecycle.queue.awaited -= 1;
         }
     }
 
     /// Says once that everything the first metadata named is open.
     pub(super) fn tell_first(&mut self, node: &mut Node) {
-        if self.queue.stage == Stage::Starting && self.queue.awaited == 0 {
-            self.queue.stage = Stage::Running;
-            node.send(CoreId(0), Mesh::LogsOpened(self.queue.first_count));
+        if self.lifecycle.queue.stage == Stage::Starting && self.lifecycle.queue.awaited == 0 {
+            self.lifecycle.queue.stage = Stage::Running;
+            node.send(CoreId(0), Mesh::LogsOpened(self.lifecycle.queue.first_count));
         }
     }
 
@@ -273,7 +303,7 @@ impl Partitions {
             partition.log_role(now.mono, node, &image, effects);
         }
         if has_followed || partition.followed().is_some() {
-            self.stirred.push(key);
+            self.replication.dirty.push(key);
         }
         if !partition.isr.followers.is_empty() {
             self.begin_lag_checks(now, node);
@@ -288,13 +318,13 @@ impl Partitions {
 
     /// A partition is wanted here no more.
     pub(super) fn leave(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        self.stirred.push(key);
+        self.replication.dirty.push(key);
         self.settle(key);
         self.turn_away(key, ErrorCode::NotLeaderOrFollower);
         self.refuse_early(key, ErrorCode::NotLeaderOrFollower);
         self.forget_cleaning(node, Some(key), effects);
         self.forget_move(node, key, effects);
-        self.unwritable.forget(key);
+        self.replication.unwritable.forget(key);
         let Some(entry) = self.entries.get_mut(&key) else { return };
         let path = match &mut entry.life {
             Life::Open(partition) => {
@@ -304,7 +334,7 @@ impl Partitions {
                     &mut self.fired,
                 );
                 partition.log.give_up();
-                self.deleted.insert(key, Deleted::of(&partition.log));
+                self.lifecycle.deleted.insert(key, Deleted::of(&partition.log));
                 partition.log.dir().to_path_buf()
             }
             Life::Waiting | Life::Offline => {
@@ -336,7 +366,7 @@ impl Partitions {
         self.settle_held(node, key, effects);
         let Some(entry) = self.entries.get_mut(&key) else { return };
         if entry.open().is_some_and(|partition| partition.followed().is_some()) {
-            self.stirred.push(key);
+            self.replication.dirty.push(key);
         }
         if entry.under_way > 0 {
             return;
@@ -346,15 +376,15 @@ impl Partitions {
                 let (path, topic) = (path.clone(), Arc::clone(&entry.topic));
                 match self.dir_of(&path) {
                     Some(place) => self.forget(node, key, place, &topic),
-                    None => self.leaving.push(key),
+                    None => self.lifecycle.leaving.push(key),
                 }
             }
-            Life::Open(_) | Life::Waiting | Life::Offline if self.queue.stage == Stage::Closing => {
-                self.queue.waiting.push_back(key);
+            Life::Open(_) | Life::Waiting | Life::Offline if self.lifecycle.queue.stage == Stage::Closing => {
+                self.lifecycle.queue.waiting.push_back(key);
                 self.close_next(node, effects);
             }
             Life::Open(partition) | Life::Truncating(partition) if partition.following.cut.is_some() => {
-                self.cuts.push(key);
+                self.replication.cuts.push(key);
             }
             _ => {}
         }
@@ -367,7 +397,7 @@ impl Partitions {
             partition.become_role(Role::Offline, &mut self.answers, &mut self.fired);
             keys.push(partition.key);
         }
-        self.stirred.extend(&keys);
+        self.replication.dirty.extend(&keys);
         keys.into_iter().for_each(|key| self.turn_away(key, ErrorCode::KafkaStorageError));
     }
 

@@ -5,15 +5,15 @@ use storage::jobs::make::{NewPartition, is_there, make_partitions};
 use storage::names::DirName;
 use storage::{Loaded, LogConfig};
 
+use super::Life;
 use super::bundle::Bundle;
-use super::life::Life;
-use super::{Operation, Partitions, log_config};
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::messages::io::io_result;
 use crate::messages::job::{JobResult, OpenedLog};
 use crate::node::log_dirs::Condition;
 use crate::node::{Node, TopicEntry};
+use crate::partitions::{Operation, Partitions, log_config};
 
 /// Partitions to be made: a bundle for each log dir, which is synced once for all of them.
 #[derive(Default)]
@@ -35,6 +35,7 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         let wanted = self
+            .moves
             .take_preferred(&topic.name, key)
             .filter(|place| !node.dirs.is_failed(*place) && !node.is_cordoned(*place));
         let place = wanted.unwrap_or_else(|| self.choose_dir(node, key, &mut new.counts));
@@ -75,7 +76,12 @@ impl Partitions {
             });
             opened.collect()
         };
-        new.bundles[usize::from(place)].hand_over(&mut self.queue, effects, make, JobResult::LogsOpened);
+        new.bundles[usize::from(place)].hand_over(
+            &mut self.lifecycle.queue,
+            effects,
+            make,
+            JobResult::LogsOpened,
+        );
     }
 
     /// The log dir of a new partition: the one the metadata names, or else, as where that has failed since, the one in which this

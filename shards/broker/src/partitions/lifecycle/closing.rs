@@ -8,9 +8,7 @@ use storage::names::DirName;
 use storage::work::Finish;
 
 use super::bundle::Bundle;
-use super::life::{Entry, Life, Stage, is_wanted};
-use super::partition::Role;
-use super::{Operation, Partitions};
+use super::{Entry, Life, Stage, is_wanted};
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{CoreId, PartitionKey, Token};
@@ -19,14 +17,16 @@ use crate::messages::job::JobResult;
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::node::Node;
+use crate::partitions::partition::Role;
+use crate::partitions::{Operation, Partitions};
 
 impl Partitions {
     /// Closes everything, for a clean stop.
     pub fn close_all(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
-        if self.queue.stage >= Stage::Closing {
+        if self.lifecycle.queue.stage >= Stage::Closing {
             return;
         }
-        self.queue.stage = Stage::Closing;
+        self.lifecycle.queue.stage = Stage::Closing;
         self.refuse_all_early();
         self.forget_cleaning(node, None, effects);
         self.stop_moves(now, node, effects);
@@ -34,7 +34,7 @@ impl Partitions {
         self.retry_all(node, effects);
         let mut keys: Vec<PartitionKey> = self.entries.keys().copied().collect();
         keys.sort_unstable();
-        self.queue.waiting = keys.into();
+        self.lifecycle.queue.waiting = keys.into();
         self.close_next(node, effects);
     }
 
@@ -44,17 +44,17 @@ impl Partitions {
             logs.iter().map(|finish| io_result(perform::close(disk, finish))).collect()
         };
         let mut bundle = Bundle::default();
-        while self.queue.has_room()
-            && let Some(key) = self.queue.waiting.pop_front()
+        while self.lifecycle.queue.has_room()
+            && let Some(key) = self.lifecycle.queue.waiting.pop_front()
         {
             if let Some((token, finish)) = self.begin_to_close(node, key) {
                 bundle.push(token, finish);
             }
             if bundle.is_full() {
-                bundle.hand_over(&mut self.queue, effects, close, JobResult::LogsClosed);
+                bundle.hand_over(&mut self.lifecycle.queue, effects, close, JobResult::LogsClosed);
             }
         }
-        bundle.hand_over(&mut self.queue, effects, close, JobResult::LogsClosed);
+        bundle.hand_over(&mut self.lifecycle.queue, effects, close, JobResult::LogsClosed);
         self.maybe_closed(node);
     }
 
@@ -68,12 +68,12 @@ impl Partitions {
             }
             Life::Truncating(_) => {
                 // It may have found no room, and is tried once more.
-                self.cuts.push(key);
+                self.replication.cuts.push(key);
                 return None;
             }
             Life::Leaving(_) => {
                 // Something was in its way, and may be no more.
-                self.leaving.push(key);
+                self.lifecycle.leaving.push(key);
                 return None;
             }
             _ => return None,
@@ -103,7 +103,7 @@ impl Partitions {
 
     /// Logs are closed, or cannot be.
     pub fn closed(&mut self, node: &mut Node, closed: Vec<(Token, IoResult<()>)>, effects: &mut Effects) {
-        self.queue.under_way -= 1;
+        self.lifecycle.queue.under_way -= 1;
         let mut by_dir: Vec<Option<CheckpointEntries>> =
             (0..self.identity.dirs.len()).map(|_| None).collect();
         for (token, result) in closed {
@@ -145,8 +145,11 @@ impl Partitions {
 
     /// Says once that nothing of any partition is open.
     pub(super) fn maybe_closed(&mut self, node: &mut Node) {
-        if self.queue.stage == Stage::Closing && self.entries.is_empty() && self.strays_under_way == 0 {
-            self.queue.stage = Stage::Closed;
+        if self.lifecycle.queue.stage == Stage::Closing
+            && self.entries.is_empty()
+            && self.lifecycle.strays_in_flight == 0
+        {
+            self.lifecycle.queue.stage = Stage::Closed;
             for core in 0..self.identity.shards {
                 node.send(CoreId(core), Mesh::LogsClosed);
             }

@@ -8,12 +8,8 @@ use protocol::{BrokerId, ErrorCode, Mono, Now, Offset};
 use raft::bugs;
 use storage::names::DirName;
 
-use super::Partitions;
-use super::events::broker_list;
 use super::following::BEYOND;
 use super::isr::{Follower, Measure, Proposal};
-use super::life::Entry;
-use super::partition::{Partition, Role, not_deleted};
 use super::throttle::Side;
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
@@ -23,9 +19,13 @@ use crate::messages::mesh::Mesh;
 use crate::messages::partition::{FetchParams, FetchResult, FetchingReplica, ShardResponse};
 use crate::messages::timer::Timer;
 use crate::node::Node;
+use crate::partitions::Partitions;
+use crate::partitions::events::broker_list;
+use crate::partitions::lifecycle::Entry;
+use crate::partitions::partition::{Partition, Role, not_deleted};
 
 /// A DeleteRecords that waits until the logs of all live replicas begin at `before`.
-pub(super) struct Deletion {
+pub(in crate::partitions) struct Deletion {
     pub requester: Requester,
     before: Offset,
     deadline: Mono,
@@ -49,7 +49,12 @@ impl Partition {
     }
 
     /// The follower in sync that a consumer in the rack of `neighbour` is to read from, unless the leader is there itself (KIP-392).
-    pub(super) fn closest(&self, node: &Node, neighbour: BrokerId, offset: Offset) -> Option<BrokerId> {
+    pub(in crate::partitions) fn closest(
+        &self,
+        node: &Node,
+        neighbour: BrokerId,
+        offset: Offset,
+    ) -> Option<BrokerId> {
         let rack_of = |id| node.image.brokers.get(&id).and_then(|broker| broker.rack.as_deref());
         let rack = rack_of(neighbour).filter(|rack| Some(*rack) != rack_of(node.identity.id))?;
         let serves = |it: &&Follower| {
@@ -88,7 +93,7 @@ impl Partition {
 
 impl Partitions {
     /// Takes in what a follower's fetch says of its log. The row, where nothing is to be read for it.
-    pub(super) fn on_follower(
+    pub(in crate::partitions) fn on_follower(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -112,7 +117,7 @@ impl Partitions {
         if replica.is_fresh && ask.offset <= partition.log.end() {
             let measure = partition.measure(now, node)?;
             if partition.isr.on_fetch(replica, ask.offset, &measure) {
-                self.proposed.push(key);
+                self.replication.proposed.push(key);
             }
             partition.advance(&mut self.answers);
         }
@@ -120,7 +125,7 @@ impl Partitions {
             && ask.offset < partition.log.end()
             && !partition.isr.members.contains(&replica.id)
             && !partition.isr.is_draining(replica.id, now.mono)
-            && self.throttles.wait_ms(now.mono, Side::Leader) > 0;
+            && self.replication.throttles.wait_ms(now.mono, Side::Leader) > 0;
         let row = is_withheld.then(|| partition.row(false));
         let is_in_hole = ask.offset < partition.behind_holes(ask.offset);
         if partition.hw() != hw || !partition.deletions.is_empty() {
@@ -149,11 +154,11 @@ impl Partitions {
     }
 
     /// Looks whether the followers of a partition keep up.
-    pub(super) fn check_lag(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
+    pub(in crate::partitions) fn check_lag(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         let Some(measure) = partition.measure(now, node) else { return };
         if partition.isr.maybe_shrink(&measure) {
-            self.proposed.push(key);
+            self.replication.proposed.push(key);
         }
         if partition.hw() < partition.log.end() || !partition.deletions.is_empty() {
             self.settle_leader(now, node, key);
@@ -216,7 +221,7 @@ impl Partitions {
     }
 
     /// DeleteRecords. `None` means that the answer comes later.
-    pub(super) fn delete_records(
+    pub(in crate::partitions) fn delete_records(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -237,7 +242,7 @@ impl Partitions {
     }
 
     /// Followers have come further, or others are waited for: whoever has waited for that goes on.
-    pub(super) fn settle_leader(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
+    pub(in crate::partitions) fn settle_leader(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         partition.advance(&mut self.answers);
         partition.fire(&mut self.fired);
@@ -259,7 +264,12 @@ impl Partitions {
 
 impl Partition {
     /// Counts and logs an ISR that is about to be taken in, if it is the one that was proposed.
-    pub(super) fn tell_altered(&self, node: &mut Node, members: &[BrokerId], effects: &mut Effects) {
+    pub(in crate::partitions) fn tell_altered(
+        &self,
+        node: &mut Node,
+        members: &[BrokerId],
+        effects: &mut Effects,
+    ) {
         let Some(proposal) = self.isr.pending() else { return };
         let is_proposed = |id: &BrokerId| proposal.members.iter().any(|(other, _)| other == id);
         let counts = &mut node.metrics.replication;

@@ -9,11 +9,11 @@ use std::sync::Arc;
 use protocol::{Now, Offset};
 use storage::Log;
 
-use super::Partitions;
-use super::life::{Life, is_electable, is_wanted};
-use super::upkeep::Removal;
+use super::{Life, is_electable, is_wanted};
 use crate::messages::ids::PartitionKey;
 use crate::node::Node;
+use crate::partitions::Partitions;
+use crate::partitions::maintenance::retention::Removal;
 
 /// What is left of a partition.
 #[derive(Default)]
@@ -51,7 +51,7 @@ impl Partitions {
                     self.keep_deleted(now, node, key, path.clone())
                 }
                 None if self.core.0 == 0 => {
-                    self.remove_later(now, node, delay_ms(node), Removal::Dir(path.clone()))
+                    self.retention.remove_later(now, node, delay_ms(node), Removal::Dir(path.clone()))
                 }
                 _ => {}
             }
@@ -60,8 +60,8 @@ impl Partitions {
 
     /// A partition's directory has got its name; it is removed when its time is over.
     pub(super) fn keep_deleted(&mut self, now: Now, node: &mut Node, key: PartitionKey, path: PathBuf) {
-        self.deleted.entry(key).or_default().path = Some(path.clone());
-        self.remove_later(now, node, delay_ms(node), Removal::Deleted(key, path));
+        self.lifecycle.deleted.entry(key).or_default().path = Some(path.clone());
+        self.retention.remove_later(now, node, delay_ms(node), Removal::Deleted(key, path));
     }
 
     /// The log dir and the name of the directory to be taken back for a partition that has no other. Not where the metadata has it in a
@@ -71,17 +71,23 @@ impl Partitions {
         if !is_electable(node, key) {
             return None;
         }
-        let path = self.deleted.get(&key)?.path.as_ref().filter(|_| self.absent_dir(node, key).is_none())?;
+        let path = self
+            .lifecycle
+            .deleted
+            .get(&key)?
+            .path
+            .as_ref()
+            .filter(|_| self.absent_dir(node, key).is_none())?;
         Some((self.dir_of(path)?, path.file_name()?.to_str()?.to_owned()))
     }
 
     /// The time of a directory is over. Answers whether it may go; if so, nobody takes it back any more.
-    pub(super) fn let_go(&mut self, node: &Node, key: PartitionKey, path: &PathBuf) -> bool {
-        if self.deleted.get(&key).is_none_or(|deleted| deleted.path.as_ref() != Some(path)) {
+    pub(in crate::partitions) fn let_go(&mut self, node: &Node, key: PartitionKey, path: &PathBuf) -> bool {
+        if self.lifecycle.deleted.get(&key).is_none_or(|deleted| deleted.path.as_ref() != Some(path)) {
             return true;
         }
         let is_opening = self.entries.get(&key).is_some_and(|entry| matches!(entry.life, Life::Opening));
-        !is_opening && !is_wanted(node, key) && self.deleted.remove(&key).is_some()
+        !is_opening && !is_wanted(node, key) && self.lifecycle.deleted.remove(&key).is_some()
     }
 }
 

@@ -10,13 +10,13 @@
 use protocol::Now;
 use storage::FileRef;
 
-use super::Partitions;
-use super::life::{Entry, Stage};
-use super::partition::Role;
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::messages::job::{JobQueue, JobResult};
 use crate::node::Node;
+use crate::partitions::Partitions;
+use crate::partitions::lifecycle::{Entry, Stage};
+use crate::partitions::partition::Role;
 
 /// So long nobody has written to an idle log. Whoever comes sooner finds its file open, and by then the kernel has written most of it
 /// by itself, so that the sync holds up nobody.
@@ -24,7 +24,7 @@ const IDLE_MS: i64 = 60_000;
 
 /// See the module's comment.
 #[derive(Default)]
-pub(super) struct Idle {
+pub(in crate::partitions) struct Idle {
     /// Idle logs that are to be synced.
     unsynced: Vec<PartitionKey>,
     /// The one that is.
@@ -56,7 +56,7 @@ impl Partitions {
     /// Syncs the next idle log, and closes files. The filesystem may have to do something for each, so a job does it.
     pub(super) fn settle_idle(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         while self.idle.syncing.is_none()
-            && self.queue.stage < Stage::Closing
+            && self.lifecycle.queue.stage < Stage::Closing
             && let Some(key) = self.idle.unsynced.pop()
         {
             if let Some(plan) = self.get(key).and_then(|partition| partition.begin_sync(now)) {
@@ -74,7 +74,7 @@ impl Partitions {
     }
 
     /// A sync of a partition has ended.
-    pub(super) fn idle_synced(
+    pub(in crate::partitions) fn idle_synced(
         &mut self,
         now: Now,
         node: &mut Node,

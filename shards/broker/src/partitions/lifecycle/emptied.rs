@@ -12,12 +12,12 @@
 use metadata::topics::{self, directory};
 use protocol::{Now, Offset};
 
-use super::Partitions;
-use super::life::{Life, Stage, is_electable};
-use super::unwritable::{is_online, report_lost};
+use super::{Life, Stage, is_electable};
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::node::{LogDir, Node, TopicEntry};
+use crate::partitions::Partitions;
+use crate::partitions::replication::unwritable::{is_online, report_lost};
 
 /// What keeps this shard from creating logs at the start.
 #[derive(Default)]
@@ -43,28 +43,28 @@ impl Partitions {
                 && found.dir_of(&topic.name, partition, topic.id).is_none()
                 && found.deleted_of(key).is_none()
             {
-                self.unreported.replicas.push(key);
+                self.lifecycle.unreported.replicas.push(key);
             }
         }
     }
 
     /// Resumes creating logs once the metadata shows every emptied replica as `LOST`.
     pub(super) fn check_unreported(&mut self, node: &Node) {
-        let mut replicas = std::mem::take(&mut self.unreported.replicas);
+        let mut replicas = std::mem::take(&mut self.lifecycle.unreported.replicas);
         replicas.retain(|key| self.is_unreported(node, *key));
-        if replicas.is_empty() && self.queue.stage < Stage::Closing {
-            self.queue.waiting.extend(std::mem::take(&mut self.unreported.deferred));
+        if replicas.is_empty() && self.lifecycle.queue.stage < Stage::Closing {
+            self.lifecycle.queue.waiting.extend(std::mem::take(&mut self.lifecycle.unreported.deferred));
         }
-        self.unreported.replicas = replicas;
+        self.lifecycle.unreported.replicas = replicas;
     }
 
     /// Puts off creating a log while an emptied replica is unreported. Returns whether it did.
     pub(super) fn maybe_defer_creation(&mut self, key: PartitionKey) -> bool {
-        if self.unreported.replicas.is_empty() {
+        if self.lifecycle.unreported.replicas.is_empty() {
             return false;
         }
         self.entries.entry(key).and_modify(|entry| entry.life = Life::Waiting);
-        self.unreported.deferred.push(key);
+        self.lifecycle.unreported.deferred.push(key);
         true
     }
 

@@ -20,9 +20,6 @@ use protocol::{BrokerId, Map, Mono, Now, Offset};
 use storage::jobs::dir;
 use storage::names::DirName;
 
-use super::Partitions;
-use super::life::Entry;
-use super::partition::Role;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::io::{IoFailure, IoResult, io_result};
@@ -31,6 +28,9 @@ use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::timer::Timer;
 use crate::node::Node;
+use crate::partitions::Partitions;
+use crate::partitions::lifecycle::Entry;
+use crate::partitions::partition::Role;
 
 /// How long a leader waits for its followers to fetch what it has written, and how often it checks.
 const DRAIN_MS_MAX: i64 = 1_000;
@@ -47,7 +47,7 @@ const BACKOFF_MS_MAX: i64 = 16_000;
 
 /// The replicas of this shard that cannot be written. A partition without other replicas is never among them.
 #[derive(Default)]
-pub(super) struct Unwritable {
+pub(in crate::partitions) struct Unwritable {
     replicas: Map<PartitionKey, Replica>,
     /// Log dirs for which a probe is scheduled or in flight, with its size.
     probe_bytes: Map<u16, u64>,
@@ -77,7 +77,7 @@ enum State {
 
 impl Partitions {
     /// A write of `size_bytes`, or file work that writes wait for, has failed in a log dir that stays online.
-    pub(super) fn on_unwritable(
+    pub(in crate::partitions) fn on_unwritable(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -91,7 +91,7 @@ impl Partitions {
             return;
         }
         let dir = self.get(key).map(|partition| partition.dir);
-        let Unwritable { replicas, probe_bytes, recoveries } = &mut self.unwritable;
+        let Unwritable { replicas, probe_bytes, recoveries } = &mut self.replication.unwritable;
         let replica = replicas.entry(key).or_insert_with(|| {
             let recent = recoveries.remove(&key).filter(|(at, _)| now.mono < at.after_ms(STABLE_MS));
             let backoff_ms = recent.map_or(PROBE_INTERVAL_MS, |(_, ms)| (2 * ms).min(BACKOFF_MS_MAX));
@@ -109,21 +109,23 @@ impl Partitions {
     }
 
     /// The timer of an unwritable replica has fired.
-    pub(super) fn on_unwritable_due(
+    pub(in crate::partitions) fn on_unwritable_due(
         &mut self,
         now: Now,
         node: &mut Node,
         key: PartitionKey,
         effects: &mut Effects,
     ) {
-        if let Some(replica) = self.unwritable.replicas.get_mut(&key).filter(|it| it.check_at <= now.mono) {
+        if let Some(replica) =
+            self.replication.unwritable.replicas.get_mut(&key).filter(|it| it.check_at <= now.mono)
+        {
             replica.check_at = Mono::NEVER;
             self.check_writable(now, node, key, effects);
         }
     }
 
     /// Takes a replica's next step after a failure, a timer or a change of its metadata.
-    pub(super) fn check_writable(
+    pub(in crate::partitions) fn check_writable(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -133,11 +135,11 @@ impl Partitions {
         let is_lost = self.named_dir(node, key) == Some(directory::LOST);
         if is_lost
             && let Some(dir) = self.get(key).map(|partition| partition.dir)
-            && !self.is_move_reported(key)
+            && !self.moves.is_reported(key)
         {
             self.tell_place(node, key, dir);
         }
-        let Some(replica) = self.unwritable.replicas.get(&key) else { return };
+        let Some(replica) = self.replication.unwritable.replicas.get(&key) else { return };
         let (state, dir) = (replica.state, replica.dir);
         let open = self.get(key).map(|partition| (partition.dir, partition.role));
         if open.is_some_and(|(open_in, role)| dir != Some(open_in) || role == Role::Offline) {
@@ -156,9 +158,9 @@ impl Partitions {
         if let Some(partition) = self.get(key) {
             partition.is_unwritable = true;
             partition.isr.set_resigning(state != State::Staying);
-            self.stirred.push(key);
+            self.replication.dirty.push(key);
         }
-        let Some(replica) = self.unwritable.replicas.get_mut(&key) else { return };
+        let Some(replica) = self.replication.unwritable.replicas.get_mut(&key) else { return };
         replica.state = state;
         let check_at = match state {
             State::Staying => Mono::NEVER,
@@ -183,7 +185,7 @@ impl Partitions {
         effects: &mut Effects,
     ) -> State {
         let has_dirs = node.image.metadata_version().has_directory_assignment();
-        let is_moving = self.is_move_reported(key);
+        let is_moving = self.moves.is_reported(key);
         let partition = self.entries.get_mut(&key).and_then(Entry::open);
         let leader = partition.filter(|partition| matches!(partition.role, Role::Leader(_)));
         let (end, since) = match state {
@@ -229,8 +231,8 @@ impl Partitions {
     }
 
     /// Sends the log dir of an open log to the controller, whatever the metadata says of it.
-    pub(super) fn report_dir_again(&mut self, node: &mut Node, key: PartitionKey) {
-        if !self.is_move_reported(key)
+    pub(in crate::partitions) fn report_dir_again(&mut self, node: &mut Node, key: PartitionKey) {
+        if !self.moves.is_reported(key)
             && let Some(partition) = self.get(key)
         {
             node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(partition.dir), node.metadata_offset));
@@ -238,11 +240,11 @@ impl Partitions {
     }
 
     /// Tests a log dir that has unwritable replicas.
-    pub(super) fn probe(&mut self, node: &Node, dir: u16, effects: &mut Effects) {
-        let is_needed = self.unwritable.replicas.values().any(|replica| replica.dir == Some(dir));
-        let size_bytes = self.unwritable.probe_bytes.get(&dir).copied();
+    pub(in crate::partitions) fn probe(&mut self, node: &Node, dir: u16, effects: &mut Effects) {
+        let is_needed = self.replication.unwritable.replicas.values().any(|replica| replica.dir == Some(dir));
+        let size_bytes = self.replication.unwritable.probe_bytes.get(&dir).copied();
         let Some(size_bytes) = size_bytes.filter(|_| is_needed && !node.dirs.is_failed(dir)) else {
-            self.unwritable.probe_bytes.remove(&dir);
+            self.replication.unwritable.probe_bytes.remove(&dir);
             return;
         };
         let (path, core) = (self.identity.dirs[usize::from(dir)].path.clone(), self.core.0);
@@ -271,20 +273,20 @@ impl Partitions {
             let least_ms = if replica.state == State::Staying { 0 } else { RESEND_MS };
             replica.dir == Some(dir) && replica.since.after_ms(replica.backoff_ms.max(least_ms)) <= now.mono
         };
-        let over = self.unwritable.replicas.iter().filter(|(_, replica)| is_over(replica));
+        let over = self.replication.unwritable.replicas.iter().filter(|(_, replica)| is_over(replica));
         let mut keys: Vec<PartitionKey> = over.map(|(key, _)| *key).collect();
         keys.sort_unstable();
         keys.into_iter().for_each(|key| self.clear_unwritable(now, node, key));
     }
 
     fn clear_unwritable(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
-        let Some(replica) = self.unwritable.replicas.remove(&key) else { return };
-        self.unwritable.recoveries.insert(key, (now.mono, replica.backoff_ms));
+        let Some(replica) = self.replication.unwritable.replicas.remove(&key) else { return };
+        self.replication.unwritable.recoveries.insert(key, (now.mono, replica.backoff_ms));
         self.withdraw(node, key, replica.state);
         if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::partition) {
             partition.is_unwritable = false;
             partition.isr.set_resigning(false);
-            self.stirred.push(key);
+            self.replication.dirty.push(key);
         }
     }
 }
@@ -298,12 +300,12 @@ impl Unwritable {
 }
 
 /// Asks the controller to take this broker's replica out of the ISR, and not to elect it.
-pub(super) fn report_lost(node: &mut Node, key: PartitionKey) {
+pub(in crate::partitions) fn report_lost(node: &mut Node, key: PartitionKey) {
     node.send(CoreId(0), Mesh::ReplicaPlaced(key, None, node.metadata_offset));
 }
 
 /// Whether the controller may elect a replica, as far as its broker and log dir go.
-pub(super) fn is_online(node: &Node, image: &topics::Partition, id: BrokerId) -> bool {
+pub(in crate::partitions) fn is_online(node: &Node, image: &topics::Partition, id: BrokerId) -> bool {
     let is_online =
         |dir| node.image.brokers.get(&id).is_some_and(|it| it.is_active() && it.has_online_dir(dir));
     is_online(image.directory_of(id).unwrap_or(directory::MIGRATING))

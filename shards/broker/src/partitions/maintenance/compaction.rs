@@ -1,0 +1,215 @@
+//! Routes events to the [`cleaner`](super::cleaner), and runs its jobs as operations of their partitions, so that a partition outlives them.
+
+use protocol::{Now, Rng};
+use storage::jobs::clean::Cleaning;
+use storage::jobs::replace;
+
+use super::cleaner::{Next, Replacing};
+use super::retention::Removal;
+use crate::messages::effect::Effects;
+use crate::messages::ids::{CoreId, PartitionKey, Token};
+use crate::messages::io::{IoFailure, IoResult, io_result};
+use crate::messages::job::{CleanerStep, JobQueue, JobResult};
+use crate::messages::mesh::CleanerPermit;
+use crate::messages::timer::MaintenanceTask;
+use crate::node::Node;
+use crate::partitions::lifecycle::Entry;
+use crate::partitions::{Again, Operation, Partitions};
+
+impl Partitions {
+    /// The cleaner's round has come to a partition.
+    pub(super) fn weigh(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        if !self.moves.is_moving(key)
+            && let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open)
+            && self.cleaner.weigh(now, node, partition)
+        {
+            self.note_changed(key);
+            self.work(node, key, effects);
+        }
+    }
+
+    /// Handles a message between the cleaners of two shards.
+    pub fn on_cleaner_permit(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        from: CoreId,
+        permit: CleanerPermit,
+        effects: &mut Effects,
+    ) {
+        let Some(key) = self.cleaner.on_permit(node, from, permit) else { return };
+        let is_free = !self.are_closing() && !self.moves.is_moving(key);
+        let partition = self.entries.get_mut(&key).and_then(Entry::open).filter(|_| is_free);
+        if let Some(cleaning) = self.cleaner.start(now, node, partition, &mut Rng::new(self.rng.next_u64())) {
+            self.run_cleaning(node, key, cleaning, effects);
+        }
+    }
+
+    /// A step of a compaction has ended.
+    pub fn cleaned(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        token: Token,
+        step: CleanerStep,
+        effects: &mut Effects,
+    ) {
+        let Some((key, _)) = self.end(token) else { return };
+        let is_running = !self.are_closing();
+        let partition = self.entries.get_mut(&key).and_then(Entry::open).filter(|_| is_running);
+        let dir = partition.as_ref().map(|partition| partition.dir);
+        match self.cleaner.on_step(now, node, partition, step, effects) {
+            Next::Continue(cleaning) => self.continue_cleaning(now, node, key, cleaning, effects),
+            Next::Replace(replacing) => self.replace(node, key, replacing, effects),
+            Next::Discard(cleaning, failure) => {
+                if let Some((dir, failure)) = dir.zip(failure) {
+                    self.failed(node, dir, failure, effects);
+                }
+                self.discard_cleaning(node, key, cleaning, effects);
+            }
+            Next::Done => {
+                self.note_changed(key);
+                self.retain(now, node, key, effects);
+                self.begin_round(now, node, MaintenanceTask::Clean, effects);
+            }
+        }
+        self.step(node, key, effects);
+    }
+
+    /// A compaction has waited for the rate limit.
+    pub(super) fn wake_cleaning(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        let Some(cleaning) = self.cleaner.take_throttled(key) else { return };
+        if self.get(key).is_some() {
+            self.run_cleaning(node, key, cleaning, effects);
+        } else {
+            self.cleaner.end(node, key);
+        }
+    }
+
+    /// The node stops, or one partition leaves: throttled compactions do not continue.
+    pub(in crate::partitions) fn forget_cleaning(
+        &mut self,
+        node: &mut Node,
+        only: Option<PartitionKey>,
+        effects: &mut Effects,
+    ) {
+        let keys = self.cleaner.running().map(|(key, _)| key);
+        for key in keys.filter(|key| only.is_none_or(|only| only == *key)).collect::<Vec<_>>() {
+            if let Some(cleaning) = self.cleaner.take_throttled(key) {
+                self.discard_cleaning(node, key, cleaning, effects);
+            }
+        }
+    }
+
+    /// Renames the files of a compacted copy, in order with rolls and deletions.
+    pub(in crate::partitions) fn replace(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        replacing: Box<Replacing>,
+        effects: &mut Effects,
+    ) {
+        let work = replacing.work.clone();
+        let token = self.begin(node, key, Operation::Replace(replacing));
+        effects.job(JobQueue::File, move |disk| {
+            JobResult::FileWork(token, io_result(replace::replace(disk, &work)))
+        });
+    }
+
+    /// A copy has taken the place of some segments, or cannot.
+    pub(in crate::partitions) fn on_replaced(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        mut replacing: Box<Replacing>,
+        result: IoResult<()>,
+        effects: &mut Effects,
+    ) {
+        // Once renaming has begun, the next start completes it if this run does not.
+        replacing.cleaning.claim();
+        let Some(partition) = self.get(key) else {
+            return self.discard_cleaning(node, key, replacing.cleaning, effects);
+        };
+        let dir = partition.dir;
+        match result {
+            Ok(()) => {
+                let Replacing { cleaning, copy, work } = *replacing;
+                partition.log.replaced(copy.segment, &copy.old, now.wall);
+                self.retention.remove_later(now, node, work.delay_ms, Removal::Segments(work.leftovers()));
+                self.note_changed(key);
+                if self.are_closing() {
+                    self.discard_cleaning(node, key, cleaning, effects);
+                } else {
+                    self.continue_cleaning(now, node, key, cleaning, effects);
+                }
+            }
+            Err(failure) => {
+                self.failed(node, dir, failure, effects);
+                if let IoFailure::Broken(_) = failure {
+                    self.discard_cleaning(node, key, replacing.cleaning, effects);
+                } else {
+                    // No segment of the log may be deleted until the copy has its place.
+                    self.later(now, node, key, Again::Replace(replacing));
+                }
+            }
+        }
+    }
+
+    /// Every compaction that holds a permit has exactly one thing in flight. For the simulator.
+    pub(in crate::partitions) fn check_cleaning(&self) {
+        let of_operations = self.operations.values().filter_map(|(key, operation)| {
+            matches!(operation, Operation::Clean | Operation::Replace(_)).then_some(*key)
+        });
+        let of_retries =
+            self.again.iter().filter_map(|(key, what)| matches!(what, Again::Replace(_)).then_some(*key));
+        let mut in_flight: Vec<PartitionKey> = of_operations.chain(of_retries).collect();
+        in_flight.sort_unstable();
+        let expected = self.cleaner.running().filter(|(_, is_throttled)| !is_throttled).map(|(key, _)| key);
+        assert_eq!(in_flight, Vec::from_iter(expected), "a permit is held as long as its compaction lasts");
+    }
+
+    fn continue_cleaning(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        mut cleaning: Box<Cleaning>,
+        effects: &mut Effects,
+    ) {
+        let moved_bytes = cleaning.take_moved();
+        self.page_cache.pass(moved_bytes);
+        if let Some(cleaning) = self.cleaner.throttle(now, node, key, cleaning, moved_bytes) {
+            self.run_cleaning(node, key, cleaning, effects);
+        }
+    }
+
+    fn run_cleaning(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        mut cleaning: Box<Cleaning>,
+        effects: &mut Effects,
+    ) {
+        let token = self.begin(node, key, Operation::Clean);
+        effects.job(JobQueue::Long, move |disk| {
+            let result = cleaning.step(disk);
+            JobResult::Cleaned(token, Box::new(CleanerStep { cleaning, result }))
+        });
+    }
+
+    /// Removes what a compaction has begun to write, and then ends it. What stays behind is removed when the log is opened next.
+    fn discard_cleaning(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        cleaning: Box<Cleaning>,
+        effects: &mut Effects,
+    ) {
+        let token = self.begin(node, key, Operation::Clean);
+        effects.job(JobQueue::File, move |disk| {
+            let _ = cleaning.discard(disk);
+            JobResult::FileWork(token, Ok(()))
+        });
+    }
+}

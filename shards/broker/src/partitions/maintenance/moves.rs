@@ -1,0 +1,413 @@
+//! The moves of this shard's replicas to another log dir (KIP-113): the state of each, and its next step. `moving` performs the steps.
+//!
+//! ```text
+//! requested -> directory created -> copied in steps -> held -> settled -> reported -> promoted
+//!                                        `----------------<-----'  only a move that is still copying can be cancelled
+//! ```
+//!
+//! The log is served from its old directory until the end. For that its writes are held: they wait in memory while the rest is
+//! copied and synced, the new log dir's checkpoints are written, and the controller has recorded the new log dir. Only then are the
+//! directories renamed, so that at every moment one log dir has all records, and the metadata says so if it is the new one.
+//!
+//! A shard copies one partition at a time, and creates directories one after the other, so the end of a move, for which writes wait, is
+//! not queued behind thousands of beginnings. A future replica that a stop or a crash has left is resumed at the next start.
+//!
+//! Invariants:
+//! - a log is held only while its move is beyond copying;
+//! - AlterReplicaLogDirs completes once the directory exists that a restart resumes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use protocol::{ErrorCode, Map, Mono, Offset};
+use storage::jobs::future::FutureReplica;
+use storage::log::moving::Part;
+
+use crate::messages::ids::{PartitionKey, Requester};
+use crate::messages::job::JobQueue;
+use crate::messages::partition::{PartitionRequest, ShardResponse};
+use crate::messages::timer::Timer;
+use crate::node::Node;
+use crate::partitions::in_turn::InTurn;
+use crate::partitions::partition::Answers;
+
+/// The backoff after a full disk, or a step that copied nothing.
+pub(super) const RETRY_MS: i64 = 1_000;
+/// How long a log is held for the controller.
+const REPORT_MS: i64 = 2_000;
+/// After that the copy starts again, with a backoff that doubles up to this.
+const BACKOFF_MS_MAX: i64 = 300_000;
+/// Bounds the log dirs that are remembered for partitions that do not exist here yet, of all requests and of one.
+pub const PREFERRED_MAX: usize = 10_000;
+
+pub(in crate::partitions) struct Moves {
+    moves: BTreeMap<PartitionKey, Move>,
+    /// The one that is being copied.
+    current: Option<PartitionKey>,
+    /// Where partitions that do not exist here yet are to be created, by topic and index.
+    preferred: Map<(Arc<str>, i32), u16>,
+    /// DeleteRecords of held logs: the other log dir's checkpoints must learn of them.
+    deletes: Vec<(PartitionKey, Requester, PartitionRequest)>,
+    /// The jobs that create the directories of future replicas.
+    pub(super) creations: InTurn,
+}
+
+struct Move {
+    /// The log dir requested last. If the log is there already, the move is cancelled.
+    to: u16,
+    /// The future replica and its log dir, unless a job has it.
+    replica: Option<(u16, Box<FutureReplica>)>,
+    stage: Stage,
+    /// The requests that wait for the future replica's directory.
+    requesters: Vec<Requester>,
+    /// For DescribeLogDirs.
+    size_bytes: u64,
+    end: Option<Offset>,
+    has_warned: bool,
+    /// The log dir whose checkpoints list the partition, and that was reported to the controller, before the log is there.
+    reported: Option<u16>,
+    /// The pause before copying. Zero unless the controller did not record the previous attempt.
+    backoff_ms: i64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Stage {
+    /// The next bytes can be copied, or the directory created.
+    Copying,
+    /// Waits for a timer.
+    BackingOff,
+    /// A job is in flight.
+    Working,
+    /// The log is held, and its file work in flight completes.
+    Held,
+    /// All is copied and durable. The new checkpoints are being written.
+    Settled,
+    /// Waits for the metadata to show the new log dir.
+    Reported { deadline: Mono },
+}
+
+/// What the next step depends on, beside the move itself.
+pub(super) struct Situation {
+    /// The log dir that has the log.
+    pub dir: u16,
+    /// The log dir that the metadata assigns, if it assigns log dirs and this node has that one.
+    pub assigned: Option<u16>,
+    pub is_offline: bool,
+    pub is_stopping: bool,
+    pub is_truncation_pending: bool,
+}
+
+pub(super) enum Step {
+    Wait,
+    End(ErrorCode),
+    /// Deletes the future replica in this log dir. `has_timed_out` the first time that the controller has not recorded it.
+    Abandon {
+        dir: u16,
+        replica: Box<FutureReplica>,
+        has_timed_out: bool,
+    },
+    /// The metadata assigns the destination already, where a new future replica would pass for the log.
+    ReportSource,
+    /// Creates the future replica in this log dir.
+    Create(u16),
+    Copy,
+    Settle,
+    Promote,
+}
+
+/// A future replica, for DescribeLogDirs.
+pub(in crate::partitions) struct FutureSize {
+    pub dir: u16,
+    pub size_bytes: u64,
+    pub end: Option<Offset>,
+}
+
+impl Default for Moves {
+    fn default() -> Self {
+        Self {
+            moves: BTreeMap::new(),
+            current: None,
+            preferred: Map::default(),
+            deletes: Vec::new(),
+            creations: InTurn::of(JobQueue::File),
+        }
+    }
+}
+
+impl Moves {
+    /// The cleaner leaves a moving partition alone.
+    pub fn is_moving(&self, key: PartitionKey) -> bool {
+        self.moves.contains_key(&key)
+    }
+
+    /// Whether the controller was told of a move's new log dir. Nothing else is reported for that partition until the move has ended.
+    pub fn is_reported(&self, key: PartitionKey) -> bool {
+        self.moves.get(&key).is_some_and(|one| one.reported.is_some())
+    }
+
+    /// Remembers in which log dirs partitions that do not exist here yet are to be created.
+    pub fn prefer(&mut self, wanted: &[(Arc<str>, i32, u16)]) {
+        let wanted = wanted.iter().take(PREFERRED_MAX.saturating_sub(self.preferred.len()));
+        self.preferred.extend(wanted.map(|(topic, partition, to)| ((Arc::clone(topic), *partition), *to)));
+    }
+
+    pub fn take_preferred(&mut self, topic: &Arc<str>, key: PartitionKey) -> Option<u16> {
+        if self.preferred.is_empty() {
+            return None;
+        }
+        self.preferred.remove(&(Arc::clone(topic), key.partition.0))
+    }
+
+    pub fn future_sizes(&self) -> impl Iterator<Item = (PartitionKey, FutureSize)> {
+        let created = self.moves.iter().filter(|(_, one)| one.requesters.is_empty());
+        created.map(|(key, one)| {
+            (*key, FutureSize { dir: one.future_dir(), size_bytes: one.size_bytes, end: one.end })
+        })
+    }
+
+    /// The log is held: its records are deleted when it is released.
+    pub fn delete_later(&mut self, key: PartitionKey, requester: Requester, request: PartitionRequest) {
+        self.deletes.push((key, requester, request));
+    }
+
+    pub(super) fn take_deletes(&mut self, key: PartitionKey) -> Vec<(Requester, PartitionRequest)> {
+        let own = self.deletes.extract_if(.., |(other, ..)| *other == key);
+        own.map(|(_, requester, request)| (requester, request)).collect()
+    }
+
+    pub(super) fn keys(&self) -> Vec<PartitionKey> {
+        self.moves.keys().copied().collect()
+    }
+
+    pub(super) fn current(&self) -> Option<PartitionKey> {
+        self.current
+    }
+
+    pub(super) fn is_held(&self, key: PartitionKey) -> bool {
+        self.current == Some(key) && self.moves.get(&key).is_some_and(|one| one.stage == Stage::Held)
+    }
+
+    pub(super) fn request(&mut self, key: PartitionKey, to: u16, requester: Requester) {
+        let one = self.moves.entry(key).or_insert_with(|| Move::new(to));
+        one.to = to;
+        one.requesters.push(requester);
+    }
+
+    /// A job takes over the future replica that an earlier run has left in `to`.
+    pub(super) fn resume(&mut self, key: PartitionKey, to: u16) {
+        self.moves.insert(key, Move { stage: Stage::Working, ..Move::new(to) });
+    }
+
+    /// Decides the next step, and completes the requests whose future replica exists.
+    pub(super) fn next_step(
+        &mut self,
+        now: Mono,
+        node: &mut Node,
+        key: PartitionKey,
+        situation: &Situation,
+        answers: &mut Answers,
+    ) -> Step {
+        let Some(one) = self.moves.get_mut(&key).filter(|one| one.stage != Stage::Working) else {
+            return Step::Wait;
+        };
+        let &Situation { dir, assigned, is_offline, is_stopping, is_truncation_pending } = situation;
+        if one.stage == Stage::Copying && is_truncation_pending && !is_stopping {
+            // The truncation waits for a moment in which nothing is copied.
+            node.timers.insert(now.after_ms(RETRY_MS), Timer::Move(key));
+            return Step::Wait;
+        }
+        if is_offline || node.dirs.is_failed(one.to) {
+            return Step::End(ErrorCode::KafkaStorageError);
+        }
+        // From here on the metadata may show the new log dir.
+        let is_reported = matches!(one.stage, Stage::Settled | Stage::Reported { .. });
+        let is_recorded =
+            !node.image.metadata_version().has_directory_assignment() || assigned == Some(one.future_dir());
+        if is_stopping && !is_reported {
+            // The directory stays, and the next run resumes it.
+            return Step::End(ErrorCode::ReplicaNotAvailable);
+        }
+        let is_late = matches!(one.stage, Stage::Reported { deadline } if !is_recorded && (is_stopping || now >= deadline));
+        let is_cancelled = !is_reported && one.future_dir() != one.to;
+        if (is_late || is_cancelled)
+            && let Some((dir, replica)) = one.replica.take()
+        {
+            // What is written from here on is not in the future replica, which the controller may still record.
+            one.stage = Stage::Working;
+            let backoff_ms = (2 * one.backoff_ms).clamp(RETRY_MS, BACKOFF_MS_MAX);
+            let has_timed_out =
+                is_late && !is_stopping && std::mem::replace(&mut one.backoff_ms, backoff_ms) == 0;
+            return Step::Abandon { dir, replica, has_timed_out };
+        }
+        if one.replica.is_none() {
+            if one.to == dir {
+                return Step::End(ErrorCode::None);
+            }
+            if assigned == Some(one.to) {
+                return Step::ReportSource;
+            }
+            one.stage = Stage::Working;
+            return Step::Create(one.to);
+        }
+        one.complete_requests(ErrorCode::None, answers);
+        // A move that backs off lets others go first.
+        if one.stage == Stage::BackingOff || *self.current.get_or_insert(key) != key {
+            return Step::Wait;
+        }
+        match one.stage {
+            Stage::Copying => Step::Copy,
+            Stage::Reported { .. } if is_recorded => Step::Promote,
+            Stage::Held => Step::Settle,
+            Stage::BackingOff | Stage::Working | Stage::Settled | Stage::Reported { .. } => Step::Wait,
+        }
+    }
+
+    pub(super) fn back_off(&mut self, node: &mut Node, key: PartitionKey, until: Mono) {
+        if let Some(one) = self.moves.get_mut(&key) {
+            one.stage = Stage::BackingOff;
+            node.timers.insert(until, Timer::Move(key));
+        }
+    }
+
+    pub(super) fn on_timer(&mut self, key: PartitionKey) {
+        if let Some(one) = self.moves.get_mut(&key).filter(|one| one.stage == Stage::BackingOff) {
+            one.stage = Stage::Copying;
+        }
+    }
+
+    /// Hands the future replica and its log dir to a job.
+    pub(super) fn start_job(&mut self, key: PartitionKey) -> Option<(u16, Box<FutureReplica>)> {
+        let one = self.moves.get_mut(&key)?;
+        let replica = one.replica.take()?;
+        one.stage = Stage::Working;
+        Some(replica)
+    }
+
+    /// A job has completed or was cancelled. `replica` is what it returns.
+    pub(super) fn end_job(&mut self, key: PartitionKey, replica: Option<(u16, Box<FutureReplica>)>) {
+        let Some(one) = self.moves.get_mut(&key) else { return };
+        if let Some((_, replica)) = &replica {
+            (one.size_bytes, one.end) = (replica.size_bytes(), replica.end());
+        }
+        (one.replica, one.stage) = (replica, Stage::Copying);
+    }
+
+    pub(super) fn on_created(&mut self, now: Mono, node: &mut Node, key: PartitionKey) {
+        if let Some(backoff_ms @ 1..) = self.moves.get(&key).map(|one| one.backoff_ms) {
+            self.back_off(node, key, now.after_ms(backoff_ms));
+            self.yield_turn(now, node, key);
+        }
+    }
+
+    /// A step has copied part of a log that now has these parts. Returns the bytes copied, and whether the log is to be held for the
+    /// rest. A log that `is_busy` with slow work is not held, since writes would wait for that.
+    pub(super) fn on_copied(
+        &mut self,
+        now: Mono,
+        node: &mut Node,
+        key: PartitionKey,
+        parts: &[Part],
+        is_busy: bool,
+    ) -> (u64, bool) {
+        let Some(one) = self.moves.get_mut(&key) else { return (0, false) };
+        let Some((dir, replica)) = &mut one.replica else { return (0, false) };
+        let (copied, is_near) = (replica.take_moved(), replica.is_near(parts));
+        let must_hold = is_near && *dir == one.to && !is_busy;
+        if must_hold {
+            one.stage = Stage::Held;
+        } else if replica.is_stuck() || (is_near && is_busy) {
+            self.back_off(node, key, now.after_ms(RETRY_MS));
+        }
+        (copied, must_hold)
+    }
+
+    /// All is copied, and `to` is being reported.
+    pub(super) fn on_settled(&mut self, now: Mono, node: &mut Node, key: PartitionKey, to: u16) {
+        if let Some(one) = self.moves.get_mut(&key) {
+            (one.stage, one.reported) = (Stage::Settled, Some(to));
+            node.timers.insert(now.after_ms(REPORT_MS), Timer::Move(key));
+        }
+    }
+
+    /// The new log dir's checkpoints list the partition.
+    pub(super) fn on_checkpointed(&mut self, now: Mono, node: &mut Node, key: PartitionKey) {
+        if let Some(one) = self.moves.get_mut(&key).filter(|one| one.stage == Stage::Settled) {
+            let deadline = now.after_ms(REPORT_MS);
+            one.stage = Stage::Reported { deadline };
+            node.timers.insert(deadline, Timer::Move(key));
+        }
+    }
+
+    pub(super) fn on_abandoned(&mut self, key: PartitionKey) {
+        if let Some(one) = self.moves.get_mut(&key) {
+            (one.size_bytes, one.end) = (0, None);
+        }
+    }
+
+    pub(super) fn on_promoted(&mut self, key: PartitionKey) {
+        if let Some(one) = self.moves.get_mut(&key) {
+            (one.replica, one.size_bytes, one.end, one.reported, one.backoff_ms) = (None, 0, None, None, 0);
+        }
+    }
+
+    /// A job has failed. Returns whether that is the move's first failure, or `None` if there is no future replica to retry with.
+    pub(super) fn on_failed(&mut self, now: Mono, node: &mut Node, key: PartitionKey) -> Option<bool> {
+        let one = self.moves.get_mut(&key).filter(|one| one.replica.is_some())?;
+        let is_first = !std::mem::replace(&mut one.has_warned, true);
+        self.back_off(node, key, now.after_ms(RETRY_MS));
+        self.yield_turn(now, node, key);
+        Some(is_first)
+    }
+
+    pub(super) fn take_reported(&mut self, key: PartitionKey) -> Option<u16> {
+        self.moves.get_mut(&key)?.reported.take()
+    }
+
+    /// Ends a move and completes its requests. Returns the future replica and its log dir, unless a job has it.
+    pub(super) fn remove(
+        &mut self,
+        key: PartitionKey,
+        code: ErrorCode,
+        answers: &mut Answers,
+    ) -> Option<(u16, Box<FutureReplica>)> {
+        let mut one = self.moves.remove(&key)?;
+        one.complete_requests(code, answers);
+        one.replica
+    }
+
+    /// A move has ended or backs off: if it was its turn, the next one gets it.
+    pub(super) fn yield_turn(&mut self, now: Mono, node: &mut Node, key: PartitionKey) {
+        if self.current.is_some_and(|current| current != key) {
+            return;
+        }
+        self.current = None;
+        let waits = |(other, one): &(&PartitionKey, &Move)| **other != key && one.stage == Stage::Copying;
+        if let Some((next, _)) = self.moves.iter().find(waits) {
+            node.timers.insert(now, Timer::Move(*next));
+        }
+    }
+}
+
+impl Move {
+    fn new(to: u16) -> Self {
+        Self {
+            to,
+            replica: None,
+            stage: Stage::Copying,
+            requesters: Vec::new(),
+            size_bytes: 0,
+            end: None,
+            has_warned: false,
+            reported: None,
+            backoff_ms: 0,
+        }
+    }
+
+    fn future_dir(&self) -> u16 {
+        self.replica.as_ref().map_or(self.to, |(dir, _)| *dir)
+    }
+
+    fn complete_requests(&mut self, code: ErrorCode, answers: &mut Answers) {
+        answers.extend(self.requesters.drain(..).map(|it| (it, ShardResponse::AlterLogDir(code))));
+    }
+}

@@ -1,0 +1,551 @@
+//! Performs the steps of log-dir moves that [`Moves`](super::moves::Moves) decides: jobs on the future replica, holding and releasing the
+//! log, checkpoints, and reports to the controller.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, Mono, Now};
+use storage::Disk;
+use storage::jobs::dir;
+use storage::jobs::future::{CopyError, FutureReplica, promote};
+use storage::names::{DirKind, DirName};
+
+use super::moves::{RETRY_MS, Situation, Step};
+use super::retention::Removal;
+use crate::messages::checkpoint::CheckpointEntries;
+use crate::messages::effect::Effects;
+use crate::messages::ids::{CoreId, PartitionKey, Requester, Token};
+use crate::messages::io::{IoFailure, io_failure};
+use crate::messages::job::{JobQueue, JobResult, MoveProgress, MoveStep};
+use crate::messages::log::Level;
+use crate::messages::mesh::Mesh;
+use crate::messages::partition::ShardResponse;
+use crate::messages::timer::Timer;
+use crate::node::Node;
+use crate::partitions::lifecycle::{Entry, Life};
+use crate::partitions::partition::{Role, not_deleted};
+use crate::partitions::replication::throttle::Side;
+use crate::partitions::{Again, Operation, Partitions};
+
+/// How often it is checked whether the metadata still assigns the log dir in which a future replica is to be created.
+const ASSIGNED_CHECK_MS: i64 = 100;
+
+impl Partitions {
+    /// Somebody wants a partition to lie in a log dir. `None` when the answer comes later.
+    pub(in crate::partitions) fn move_log(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        requester: Requester,
+        key: PartitionKey,
+        to: u16,
+        effects: &mut Effects,
+    ) -> Option<ShardResponse> {
+        let partition = self.get(key)?;
+        if partition.role == Role::Offline || node.dirs.is_failed(to) {
+            return Some(ShardResponse::AlterLogDir(ErrorCode::KafkaStorageError));
+        }
+        if partition.dir == to && !self.moves.is_moving(key) {
+            return Some(ShardResponse::AlterLogDir(ErrorCode::None));
+        }
+        self.moves.request(key, to, requester);
+        self.step_move(now, node, key, effects);
+        None
+    }
+
+    /// Somebody wants partitions that are not here to begin in these log dirs.
+    pub fn prefer(&mut self, wanted: &[(Arc<str>, i32, u16)]) {
+        self.moves.prefer(wanted);
+    }
+
+    /// A partition is open of which an earlier run has left a copy in another log dir.
+    pub(in crate::partitions) fn resume_move(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) {
+        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
+        let future = self.identity.found.future_of(key.topic, key.partition);
+        let Some((to, name)) = future.cloned() else { return };
+        if partition.dir == to || node.dirs.is_failed(to) {
+            return;
+        }
+        let topic = Arc::clone(&partition.topic);
+        let fields = vec![("partition", DirName::current(&topic, key.partition)), self.dir_field(to)];
+        effects.log(Level::Info, "resuming replica move to another log dir", fields);
+        let removed = DirName::marked(&topic, key.partition, self.random(), DirKind::Delete);
+        self.moves.resume(key, to);
+        let path = self.identity.dirs[usize::from(to)].path.join(name);
+        let is_named = self.assigned_dir(node, key) == Some(to);
+        let token = self.begin(node, key, Operation::Move);
+        if is_named {
+            // Kafka would take it for the log, as the metadata does, and it is not whole.
+            effects.job(JobQueue::File, move |disk| {
+                let came_to = dir::rename_partition(disk, &path, &removed).map(MoveProgress::Abandoned);
+                let came_to = came_to.map_err(CopyError::from);
+                JobResult::Moved(token, Box::new(MoveStep { to, replica: None, result: came_to }))
+            });
+            return;
+        }
+        // What was copied is removed first.
+        let take_over = move |disk: &dyn Disk| {
+            let replica = FutureReplica::take_over(disk, path, key.topic);
+            done(token, to, replica, |_| MoveProgress::Started)
+        };
+        self.retention.removals.add(token, take_over, effects);
+    }
+
+    /// The log dir to which the metadata assigns a partition.
+    fn assigned_dir(&self, node: &Node, key: PartitionKey) -> Option<u16> {
+        let id =
+            self.named_dir(node, key).filter(|_| node.image.metadata_version().has_directory_assignment())?;
+        (0..).zip(&self.identity.dirs).find(|(_, dir)| dir.id == id).map(|(index, _)| index)
+    }
+
+    /// Takes the next step of a move, unless a job is in flight.
+    fn step_move(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        if !self.moves.is_moving(key) {
+            return;
+        }
+        let (assigned, is_stopping) = (self.assigned_dir(node, key), self.are_closing());
+        let Some(partition) = self.get(key) else { return };
+        let situation = Situation {
+            dir: partition.dir,
+            assigned,
+            is_offline: partition.role == Role::Offline,
+            is_stopping,
+            is_truncation_pending: partition.following.cut.is_some(),
+        };
+        match self.moves.next_step(now.mono, node, key, &situation, &mut self.answers) {
+            Step::Wait => {}
+            Step::End(code) => self.end_move(now, node, key, code, effects),
+            Step::Abandon { dir, replica, has_timed_out } => {
+                if has_timed_out {
+                    let what = "AssignReplicasToDirs timed out; restarting the replica move with backoff";
+                    effects.log(Level::Warn, what, self.move_fields(key, dir));
+                }
+                self.take_back_note(node, key);
+                // First: a log that nothing works on is closed when the node stops.
+                self.give_up_copy(node, key, dir, replica, effects);
+                self.release(now, node, key, effects);
+            }
+            Step::ReportSource => {
+                node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(situation.dir), node.metadata_offset));
+                node.timers.insert(now.mono.after_ms(ASSIGNED_CHECK_MS), Timer::Move(key));
+            }
+            Step::Create(to) => self.begin_copy(node, key, to, effects),
+            Step::Copy => match self.replication.throttles.wait_ms(now.mono, Side::Move) {
+                // The rate may be raised meanwhile.
+                wait_ms @ 1.. => self.moves.back_off(node, key, now.mono.after_ms(wait_ms.min(RETRY_MS))),
+                _ => self.copy_log(node, key, effects),
+            },
+            Step::Settle => self.settle_copy(node, key, effects),
+            Step::Promote => self.promote_copy(node, key, effects),
+        }
+    }
+
+    fn move_fields(&self, key: PartitionKey, dir: u16) -> Vec<(&'static str, String)> {
+        let topic = self.entries.get(&key).map_or("", |entry| &entry.topic);
+        vec![("partition", DirName::current(topic, key.partition)), self.dir_field(dir)]
+    }
+
+    /// Newer metadata is in: it may say what a move waits for.
+    pub(in crate::partitions) fn step_noted(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
+        if let Some(key) = self.moves.current() {
+            self.step_move(now, node, key, effects);
+        }
+    }
+
+    /// A timer of a move has fired.
+    pub(in crate::partitions) fn wake_move(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) {
+        self.moves.on_timer(key);
+        self.step_move(now, node, key, effects);
+    }
+
+    fn begin_copy(&mut self, node: &mut Node, key: PartitionKey, to: u16, effects: &mut Effects) {
+        let Some(topic) = self.entries.get(&key).map(|entry| Arc::clone(&entry.topic)) else { return };
+        let id = self.random();
+        let root = self.identity.dirs[usize::from(to)].path.clone();
+        let draft = DirName::marked(&topic, key.partition, id, DirKind::Delete);
+        let name = DirName::marked(&topic, key.partition, id, DirKind::Future);
+        let token = self.begin(node, key, Operation::Move);
+        let begin = move |disk: &dyn Disk| {
+            let replica = FutureReplica::begin(disk, &root, &draft, &name, key.topic);
+            done(token, to, replica, |_| MoveProgress::Started)
+        };
+        self.moves.creations.add(token, begin, effects);
+    }
+
+    /// The next bytes are copied.
+    fn copy_log(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        let Some(partition) = self.get(key) else { return };
+        let (from, parts) = (partition.log.dir().to_path_buf(), partition.log.parts());
+        self.work_on_copy(node, key, JobQueue::Long, effects, move |disk, replica| {
+            replica.step(disk, &from, &parts).map(|()| MoveProgress::Copied)
+        });
+    }
+
+    /// An operation on a partition has ended: if its log is held for that, the rest is copied.
+    pub(in crate::partitions) fn settle_held(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) {
+        if self.moves.is_held(key) {
+            self.settle_copy(node, key, effects);
+        }
+    }
+
+    /// The log is held: once nothing works on its files, the rest is copied.
+    fn settle_copy(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        let is_at_work = self.operations.values().any(|(other, operation)| {
+            *other == key && !matches!(operation, Operation::Search(..) | Operation::Survey(..))
+        });
+        if is_at_work || self.has_trouble(key) {
+            return;
+        }
+        let Some(partition) = self.get(key) else { return };
+        let (from, parts) = (partition.log.dir().to_path_buf(), partition.log.parts());
+        self.work_on_copy(node, key, JobQueue::File, effects, move |disk, replica| {
+            replica.settle(disk, &from, &parts).map(|()| MoveProgress::Settled)
+        });
+    }
+
+    /// Whether something is to be tried again that works on files of the log.
+    fn has_trouble(&self, key: PartitionKey) -> bool {
+        self.again.iter().any(|(other, what)| *other == key && !matches!(what, Again::Work(_)))
+    }
+
+    fn work_on_copy(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        lane: JobQueue,
+        effects: &mut Effects,
+        work: impl FnOnce(&dyn Disk, &mut FutureReplica) -> Result<MoveProgress, CopyError> + Send + 'static,
+    ) {
+        let Some((to, mut replica)) = self.moves.start_job(key) else { return };
+        let token = self.begin(node, key, Operation::Move);
+        effects.job(lane, move |disk| {
+            let came_to = work(disk, &mut replica);
+            JobResult::Moved(token, Box::new(MoveStep { to, replica: Some(replica), result: came_to }))
+        });
+    }
+
+    /// The copy takes the place of the log.
+    fn promote_copy(&mut self, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        let id = self.random();
+        let Some(partition) = self.get(key) else { return };
+        let old = partition.log.dir().to_path_buf();
+        let removed =
+            old.with_file_name(DirName::marked(&partition.topic, key.partition, id, DirKind::Delete));
+        let in_use = partition.log.files_in_use();
+        self.work_on_copy(node, key, JobQueue::File, effects, move |disk, replica| {
+            let dir = promote(disk, &old, &removed, replica.dir(), &in_use)?;
+            Ok(MoveProgress::Promoted(dir, removed))
+        });
+    }
+
+    /// The copy is not wanted: it is removed as a deleted partition is.
+    fn give_up_copy(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        to: u16,
+        replica: Box<FutureReplica>,
+        effects: &mut Effects,
+    ) {
+        let Some(topic) = self.entries.get(&key).map(|entry| Arc::clone(&entry.topic)) else { return };
+        let name = DirName::marked(&topic, key.partition, self.random(), DirKind::Delete);
+        let token = self.begin(node, key, Operation::Move);
+        effects.job(JobQueue::File, move |disk| {
+            let came_to = dir::rename_partition(disk, replica.dir(), &name).map(MoveProgress::Abandoned);
+            let came_to = came_to.map_err(CopyError::from);
+            JobResult::Moved(token, Box::new(MoveStep { to, replica: None, result: came_to }))
+        });
+    }
+
+    /// Nothing more is done for a move. What there is of a copy stays.
+    fn end_move(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        code: ErrorCode,
+        effects: &mut Effects,
+    ) {
+        self.take_back_note(node, key);
+        if self.moves.is_moving(key) {
+            self.moves.remove(key, code, &mut self.answers);
+            self.release(now, node, key, effects);
+            self.moves.yield_turn(now.mono, node, key);
+        }
+    }
+
+    /// The partition stays where it is, whatever the other log dir's checkpoints and the controller were told.
+    fn take_back_note(&mut self, node: &mut Node, key: PartitionKey) {
+        let told = self.moves.take_reported(key);
+        let place = self.get(key).map(|partition| partition.dir);
+        if let (Some(told), Some(place)) = (told, place) {
+            self.forget_rows(node, key, told);
+            if node.image.metadata_version().has_directory_assignment() {
+                node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(place), node.metadata_offset));
+            }
+        }
+    }
+
+    /// Writes of a log go on that were held back.
+    fn release(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
+        partition.log.release();
+        if partition.has_queued() && !std::mem::replace(&mut partition.dirty, true) {
+            self.dirty.push(key);
+        }
+        if self.again.iter().any(|(other, what)| *other == key && matches!(what, Again::Work(_))) {
+            self.retry_all(node, effects);
+        }
+        for (requester, ask) in self.moves.take_deletes(key) {
+            let answer = self.ask(now, node, requester, key, ask, effects);
+            self.answers.extend(answer.map(|answer| (requester, answer)));
+        }
+        self.after_write(now, node, key, effects);
+    }
+
+    /// A partition is wanted here no more, and so is its copy.
+    pub(in crate::partitions) fn forget_move(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) {
+        if !self.moves.is_moving(key) {
+            return;
+        }
+        self.moves.yield_turn(Mono(0), node, key);
+        if let Some(told) = self.moves.take_reported(key) {
+            self.forget_rows(node, key, told);
+        }
+        for (requester, _) in self.moves.take_deletes(key) {
+            self.answers.push((requester, not_deleted(ErrorCode::UnknownTopicOrPartition)));
+        }
+        if let Some((to, replica)) = self.moves.remove(key, ErrorCode::ReplicaNotAvailable, &mut self.answers)
+        {
+            self.give_up_copy(node, key, to, replica, effects);
+        }
+    }
+
+    /// A log dir's checkpoints say nothing of a partition that does not lie there after all.
+    fn forget_rows(&mut self, node: &mut Node, key: PartitionKey, dir: u16) {
+        let Some(topic) = self.entries.get(&key).map(|entry| Arc::clone(&entry.topic)) else { return };
+        let mut entries = CheckpointEntries::of(dir);
+        entries.remove(&topic, key.partition);
+        node.send(self.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
+    }
+
+    /// The node stops: what is beyond copying comes to its end, the rest waits for the next run.
+    pub(in crate::partitions) fn stop_moves(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
+        for token in [self.moves.creations.cancel(), self.retention.removals.cancel()].concat() {
+            if let Some((key, _)) = self.end(token) {
+                self.moves.end_job(key, None);
+            }
+        }
+        for key in self.moves.keys() {
+            self.step_move(now, node, key, effects);
+        }
+    }
+
+    /// A job of a move has ended.
+    pub fn moved(&mut self, now: Now, node: &mut Node, token: Token, moved: MoveStep, effects: &mut Effects) {
+        self.moves.creations.ended(token, effects);
+        self.retention.removals.ended(token, effects);
+        let Some((key, _)) = self.end(token) else { return };
+        let MoveStep { to, replica, result: came_to } = moved;
+        let delay_ms = node.layers.settings.read::<i64>("log.segment.delete.delay.ms");
+        if let Ok(MoveProgress::Abandoned(path) | MoveProgress::Promoted(_, path)) = &came_to {
+            self.retention.remove_later(now, node, delay_ms, Removal::Dir(path.clone()));
+        }
+        if !self.moves.is_moving(key) {
+            self.moved_too_late(node, key, to, replica, came_to, effects);
+            return self.step(node, key, effects);
+        }
+        self.moves.end_job(key, replica.map(|replica| (to, replica)));
+        match came_to {
+            Ok(MoveProgress::Started) => self.moves.on_created(now.mono, node, key),
+            Ok(MoveProgress::Copied) => self.pace_copy(now, node, key),
+            Ok(MoveProgress::Settled) => self.note_move(now, node, key, to),
+            Ok(MoveProgress::Promoted(dir, _)) => return self.take_over(now, node, key, to, dir, effects),
+            Ok(MoveProgress::Abandoned(_)) => self.moves.on_abandoned(key),
+            Err(CopyError { error, is_of_source }) => {
+                let at = self.get(key).filter(|_| is_of_source).map_or(to, |partition| partition.dir);
+                self.move_failed(now, node, key, at, io_failure(&error), effects);
+            }
+        }
+        self.step_move(now, node, key, effects);
+        self.step(node, key, effects);
+    }
+
+    /// The partition is leaving by now.
+    fn moved_too_late(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        to: u16,
+        replica: Option<Box<FutureReplica>>,
+        came_to: Result<MoveProgress, CopyError>,
+        effects: &mut Effects,
+    ) {
+        match (came_to, replica) {
+            (Ok(MoveProgress::Promoted(dir, removed)), _) => {
+                if let Some(from) = self.dir_of(&removed) {
+                    self.forget_rows(node, key, from);
+                }
+                // Its directory is another one than the one that was to go.
+                if let Some(entry) = self.entries.get_mut(&key)
+                    && let Life::Leaving(path) = &mut entry.life
+                {
+                    *path = dir;
+                }
+            }
+            (_, Some(replica)) => self.give_up_copy(node, key, to, replica, effects),
+            _ => {}
+        }
+    }
+
+    /// The next bytes are copied at once or, where a rate is set, later. For the last ones the log is held.
+    fn pace_copy(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
+        // More may have been written during the step than it has copied.
+        let Some(parts) = self.get(key).map(|partition| partition.log.parts()) else { return };
+        let is_busy = self.cleaner.is_cleaning(key) || self.has_trouble(key);
+        let (copied, must_hold) = self.moves.on_copied(now.mono, node, key, &parts, is_busy);
+        self.page_cache.pass(2 * copied);
+        self.replication.throttles.record(now.mono, Side::Move, copied);
+        if let Some(partition) = self.get(key).filter(|_| must_hold) {
+            partition.log.hold();
+        }
+    }
+
+    /// All is copied: the new log dir's checkpoints are written, and the controller hears where the replica lies from now on.
+    fn note_move(&mut self, now: Now, node: &mut Node, key: PartitionKey, to: u16) {
+        self.moves.on_settled(now.mono, node, key, to);
+        let token = self.begin(node, key, Operation::Note);
+        let mut entries = CheckpointEntries::of(to);
+        if let Some(partition) = self.get(key) {
+            entries.open(partition);
+        }
+        entries.tell_noted(self.core, token);
+        node.send(self.identity.dir_owner(to), Mesh::CheckpointRequest(Box::new(entries)));
+        if node.image.metadata_version().has_directory_assignment() {
+            node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(to), node.metadata_offset));
+        }
+    }
+
+    /// The new log dir's checkpoints speak of a partition that is about to lie there.
+    pub(in crate::partitions) fn noted(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) {
+        self.moves.on_checkpointed(now.mono, node, key);
+        self.step_move(now, node, key, effects);
+    }
+
+    /// The copy has taken the place of the log.
+    fn take_over(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        to: u16,
+        dir: PathBuf,
+        effects: &mut Effects,
+    ) {
+        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
+        let from = std::mem::replace(&mut partition.dir, to);
+        partition.moved(dir);
+        // The old log dir may have failed meanwhile, and the copy is whole.
+        let is_back = partition.role == Role::Offline && !node.dirs.is_failed(to);
+        if is_back {
+            partition.role = Role::Follower(BrokerId::NONE, LeaderEpoch::NONE);
+        }
+        for (_, what) in self.again.iter_mut().filter(|(other, _)| *other == key) {
+            if let Again::Work(work) = what {
+                partition.log.redirect(work);
+            }
+        }
+        partition.advance(&mut self.answers);
+        partition.fire(&mut self.fired);
+        let mut entries = CheckpointEntries::of(from);
+        entries.remove(&partition.topic, key.partition);
+        let fields = vec![
+            ("partition", DirName::current(&partition.topic, key.partition)),
+            partition.epoch_field(),
+            self.dir_field(to),
+        ];
+        effects.log(Level::Info, "moved replica to another log dir", fields);
+        node.send(self.identity.dir_owner(from), Mesh::CheckpointRequest(Box::new(entries)));
+        self.moves.on_promoted(key);
+        if is_back {
+            self.lead(now, node, key, effects);
+        } else if node.dirs.is_failed(to) {
+            // It was not yet among that dir's partitions when those went offline.
+            self.dir_failed(to);
+        }
+        self.release(now, node, key, effects);
+        self.tell_place(node, key, to);
+        self.check_writable(now, node, key, effects);
+        // Somebody may want it elsewhere by now.
+        self.step_move(now, node, key, effects);
+    }
+
+    fn move_failed(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        at: u16,
+        failure: IoFailure,
+        effects: &mut Effects,
+    ) {
+        self.take_back_note(node, key);
+        self.release(now, node, key, effects);
+        if let IoFailure::Broken(_) = failure {
+            return self.failed(node, at, failure, effects);
+        }
+        match self.moves.on_failed(now.mono, node, key) {
+            None => self.end_move(now, node, key, ErrorCode::KafkaStorageError, effects),
+            Some(true) => {
+                let mut fields = self.move_fields(key, at);
+                fields.push(failure.field());
+                effects.log(Level::Warn, "failed to move replica to another log dir; retrying", fields);
+            }
+            Some(false) => {}
+        }
+    }
+}
+
+fn done(
+    token: Token,
+    to: u16,
+    replica: io::Result<FutureReplica>,
+    came_to: impl FnOnce(&FutureReplica) -> MoveProgress,
+) -> JobResult {
+    let (replica, came_to) = match replica {
+        Ok(replica) => {
+            let came_to = came_to(&replica);
+            (Some(Box::new(replica)), Ok(came_to))
+        }
+        Err(error) => (None, Err(error.into())),
+    };
+    JobResult::Moved(token, Box::new(MoveStep { to, replica, result: came_to }))
+}

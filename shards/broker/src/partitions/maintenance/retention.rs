@@ -1,0 +1,112 @@
+//! Retention of this shard's logs, and the delayed removal of the files that it, the cleaner, moves and topic deletion have renamed.
+//!
+//! Which segments are due is decided by `storage::Log`.
+
+use std::path::PathBuf;
+
+use protocol::{Mono, Now};
+use storage::Disk;
+use storage::jobs::{dir, perform};
+use storage::names::DirName;
+use storage::work::DeleteSegments;
+
+use crate::messages::effect::Effects;
+use crate::messages::ids::{Issuer, PartitionKey};
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::log::Level;
+use crate::messages::timer::Timer;
+use crate::node::Node;
+use crate::partitions::Partitions;
+use crate::partitions::in_turn::InTurn;
+use crate::partitions::lifecycle::Entry;
+use crate::partitions::partition::Partition;
+
+/// How often it is checked whether a deleted directory may still be restored.
+const REMOVAL_RETRY_MS: i64 = 1_000;
+
+pub(in crate::partitions) struct Retention {
+    pending: Vec<(Mono, Removal)>,
+    /// The jobs that remove files, which may take long.
+    pub removals: InTurn,
+}
+
+pub(in crate::partitions) enum Removal {
+    Dir(PathBuf),
+    /// The directory of a deleted partition, unless the partition is restored.
+    Deleted(PartitionKey, PathBuf),
+    Segments(DeleteSegments),
+}
+
+impl Default for Retention {
+    fn default() -> Self {
+        Self { pending: Vec::new(), removals: InTurn::of(JobQueue::Long) }
+    }
+}
+
+impl Retention {
+    pub fn remove_later(&mut self, now: Now, node: &mut Node, delay_ms: i64, removal: Removal) {
+        let at = now.mono.after_ms(delay_ms);
+        self.pending.push((at, removal));
+        node.timers.insert(at, Timer::Removal);
+    }
+
+    fn take_due(&mut self, now: Mono) -> Vec<Removal> {
+        self.pending.extract_if(.., |(at, _)| *at <= now).map(|(_, removal)| removal).collect()
+    }
+
+    fn remove(&mut self, node: &mut Node, removal: Removal, effects: &mut Effects) {
+        let token = node.token(Issuer::Partition);
+        let remove = move |disk: &dyn Disk| {
+            // What stays behind is found and removed at the next start.
+            let _ = match &removal {
+                Removal::Dir(path) | Removal::Deleted(_, path) => dir::remove_partition(disk, path),
+                Removal::Segments(segments) => perform::remove_deleted(disk, segments),
+            };
+            JobResult::FileWork(token, Ok(()))
+        };
+        self.removals.add(token, remove, effects);
+    }
+}
+
+impl Partitions {
+    /// Deletes the segments that retention no longer keeps.
+    pub(super) fn retain(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
+        if !self.cleaner.is_cleaning(key) {
+            let deleted = partition.log.delete_old_segments(now);
+            partition.log_deleted_segments(now.mono, node, deleted, effects);
+            // The last stable offset is never before the log start.
+            partition.fire(&mut self.fired);
+        }
+        self.idle.closed.extend(partition.log.close_files(false));
+        warn_of_future_timestamp(now, partition, effects);
+        if partition.log.owes_work() {
+            self.note_changed(key);
+            self.work(node, key, effects);
+        }
+    }
+
+    pub(super) fn remove_due(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
+        for removal in self.retention.take_due(now.mono) {
+            if matches!(&removal, Removal::Deleted(key, path) if !self.let_go(node, *key, path)) {
+                self.retention.remove_later(now, node, REMOVAL_RETRY_MS, removal);
+            } else {
+                self.retention.remove(node, removal, effects);
+            }
+        }
+    }
+}
+
+fn warn_of_future_timestamp(now: Now, partition: &mut Partition, effects: &mut Effects) {
+    let ahead = partition.log.dated_ahead(now);
+    if let Some((_, timestamp)) = ahead.filter(|_| partition.dated_ahead != ahead) {
+        let what = "a record timestamp in the future delays segment rolling and time-based retention";
+        let fields = vec![
+            ("partition", DirName::current(&partition.topic, partition.key.partition)),
+            partition.epoch_field(),
+            ("timestamp", timestamp.0.to_string()),
+        ];
+        effects.log(Level::Warn, what, fields);
+    }
+    partition.dated_ahead = ahead;
+}

@@ -1,0 +1,43 @@
+//! What replication means for a shard's logs. `leading` and `isr` are the leader's side; `following`, `truncation` and `holes` the
+//! follower's; `throttle` limits both; `unwritable` takes a replica out of the ISR. The requests to other nodes are sent by `replicas`.
+
+pub mod following;
+mod holes;
+pub mod isr;
+pub(super) mod leading;
+pub mod throttle;
+mod truncation;
+pub(super) mod unwritable;
+
+use std::sync::Arc;
+
+use super::in_turn::InTurn;
+use crate::messages::ids::PartitionKey;
+use crate::messages::job::JobQueue;
+use crate::node::Identity;
+
+pub struct Replication {
+    /// Followers, and former followers, whose state has changed. `replicas` takes them at the end of the pass.
+    pub dirty: Vec<PartitionKey>,
+    /// Leaders that propose another ISR, likewise.
+    pub proposed: Vec<PartitionKey>,
+    pub throttles: throttle::Throttles,
+    /// Partitions whose truncation may begin at the end of the pass.
+    pub(super) cuts: Vec<PartitionKey>,
+    /// The jobs that truncate logs by reading their files.
+    truncations: InTurn,
+    pub(super) unwritable: unwritable::Unwritable,
+}
+
+impl Replication {
+    pub(super) fn new(identity: &Arc<Identity>) -> Self {
+        Self {
+            dirty: Vec::new(),
+            proposed: Vec::new(),
+            throttles: throttle::Throttles::new(Arc::clone(identity)),
+            cuts: Vec::new(),
+            truncations: InTurn::of(JobQueue::Failover),
+            unwritable: unwritable::Unwritable::default(),
+        }
+    }
+}
