@@ -23,7 +23,7 @@ use perf::{growth, idle, recovery, runtimes, scrape, security, share};
 const HELP: &str = "\
 perf headline [--quick] [--only ROW,...] [--render] [--servers bare,corelog,kafka] [--rounds N] [--seconds S]
                   [--warm-seconds S] [--no-tuning] [--binary FILE] [--dir DIR] [--out DIR] [--no-preheat] [--note TEXT]
-        all goals in 22 minutes; writes perf/results/headline.* and the figures in docs/performance.md and README.md.
+        all goals in 30 minutes; writes perf/results/headline.* and the figures in docs/performance.md and README.md.
         --only retakes rows and keeps the others: idle, large, small, fetch, lz4, zstd, java, compaction, transactions,
         cold, ext4, xfs, saturated, steady. --render measures nothing and writes from the saved result. With --out the
         result goes to DIR and no page changes; --quick is a trial whose result goes to a temporary folder

@@ -92,10 +92,10 @@ pub const ROWS: [Row; 14] = [
 /// With the seconds after which a stage counts as hung, apart from its warm-up. Three JVMs come last: their warm-up gets the time
 /// that is left.
 const STAGES: [(Stage, f64); 4] =
-    [(Stage::Idle, 150.0), (Stage::OneCore, 600.0), (Stage::LoopDevices, 240.0), (Stage::ThreeNodes, 1100.0)];
+    [(Stage::Idle, 150.0), (Stage::OneCore, 900.0), (Stage::LoopDevices, 240.0), (Stage::ThreeNodes, 1100.0)];
 /// Set for the process of a stage: its index in [`STAGES`], and the cap of its warm-up.
 const STAGE_VARIABLE: &str = "PERF_HEADLINE_STAGE";
-const RUN_SECONDS_MAX: f64 = 22.0 * 60.0;
+const RUN_SECONDS_MAX: f64 = 29.0 * 60.0;
 /// What the last stage takes besides its warm-up: two times five minutes, the starts, the saturated rounds, and a last pass.
 const THREE_NODES_SECONDS: f64 = 685.0;
 const ONE_CORE_WARM_SECONDS: f64 = 135.0;

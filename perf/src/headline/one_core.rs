@@ -89,10 +89,15 @@ pub(super) fn measure(run: &Run, warm_seconds_max: f64, recorder: &mut Recorder)
                 }
             }
         } else {
+            // Filling the page cache takes longer than a round, and only these rounds free gigabytes of it.
+            let writes_much = matches!(row, Row::Large | Row::Lz4 | Row::Zstd);
+            let mut is_filled = false;
             for _ in 0..run.rounds {
                 for &server in &servers {
                     recorder.round(row, server, || {
-                        cache.as_mut().map_or(Ok(()), PageCache::fill)?;
+                        if !std::mem::replace(&mut is_filled, !writes_much) {
+                            cache.as_mut().map_or(Ok(()), PageCache::fill)?;
+                        }
                         stand.with(server, |running| {
                             with_compiler(running, |edge| round(row, running, size, edge))
                         })
