@@ -21,6 +21,8 @@ const BUSY_GRACE_MS: i64 = 500;
 const BUSY_POLL_MS: i64 = 5;
 /// After this long the next fetch is served, in case a woken probe does not return.
 const PROBE_RETURN_MS: i64 = 2;
+/// A fetch looks at no further partition once it waits for so many reads of logs: they will have records for it.
+const READS_COUNT_MAX: usize = 4;
 
 pub struct PendingFetch {
     requester: Requester,
@@ -38,10 +40,16 @@ impl Shares {
     pub(super) fn fetch(&mut self, turn: &mut Turn<'_>, requester: Requester, request: FetchRequest) {
         let FetchRequest { id, group, partitions: keys, mut demand, deadline, is_probe } = request;
         let (mut results, mut partitions) = (Results::new(), Vec::new());
+        let mut reads_count = 0;
         for &key in keys.iter() {
+            if reads_count == READS_COUNT_MAX {
+                break;
+            }
             let attempt = self.open(turn, &group, key).and_then(|partition| {
                 partitions.push(partition.origin.token);
-                partition.fetch(turn, &demand, is_probe)
+                let attempt = partition.fetch(turn, &demand, is_probe);
+                reads_count += usize::from(partition.source.is_reading());
+                attempt
             });
             match attempt {
                 Ok(Attempt::Nothing | Attempt::TooFew) => {}

@@ -24,6 +24,9 @@ use crate::turn::Turn;
 /// The bytes of one read plan, and so of one partition in a response, unless a single batch is larger.
 const PLAN_BYTES_MAX: u32 = 2 << 20;
 const SCAN_BATCHES_COUNT_MAX: usize = 4096;
+/// A scan is twice as large as the one before if that was used up, and otherwise this small. So a consumer that takes a little from
+/// each of many partitions does not have much more read than it gets.
+const SCAN_BYTES_MIN: u32 = 256 << 10;
 /// Headers in the page cache are read in blocks of this size.
 const BLOCK_BYTES: usize = 4096;
 /// How long a scanned range is taken to stay in the page cache.
@@ -42,6 +45,8 @@ pub struct Source {
     scan: Option<Box<Scan>>,
     /// The offset for which a read plan or a scan is in flight.
     reading: Option<Offset>,
+    /// Of the next scan.
+    scan_bytes: u32,
     /// The partition will report new records. One watch serves all pending fetches.
     pub is_watching: bool,
 }
@@ -120,7 +125,9 @@ impl Source {
         if self.is_reading() || (self.is_watching && offset >= end) {
             return Ok(Located::Nothing);
         }
-        self.scan = None;
+        let used_up =
+            self.scan.take().filter(|scan| scan.batches.last().is_some_and(|last| last.end == offset));
+        self.scan_bytes = used_up.map_or(0, |scan| scan.range.len.saturating_mul(2)).max(SCAN_BYTES_MIN);
         // An operator may have set the start offset beyond the end of the log.
         let from = offset.min(end);
         let bytes_min = bytes_min.clamp(1, PLAN_BYTES_MAX);
@@ -181,8 +188,9 @@ impl Source {
     }
 
     /// Scans a range that was planned for `from`.
-    fn start_scan(&mut self, turn: &mut Turn<'_>, origin: Origin, range: ReadRange, from: Offset) {
+    fn start_scan(&mut self, turn: &mut Turn<'_>, origin: Origin, mut range: ReadRange, from: Offset) {
         self.reading = Some(from);
+        range.len = range.len.min(self.scan_bytes.max(range.first_len));
         let queue = if range.resident { JobQueue::Compute } else { JobQueue::File };
         turn.effects.job(queue, move |disk| {
             let batches = io_result(scan(disk, &range, from));

@@ -18,6 +18,8 @@ use crate::node::moves::REQUEST_VOTES;
 
 /// Lower rows are those of acknowledgements.
 const FIRST_ROW: u32 = 1 << 30;
+/// A fetch that keeps losing its records to others stops waiting before its rows run out.
+const ROWS_END: u32 = 1 << 31;
 
 pub struct Acquisition {
     demand: Demand,
@@ -118,6 +120,9 @@ impl Acquisition {
     fn enter(&mut self, cx: &mut Cx<'_>, group: &Arc<str>, stage: Stage) {
         self.stage = stage;
         self.first_row += self.shards.len() as u32;
+        if self.first_row >= ROWS_END {
+            self.deadline = Mono(0);
+        }
         if self.deadline <= cx.now.mono {
             self.demand.bytes_min = 0;
         }

@@ -301,7 +301,7 @@ fn parse<'a>(
             return Err(ErrorCode::InvalidRequest);
         }
         previous_last = last;
-        for (offset, code) in (first..).zip(types) {
+        for (code, offset) in types.iter().zip(first..=last) {
             let kind = [Gap, Accept, Release, Reject, Renew].into_iter().find(|kind| *kind as i8 == *code);
             let kind = kind.filter(|kind| *kind != Renew || is_renewal).ok_or(ErrorCode::InvalidRequest)?;
             let (first, end) = (Offset(offset), Offset(if types.len() == 1 { last } else { offset } + 1));

@@ -10,6 +10,24 @@ use super::*;
 use crate::trouble::LOG;
 
 #[test]
+fn each_of_many_cold_partitions_gets_its_turn() {
+    let mut rig = started(&[]);
+    rig.apply(&Vec::from_iter(
+        (PARTITIONS_COUNT..20).map(|index| sim::rig::records::partition(TOPIC, index, &[1], &[1], 1)),
+    ));
+    initialize_partitions(&mut rig, "g", (2, 0), 20);
+    let all: Vec<i32> = (0..20).collect();
+    all.iter().for_each(|partition| produce(&mut rig, *partition, 1));
+    rig.restart();
+    let mut member = Member::new(&mut rig, "a").of(&all).with(|it| it.max_wait_ms = 10);
+    let mut delivered: Vec<String> = Vec::new();
+    for _ in 0..40 {
+        delivered.extend(member.fetch(&mut rig).split_whitespace().map(str::to_owned));
+    }
+    assert_eq!(delivered.len(), 20, "{delivered:?}");
+}
+
+#[test]
 fn limits_cut_the_same_ranges_from_recent_and_from_cold_batches() {
     for is_cold in [false, true] {
         let mut rig = started(&[]);

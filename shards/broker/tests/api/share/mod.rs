@@ -46,8 +46,12 @@ fn started(settings: &[(&'static str, &str)]) -> Rig {
 }
 
 fn initialize(rig: &mut Rig, group: &str, state_epoch: i32, start_offset: i64) {
+    initialize_partitions(rig, group, (state_epoch, start_offset), PARTITIONS_COUNT);
+}
+
+fn initialize_partitions(rig: &mut Rig, group: &str, (state_epoch, start_offset): (i32, i64), count: i32) {
     let partition = |partition| initialize::PartitionData { partition, state_epoch, start_offset };
-    let partitions = (0..PARTITIONS_COUNT).map(partition).collect();
+    let partitions = (0..count).map(partition).collect();
     let topics = vec![initialize::InitializeStateData { topic_id: uuid(TOPIC), partitions }];
     let response = rig.ask_and_wait(0, &InitializeShareGroupStateRequest { group_id: group.into(), topics });
     assert!(response.results[0].partitions.iter().all(|row| row.error_code == 0));

@@ -100,7 +100,7 @@ fn bad_acknowledgements_change_nothing() {
     let mut member = Member::new(&mut rig, "a");
     assert_eq!(member.fetch(&mut rig), "0-19");
     type Batch = (i64, i64, &'static [i8]);
-    let cases: [(&[Batch], i16); 9] = [
+    let cases: [(&[Batch], i16); 10] = [
         (&[(5, 6, &[ACCEPT]), (0, 1, &[ACCEPT])], 42),
         (&[(6, 5, &[ACCEPT])], 42),
         (&[(0, 2, &[ACCEPT, GAP])], 42),
@@ -109,6 +109,7 @@ fn bad_acknowledgements_change_nothing() {
         (&[(0, 1, &[ACCEPT]), (19, 20, &[ACCEPT])], 42),
         (&[(i64::MIN, i64::MAX, &[ACCEPT, ACCEPT])], 42),
         (&[(0, i64::MAX, &[ACCEPT])], 42),
+        (&[(i64::MAX - 1, i64::MAX - 1, &[ACCEPT])], 42),
         (&[(8, 10, &[ACCEPT]), (10, 11, &[ACCEPT])], 121),
     ];
     for (batches, expected) in cases {
