@@ -7,7 +7,7 @@ use protocol::{EncodeError, ErrorCode, Map, Mono};
 
 use crate::api::alter_configs::{self, Alteration};
 use crate::api::fetch::stream::{self, ColdMemory, Stream};
-use crate::api::fetch::wait::FetchWait;
+use crate::api::fetch::wait::{FetchRow, FetchWait};
 use crate::api::forward::Forward;
 use crate::api::gather::{Finish, Gather};
 use crate::api::groups::share_offsets::{self, Lookup};
@@ -138,7 +138,10 @@ impl Wait {
             }
             (Self::Fetch(fetch), Wake::Answer(row, ShardResponse::Fetch(answer))) => {
                 fetch.fill(row, answer);
-                (fetch.reading == 0 && fetch.is_due(now)).then_some(Wake::Complete)
+                // `standing::park` shortens the wait of a follower that lacks the high watermark.
+                let has_newer_hw = || fetch.rows.get(row as usize).is_some_and(FetchRow::has_newer_hw);
+                (fetch.reading == 0 && (fetch.is_due(now) || (fetch.is_of_follower() && has_newer_hw())))
+                    .then_some(Wake::Complete)
             }
             (Self::Fetch(fetch), Wake::Fired(row)) => {
                 (fetch.reading == 0 && fetch.reopen(row)).then_some(Wake::Fired(row))

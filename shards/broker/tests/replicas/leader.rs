@@ -7,6 +7,7 @@ use protocol::client::fetch::{FetchRequest, ReplicaState};
 use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use sim::assemble::Shape;
 use sim::rig::Rig;
+use sim::rig::clients::PLAIN;
 use sim::rig::controller::Question;
 use sim::rig::records::{partition_in, uuid};
 
@@ -127,6 +128,31 @@ fn a_new_high_watermark_travels_with_the_next_records_or_with_a_replica_selector
         let row = &response.responses[0].partitions[0];
         let has_records = row.records.as_ref().is_some_and(|records| !records.is_empty());
         assert_eq!((row.high_watermark, has_records), (1, !has_selector));
+    }
+}
+
+#[test]
+fn a_new_high_watermark_reaches_a_follower_in_time_on_every_shard() {
+    let selector = ("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector");
+    for (settings, wait_ms) in [(&[][..], 51), (&[selector], 0)] {
+        // The high watermark advances before the fetch arrives, or while it is pending.
+        for (core, is_pending) in [(0, false), (0, true), (1, false), (1, true)] {
+            let mut rig = broker_of(1, Shape { shards: 2, ..Shape::with(settings) }, &[1, 2, 3], 1);
+            // A new leader responds early for a second.
+            rig.pass(1_000);
+            write(&mut rig, "a");
+            if !is_pending {
+                reach(&mut rig, 3, 1);
+            }
+            let mut request = FetchRequest { min_bytes: 1, max_wait_ms: 500, ..fetch_of(2, 1) };
+            request.topics[0].partitions[0].high_watermark = 0;
+            let conn = rig.connect(core, PLAIN);
+            let sent = rig.send_over(conn, 18, &request);
+            reach(&mut rig, 3, 1);
+            rig.pass(wait_ms);
+            let hw = rig.answer(sent).map(|response| response.responses[0].partitions[0].high_watermark);
+            assert_eq!(hw, Some(1), "shard {core}, pending: {is_pending}, after {wait_ms} ms");
+        }
     }
 }
 
