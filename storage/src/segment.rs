@@ -158,6 +158,11 @@ impl Segment {
             || (self.checked.start <= range.start && range.end.min(self.appended_from) <= self.checked.end)
     }
 
+    /// Nothing that is written so far counts as checked any more.
+    pub fn forget_checks(&mut self) {
+        (self.appended_from, self.checked) = (self.written.size, 0..0);
+    }
+
     /// The offset index's file.
     pub fn index_file(&mut self) -> FileRef {
         let path = self.log.path();
@@ -195,7 +200,7 @@ impl Segment {
         self.name_log(names::segment_path(dir, self.base, names::LOG));
         (self.index_file, self.timeindex_file) = (None, None);
         self.copy = copy;
-        (self.appended_from, self.checked) = (self.written.size, 0..0);
+        self.forget_checks();
         self.allocated = u64::from(self.written.size);
     }
 

@@ -244,6 +244,13 @@ impl Log {
         }
     }
 
+    /// A cold read has found a corrupt batch, and may have left it in the page cache. Earlier checks of the segment no longer count.
+    pub fn mark_unchecked(&mut self, segment: SegmentId) {
+        if let Some(at) = self.index_of(segment) {
+            self.segments[at].forget_checks();
+        }
+    }
+
     /// What to do about damage: a look-up that ends in `Outcome::Damaged`, or a cold read whose checksum does not fit, names
     /// where. Perform it with `jobs::perform::survey`, tell [`Log::mark_hole`], and ask again.
     #[must_use]

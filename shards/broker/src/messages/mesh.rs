@@ -120,6 +120,11 @@ pub enum Mesh {
         segment: storage::SegmentId,
         range: std::ops::Range<u32>,
     },
+    /// To the partition's owner: a cold read has ended before a corrupt batch of this segment.
+    RangeCorrupt {
+        key: PartitionKey,
+        segment: storage::SegmentId,
+    },
     Cleaner(CleanerPermit),
 }
 

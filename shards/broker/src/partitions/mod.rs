@@ -439,6 +439,13 @@ impl Partitions {
         }
     }
 
+    /// A cold read has found a corrupt batch in a segment.
+    pub fn mark_unchecked(&mut self, key: PartitionKey, segment: storage::SegmentId) {
+        if let Some(partition) = self.get(key) {
+            partition.log.mark_unchecked(segment);
+        }
+    }
+
     /// A read of a search ended.
     pub fn read(&mut self, node: &mut Node, token: Token, result: IoResult<Bytes>, effects: &mut Effects) {
         // An index may be missing, or the segment was deleted meanwhile: the search goes on without it.

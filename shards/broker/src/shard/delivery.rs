@@ -254,6 +254,7 @@ impl Shard {
             Mesh::Stop => effects.push(Effect::Stopped),
             Mesh::BatchLocated { key, outcome } => self.partitions.learn(key, &outcome),
             Mesh::RangeChecked { key, segment, range } => self.partitions.mark_checked(key, segment, range),
+            Mesh::RangeCorrupt { key, segment } => self.partitions.mark_unchecked(key, segment),
             Mesh::Cleaner(permit) => {
                 self.partitions.on_cleaner_permit(now, &mut self.node, from, permit, effects)
             }

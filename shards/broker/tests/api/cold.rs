@@ -148,3 +148,25 @@ fn what_was_appended_in_this_run_goes_out_by_sendfile_as_long_as_it_is_cached() 
     rig.hold().evictions = true;
     assert!(!is_read(&mut rig, 1 << 20));
 }
+
+#[test]
+fn fetch_at_a_corrupt_batch_that_the_previous_fetch_has_cached_returns_storage_error() {
+    for is_restarted in [false, true] {
+        let mut rig = with_topic(&[]);
+        (0..120).for_each(|_| rig.produce_sized("t", 0, 50_000));
+        if is_restarted {
+            rig.restart();
+        }
+        assert!(is_read(&mut rig, 1 << 20));
+        let mut log = rig.read(LOG).expect("it is there");
+        let size = log.len() / 120;
+        log[2 * size + 70] ^= 0x40;
+        rig.write(LOG, &log);
+        let sent = send(&mut rig);
+        assert_eq!(records(&mut rig, sent).map(|records| records.len()), Some(2 * size));
+        // That read has brought the corrupt batch into the page cache.
+        rig.hold().evictions = true;
+        let response = rig.ask(11, &fetch_from(2, 100_000));
+        assert_eq!(response.responses[0].partitions[0].error_code, 56, "restarted: {is_restarted}");
+    }
+}

@@ -178,6 +178,12 @@ impl ColdRange {
         self.end > begin
     }
 
+    /// Whether the range was shortened to end before a corrupt batch.
+    #[must_use]
+    pub fn is_cut(&self) -> bool {
+        self.is_cut
+    }
+
     /// Once all is handed on: the positions of the whole batches, which are valid.
     #[must_use]
     pub fn checked(&self) -> std::ops::Range<u32> {

@@ -203,6 +203,9 @@ fn hand_over(cx: &mut Cx<'_>, stream: &mut Stream) -> Result<(), (Box<ColdRange>
                         continue;
                     }
                     let (owner, key, segment) = (cx.node.identity.owner(range.key), range.key, range.segment);
+                    if range.is_cut() {
+                        cx.node.send(owner, Mesh::RangeCorrupt { key, segment });
+                    }
                     cx.node.send(owner, Mesh::RangeChecked { key, segment, range: range.checked() });
                     if let Some(outcome) = range.behind() {
                         cx.node.send(owner, Mesh::BatchLocated { key, outcome });
