@@ -1,6 +1,7 @@
 //! The real disk behind the file trait, for jobs and for opening what the loop then works on by descriptor.
 //!
-//! Everything here may block; only job threads, file threads and the start of a node come here.
+//! Everything here may block. It runs on job threads, on file threads and at startup; a shard only reopens a recently written
+//! segment for `sendfile`.
 
 use std::any::Any;
 use std::fs;

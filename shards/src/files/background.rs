@@ -1,4 +1,4 @@
-//! File work that nobody waits for, on one thread per device: starting write-back, and closing files.
+//! File work without a completion, on one thread per device: starting write-back, and closing files.
 //!
 //! The last close of a deleted segment frees its pages and blocks, which takes up to 200 ms a GiB, and on NFS every close flushes.
 //! A slow reader can leave that close to any core, so a core passes all its closes here.

@@ -1,9 +1,9 @@
 //! File effects that wait while a file thread opens their file.
 //!
-//! Creating a segment waits for the directory's lock and the journal, and opening an old one may read the disk, so no core does
-//! either.
+//! Creating a segment waits for the directory's lock and the journal, and opening an old one may read the disk, so a file
+//! thread does both. `Files::descriptor` has the one exception.
 //!
-//! Invariant: the effects on one file come back in the order in which they were asked for, and none overtakes them.
+//! Invariant: the effects on one file come back in submission order, and no later effect overtakes them.
 
 use std::sync::Arc;
 
@@ -48,7 +48,7 @@ impl Opens {
         }
     }
 
-    /// The open of `file` has ended: what has waited for it.
+    /// Returns the pending effects of `file`, whose open has completed.
     pub fn take(&mut self, file: &FileRef) -> Vec<Pending> {
         self.pending.remove(&key_of(file)).unwrap_or_default()
     }

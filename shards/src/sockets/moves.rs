@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - the old shard has stopped watching the socket before the new one begins;
-//! - the acceptor counts the connection all the time, and is told of its end once.
+//! - the acceptor counts the connection all the time, and is notified of its close once.
 
 use std::os::fd::AsFd;
 

@@ -68,8 +68,7 @@ fn batch(number: i64, size: usize) -> Vec<u8> {
     builder.finish()
 }
 
-/// Writes until the broker refuses ten times in a row (a refusal gives back what was kept ahead of the tail, so that the
-/// next one may fit); how many records are in then.
+/// Produces until the broker rejects ten batches in a row, since a rollback may free space. Returns the log end offset.
 fn fill(connection: &mut Connection, topic: &str, from: i64, size: usize) -> i64 {
     let (mut number, mut refused) = (from, 0);
     // It is refused at once: a request that waited for this would outlast the connection's patience.

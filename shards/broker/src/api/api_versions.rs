@@ -139,7 +139,8 @@ fn keys(node: &Node, kind: ListenerKind) -> Vec<ApiVersion> {
         .collect()
 }
 
-/// On a broker listener it grows with every metadata record; on the controller's it stays at the last change of a feature.
+/// On a broker listener it is the offset of the shard's image, which lags by NoOp records except on shard 0. On the controller's
+/// it stays at the last change of a feature.
 fn epoch(node: &Node, kind: ListenerKind) -> i64 {
     match kind {
         ListenerKind::Broker => node.metadata_offset.0,

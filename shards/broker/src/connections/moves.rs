@@ -17,7 +17,7 @@ use crate::messages::moves::ConnectionState;
 const SHED_ONE_IN: usize = 8;
 
 pub(crate) enum Departure {
-    /// The connection is forgotten here.
+    /// This shard no longer has the connection.
     Left(Box<ConnectionState>),
     /// It has requests in flight.
     Pending,
@@ -53,7 +53,7 @@ impl Connections {
         }))
     }
 
-    /// The connection's move is given up.
+    /// Cancels the connection's move, and resumes reading.
     pub(crate) fn stay(&mut self, conn: ConnId, effects: &mut Effects) {
         if let Some(connection) = self.connections.get_mut(&conn) {
             connection.is_leaving = false;

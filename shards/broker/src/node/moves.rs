@@ -30,7 +30,7 @@ const WINDOW_VOTES: u32 = 16;
 const DWELL_MS: i64 = 1_000;
 const DOUBLINGS_MAX: u32 = 8;
 const PENDING_COUNT_MAX: usize = 64;
-/// A move is given up if the connection's requests in flight take longer.
+/// A move is cancelled if the connection's requests in flight take longer.
 const PENDING_MS_MAX: i64 = 2_000;
 const SATURATED_PERCENT_MIN: u8 = 90;
 /// A shard that is not idle takes connections only from shards that are at most this much less busy.

@@ -113,12 +113,12 @@ impl SessionCache {
         self.sessions.contains_key(&id)
     }
 
-    /// Takes a session out, for good.
+    /// Removes a session that is sent to another shard.
     pub fn take(&mut self, id: i32) -> Option<FetchSession> {
         self.sessions.remove(&id)
     }
 
-    /// Takes in the session of a connection that has moved here. Returns it if there is no room, as for a new one.
+    /// Caches the session of a connection that has moved here, evicting as for a new one. Returns it if the cache is full.
     pub fn adopt(&mut self, id: i32, session: FetchSession, now: Mono) -> Option<FetchSession> {
         if self.make_room(session.weight(), session.size(), now).is_none() {
             return Some(session);

@@ -82,7 +82,7 @@ pub fn hurry(cx: &mut Cx<'_>, fetch: Box<FetchWait>) -> Outcome {
     shorten(cx, fetch, now)
 }
 
-/// A follower's fetch that has no records waits on, but not for long if it has a newer high watermark.
+/// A follower's fetch without records stays pending, for at most [`HW_LINGER_MS`] if it has a newer high watermark.
 pub(super) fn park(cx: &mut Cx<'_>, fetch: Box<FetchWait>) -> Outcome {
     // Consumers may read from the follower only with a replica selector (KIP-392).
     let deadline = cx.now.mono.after_ms(if cx.node.selects_by_rack { 0 } else { HW_LINGER_MS });

@@ -53,7 +53,7 @@ impl FetchRow {
         self.answer.as_ref().is_some_and(|answer| answer.error == ErrorCode::InconsistentTopicId)
     }
 
-    /// Whether what is given may have to come from a disk.
+    /// Whether its records may have to be read from the disk.
     #[must_use]
     pub fn is_cold(&self) -> bool {
         self.given > 0
@@ -316,7 +316,7 @@ impl FetchWait {
         })
     }
 
-    /// Takes in which of the first [`FetchWait::checked_plans`] are in the page cache. Those go out by `sendfile`.
+    /// Records which of the first [`FetchWait::checked_plans`] are in the page cache. Those go out by `sendfile`.
     #[cold]
     pub fn on_cache_checked(&mut self, cached: &[bool]) {
         self.checked_plans().zip(cached).for_each(|((plan, _), is_cached)| plan.resident = *is_cached);

@@ -20,8 +20,8 @@ impl Requests {
         let mut pending = std::mem::take(&mut turn.node.pending_moves);
         pending.retain(|&PendingMove { conn, to, reason, deadline }| {
             // No shard stops before all have closed their logs, so the new shard is still there to send the last responses.
-            let is_given_up = deadline <= turn.now.mono || turn.partitions.are_closing();
-            let departure = if is_given_up {
+            let is_cancelled = deadline <= turn.now.mono || turn.partitions.are_closing();
+            let departure = if is_cancelled {
                 Departure::Impossible
             } else {
                 self.connections.try_leave(conn, turn.effects)

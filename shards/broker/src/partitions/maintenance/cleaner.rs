@@ -34,7 +34,6 @@ use crate::report::CleanerReport;
 /// The shard that hands out the permits.
 const KEEPER: CoreId = CoreId(0);
 
-/// See the module's comment.
 #[derive(Default)]
 pub(in crate::partitions) struct Cleaner {
     /// The logs to compact next, the most urgent first; at most `log.cleaner.threads`.
@@ -72,7 +71,7 @@ pub(in crate::partitions) struct Replacing {
 pub(super) enum Next {
     Continue(Box<Cleaning>),
     Replace(Box<Replacing>),
-    /// It is given up, perhaps for a failure of its log dir.
+    /// The compaction is aborted, perhaps by a failure of its log dir.
     Discard(Box<Cleaning>, Option<IoFailure>),
     /// The log is compacted, and the permit released.
     Done,
