@@ -11,7 +11,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use metadata::config::dynamic::Layers;
 use protocol::compress::Scratch;
-use storage::store::StoreRequest;
 use storage::{Disk, FileRef};
 
 use super::ids::{ConnId, CoreId, Token};
@@ -109,11 +108,6 @@ pub enum Effect {
     Job {
         queue: JobQueue,
         job: Job,
-    },
-    /// A request to the remote store; completes with `Event::Store`.
-    Store {
-        token: Token,
-        request: Box<StoreRequest>,
     },
     /// Sends a message to another core.
     Mesh {

@@ -583,11 +583,7 @@ impl Machine for Quorum {
                     self.read_done(*reading, result, effects);
                 }
             }
-            Event::Stop
-            | Event::Mesh { .. }
-            | Event::Job(_)
-            | Event::CacheChecked { .. }
-            | Event::Store { .. } => {}
+            Event::Stop | Event::Mesh { .. } | Event::Job(_) | Event::CacheChecked { .. } => {}
             Event::Moved { .. } | Event::Load { .. } => {}
         }
     }
