@@ -131,10 +131,40 @@ fn what_is_not_built_is_refused_by_name() {
         ("authorizer.class.name=com.example.CustomAuthorizer", "authorizer.class.name"),
         ("remote.log.storage.system.enable=true", "remote.log.storage.system.enable"),
         ("create.topic.policy.class.name=x", "create.topic.policy.class.name"),
+        ("group.share.persister.class.name=x", "group.share.persister.class.name"),
+        ("group.share.dlq.manager.class.name=x", "group.share.dlq.manager.class.name"),
+        (
+            "group.streams.topology.description.plugin.class=x",
+            "group.streams.topology.description.plugin.class",
+        ),
     ] {
         let (_, notices) = StaticConfig::load(with(changes)).unwrap();
         let refused: Vec<&str> = notices.refused.iter().map(|refused| refused.key.as_str()).collect();
         assert_eq!(refused, [key]);
+    }
+}
+
+#[test]
+fn group_plugins_are_accepted_only_under_kafkas_own_class_names() {
+    let package = "org.apache.kafka.coordinator.group";
+    for change in [
+        format!("group.consumer.assignors={package}.assignor.RangeAssignor,uniform"),
+        format!("group.share.assignors={package}.assignor.SimpleAssignor"),
+        format!("group.streams.assignors={package}.streams.assignor.StickyTaskAssignor"),
+        "group.share.persister.class.name=org.apache.kafka.server.share.persister.NoOpStatePersister"
+            .to_owned(),
+        "group.share.persister.class.name=".to_owned(),
+    ] {
+        assert!(StaticConfig::load(with(&change)).unwrap().1.refused.is_empty(), "{change}");
+    }
+    for class in ["com.example.Assignor".to_owned(), format!("{package}.assignor.RangeAssignor")] {
+        for key in ["group.share.assignors", "group.streams.assignors"] {
+            let error = StaticConfig::load(with(&format!("{key}={class}"))).err().unwrap();
+            assert_eq!(
+                error.message,
+                format!("Invalid value {class} for configuration {key}: Class cannot be found")
+            );
+        }
     }
 }
 

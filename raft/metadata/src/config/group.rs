@@ -8,6 +8,7 @@ use super::dynamic::Layers;
 use super::error::ConfigError;
 use super::java::list_text;
 use super::keys;
+use super::relations::assignor_names;
 use super::settings::{Settings, typed_settings};
 
 typed_settings! {
@@ -163,7 +164,7 @@ pub(super) fn check(layers: &Layers, after: &Props) -> Result<(), ConfigError> {
             return Err(ConfigError::invalid_config(format!("{session} must be greater than {heartbeat}")));
         }
     }
-    let assignors: Vec<String> = layers.settings.read("group.streams.assignors");
+    let assignors = assignor_names(&layers.settings.read::<Vec<String>>("group.streams.assignors"));
     if let Some(name) = after.get("streams.assignor.name")
         && !assignors.contains(name)
     {

@@ -10,6 +10,8 @@ mod resources;
 mod security;
 mod server;
 
+pub use coordinators::NO_OP_PERSISTERS;
+
 use crate::config::key::{Class, Key, Listener, Table, Update, join, sorted};
 use crate::config::{policy, static_quotas};
 

@@ -139,12 +139,29 @@ const BOUNDS: &[(&str, Relation, &str)] = &[
     ("group.share.max.share.sessions", AtLeast, "group.share.max.size"),
 ];
 
-/// The assignors that can be named; any other is a Java class.
+/// The assignors that can be named, by their names or by [`ASSIGNOR_CLASSES`]; any other is a Java class that cannot be loaded.
 const ASSIGNORS: &[(&str, &[&str])] = &[
     ("group.consumer.assignors", &["uniform", "range"]),
     ("group.share.assignors", &["simple"]),
     ("group.streams.assignors", &["sticky"]),
 ];
+
+const ASSIGNOR_CLASSES: [(&str, &str); 4] = [
+    ("org.apache.kafka.coordinator.group.assignor.UniformAssignor", "uniform"),
+    ("org.apache.kafka.coordinator.group.assignor.RangeAssignor", "range"),
+    ("org.apache.kafka.coordinator.group.assignor.SimpleAssignor", "simple"),
+    ("org.apache.kafka.coordinator.group.streams.assignor.StickyTaskAssignor", "sticky"),
+];
+
+/// The value of a `group.*.assignors` key, with the name of each built-in assignor in the place of its class.
+#[must_use]
+pub fn assignor_names(configured: &[String]) -> Vec<String> {
+    configured.iter().map(|it| assignor_name(it).to_owned()).collect()
+}
+
+fn assignor_name(configured: &str) -> &str {
+    ASSIGNOR_CLASSES.iter().find(|(class, _)| *class == configured).map_or(configured, |(_, name)| name)
+}
 
 fn check_coordinators(settings: &Settings) -> Result<(), ConfigError> {
     for (key, relation, other) in BOUNDS {
@@ -160,7 +177,7 @@ fn check_coordinators(settings: &Settings) -> Result<(), ConfigError> {
     }
     for (key, known) in ASSIGNORS {
         let named: Vec<String> = settings.read(key);
-        if let Some(unknown) = named.iter().find(|name| !known.contains(&name.as_str())) {
+        if let Some(unknown) = named.iter().find(|name| !known.contains(&assignor_name(name))) {
             return Err(ConfigError::invalid_value(key, unknown, "Class cannot be found"));
         }
     }

@@ -11,6 +11,7 @@ use coordinator::{share_state, transactions};
 use metadata::config::Props;
 use metadata::config::dynamic::Layers;
 use metadata::config::group::GroupConfig;
+use metadata::config::relations::assignor_names;
 use metadata::features::{GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION};
 use metadata::image::Image;
 use metadata::records::{Resource, ResourceKind};
@@ -138,7 +139,7 @@ pub fn settings(node: &Node) -> Settings {
         offsets_check_interval_ms: fixed.offsets_retention_check_interval_ms,
         is_consumer_protocol_on: has_consumer_protocol(node),
         consumer_members_count_max: dynamic.read("group.consumer.max.size"),
-        consumer_assignors: dynamic.read("group.consumer.assignors"),
+        consumer_assignors: assignor_names(&dynamic.read::<Vec<String>>("group.consumer.assignors")),
         consumer_migration: match migration.to_ascii_lowercase().as_str() {
             "disabled" => Migration::Disabled,
             "upgrade" => Migration::Upgrade,

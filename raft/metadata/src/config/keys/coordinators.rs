@@ -4,6 +4,10 @@
 
 use crate::config::key::{FILLED_LIST, Key, Rule, boolean, class, int, list, long, short, string};
 
+/// The values of `group.share.persister.class.name` with which, as in Kafka, share state is not stored and every request succeeds.
+pub const NO_OP_PERSISTERS: [&str; 2] = ["", "org.apache.kafka.server.share.persister.NoOpStatePersister"];
+const NO_PLUGIN: &str = "plugins written in Java cannot be loaded";
+
 pub(super) const GROUP: &[Key] = &[
     list("group.coordinator.rebalance.protocols", "classic,consumer,streams")
         .rule(Rule::List { one_of: &["consumer", "classic", "share", "streams"], may_be_empty: false }),
@@ -78,9 +82,7 @@ pub(super) const GROUP: &[Key] = &[
     int("group.streams.num.warmup.replicas", "2").at_least(0).internal().tuning(),
     int("group.streams.max.warmup.replicas", "20").at_least(0).internal().tuning(),
     list("group.streams.rack.aware.assignment.tags", ""),
-    class("group.streams.topology.description.plugin.class", "")
-        .or_null()
-        .refused("plugins written in Java cannot be loaded"),
+    class("group.streams.topology.description.plugin.class", "").or_null().refused(NO_PLUGIN),
     long("group.streams.acceptable.recovery.lag", "10000").at_least(0).internal(),
 ];
 
@@ -100,13 +102,14 @@ pub(super) const SHARE_GROUP: &[Key] = &[
         "group.share.persister.class.name",
         "org.apache.kafka.server.share.persister.DefaultStatePersister",
     )
-    .internal(),
+    .internal()
+    .refused_unless(&NO_OP_PERSISTERS, NO_PLUGIN),
     string(
         "group.share.dlq.manager.class.name",
         "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager",
     )
     .internal()
-    .tuning(),
+    .refused(NO_PLUGIN),
 ];
 
 pub(super) const SHARE_COORDINATOR: &[Key] = &[

@@ -16,6 +16,7 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use coordinator::ask::Client;
 use coordinator::share_state::{BATCHES_COUNT_MAX, Operation, PartitionState, Request, Response};
+use metadata::config::keys::NO_OP_PERSISTERS;
 use protocol::{BrokerId, ErrorCode, Map, Mono, PartitionIndex, Set};
 
 use super::{guest, remote, send_request, share_state_of};
@@ -29,8 +30,6 @@ use crate::messages::timer::Timer;
 use crate::node::Node;
 use wire::Api;
 
-/// The values of `group.share.persister.class.name` with which, as in Kafka, share state is not stored and every request succeeds.
-const NO_OP_CLASSES: [&str; 2] = ["", "org.apache.kafka.server.share.persister.NoOpStatePersister"];
 const PENDING_COUNT_MAX: usize = 65_536;
 /// How many queued requests are considered for one wire request.
 const BATCH_COUNT_MAX: usize = 1_000;
@@ -74,7 +73,7 @@ impl Persister {
     /// Handles a `Mesh::ShareStateRequest`.
     pub fn submit(&mut self, now: Mono, node: &mut Node, requester: Requester, request: Request) {
         let class = &*node.identity.config.fixed.group_share_persister_class_name;
-        if NO_OP_CLASSES.contains(&class) {
+        if NO_OP_PERSISTERS.contains(&class) {
             return respond(node, requester, Box::new(Response::ok(PartitionState::default())));
         }
         if self.pending.len() >= PENDING_COUNT_MAX {
