@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::tables::{Digest, Tables};
 
-/// Tables with the columns that are kept of each; rows of share and streams groups are left out, which Corelog does not serve yet.
+/// Tables with the columns that are kept of each.
 const KEPT: [(&str, &[usize]); 11] = [
     ("topics", &[0, 1, 2, 3, 4]),
     ("partitions", &[0, 1, 2, 3, 4]),
@@ -79,9 +79,10 @@ fn read(folder: &Path) -> Tables {
     let properties = std::fs::read_to_string(folder.join("server.properties")).unwrap_or_default();
     properties.lines().for_each(|line| tables.add("server.properties", line.to_owned()));
     for (name, columns) in KEPT {
-        for row in rows(name) {
-            if ["Share", "Streams"].iter().any(|kind| row.get(1).is_some_and(|of| of == kind)) {
-                continue;
+        for mut row in rows(name) {
+            // A share-partition has no commit metadata; its lag is compared instead.
+            if name == "groups" && row[1] == "Share" {
+                row.swap(6, 7);
             }
             let row: Vec<String> = columns.iter().map(|column| short(&row[*column])).collect();
             tables.add(name, row.join("\t"));

@@ -9,6 +9,9 @@ use protocol::client::describe_client_quotas::DescribeClientQuotasRequest;
 use protocol::client::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use protocol::client::describe_groups::DescribeGroupsRequest;
 use protocol::client::describe_producers::{DescribeProducersRequest, TopicRequest};
+use protocol::client::describe_share_group_offsets::{
+    DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
+};
 use protocol::client::describe_transactions::DescribeTransactionsRequest;
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
 use protocol::client::list_groups::ListGroupsRequest;
@@ -16,6 +19,8 @@ use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, L
 use protocol::client::list_transactions::ListTransactionsRequest;
 use protocol::client::metadata::MetadataRequest;
 use protocol::client::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestGroup};
+use protocol::client::share_group_describe::ShareGroupDescribeRequest;
+use protocol::client::streams_group_describe::StreamsGroupDescribeRequest;
 use protocol::records::Batches;
 use protocol::{Offset, ProducerId, Reader, Request};
 
@@ -337,38 +342,55 @@ fn transactions(peer: &mut impl Peer, seen: &mut Tables) {
 fn groups(peer: &mut impl Peer, seen: &mut Tables) {
     let all = ask(peer, 5, &ListGroupsRequest::default());
     for group in &all.groups {
-        let (name, kind) =
-            (&*group.group_id, if group.group_type == "consumer" { "Consumer" } else { "Classic" });
-        let row = [
-            name.to_owned(),
-            kind.to_owned(),
-            word(Some(&group.protocol_type)),
-            group.group_state.to_string(),
-        ];
-        seen.add("group-list", row.join("\t"));
-        let of = OffsetFetchRequestGroup {
-            group_id: name.to_owned().into(),
-            member_epoch: -1,
-            ..Default::default()
-        };
-        let answer = ask(peer, 9, &OffsetFetchRequest { groups: vec![of], ..OffsetFetchRequest::default() });
-        assert_eq!(answer.groups[0].error_code, 0, "{name}");
-        let mut rows = BTreeMap::new();
-        for topic in &answer.groups[0].topics {
-            for row in &topic.partitions {
-                let (epoch, metadata) = (number(row.committed_leader_epoch), word(row.metadata.as_deref()));
-                let text = format!("{}\t{epoch}\t{metadata}", row.committed_offset);
-                rows.insert((topic.name.to_string(), row.partition_index), text);
-            }
-        }
-        for ((topic, index), text) in rows {
+        let (name, (initial, rest)) = (&*group.group_id, group.group_type.split_at(1));
+        let kind = initial.to_uppercase() + rest;
+        let protocol_type = word(Some(&group.protocol_type));
+        seen.add("group-list", format!("{name}\t{kind}\t{protocol_type}\t{}", group.group_state));
+        let offsets = if kind == "Share" { share_offsets(peer, name) } else { committed_offsets(peer, name) };
+        for ((topic, index), text) in offsets {
             seen.add("groups", format!("{name}\t{topic}\t{index}\t{text}"));
         }
-        match kind {
+        match &*kind {
             "Consumer" => consumer_members(peer, name, seen),
+            "Share" => share_members(peer, name, seen),
+            "Streams" => streams_members(peer, name, seen),
             _ => classic_members(peer, name, seen),
         }
     }
+}
+
+/// The offset, the leader epoch and the metadata of each partition.
+fn committed_offsets(peer: &mut impl Peer, name: &str) -> BTreeMap<(String, i32), String> {
+    let of =
+        OffsetFetchRequestGroup { group_id: name.to_owned().into(), member_epoch: -1, ..Default::default() };
+    let answer = ask(peer, 9, &OffsetFetchRequest { groups: vec![of], ..OffsetFetchRequest::default() });
+    assert_eq!(answer.groups[0].error_code, 0, "{name}");
+    let mut rows = BTreeMap::new();
+    for topic in &answer.groups[0].topics {
+        for row in &topic.partitions {
+            let (epoch, metadata) = (number(row.committed_leader_epoch), word(row.metadata.as_deref()));
+            let text = format!("{}\t{epoch}\t{metadata}", row.committed_offset);
+            rows.insert((topic.name.to_string(), row.partition_index), text);
+        }
+    }
+    rows
+}
+
+/// The start offset, the leader epoch and the lag of each partition. Kafka's admin client has none of them without a start offset.
+fn share_offsets(peer: &mut impl Peer, name: &str) -> BTreeMap<(String, i32), String> {
+    let of = DescribeShareGroupOffsetsRequestGroup { group_id: name.to_owned().into(), topics: None };
+    let answer = ask(peer, 1, &DescribeShareGroupOffsetsRequest { groups: vec![of] });
+    assert_eq!(answer.groups[0].error_code, 0, "{name}");
+    let mut rows = BTreeMap::new();
+    for topic in &answer.groups[0].topics {
+        for row in &topic.partitions {
+            assert_eq!(row.error_code, 0, "{name}");
+            let epoch = if row.start_offset < 0 { -1 } else { row.leader_epoch };
+            let text = [number(row.start_offset), number(epoch), number(row.lag)].join("\t");
+            rows.insert((topic.topic_name.to_string(), row.partition_index), text);
+        }
+    }
+    rows
 }
 
 fn assigned(mut partitions: Vec<(String, i32)>) -> String {
@@ -389,6 +411,37 @@ fn consumer_members(peer: &mut impl Peer, name: &str, seen: &mut Tables) {
         let epochs = format!("{}\t{}\t{}", group.group_epoch, group.assignment_epoch, member.member_epoch);
         let (client, assigned) = (&member.client_id, assigned(partitions));
         seen.add("members", format!("{name}\tConsumer\t{id}\t{instance}\t{client}\t{assigned}\t{epochs}"));
+    }
+}
+
+fn share_members(peer: &mut impl Peer, name: &str, seen: &mut Tables) {
+    let group_ids = vec![name.to_owned().into()];
+    let answer = ask(peer, 1, &ShareGroupDescribeRequest { group_ids, ..Default::default() });
+    let group = &answer.groups[0];
+    for member in &group.members {
+        let topics = member.assignment.topic_partitions.iter();
+        let partitions = topics
+            .flat_map(|of| of.partitions.iter().map(|index| (of.topic_name.to_string(), *index)))
+            .collect();
+        let epochs = format!("{}\t{}\t{}", group.group_epoch, group.assignment_epoch, member.member_epoch);
+        let (id, client, assigned) = (&member.member_id, &member.client_id, assigned(partitions));
+        seen.add("members", format!("{name}\tShare\t{id}\t-\t{client}\t{assigned}\t{epochs}"));
+    }
+}
+
+fn streams_members(peer: &mut impl Peer, name: &str, seen: &mut Tables) {
+    let group_ids = vec![name.to_owned().into()];
+    let answer = ask(peer, 1, &StreamsGroupDescribeRequest { group_ids, ..Default::default() });
+    let group = &answer.groups[0];
+    for member in &group.members {
+        let subtopologies = member.assignment.active_tasks.iter().map(|of| {
+            let tasks = of.partitions.iter().map(|index| format!("{}_{index}", of.subtopology_id));
+            tasks.collect::<Vec<_>>().join(",")
+        });
+        let (id, instance) = (&member.member_id, word(member.instance_id.as_deref()));
+        let epochs = format!("{}\t{}\t{}", group.group_epoch, group.assignment_epoch, member.member_epoch);
+        let (client, tasks) = (&member.client_id, subtopologies.collect::<Vec<_>>().join(", "));
+        seen.add("members", format!("{name}\tStreams\t{id}\t{instance}\t{client}\t[{tasks}]\t{epochs}"));
     }
 }
 
