@@ -154,6 +154,7 @@ mod tests {
                 busy: Duration::ZERO,
                 idle: 1.0,
                 throttled_rates: [0.0; 2],
+                rebalance_rates: [0.0; 3],
                 authorization_rates: [0.0; 2],
             }],
             apis: Default::default(),

@@ -16,8 +16,8 @@ use shards::metrics::Histogram;
 use values::{
     all, authentications, authorizer, calls, camel_case, checks, cores, count, delayed, each, errors, groups,
     idle, is_at_min_isr, is_under_min_isr, is_under_replicated, leader, mean_load, most, of_shards, one,
-    one_level, partitions, quorum, quorum_idle, requests, states, sum, throttled, throttles, times, traffic,
-    uncleanable, zeros,
+    one_level, partitions, quorum, quorum_idle, rebalance_rate, requests, states, sum, throttled, throttles,
+    times, traffic, uncleanable, zeros,
 };
 
 /// The newer and the older name of the JVM's exporter.
@@ -474,6 +474,18 @@ pub static TABLE: &[Metric] = table! {
     attribute("kafka.server:type=group-coordinator-metrics", "partition-load-time-max", |v, out| one(out, most(v, |s| s.loads[1].ms_max)));
     /// Mean load time of a __consumer_offsets partition since the node started, in milliseconds.
     attribute("kafka.server:type=group-coordinator-metrics", "partition-load-time-avg", |v, out| mean_load(v, out, |s| s.loads[1]));
+    /// Rebalances of consumer groups, without those for a member that left or expired.
+    total("kafka.server:type=group-coordinator-metrics", "consumer-group-rebalance-count", |v, out| one(out, of_shards(v, |s| s.rebalances[0])));
+    /// Rebalances of consumer groups a second, since the previous scrape.
+    attribute("kafka.server:type=group-coordinator-metrics", "consumer-group-rebalance-rate", |v, out| rebalance_rate(v, out, 0));
+    /// Rebalances of share groups, without those for a member that left or expired.
+    total("kafka.server:type=group-coordinator-metrics", "share-group-rebalance-count", |v, out| one(out, of_shards(v, |s| s.rebalances[1])));
+    /// Rebalances of share groups a second, since the previous scrape.
+    attribute("kafka.server:type=group-coordinator-metrics", "share-group-rebalance-rate", |v, out| rebalance_rate(v, out, 1));
+    /// Rebalances of streams groups, without those for a member that left or expired.
+    total("kafka.server:type=group-coordinator-metrics", "streams-group-rebalance-count", |v, out| one(out, of_shards(v, |s| s.rebalances[2])));
+    /// Rebalances of streams groups a second, since the previous scrape.
+    attribute("kafka.server:type=group-coordinator-metrics", "streams-group-rebalance-rate", |v, out| rebalance_rate(v, out, 2));
     /// Longest load of a __share_group_state partition since the node started, in milliseconds.
     attribute("kafka.server:type=share-coordinator-metrics", "partition-load-time-max", |v, out| one(out, most(v, |s| s.loads[2].ms_max)));
     /// Mean load time of a __share_group_state partition since the node started, in milliseconds.

@@ -86,6 +86,8 @@ pub struct Core {
     pub throttled_rates: [f64; 2],
     /// Authorization checks a minute in the same time: allowed, and denied.
     pub authorization_rates: [f64; 2],
+    /// Rebalances a second in the same time: of consumer, share and streams groups.
+    pub rebalance_rates: [f64; 3],
 }
 
 /// See the module's comment.
@@ -142,17 +144,17 @@ impl View {
                 before.map_or((facts.started, Duration::ZERO), |view| (view.at, view.cores[number].busy));
             let (time, busy_time) = (at.duration_since(since), busy.saturating_sub(had));
             let idle = 1.0 - (busy_time.as_secs_f64() / time.as_secs_f64().max(1e-3)).min(1.0);
-            let throttled_rates = [0, 1].map(|side| {
-                let bytes = |report: &CoreReport| report.shard.map_or(0, |shard| shard.throttled_bytes[side]);
-                let had = before.map_or(0, |view| bytes(&view.cores[number].report));
-                bytes(&report).saturating_sub(had) as f64 / time.as_secs_f64().max(1e-3)
-            });
-            let authorization_rates = [0, 1].map(|outcome| {
-                let count =
-                    |report: &CoreReport| report.authorizer.map_or(0, |it| [it.allowed, it.denied][outcome]);
+            let rate = |count: &dyn Fn(&CoreReport) -> u64| {
                 let had = before.map_or(0, |view| count(&view.cores[number].report));
-                count(&report).saturating_sub(had) as f64 * 60.0 / time.as_secs_f64().max(1e-3)
+                count(&report).saturating_sub(had) as f64 / time.as_secs_f64().max(1e-3)
+            };
+            let throttled_rates =
+                [0, 1].map(|side| rate(&|report| report.shard.map_or(0, |it| it.throttled_bytes[side])));
+            let authorization_rates = [0, 1].map(|outcome| {
+                60.0 * rate(&|report| report.authorizer.map_or(0, |it| [it.allowed, it.denied][outcome]))
             });
+            let rebalance_rates =
+                [0, 1, 2].map(|kind| rate(&|report| report.shard.map_or(0, |it| it.rebalances[kind])));
             cores.push(Core {
                 report: *report,
                 traffic: seen.traffic,
@@ -161,6 +163,7 @@ impl View {
                 idle,
                 throttled_rates,
                 authorization_rates,
+                rebalance_rates,
             });
         }
         let newest = cores.iter().max_by_key(|core| core.report.image.provenance.last);

@@ -9,6 +9,7 @@
 
 use std::sync::Arc;
 
+use coordinator::groups::RebalanceCounts;
 use metadata::delta::Delta;
 use metadata::topics::LeaderRecovery;
 use protocol::records::{BatchError, Invalid, RecordReject, Reject, Unknown};
@@ -70,6 +71,7 @@ pub struct Metrics {
     pub loads: [LoadTimes; 3],
     /// Of WriteShareGroupState, per partition, from its arrival at the coordinator to its response.
     pub share_writes: LoadTimes,
+    pub rebalances: RebalanceCounts,
     pub moves: MoveCounts,
 }
 

@@ -124,6 +124,8 @@ pub struct ShardReport {
     /// See [`Metrics`].
     pub loads: [LoadTimes; 3],
     pub share_writes: LoadTimes,
+    /// Of consumer, share and streams groups.
+    pub rebalances: [u64; 3],
     /// Share coordinators that are loading, and that are active.
     pub share_coordinators: [u64; 2],
     /// Of share sessions and share-partitions.
@@ -296,12 +298,13 @@ impl Report {
         match question {
             Question::Alive => Self::Alive,
             Question::Core => {
-                let mut report = CoreReport::of(node);
+                let (mut report, rebalances) = (CoreReport::of(node), node.metrics.rebalances);
                 report.shard = Some(ShardReport {
                     cleaner: partitions.cleaner(),
                     quotas_uncounted: node.quotas.uncounted,
                     loads: node.metrics.loads,
                     share_writes: node.metrics.share_writes,
+                    rebalances: [rebalances.consumer, rebalances.share, rebalances.streams],
                     share_coordinators: coordinators.count_share_coordinators(),
                     share: shares.report(node),
                     moves: node.metrics.moves,

@@ -100,6 +100,15 @@ struct Rollback {
     has_lost_assignment: bool,
 }
 
+/// Group epochs that were started for a member that joined or changed, or for changed topics or configs. As in Kafka, the removal of
+/// a member does not count.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct RebalanceCounts {
+    pub consumer: u64,
+    pub share: u64,
+    pub streams: u64,
+}
+
 /// See the module's comment.
 pub struct Groups {
     pub(crate) rng: Rng,
@@ -122,6 +131,8 @@ pub struct Groups {
     put: Vec<(Record, Before)>,
     /// Log events that go out after the next write.
     events: Vec<LogEvent>,
+    /// Since the host last collected them.
+    pub(crate) rebalances: RebalanceCounts,
 }
 
 impl Groups {
@@ -142,6 +153,7 @@ impl Groups {
             deferred: consumer::Deferred::default(),
             events: Vec::new(),
             put: Vec::new(),
+            rebalances: RebalanceCounts::default(),
         }
     }
 
@@ -410,6 +422,14 @@ impl Groups {
         }
         self.rearm(&name);
         true
+    }
+
+    /// Adds the rebalances since the previous call to the host's totals.
+    pub fn collect_rebalances(&mut self, totals: &mut RebalanceCounts) {
+        let RebalanceCounts { consumer, share, streams } = std::mem::take(&mut self.rebalances);
+        totals.consumer += consumer;
+        totals.share += share;
+        totals.streams += streams;
     }
 
     /// When something is due next. A time that has passed means: as soon as others have had their turn.

@@ -58,6 +58,10 @@ pub fn throttled(view: &View, out: &mut Out<'_>, side: usize) {
     }
 }
 
+pub fn rebalance_rate(view: &View, out: &mut Out<'_>, kind: usize) {
+    out(&[], Value::Float(view.cores.iter().map(|core| core.rebalance_rates[kind]).sum()));
+}
+
 /// One value for each role of the node. The quorum's core serves the controller.
 pub fn authorizer(view: &View, out: &mut Out<'_>, of: fn(&[Core]) -> Value<'static>) {
     let Some((quorum, shards)) = view.cores.split_last() else { return };

@@ -169,6 +169,9 @@ impl Served {
         let sight = Sight { now: turn.now, view };
         let mut out = Outputs::default();
         act(&mut self.coordinator, sight, &mut out);
+        if let AnyCoordinator::Groups(groups) = &mut self.coordinator {
+            groups.collect_rebalances(&mut turn.node.metrics.rebalances);
+        }
         self.carry_out_all(turn, sight, out);
     }
 

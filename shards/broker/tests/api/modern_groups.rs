@@ -1,9 +1,11 @@
 //! Share groups and streams groups on a node: what the broker adds to the coordinator.
 
+use broker::report::{Question, Report};
 use protocol::client::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
 use protocol::client::api_versions::{ApiVersion, ApiVersionsResponse};
+use protocol::client::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use protocol::client::delete_groups::DeleteGroupsRequest;
 use protocol::client::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
@@ -184,4 +186,43 @@ fn a_streams_heartbeat_creates_internal_topics_or_says_why_it_cannot() {
     assert_eq!(details(1), ["Internal topics are missing: log-1", ""]);
     let [_, failed] = details(3);
     assert!(failed.starts_with("Internal topics are missing: log-3; Creation failed: log-3 ("), "{failed}");
+}
+
+#[test]
+fn a_join_counts_as_a_rebalance_of_its_group_type_and_a_leave_does_not() {
+    let mut rig = rig();
+    rig.apply(&[feature("group.version", 1)]);
+    let rebalances = |rig: &Rig| {
+        let of_shard = |core| match rig.running().look(core, &Question::Core) {
+            Some(Report::Core(report)) => report.shard.unwrap().rebalances,
+            _ => panic!("no report"),
+        };
+        [0, 1, 2].map(|kind| of_shard(0)[kind] + of_shard(1)[kind])
+    };
+    rig.ask(1, &share_join());
+    assert_eq!(rig.ask(1, &ShareGroupHeartbeatRequest { member_epoch: -1, ..share_join() }).error_code, 0);
+    assert_eq!(rebalances(&rig), [0, 1, 0]);
+    rig.ask(1, &streams_join("missing", 1));
+    assert_eq!(rebalances(&rig), [0, 1, 1]);
+    let join = ConsumerGroupHeartbeatRequest {
+        group_id: "c".into(),
+        member_id: "m".into(),
+        rebalance_timeout_ms: 1_000,
+        subscribed_topic_names: Some(vec!["t".into()]),
+        topic_partitions: Some(vec![]),
+        ..Default::default()
+    };
+    assert_eq!(rig.ask(1, &join).error_code, 0);
+    assert_eq!(rebalances(&rig), [1, 1, 1]);
+}
+
+#[test]
+fn describe_share_group_offsets_with_a_long_group_id_may_name_fewer_partitions() {
+    let mut rig = rig();
+    for (count, is_closed) in [(2, false), (2_000, true)] {
+        let mut request = describe(Some(&vec![0; count]));
+        request.groups[0].group_id = "g".repeat(30_000).into();
+        let sent = rig.send(1, &request);
+        assert_eq!(rig.is_closed(sent), is_closed, "{count}");
+    }
 }

@@ -110,6 +110,7 @@ pub fn maybe_bump(groups: &mut Groups, world: &World<'_>, name: &str, cause: Opt
     if cause.is_some() || hash != hash_before {
         let cause = cause.unwrap_or(Cause::new(events::TOPICS_CHANGED));
         bump(groups, world, name, (epoch + 1, hash), &cause);
+        groups.rebalances.consumer += 1;
     }
     if has_partition_metadata {
         groups.put(member::partition_metadata_tombstone(name));

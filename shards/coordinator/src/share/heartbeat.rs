@@ -157,6 +157,7 @@ fn stay(
     };
     if let Some(cause) = &cause {
         bump(groups, world, name, cause);
+        groups.rebalances.share += 1;
     }
 
     let settings = (world.group_settings)(name).share;

@@ -3,6 +3,7 @@
 //! No topology description (KIP-1331) is stored: Kafka needs a Java plugin for that.
 
 use std::borrow::Cow;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -62,22 +63,26 @@ pub(super) fn endpoints(
     topology: &Topology,
     configured: &Configured,
 ) -> Vec<EndpointToPartitions<'static>> {
-    let by_id: BTreeMap<&str, _> =
-        topology.subtopologies.iter().map(|it| (&*it.subtopology_id, it)).collect();
+    // The inputs of each subtopology, once each and the widest first, so that a member costs no more than its part of the result.
+    let mut inputs = BTreeMap::<&str, BTreeSet<(Reverse<i32>, &str)>>::new();
+    for it in &topology.subtopologies {
+        let counted = |topic| Some((Reverse(*configured.partitions.get(topic)?), topic));
+        inputs.insert(&it.subtopology_id, topology::inputs(it).filter_map(counted).collect());
+    }
     let partitions = |entries: Vec<(Cow<'static, str>, Vec<i32>)>| {
         let mut topics = BTreeMap::<&str, BTreeSet<i32>>::new();
         for (id, partitions) in entries {
-            for topic in by_id.get(&*id).into_iter().flat_map(|it| topology::inputs(it)) {
+            for &(Reverse(count), topic) in inputs.get(&*id).into_iter().flatten() {
                 // An input may have fewer partitions than its subtopology has tasks.
-                let count = configured.partitions.get(topic).copied().unwrap_or(0);
-                topics
-                    .entry(topic)
-                    .or_default()
-                    .extend(partitions.iter().take_while(|index| **index < count));
+                let read = &partitions[..partitions.partition_point(|index| *index < count)];
+                if read.is_empty() {
+                    break;
+                }
+                topics.entry(topic).or_default().extend(read);
             }
         }
-        let topics = topics.into_iter().filter(|(_, partitions)| !partitions.is_empty());
         topics
+            .into_iter()
             .map(|(topic, all)| TopicPartition { topic: owned(topic), partitions: Vec::from_iter(all) })
             .collect()
     };

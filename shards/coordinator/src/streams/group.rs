@@ -4,7 +4,7 @@
 //! - `holders` and `readers` say nothing that the records do not say;
 //! - records may come in any order that compaction can leave.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
@@ -33,15 +33,17 @@ pub struct Group {
     topology: Option<Arc<Topology>>,
     /// The members that may be running each task, and in which role.
     holders: BTreeMap<TaskId, Vec<(Role, Arc<str>)>>,
-    /// The subtopologies that read each source or repartition topic.
-    readers: BTreeMap<String, Vec<Arc<str>>>,
+    /// The subtopology that reads each source or repartition topic. Kafka Streams allows only one, and Kafka keeps only one.
+    readers: BTreeMap<String, Arc<str>>,
 
     /// The topology for the topics of `seen_topics`.
     pub(super) configured: Option<Arc<Configured>>,
     pub(super) task_offsets: BTreeMap<String, Arc<TaskOffsets>>,
+    /// Members that reported other tasks than they were given, and have not been sent theirs again yet.
+    pub(super) out_of_date: BTreeSet<String>,
     /// The first member that asked for the application to shut down, until the group is empty.
     pub(super) shutdown_by: Option<String>,
-    /// Changes whenever an endpoint or the tasks of a member with an endpoint do. It is in no record.
+    /// Changes with an endpoint, the tasks of its member, or the partitions of those. 0 until the first endpoint; it is in no record.
     pub(super) endpoints_epoch: i32,
 }
 
@@ -161,7 +163,7 @@ impl Group {
         };
         let is_valid = self.member(member).is_none()
             || epoch == current.epoch
-            || self.readers.get(topic).into_iter().flatten().any(is_held_since);
+            || self.readers.get(topic).is_some_and(is_held_since);
         if is_valid { Ok(()) } else { Err(ErrorCode::StaleMemberEpoch) }
     }
 
@@ -181,6 +183,15 @@ impl Group {
         all
     }
 
+    pub(super) fn set_configured(&mut self, configured: &Arc<Configured>) {
+        let before = self.configured.replace(Arc::clone(configured));
+        let has_changed =
+            before.is_some_and(|it| !Arc::ptr_eq(&it, configured) && it.partitions != configured.partitions);
+        if has_changed && self.endpoints_epoch != 0 {
+            self.change_endpoints();
+        }
+    }
+
     fn set_about(&mut self, id: &str, about: Option<About>) -> Option<Arc<About>> {
         let before = replace(&mut self.roster.abouts, id, about);
         let after = self.member(id).cloned();
@@ -193,6 +204,7 @@ impl Group {
         }
         if after.is_none() {
             self.task_offsets.remove(id);
+            self.out_of_date.remove(id);
         }
         if self.is_empty() {
             self.shutdown_by = None;
@@ -250,7 +262,7 @@ impl Recorded for Group {
                 for subtopology in value.iter().flat_map(|topology| &topology.subtopologies) {
                     let id = Arc::<str>::from(&*subtopology.subtopology_id);
                     for topic in topology::inputs(subtopology) {
-                        self.readers.entry(topic.to_owned()).or_default().push(Arc::clone(&id));
+                        self.readers.insert(topic.to_owned(), Arc::clone(&id));
                     }
                 }
                 let before = std::mem::replace(&mut self.topology, value.map(Arc::new));

@@ -29,8 +29,9 @@ use crate::settings::StreamsSettings;
 type Request = StreamsGroupHeartbeatRequest<'static>;
 type Answer = StreamsGroupHeartbeatResponse<'static>;
 
-/// Task offsets that are kept for a member while the group's tasks are unknown.
-const UNCHECKED_OFFSETS_COUNT_MAX: usize = 1_000;
+/// How many more tasks than the member holds, and task offsets than the group has tasks, are read from a heartbeat. So its cost follows
+/// the size of the group, not that of the request.
+const SURPLUS_TASKS_COUNT_MAX: usize = 1_000;
 
 /// What the checks of a heartbeat have found out.
 struct Accepted {
@@ -38,7 +39,7 @@ struct Accepted {
     replaced: Option<String>,
     topology: Arc<Topology>,
     configured: Arc<Configured>,
-    /// The tasks that it reports.
+    /// The tasks that it reports; none if it may own anything.
     owned: Option<Tasks>,
 }
 
@@ -117,15 +118,7 @@ fn check(groups: &Groups, world: &World<'_>, request: &Request) -> Result<Accept
         None => return Err(Refusal::group_lost(STREAMS, name, held.is_some())),
     };
     let lists = [&request.active_tasks, &request.standby_tasks, &request.warmup_tasks];
-    let owned = request.active_tasks.is_some().then(|| {
-        let entries = ROLES
-            .into_iter()
-            .zip(lists)
-            .flat_map(|(role, list)| list.iter().flatten().map(move |it| (role, it)));
-        entries
-            .flat_map(|(role, it)| tasks::of_entry(role, &it.subtopology_id, &it.partitions))
-            .collect::<Tasks>()
-    });
+    let owned = read_owned(lists, group.current(&request.member_id));
     let replaced = check_member(group, world, request, owned.as_ref())?;
     let topology = choose_topology(group, request)?;
     let configured = match &group.configured {
@@ -136,6 +129,19 @@ fn check(groups: &Groups, world: &World<'_>, request: &Request) -> Result<Accept
         lists.into_iter().flatten().flatten().try_for_each(|entry| check_tasks(&configured, entry))?;
     }
     Ok(Accepted { replaced, topology, configured, owned })
+}
+
+/// A report of far more tasks than the member holds counts as no report, and so confirms no revocation.
+fn read_owned(lists: [&Option<Vec<TaskIds<'static>>>; 3], current: &Current) -> Option<Tasks> {
+    let mut room = current.assigned.len() + current.revoking.len() + SURPLUS_TASKS_COUNT_MAX;
+    let mut owned = Vec::new();
+    for (role, list) in ROLES.into_iter().zip(lists) {
+        for entry in list.as_ref()?.iter().filter(|entry| !entry.partitions.is_empty()) {
+            room = room.checked_sub(entry.partitions.len())?;
+            owned.extend(tasks::of_entry(role, &entry.subtopology_id, &entry.partitions));
+        }
+    }
+    Some(Tasks::from_iter(owned))
 }
 
 fn check_identity(group: &Group, request: &Request) -> Result<(), Refusal> {
@@ -240,6 +246,8 @@ fn stay(
     let delay = membership::maybe_assign(groups, world, name, &settings, out);
     membership::reconcile(groups, world, name, id, accepted.owned.as_ref());
 
+    let needs_tasks =
+        needs_tasks(groups.known_mut(name), request, before.as_deref(), accepted.owned.as_ref());
     let group = groups.known::<Group>(name);
     let current = group.current(id);
     let mut response = Answer {
@@ -254,15 +262,7 @@ fn stay(
             .then(|| describe::endpoints(group, &accepted.topology, &accepted.configured)),
         ..Answer::default()
     };
-    // A member that reports other tasks than it was given may have missed the response that had them. While a target is
-    // pending it gets no repetition, which it could take for that target.
-    let reported = accepted.owned.as_ref().filter(|_| group.epoch() <= group.assignment_epoch());
-    let is_informed = before.is_some_and(|before| {
-        let is_unchanged =
-            std::ptr::eq(&*before, current) || before.assigned.keys().eq(current.assigned.keys());
-        is_unchanged && reported.is_none_or(|owned| owned.iter().eq(current.assigned.keys()))
-    });
-    if request.member_epoch == JOIN || !is_informed {
+    if needs_tasks {
         let lists = tasks::lists(current.assigned.keys(), |subtopology_id, partitions| TaskIds {
             subtopology_id,
             partitions,
@@ -270,6 +270,33 @@ fn stay(
         [response.active_tasks, response.standby_tasks, response.warmup_tasks] = lists.map(Some);
     }
     HeartbeatResult { response, missing_topics: Arc::clone(&accepted.configured.missing_topics) }
+}
+
+/// Whether the response has the member's tasks. `before` is its assignment when the heartbeat arrived.
+///
+/// A member that reports other tasks than it was given may have missed the response that had them. The repetition waits while a target
+/// is pending, since the member could take it for that target; the member does not repeat its report.
+fn needs_tasks(
+    group: &mut Group,
+    request: &Request,
+    before: Option<&Current>,
+    owned: Option<&Tasks>,
+) -> bool {
+    let id = &*request.member_id;
+    let current = group.current(id);
+    let is_unchanged = request.member_epoch != JOIN
+        && before
+            .is_some_and(|it| std::ptr::eq(it, current) || it.assigned.keys().eq(current.assigned.keys()));
+    let is_out_of_date = match owned {
+        Some(owned) => !owned.iter().eq(current.assigned.keys()),
+        None => group.out_of_date.contains(id),
+    };
+    if is_unchanged && is_out_of_date && group.epoch() > group.assignment_epoch() {
+        group.out_of_date.insert(id.to_owned());
+        return false;
+    }
+    group.out_of_date.remove(id);
+    !is_unchanged || is_out_of_date
 }
 
 /// Puts the member's records, after the tombstone of a classic group of that name. Returns why the group needs a new epoch for it.
@@ -348,7 +375,8 @@ fn update_epoch(
     let group = groups.known_mut::<Group>(name);
     let before = membership::metadata(group);
     let has_new_topics = std::mem::replace(&mut group.seen_topics, version) != version;
-    let was_unconfigured = group.configured.replace(Arc::clone(configured)).is_none();
+    let was_unconfigured = group.configured.is_none();
+    group.set_configured(configured);
     let member = member_change.map(|reason| Cause::by(reason, group.member_fields(&request.member_id)));
 
     let config =
@@ -375,6 +403,7 @@ fn update_epoch(
         None => Cause::new("assignment configs changed"),
     };
     membership::bump(groups, world, name, after, &cause);
+    groups.rebalances.streams += 1;
     if let Some(problem) = &configured.problem {
         groups.log(events::streams_group_not_ready(name, &problem.status_detail));
     }
@@ -385,14 +414,15 @@ fn note_task_offsets(group: &mut Group, request: &Request, configured: &Configur
     if request.task_offsets.is_none() && request.task_end_offsets.is_none() {
         return;
     }
+    let count_max = configured.tasks_count + SURPLUS_TASKS_COUNT_MAX;
     let read = |offsets: &Vec<TaskOffset<'static>>| -> BTreeMap<TaskId, i64> {
+        let offsets = offsets.iter().take(count_max);
         let entry =
             |subtopology, it: &TaskOffset<'_>| (TaskId { subtopology, partition: it.partition }, it.offset);
         if configured.problem.is_some() {
-            let first = offsets.iter().take(UNCHECKED_OFFSETS_COUNT_MAX);
-            return first.map(|it| entry(Arc::from(&*it.subtopology_id), it)).collect();
+            return offsets.map(|it| entry(Arc::from(&*it.subtopology_id), it)).collect();
         }
-        let known = offsets.iter().filter_map(|it| {
+        let known = offsets.filter_map(|it| {
             let (id, shape) = configured.subtopologies.get_key_value(&*it.subtopology_id)?;
             (0..shape.tasks_count).contains(&it.partition).then(|| entry(Arc::clone(id), it))
         });

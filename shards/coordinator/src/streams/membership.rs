@@ -137,7 +137,7 @@ pub(super) fn maybe_assign(
         subtopologies: configured.subtopologies.clone(),
         standbys_count: usize::try_from(settings.standbys_count).unwrap_or(0),
     };
-    let tasks_count: usize = spec.subtopologies.values().map(|shape| shape.tasks_count as usize).sum();
+    let tasks_count = configured.tasks_count;
     // With rack-aware tags a standby may be tried on every member.
     let tries_count = if settings.rack_aware_tags.is_empty() { 1 } else { spec.members.len() };
     let members_size: usize = spec.members.iter().map(|member| 1 + member.stored.len()).sum();

@@ -32,6 +32,8 @@ pub struct Configured {
     pub problem: Option<Status<'static>>,
     /// Empty unless the group is ready.
     pub subtopologies: BTreeMap<Arc<str>, Shape>,
+    /// Of all subtopologies together.
+    pub tasks_count: usize,
     /// The partition counts of source and internal topics; empty unless the group is ready.
     pub partitions: BTreeMap<String, i32>,
     pub missing_topics: Arc<[CreatableTopic<'static>]>,
@@ -180,7 +182,8 @@ fn try_configure(topology: &Topology, topics: &dyn Topics) -> Result<Configured,
         });
     }
     let partitions = changelogs.into_iter().chain(counts).map(|(name, count)| (name.to_owned(), count));
-    Ok(Configured { subtopologies, partitions: partitions.collect(), ..Configured::default() })
+    let tasks_count = subtopologies.values().map(|shape| shape.tasks_count as usize).sum();
+    Ok(Configured { subtopologies, tasks_count, partitions: partitions.collect(), ..Configured::default() })
 }
 
 /// Gives each repartition topic without a count the widest count that flows into it.

@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 use protocol::ErrorCode;
 use protocol::client::streams_group_heartbeat::{StreamsGroupHeartbeatRequest, Topology};
 
-use super::topology::INPUT_PARTITIONS_COUNT_MAX;
 use crate::modern::{self, AWAY, JOIN, Refusal};
 
 type Request = StreamsGroupHeartbeatRequest<'static>;
@@ -49,11 +48,9 @@ pub fn check(request: &Request) -> Result<(), Refusal> {
     require(is_uniform, "If one task-type is non-null, all must be non-null.")?;
     require(epoch == JOIN || request.topology.is_none(), "Topology can only be provided when (re-)joining.")?;
 
-    let entries = || lists.into_iter().flatten().flatten();
-    let offsets = || [&request.task_offsets, &request.task_end_offsets].into_iter().flatten().flatten();
-    let count = entries().map(|entry| entry.partitions.len().max(1)).sum::<usize>().max(offsets().count());
-    require(count <= 2 * INPUT_PARTITIONS_COUNT_MAX, "The request has too many tasks.")?;
-    let mut ids = entries().map(|it| &it.subtopology_id).chain(offsets().map(|it| &it.subtopology_id));
+    let entries = lists.into_iter().flatten().flatten();
+    let offsets = [&request.task_offsets, &request.task_end_offsets].into_iter().flatten().flatten();
+    let mut ids = entries.map(|it| &it.subtopology_id).chain(offsets.map(|it| &it.subtopology_id));
     require(ids.all(|id| id.len() <= SUBTOPOLOGY_ID_LEN_MAX), "A SubtopologyId is too long.")?;
     let tags_count = request.client_tags.as_ref().map_or(0, Vec::len);
     require(tags_count <= CLIENT_TAGS_COUNT_MAX, "ClientTags has too many entries.")

@@ -3,7 +3,8 @@
 use coordinator::streams::HeartbeatResult;
 use coordinator::{Request, Response};
 use protocol::client::streams_group_heartbeat::{
-    CopartitionGroup, Endpoint, StreamsGroupHeartbeatRequest, Subtopology, TaskIds, TopicInfo, Topology,
+    CopartitionGroup, Endpoint, StreamsGroupHeartbeatRequest, Subtopology, TaskIds, TaskOffset, TopicInfo,
+    Topology,
 };
 use protocol::{ErrorCode, Rng};
 
@@ -214,7 +215,6 @@ fn invalid_streams_heartbeats_change_nothing() {
         Heartbeat { member_epoch: 2, ..join("a") },
         Heartbeat { warmup_tasks: None, ..report("a", 2, &[], &[]) },
         report("a", 2, &[4], &[]),
-        report("a", 2, &vec![0; 400_001], &[]),
         report("a", -2, &[], &[]),
         report("a", -3, &[], &[]),
     ] {
@@ -341,4 +341,70 @@ fn a_converted_streams_group_is_replayed_in_any_order() {
         assert_eq!(beat(&mut host, report("a", 2, &[0, 1], &[])), "5");
         assert!(host.last_line("x fetch g t:0").contains("committed_offset=5"));
     }
+}
+
+#[test]
+fn streams_tasks_that_were_lost_while_a_target_was_pending_are_repeated_after_it() {
+    let silent = || Heartbeat {
+        active_tasks: None,
+        standby_tasks: None,
+        warmup_tasks: None,
+        ..report("a", 2, &[], &[])
+    };
+    // The response with the four tasks is lost.
+    let mut host = stable();
+    host.group_settings.streams.timing.assignment_interval_ms = 1_000;
+    host.group_settings.streams.standbys_count = 1;
+    assert_eq!(beat(&mut host, report("a", 2, &[], &[])), "2 status 5");
+    host.wait(1_000);
+    assert_eq!(beat(&mut host, silent()), "3 [0, 1, 2, 3] []");
+    assert_eq!(beat(&mut host, Heartbeat { member_epoch: 3, ..silent() }), "3");
+}
+
+#[test]
+fn endpoint_information_is_sent_again_when_a_narrower_input_grows() {
+    let mut host = Host::new(1);
+    host.run("topic u 1");
+    let user_endpoint = Some(Endpoint { host: "h".into(), port: 1 });
+    let request = Heartbeat { user_endpoint, ..join_with("a", vec![subtopology("0", &["u", "t", "u"])]) };
+    let first = send(&mut host, request).response;
+    assert!(short(&first.partitions_by_user_endpoint).contains("(topic=u partitions=[0])"));
+    host.run("topic u 2");
+    let endpoint_information_epoch = first.endpoint_information_epoch;
+    let next = Heartbeat { endpoint_information_epoch, ..report("a", 2, &[0, 1, 2, 3], &[]) };
+    let endpoints = short(&send(&mut host, next).response.partitions_by_user_endpoint);
+    assert!(
+        endpoints.contains("(topic=t partitions=[0, 1, 2, 3]), (topic=u partitions=[0, 1])"),
+        "{endpoints}"
+    );
+}
+
+#[test]
+fn an_inflated_task_report_confirms_no_revocation() {
+    let mut host = stable();
+    beat(&mut host, join("b"));
+    assert_eq!(beat(&mut host, report("a", 2, &[0, 1, 2, 3], &[])), "2 [0, 1] []");
+    assert_eq!(beat(&mut host, report("a", 2, &[0; 2_000], &[])), "2");
+    assert_eq!(beat(&mut host, report("a", 2, &[0, 1], &[])), "3");
+}
+
+#[test]
+fn task_offsets_far_beyond_the_groups_tasks_are_not_read() {
+    let mut host = stable();
+    let offset = |offset| TaskOffset { subtopology_id: "0".into(), partition: 0, offset };
+    let task_offsets = Some((1..5_000).map(offset).collect());
+    beat(&mut host, Heartbeat { task_offsets, ..report("a", 2, &[0, 1, 2, 3], &[]) });
+    assert!(describe(&mut host).contains("offset=1004"));
+}
+
+#[test]
+fn a_commit_in_an_older_epoch_is_checked_against_one_reader_of_its_topic() {
+    let mut host = Host::new(1);
+    host.run("topic t 1");
+    let join = |member| join_with(member, vec![subtopology("0", &["t"]), subtopology("1", &["t"])]);
+    beat(&mut host, join("a"));
+    beat(&mut host, join("b"));
+    // Member `a` keeps the task of subtopology 0, and `b` gets that of the last reader.
+    assert_eq!(beat(&mut host, report("a", 2, &[0], &[])), "3 [0] []");
+    assert!(host.last_line("x commit g id=a gen=2 t:0=1").contains("STALE_MEMBER_EPOCH"));
 }

@@ -42,6 +42,8 @@ const SLICE_COUNT: usize = 1_000;
 const GROUPS_SLICE_COUNT: usize = 32;
 /// A request that names more partitions closes its connection. Each costs a request to a share coordinator.
 const PARTITIONS_COUNT_MAX: usize = 200_000;
+/// That request copies and hashes the group id, so a partition counts once more for each such part of the id.
+const GROUP_ID_PART_SIZE: usize = 256;
 const UNKNOWN: i64 = -1;
 
 /// A request in progress.
@@ -84,9 +86,12 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::Close;
     };
     let whole = request.groups.iter().filter(|group| group.topics.is_none());
-    let topics = request.groups.iter().flat_map(|group| group.topics.iter().flatten());
+    let counts = request.groups.iter().map(|group| {
+        let count: usize = group.topics.iter().flatten().map(|topic| topic.partitions.len()).sum();
+        count * (1 + group.group_id.len() / GROUP_ID_PART_SIZE)
+    });
     if repeats_count(whole.map(|group| &group.group_id)) > REPEATS_COUNT_MAX
-        || topics.map(|topic| topic.partitions.len()).sum::<usize>() > PARTITIONS_COUNT_MAX
+        || counts.sum::<usize>() > PARTITIONS_COUNT_MAX
     {
         return Outcome::Close;
     }
