@@ -361,8 +361,12 @@ fn groups(peer: &mut impl Peer, seen: &mut Tables) {
 
 /// The offset, the leader epoch and the metadata of each partition.
 fn committed_offsets(peer: &mut impl Peer, name: &str) -> BTreeMap<(String, i32), String> {
-    let of =
-        OffsetFetchRequestGroup { group_id: name.to_owned().into(), member_epoch: -1, ..Default::default() };
+    let of = OffsetFetchRequestGroup {
+        group_id: name.to_owned().into(),
+        member_epoch: -1,
+        topics: None,
+        ..Default::default()
+    };
     let answer = ask(peer, 9, &OffsetFetchRequest { groups: vec![of], ..OffsetFetchRequest::default() });
     assert_eq!(answer.groups[0].error_code, 0, "{name}");
     let mut rows = BTreeMap::new();
