@@ -33,6 +33,7 @@ const SECTIONS: [(&str, &[Limit]); 6] = [
         ("Partitions in one share session", "shards/broker/src/share/sessions.rs", "SESSION_PARTITIONS_COUNT_MAX"),
         ("Partitions in all share sessions of a broker", "shards/broker/src/share/sessions.rs", "ALL_PARTITIONS_COUNT_MAX"),
         ("Share-partitions in the memory of one shard", "shards/broker/src/share/mod.rs", "PARTITIONS_COUNT_MAX"),
+        ("Offsets of one batch that are acquired beyond `share.partition.max.record.locks`", "shards/broker/src/share/window.rs", "OVERSHOOT_COUNT_MAX"),
         ("Filters in a ListTransactions", "shards/broker/src/api/transactions/administration.rs", "FILTERS_COUNT_MAX"),
     ]),
     ("Metadata", &[

@@ -7,14 +7,22 @@
 //! - the ranges cover `start..end` without holes, and the first one is not done;
 //! - an offset with a pending transition is neither acquired nor acknowledged (KAFKA-18084);
 //! - no offset is delivered more often than the delivery count limit;
-//! - an offset is delivered for the first time only if it, or its batch, begins within the window's size from `start`.
+//! - an offset is delivered for the first time only if it, or its batch, begins within the window's size from `start`, and never
+//!   more than `OVERSHOOT_COUNT_MAX` offsets beyond it.
 
-use coordinator::share_state::StateBatch;
+use coordinator::share_state::{BATCHES_COUNT_MAX, StateBatch};
 use protocol::{ErrorCode, Mono, Offset};
 
 use crate::messages::share::{
     AcknowledgeType, Acknowledgement, BatchPlace, Delivery, Demand, Failure, Holder,
 };
+
+/// The upper bound of `share.partition.max.record.locks`.
+const SIZE_MAX: i64 = 10_000;
+/// How far a large batch is acquired beyond the window's size. Each offset can become a state batch of its own, and a write that
+/// the share coordinator rejects would make the same records come again without end.
+const OVERSHOOT_COUNT_MAX: i64 = 20_000;
+const _: () = assert!(SIZE_MAX + OVERSHOOT_COUNT_MAX <= BATCHES_COUNT_MAX as i64);
 
 /// The group's configs that the state machine follows.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -305,16 +313,16 @@ impl Window {
         self.ranges.iter().filter_map(Range::lock).map(|(_, until)| until).min().unwrap_or(Mono::NEVER)
     }
 
-    /// Drops the offsets below the log start offset, up to the first one that is still owed a dead letter.
+    /// Drops the offsets below the log start offset, up to the first one whose dead letter is pending.
     pub fn truncate(&mut self, log_start: Offset) {
         if log_start <= self.start {
             return;
         }
-        let owed = self.ranges.iter().find(|range| {
+        let archiving = self.ranges.iter().find(|range| {
             range.state == State::Archiving
                 || matches!(range.pending, Pending::Queued(next) | Pending::Writing(next) if next == Stored::Archiving)
         });
-        let start = owed.map_or(log_start, |range| range.first.min(log_start));
+        let start = archiving.map_or(log_start, |range| range.first.min(log_start));
         self.has_unwritten |= start > self.start;
         self.start = start;
         self.ranges.retain(|range| range.end > start);
@@ -577,6 +585,9 @@ impl<'a> Selection<'a> {
             Some(singled) if singled == count => range.len().min(self.records_left),
             Some(_) => 0,
             None if count >= threshold || (count == 0 && range.first >= self.bound) => 0,
+            None if !self.demand.is_exact && count == 0 => {
+                range.len().min(self.bound.0 - range.first.0 + OVERSHOOT_COUNT_MAX)
+            }
             None if !self.demand.is_exact => range.len(),
             None if count == 0 => range.len().min(self.records_left).min(self.bound.0 - range.first.0),
             None => range.len().min(self.records_left),

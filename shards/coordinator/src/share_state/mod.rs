@@ -28,7 +28,7 @@ pub use request::{Operation, PartitionState, Request, Response, SharePartitionKe
 pub type Output = crate::ask::Output<Record, Response>;
 
 /// The batches of one write, and of one state. A snapshot of so many fits in the default `max.message.bytes`; a leader's window
-/// has at most 10,000 offsets.
+/// has fewer offsets.
 pub const BATCHES_COUNT_MAX: usize = 32_768;
 
 /// The `share.coordinator.*` settings.

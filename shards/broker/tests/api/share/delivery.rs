@@ -214,3 +214,16 @@ fn a_corrupt_batch_is_never_delivered() {
     assert_eq!([(); 3].map(|()| member.fetch(&mut rig)), ["0-9", "!56", "!56"]);
     assert_eq!(rig.lines("found corrupt batches"), 1);
 }
+
+/// The share coordinator stores at most 32,768 ranges, and these acknowledgements make one of each offset.
+#[test]
+fn a_huge_batch_is_acquired_in_parts_whose_acknowledgements_can_be_stored() {
+    let mut rig = started(&[]);
+    produce_with(&mut rig, 0, BatchBuilder::new(Offset(0)), 40_000, 0);
+    let mut member = Member::new(&mut rig, "a");
+    for (first, last) in [(0, 21_999), (22_000, 39_999)] {
+        assert_eq!(member.fetch(&mut rig), format!("{first}-{last}"));
+        let types: Vec<i8> = (first..=last).map(|offset| [ACCEPT, REJECT][offset as usize % 2]).collect();
+        assert_eq!(member.acknowledge(&mut rig, &[(first, last, &types)]), 0);
+    }
+}
