@@ -184,6 +184,14 @@ pub struct BatchPlace {
 pub enum ShareJobResult {
     /// The batches of a range from this offset on. None if the first one is corrupt.
     Scanned(ReadRange, Offset, IoResult<Vec<BatchPlace>>),
-    /// A batch of dead letters for the offsets below this one, or why their topic rejects it.
-    DeadLetters(Offset, Result<BytesMut, ErrorCode>),
+    DeadLetters(LetterBatch),
+}
+
+/// The dead letters for the offsets below `end`.
+pub struct LetterBatch {
+    pub end: Offset,
+    /// Ascending. These offsets hold transaction markers, which get no letter.
+    pub markers: Vec<Offset>,
+    /// Empty if all offsets are markers. The error is why the dead-letter topic rejects the batch.
+    pub records: Result<BytesMut, ErrorCode>,
 }

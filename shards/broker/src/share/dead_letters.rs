@@ -2,7 +2,8 @@
 //! dead-letter topic between their states *archiving* and *archived*.
 //!
 //! A share-partition has one batch of letters in flight. A job builds it, and it is produced with `acks=all` to whichever broker
-//! leads the letter's partition. A letter may be written twice if a response or the leader is lost.
+//! leads the letter's partition. A letter may be written twice if a response or the leader is lost. A transaction marker is
+//! delivered like a record, and so can reach the limit too; it is archived without a letter.
 //!
 //! Invariant: a share-partition does not wait for its dead-letter topic without end. If the topic is unusable, or the retries run
 //! out, the records are archived without letters, as in Kafka, and that is logged and counted.
@@ -27,9 +28,9 @@ use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
-use crate::messages::partition::{Acks, PartitionRequest};
+use crate::messages::partition::{Acks, FetchResult, PartitionRequest};
 use crate::messages::peer::{Peer, PeerError};
-use crate::messages::share::ShareJobResult;
+use crate::messages::share::{LetterBatch, ShareJobResult};
 use crate::node::TopicEntry;
 use crate::peers;
 use crate::turn::Turn;
@@ -69,6 +70,8 @@ impl SharePartition {
         }
         let letters: Vec<DeadLetter> = self.window.dead_letters().take(LETTERS_COUNT_MAX).collect();
         let Some(first) = letters.first().map(|letter| letter.offset) else { return };
+        // Only the log shows whether an offset that has reached the limit is a marker.
+        let needs_source = self.settings.copies_records || letters.iter().any(|letter| !letter.is_rejected);
         let give_up_at =
             self.dead_letters.take().map_or(now.after_ms(DELIVERY_TIMEOUT_MS), |it| it.give_up_at);
         let topic = self.dead_letter_topic(turn);
@@ -79,19 +82,33 @@ impl SharePartition {
             return self.on_obstacle(turn, obstacle);
         }
         let log_start = turn.partitions.leader(turn.node, self.origin.key).map(|(it, _)| it.log.log_start());
-        match log_start.ok().filter(|_| self.settings.copies_records) {
+        match log_start.ok().filter(|_| needs_source) {
             Some(log_start) => {
                 let params = self.origin.params(first.max(log_start));
                 if let Some(result) = self.origin.plan(turn, Purpose::DeadLetters, params) {
-                    self.build_dead_letters(turn, result.plan);
+                    self.on_dead_letter_plan(turn, result);
                 }
             }
             None => self.build_dead_letters(turn, None),
         }
     }
 
-    /// Has a job build the batch, with the keys and values that it finds in `source`.
-    pub fn build_dead_letters(&mut self, turn: &mut Turn<'_>, source: Option<ReadRange>) {
+    /// The partition has located the records of the letters. A new leader's high watermark may still be below them.
+    pub fn on_dead_letter_plan(&mut self, turn: &mut Turn<'_>, result: FetchResult) {
+        let is_early = self.dead_letters.as_ref().is_some_and(|attempt| {
+            turn.now.mono < attempt.give_up_at
+                && result.error == ErrorCode::None
+                && attempt.letters.first().is_some_and(|letter| letter.offset >= result.hw)
+        });
+        if is_early {
+            self.on_obstacle(turn, Obstacle::Transient("the records are above the high watermark"));
+        } else {
+            self.build_dead_letters(turn, result.plan);
+        }
+    }
+
+    /// Has a job build the batch from the records in `source`.
+    fn build_dead_letters(&mut self, turn: &mut Turn<'_>, source: Option<ReadRange>) {
         let Some(DeadLetters { letters, topic: Some(topic), .. }) = self.dead_letters.as_deref() else {
             return;
         };
@@ -99,7 +116,9 @@ impl SharePartition {
         let writer = LetterWriter {
             builder: BatchBuilder::new(Offset::ZERO),
             letters: letters.clone(),
-            written_count: 0,
+            done_count: 0,
+            markers: Vec::new(),
+            copies_records: self.settings.copies_records,
             is_full: false,
             group: Arc::clone(&self.group),
             topic: turn.node.topic(key.topic).map(|it| Arc::clone(&it.name)).unwrap_or_default(),
@@ -114,24 +133,26 @@ impl SharePartition {
                 bytes.truncate(len);
                 Some(bytes)
             };
-            JobResult::Share(token, Box::new(writer.finish(&source.and_then(read).unwrap_or_default())))
+            let batch = writer.finish(&source.and_then(read).unwrap_or_default());
+            JobResult::Share(token, Box::new(ShareJobResult::DeadLetters(batch)))
         });
     }
 
-    /// Sends the batch with the letters below `end`. Returns the token of the request if it goes to another broker.
-    pub fn produce_dead_letters(
-        &mut self,
-        turn: &mut Turn<'_>,
-        end: Offset,
-        batch: Result<BytesMut, ErrorCode>,
-    ) -> Option<Token> {
+    /// Sends the batch. Returns the token of the request if it goes to another broker.
+    pub fn produce_dead_letters(&mut self, turn: &mut Turn<'_>, batch: LetterBatch) -> Option<Token> {
         let attempt = self.dead_letters.as_mut()?;
-        attempt.letters.retain(|letter| letter.offset < end);
+        attempt.letters.retain(|letter| letter.offset < batch.end);
+        let is_marker = |letter: &mut DeadLetter| batch.markers.binary_search(&letter.offset).is_ok();
+        self.window.archive(&Vec::from_iter(attempt.letters.extract_if(.., is_marker)));
+        if attempt.letters.is_empty() {
+            self.dead_letters = None;
+            return None;
+        }
         let topic = attempt.topic.as_ref()?;
         let partition = PartitionIndex(self.origin.key.partition.0 % topic.partitions.max(1));
         let key = PartitionKey { topic: topic.id, partition };
         turn.node.metrics.share.dead_letter_produces += 1;
-        batch.and_then(|records| self.produce(turn, key, records)).unwrap_or_else(|error| {
+        batch.records.and_then(|records| self.produce(turn, key, records)).unwrap_or_else(|error| {
             self.on_dead_letters_written(turn, error);
             None
         })
@@ -255,7 +276,10 @@ pub fn error_of(result: &Result<Bytes, PeerError>) -> ErrorCode {
 struct LetterWriter {
     builder: BatchBuilder,
     letters: Vec<DeadLetter>,
-    written_count: usize,
+    /// The letters that are written, or skipped as markers.
+    done_count: usize,
+    markers: Vec<Offset>,
+    copies_records: bool,
     is_full: bool,
     group: Arc<str>,
     topic: Arc<str>,
@@ -265,27 +289,39 @@ struct LetterWriter {
 
 impl LetterWriter {
     /// `source` begins with the batch of the first letter. Letters beyond it are left for the next batch, unless it is unreadable.
-    fn finish(mut self, source: &[u8]) -> ShareJobResult {
+    fn finish(mut self, source: &[u8]) -> LetterBatch {
         let (mut scratch, mut read_end) = (Scratch::default(), None);
         for batch in
             MixedBatches::new(source).map_while(|batch| batch.ok().filter(|it| it.check_crc().is_ok()))
         {
             read_end = Some(batch.last_offset().plus(1));
             if self.next().is_some_and(|letter| letter.offset <= batch.last_offset()) {
-                self.copy_from(&batch, &mut scratch);
+                self.on_batch(&batch, &mut scratch);
             }
         }
         self.write_bare_below(read_end.unwrap_or(Offset(i64::MAX)));
-        let end = self.letters.get(self.written_count).map_or(Offset(i64::MAX), |letter| letter.offset);
-        let batch = records::rewrite(&self.builder.finish(), &self.rules, &mut scratch);
-        let batch = batch.map(|(bytes, _)| BytesMut::from(&bytes[..]));
-        ShareJobResult::DeadLetters(end, batch.map_err(|reject| crate::error::of_reject(&reject).0))
+        let end = self.letters.get(self.done_count).map_or(Offset(i64::MAX), |letter| letter.offset);
+        let records = if self.builder.is_empty() {
+            Ok(BytesMut::new())
+        } else {
+            records::rewrite(&self.builder.finish(), &self.rules, &mut scratch)
+                .map(|(bytes, _)| BytesMut::from(&bytes[..]))
+                .map_err(|reject| crate::error::of_reject(&reject).0)
+        };
+        LetterBatch { end, markers: self.markers, records }
     }
 
-    fn copy_from(&mut self, batch: &MixedBatch<'_>, scratch: &mut Scratch) {
+    fn on_batch(&mut self, batch: &MixedBatch<'_>, scratch: &mut Scratch) {
         let mut unpacked = Vec::new();
         match batch {
-            MixedBatch::V2(batch) if batch.is_control() => {}
+            MixedBatch::V2(batch) if batch.is_control() => {
+                self.write_bare_below(batch.base_offset());
+                while let Some(letter) = self.next().filter(|letter| letter.offset <= batch.last_offset()) {
+                    self.markers.push(letter.offset);
+                    self.done_count += 1;
+                }
+            }
+            _ if !self.copies_records => {}
             MixedBatch::V2(batch) => {
                 if let (None, Ok(codec)) = (batch.records(), batch.codec()) {
                     // The records before an error are still copied.
@@ -333,14 +369,14 @@ impl LetterWriter {
     }
 
     fn next(&self) -> Option<DeadLetter> {
-        self.letters.get(self.written_count).copied().filter(|_| !self.is_full)
+        self.letters.get(self.done_count).copied().filter(|_| !self.is_full)
     }
 
     fn write(&mut self, letter: DeadLetter, key: Option<&[u8]>, value: Option<&[u8]>) {
         let content_size: usize = [key, value].into_iter().flatten().map(<[u8]>::len).sum();
         let size = content_size + self.group.len() + self.topic.len() + LETTER_OVERHEAD_BYTES;
         let fits = self.builder.size() + size <= self.rules.batch_size_max.min(1 << 30);
-        if !fits && self.written_count > 0 {
+        if !fits && !self.builder.is_empty() {
             self.is_full = true;
             return;
         }
@@ -362,6 +398,6 @@ impl LetterWriter {
         let headers =
             headers.map(|(key, value)| Header { key: key.as_bytes(), value: Some(value.as_bytes()) });
         self.builder.append(self.rules.now, key, value, headers);
-        self.written_count += 1;
+        self.done_count += 1;
     }
 }

@@ -138,7 +138,7 @@ impl Shares {
                 Ok(())
             }
             ShardResponse::Fetch(result) if row == Purpose::DeadLetters as u32 => {
-                partition.build_dead_letters(turn, result.plan);
+                partition.on_dead_letter_plan(turn, result);
                 Ok(())
             }
             ShardResponse::Produce { error, .. } => {
@@ -171,8 +171,8 @@ impl Shares {
                     Err(error) => self.fail_fetches(turn, token, error),
                 }
             }
-            ShareJobResult::DeadLetters(end, batch) => {
-                self.produces.extend(partition.produce_dead_letters(turn, end, batch).zip(Some(token)));
+            ShareJobResult::DeadLetters(batch) => {
+                self.produces.extend(partition.produce_dead_letters(turn, batch).zip(Some(token)));
             }
         }
         self.serve(turn, token);
@@ -317,7 +317,7 @@ impl Shares {
         Ok(self.partitions.entry(origin.token).or_insert(partition))
     }
 
-    /// Lists a share-partition for a write if one is due, or unloads it if nobody needs it.
+    /// Lists a share-partition for a write if one is due, or unloads it if it is unused.
     fn settle(&mut self, turn: &mut Turn<'_>, token: Token) {
         let Some(partition) = self.partitions.get_mut(&token) else { return };
         if !partition.is_listed && partition.may_write(turn.now.mono) {

@@ -283,7 +283,7 @@ impl SharePartition {
         (is_loading || self.source.is_reading()).then_some(self.busy_since)
     }
 
-    /// Whether nobody needs it, and unloading it loses nothing.
+    /// Whether it is unused, and unloading it loses nothing.
     pub fn may_unload(&self, now: Mono) -> bool {
         (self.is_abandoned || self.used_at.after_ms(IDLE_MS) <= now)
             && self.fetches.is_empty()

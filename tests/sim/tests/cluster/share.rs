@@ -99,11 +99,17 @@ fn check(world: &mut World, group: ShareGroup) {
     let visible = visible_records(world, group);
     let ShareHistory { mut events, ends, lost, .. } = std::mem::take(&mut world.share);
     let mut first_acquired = BTreeMap::new();
-    for event in &events {
-        let Event::Acquired { record, .. } = event else { continue };
+    let is_marker = |record: &Record| {
         let batch = world.cluster.audit.committed(world.kept(record.0 as i32), record.1);
+        batch.is_some_and(|batch| batch.is_control)
+    };
+    for event in &events {
+        if let Event::DeadLettered { record } = event {
+            assert!(!is_marker(record), "Q3 a transaction marker has a dead letter: {record:?}");
+        }
+        let Event::Acquired { record, .. } = event else { continue };
         assert!(
-            visible.contains(record) || batch.is_some_and(|batch| batch.is_control),
+            visible.contains(record) || is_marker(record),
             "Q3 an aborted record is delivered: {record:?}"
         );
         let first = first_acquired.entry(record.0).or_insert(record.1);

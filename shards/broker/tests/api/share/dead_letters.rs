@@ -4,6 +4,7 @@ use protocol::ApiKey;
 use protocol::client::api_versions::{ApiVersion, ApiVersionsResponse};
 use protocol::client::create_topics::CreateTopicsRequest;
 use protocol::client::produce::{PartitionProduceResponse, ProduceResponse, TopicProduceResponse};
+use protocol::client::write_share_group_state::{self as write, WriteShareGroupStateRequest};
 use protocol::compress::{Codec, Compression};
 use sim::rig::clients::{decode, encode};
 use sim::rig::records::{broker, partition_in};
@@ -99,7 +100,7 @@ fn an_unusable_topic_does_not_stop_the_group() {
 }
 
 #[test]
-fn a_missing_topic_is_created_and_owed_letters_survive_a_restart() {
+fn a_missing_topic_is_created_and_pending_letters_survive_a_restart() {
     let (mut rig, mut member) = holding(&[("errors.deadletterqueue.auto.create.topics.enable", "true")], 7);
     assert_eq!(member.acknowledge(&mut rig, &[(0, 1, &[REJECT])]), 0);
     let (_, asked) = rig.asked().pop().expect("a request to the controller");
@@ -142,4 +143,57 @@ fn letters_go_to_the_broker_that_leads_their_partition_and_are_retried() {
         rig.reply(&call, Some(&encode(call.version, &ProduceResponse { responses, ..Default::default() })));
     }
     assert_eq!(stored(&mut rig), "0 2-2:4x1");
+}
+
+#[test]
+fn a_transaction_marker_at_the_delivery_limit_gets_no_letter() {
+    // The marker is at offset 3: alone, or between two records that reach the limit with it.
+    let cases: [(&str, i8, &[&str]); 3] = [
+        ("false", ACCEPT, &[]),
+        ("false", RELEASE, &["- 0 t 0 2", "- 0 t 0 4"]),
+        ("true", RELEASE, &["k2 5 t 0 2", "k0 5 t 0 4"]),
+    ];
+    for (copies, neighbours, expected) in cases {
+        let mut rig = started(&[UNVERIFIED]);
+        create_topic(&mut rig);
+        configure(&mut rig, "errors.deadletterqueue.topic.name", "dlq.g");
+        configure(&mut rig, "errors.deadletterqueue.copy.record.enable", copies);
+        configure(&mut rig, "share.delivery.count.limit", "2");
+        begin_transaction(&mut rig, 1);
+        end_transaction(&mut rig, 1, true);
+        produce(&mut rig, 0, 1);
+        let mut member = Member::new(&mut rig, "a");
+        assert_eq!(member.fetch(&mut rig), "0-4");
+        assert_eq!(
+            member.acknowledge(&mut rig, &[(0, 4, &[ACCEPT, ACCEPT, neighbours, RELEASE, neighbours])]),
+            0
+        );
+        assert!(member.fetch(&mut rig).ends_with("x2"));
+        rig.pass(30_000);
+        let expected =
+            expected.iter().map(|it| format!("{it} g 2 Offset delivery count exceeded the threshold."));
+        assert_eq!(written(&mut rig), Vec::from_iter(expected));
+        assert_eq!(stored(&mut rig), if neighbours == ACCEPT { "3 3-3:4x2 4-4:2x1" } else { "2 2-4:4x2" });
+    }
+}
+
+#[test]
+fn a_new_leader_copies_a_rejected_record_once_its_high_watermark_has_caught_up() {
+    let mut rig = started(&[]);
+    create_topic(&mut rig);
+    configure(&mut rig, "errors.deadletterqueue.topic.name", "dlq.g");
+    configure(&mut rig, "errors.deadletterqueue.copy.record.enable", "true");
+    rig.apply(&[broker(2, false), partition_in(6, TOPIC, 0, &[1, 2], &[1, 2], 1)]);
+    produce(&mut rig, 0, 2);
+    // What the previous leader has stored.
+    let state_batches =
+        vec![write::StateBatch { first_offset: 1, last_offset: 1, delivery_state: 3, delivery_count: 1 }];
+    let partitions = vec![write::PartitionData { state_epoch: 1, state_batches, ..Default::default() }];
+    let topics = vec![write::WriteStateData { topic_id: uuid(TOPIC), partitions }];
+    rig.ask_and_wait(1, &WriteShareGroupStateRequest { group_id: "g".into(), topics });
+    assert_eq!(Member::new(&mut rig, "a").fetch(&mut rig), "");
+    assert_eq!((written(&mut rig).len(), stored(&mut rig)), (0, "0 1-1:3x1".to_owned()));
+    rig.apply(&[partition_in(7, TOPIC, 0, &[1, 2], &[1], 1)]);
+    assert_eq!(Member::new(&mut rig, "a").fetch(&mut rig), "0-0");
+    assert_eq!(written(&mut rig), ["k1 5 t 0 1 g 1 Offset rejected by client."]);
 }

@@ -1,10 +1,6 @@
 //! Which records a ShareFetch acquires from the log, and which fetch gets them.
 
 use protocol::client::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
-use protocol::client::write_txn_markers::{
-    WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
-};
-use protocol::{ProducerEpoch, ProducerId};
 
 use super::*;
 use crate::trouble::LOG;
@@ -133,30 +129,20 @@ fn a_member_that_never_acknowledges_holds_up_its_own_group_until_its_locks_expir
 
 #[test]
 fn read_committed_archives_aborted_records_and_stops_at_an_open_transaction() {
-    let mut rig = started(&[("transaction.partition.verification.enable", "false")]);
+    let mut rig = started(&[UNVERIFIED]);
     configure(&mut rig, "share.isolation.level", "read_committed");
-    let write = |rig: &mut Rig, producer| {
-        let batch = BatchBuilder::new(Offset(0)).producer(ProducerId(producer), ProducerEpoch(0), 0);
-        produce_with(rig, 0, batch.transactional(true), 3, 5);
-    };
-    let end = |rig: &mut Rig, producer_id, transaction_result| {
-        let topics = vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes: vec![0] }];
-        let markers =
-            vec![WritableTxnMarker { producer_id, transaction_result, topics, ..Default::default() }];
-        rig.ask_and_wait(1, &WriteTxnMarkersRequest { markers });
-    };
     for (producer, commits) in [(1, true), (2, false), (3, true)] {
-        write(&mut rig, producer);
-        end(&mut rig, producer, commits);
+        begin_transaction(&mut rig, producer);
+        end_transaction(&mut rig, producer, commits);
     }
-    write(&mut rig, 4);
-    write(&mut rig, 5);
-    end(&mut rig, 5, true);
+    begin_transaction(&mut rig, 4);
+    begin_transaction(&mut rig, 5);
+    end_transaction(&mut rig, 5, true);
     let mut member = Member::new(&mut rig, "a").with(|it| it.max_wait_ms = 5_000);
     assert_eq!(member.fetch(&mut rig), "0-3 7-11");
     let sent = member.send(&mut rig, &[]);
     assert_eq!(poll(&mut rig, sent), None);
-    end(&mut rig, 4, false);
+    end_transaction(&mut rig, 4, false);
     assert_eq!(wait(&mut rig, sent), "15-19");
     assert_eq!(stored(&mut rig), "0 4-6:4x0 12-14:4x0");
 }

@@ -16,8 +16,11 @@ use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProdu
 use protocol::client::read_share_group_state::{self as read, ReadShareGroupStateRequest};
 use protocol::client::share_acknowledge::{self, ShareAcknowledgeRequest};
 use protocol::client::share_fetch::{self, ShareFetchRequest, ShareFetchResponse};
+use protocol::client::write_txn_markers::{
+    WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
+};
 use protocol::records::{BatchBuilder, Batches};
-use protocol::{Offset, Uuid};
+use protocol::{Offset, ProducerEpoch, ProducerId, Uuid};
 use sim::rig::Rig;
 use sim::rig::clients::{ConnRef, Sent};
 use sim::rig::records::{config, feature, uuid};
@@ -25,6 +28,9 @@ use sim::rig::records::{config, feature, uuid};
 const TOPIC: u8 = 1;
 const STATE: u8 = 2;
 const PARTITIONS_COUNT: i32 = 4;
+
+/// Lets a test write transactions without their coordinator.
+const UNVERIFIED: (&str, &str) = ("transaction.partition.verification.enable", "false");
 
 const GAP: i8 = 0;
 const ACCEPT: i8 = 1;
@@ -94,6 +100,18 @@ fn produce_with(rig: &mut Rig, index: i32, mut batch: BatchBuilder, count: usize
     let request =
         ProduceRequest { transactional_id: Some("x".into()), acks: 1, timeout_ms: 1000, topic_data };
     assert_eq!(rig.ask_and_wait(9, &request).responses[0].partition_responses[0].error_code, 0);
+}
+
+/// Appends three transactional records to partition 0.
+fn begin_transaction(rig: &mut Rig, producer: i64) {
+    let batch = BatchBuilder::new(Offset(0)).producer(ProducerId(producer), ProducerEpoch(0), 0);
+    produce_with(rig, 0, batch.transactional(true), 3, 5);
+}
+
+fn end_transaction(rig: &mut Rig, producer_id: i64, transaction_result: bool) {
+    let topics = vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes: vec![0] }];
+    let markers = vec![WritableTxnMarker { producer_id, transaction_result, topics, ..Default::default() }];
+    rig.ask_and_wait(1, &WriteTxnMarkersRequest { markers });
 }
 
 /// A member of `g` with a connection of its own.
