@@ -32,6 +32,7 @@ const SECTIONS: [(&str, &[Limit]); 6] = [
         ("Repeated partitions in an OffsetFetch", "shards/broker/src/api/groups/offset_fetch.rs", "PARTITIONS_REPEATED_MAX"),
         ("Partitions in one share session", "shards/broker/src/share/sessions.rs", "SESSION_PARTITIONS_COUNT_MAX"),
         ("Partitions in all share sessions of a broker", "shards/broker/src/share/sessions.rs", "ALL_PARTITIONS_COUNT_MAX"),
+        ("Errors, acknowledged and new partitions with which a ShareFetch waits for records", "shards/broker/src/api/share/mod.rs", "WAITING_ROWS_COUNT_MAX"),
         ("Share-partitions in the memory of one shard", "shards/broker/src/share/mod.rs", "PARTITIONS_COUNT_MAX"),
         ("Offsets of one batch that are acquired beyond `share.partition.max.record.locks`", "shards/broker/src/share/window.rs", "OVERSHOOT_COUNT_MAX"),
         ("Filters in a ListTransactions", "shards/broker/src/api/transactions/administration.rs", "FILTERS_COUNT_MAX"),

@@ -35,6 +35,9 @@ use acquire::Acquisition;
 /// The length of a UUID in its usual form.
 const MEMBER_ID_CHARS_MAX: usize = 36;
 const FINAL_EPOCH: i32 = -1;
+/// A fetch with more results than this before it acquires does not wait for records. A session can name 50,000 unknown
+/// partitions, and each small request in it would hold their errors for `MaxWaitMs`.
+const WAITING_ROWS_COUNT_MAX: usize = 1_000;
 
 /// A pending ShareFetch or ShareAcknowledge.
 pub struct ShareWait {
@@ -258,6 +261,9 @@ impl ShareWait {
                 Ok(()) => readable.push(key),
                 Err(error) => self.rows.push(Row { fetched: Some(Err(error)), ..Row::new(key) }),
             }
+        }
+        if self.rows.len() > WAITING_ROWS_COUNT_MAX {
+            acquisition.hurry(cx.node, cx.request);
         }
         if !acquisition.start(cx, &self.group, session.holder, readable) {
             self.acquisition = None;

@@ -1,5 +1,6 @@
 //! Share sessions, and requests that are rejected before they reach a share-partition.
 
+use broker::messages::ids::PartitionKey;
 use protocol::client::share_fetch::ForgottenTopic;
 use protocol::enums::{AclOperation, ResourceType};
 
@@ -166,4 +167,39 @@ fn a_member_over_its_quota_gets_its_records_and_is_throttled() {
     let sent = Member::new(&mut rig, "a").send(&mut rig, &[]);
     let response = response(&mut rig, sent);
     assert_eq!((show(&response), response.throttle_time_ms > 0), ("0-19".to_owned(), true));
+}
+
+#[test]
+fn a_fetch_does_not_wait_with_the_errors_of_many_unknown_partitions() {
+    for (count, waits) in [(500, true), (1_500, false)] {
+        let mut rig = started(&[]);
+        let all: Vec<i32> = (0..count).collect();
+        let mut member = Member::new(&mut rig, "a").of(&all);
+        member.fetch(&mut rig);
+        let sent = member.of(&[]).with(|it| it.max_wait_ms = i32::MAX).send(&mut rig, &[]);
+        rig.pass(1_000);
+        assert_eq!(poll(&mut rig, sent).is_none(), waits);
+    }
+}
+
+#[test]
+fn a_connection_that_moves_keeps_its_session_and_its_locks_until_it_closes() {
+    let mut rig = started(&[]);
+    let owner = rig.running().identity.owner(PartitionKey { topic: uuid(TOPIC), partition: 0.into() }).0;
+    let mut member = Member::new(&mut rig, "a");
+    member.conn = rig.connect(1 - owner, ListenerId(0));
+    produce(&mut rig, 0, 1);
+    assert_eq!(member.fetch(&mut rig), "0-0");
+    for offset in 1..=20 {
+        produce(&mut rig, 0, 1);
+        assert_eq!(member.fetch(&mut rig), format!("{offset}-{offset}"));
+        assert_eq!(member.acknowledge(&mut rig, &[(offset, offset, &[ACCEPT])]), 0);
+    }
+    assert_eq!(rig.core_of(member.conn), owner);
+    let other = Member::new(&mut rig, "b").with(|it| it.max_wait_ms = 20_000).send(&mut rig, &[]);
+    let pending = member.with(|it| it.max_wait_ms = 20_000).send(&mut rig, &[]);
+    assert_eq!(poll(&mut rig, other), None);
+    rig.hang_up(pending);
+    rig.pass(10);
+    assert_eq!(poll(&mut rig, other).as_deref(), Some("0-0x2"));
 }
