@@ -35,6 +35,9 @@ const SECTIONS: [(&str, &[Limit]); 6] = [
         ("Errors, acknowledged and new partitions with which a ShareFetch waits for records", "shards/broker/src/api/share/mod.rs", "WAITING_ROWS_COUNT_MAX"),
         ("Share-partitions in the memory of one shard", "shards/broker/src/share/mod.rs", "PARTITIONS_COUNT_MAX"),
         ("Offsets of one batch that are acquired beyond `share.partition.max.record.locks`", "shards/broker/src/share/window.rs", "OVERSHOOT_COUNT_MAX"),
+        ("State batches of one share-partition", "shards/coordinator/src/share_state/mod.rs", "BATCHES_COUNT_MAX"),
+        ("Record keys of one request to the share coordinator", "shards/broker/src/coordinators/persister/mod.rs", "KEYS_SIZE_MAX"),
+        ("Milliseconds for which a request to the share coordinator is retried", "shards/broker/src/coordinators/persister/mod.rs", "RETRY_MS_MAX"),
         ("Filters in a ListTransactions", "shards/broker/src/api/transactions/administration.rs", "FILTERS_COUNT_MAX"),
     ]),
     ("Metadata", &[
@@ -49,6 +52,7 @@ const SECTIONS: [(&str, &[Limit]); 6] = [
         ("`peer-connection`: connections to other nodes", "shards/broker/src/peers/links.rs", "LINKS_COUNT_MAX"),
         ("`controller-request`: requests while no controller is known", "shards/broker/src/quorum/forward.rs", "DEFERRED_COUNT_MAX"),
         ("`transaction-request`: markers or partitions for another broker", "shards/broker/src/coordinators/remote.rs", "QUEUED_COUNT_MAX"),
+        ("`share-state-request`: pending requests to share coordinators", "shards/broker/src/coordinators/persister/mod.rs", "PENDING_COUNT_MAX"),
         ("`listing`: ListGroups and ListTransactions queries", "shards/broker/src/coordinators/listing.rs", "WAITING_COUNT_MAX"),
         ("`topic-creation`: topics being auto-created", "shards/broker/src/life/auto_create.rs", "ASKED_MAX"),
     ]),

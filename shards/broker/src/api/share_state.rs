@@ -2,7 +2,8 @@
 //! ReadShareGroupStateSummary, versions 0 and 1: what other brokers send to this broker's share coordinators (KIP-932).
 //!
 //! Each needs ClusterAction. Every partition goes to its own coordinator. As in Kafka, a request without a group id, or with a topic
-//! without partitions, gets a response without results.
+//! without partitions, gets a response without results. A partition that a request repeats gets INVALID_REQUEST, since each
+//! repetition would copy the whole stored state.
 //!
 //! Versions: 1 the count of completed deliveries, for the lag (KIP-1226).
 
@@ -19,18 +20,14 @@ use protocol::client::read_share_group_state_summary::{self as summary, ReadShar
 use protocol::client::write_share_group_state::{self as write, WriteShareGroupStateRequest};
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
-use protocol::{ApiKey, ErrorCode, Uuid};
+use protocol::{ApiKey, ErrorCode, Set, Uuid};
 
 use super::gather::{Finish, Gather};
 use super::{Cx, Outcome};
 use crate::coordinators;
+use crate::coordinators::persister::keys_count_max;
 use crate::messages::ids::Requester;
 use crate::messages::partition::ShardResponse;
-
-/// Bounds the work of one request: its partitions, times the size of a record's key. It allows 100,000 with a short group id.
-const KEYS_SIZE_MAX: usize = 4 << 20;
-/// The size of a key without its group id.
-const KEY_SIZE: usize = 24;
 
 /// A topic of a request, with the operation for each partition.
 type Topic = (Uuid, Vec<(i32, Operation)>);
@@ -113,7 +110,7 @@ api! {
 
 fn start(cx: &mut Cx<'_>, group: &str, mut topics: Vec<Topic>, finish: Finish) -> Outcome {
     let count: usize = topics.iter().map(|(_, partitions)| partitions.len()).sum();
-    if count.saturating_mul(group.len() + KEY_SIZE) > KEYS_SIZE_MAX {
+    if count > keys_count_max(group) {
         return Outcome::Close;
     }
     let is_allowed = cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);
@@ -126,6 +123,7 @@ fn start(cx: &mut Cx<'_>, group: &str, mut topics: Vec<Topic>, finish: Finish) -
         }
     }
     let (group, mut gather) = (Arc::<str>::from(group), cx.waiting.gather(cx.head, finish));
+    let mut seen = Set::default();
     for (topic, partitions) in topics {
         gather.topic("", topic);
         for (partition, operation) in partitions {
@@ -133,6 +131,7 @@ fn start(cx: &mut Cx<'_>, group: &str, mut topics: Vec<Topic>, finish: Finish) -
             let key = SharePartitionKey { group: Arc::clone(&group), topic, partition };
             let code = match coordinators::share_state_of(cx.node, &key) {
                 _ if !is_allowed => ErrorCode::ClusterAuthorizationFailed,
+                _ if !seen.insert((topic, partition)) => ErrorCode::InvalidRequest,
                 None => ErrorCode::NotCoordinator,
                 Some(place) => {
                     let requester = Requester::row_of(cx.node.core, cx.request, row);

@@ -173,7 +173,8 @@ impl Journal {
     }
 
     /// Whether everything that was written is committed.
-    fn is_committed(&self) -> bool {
+    #[must_use]
+    pub fn is_committed(&self) -> bool {
         !self.has_ready() && self.appended.is_empty()
     }
 

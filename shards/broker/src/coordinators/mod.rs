@@ -324,6 +324,12 @@ impl Coordinators {
             {
                 Self::refuse(turn, asker, &question, ErrorCode::CoordinatorNotAvailable);
             }
+            // Likewise, the requests of other groups would queue at the sender until this one timed out.
+            AnyRequest::ShareState(_)
+                if self.has_uncommitted(key) && turn.partitions.is_under_min_isr(key) =>
+            {
+                Self::refuse(turn, asker, &question, ErrorCode::CoordinatorNotAvailable);
+            }
             AnyRequest::Transaction(transactions::Request::ListTransactions(_)) => {
                 self.list(turn, asker, key, question);
             }
@@ -375,6 +381,10 @@ impl Coordinators {
 
     fn is_serving(&self, key: PartitionKey) -> bool {
         matches!(self.hosts.get(&key), Some(Host { state: State::Serving(_), .. }))
+    }
+
+    fn has_uncommitted(&self, key: PartitionKey) -> bool {
+        matches!(self.hosts.get(&key), Some(Host { state: State::Serving(served), .. }) if !served.journal.is_committed())
     }
 
     fn ask_here(

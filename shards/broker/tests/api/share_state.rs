@@ -1,11 +1,10 @@
 //! The share coordinator behind the APIs 83 to 87, and the persister that sends them.
 
-use std::collections::VecDeque;
-
 use broker::messages::event::Event;
 use broker::messages::ids::{CoreId, Requester, RequesterKind, Token};
 use broker::messages::mesh::Mesh;
 use coordinator::share_state::{Operation, Record, Request, SharePartitionKey};
+use metadata::records::Resource;
 use protocol::client::api_versions::{ApiVersion, ApiVersionsResponse};
 use protocol::client::delete_share_group_state::{self as delete, DeleteShareGroupStateRequest};
 use protocol::client::find_coordinator::FindCoordinatorRequest;
@@ -20,7 +19,7 @@ use sim::assemble::Shape;
 use sim::faults::Kind;
 use sim::rig::Rig;
 use sim::rig::clients::encode;
-use sim::rig::records::{broker, partition_in, uuid};
+use sim::rig::records::{broker, config, partition_in, uuid};
 
 const STATE: u8 = 1;
 const TOPIC: u8 = 2;
@@ -131,6 +130,34 @@ fn persist(rig: &mut Rig, group: &str, partition: i32) {
         Box::new(Request { key, operation: Operation::Initialize { state_epoch: 3, start_offset: 7 } });
     let requester = Requester { kind: RequesterKind::Internal(Token::NONE), row: 0, core: CoreId(0) };
     rig.tell(0, Event::Mesh { from: CoreId(0), message: Mesh::ShareStateRequest { requester, request } });
+}
+
+/// Responds as the other broker, to each Initialize with the next code. Returns the group and the partitions of each.
+fn serve_remotely(rig: &mut Rig, codes: &[i16]) -> Vec<(String, Vec<i32>)> {
+    let mut requests = Vec::new();
+    while let Some(call) = rig.call() {
+        let body = match call.key {
+            ApiKey::ApiVersions => {
+                let api_keys = vec![ApiVersion { api_key: 83, min_version: 0, max_version: 0 }];
+                encode(call.version, &ApiVersionsResponse { api_keys, ..Default::default() })
+            }
+            ApiKey::InitializeShareGroupState => {
+                let request =
+                    InitializeShareGroupStateRequest::decode(&mut Reader::new(&call.body), 0).unwrap();
+                let indexes = Vec::from_iter(request.topics[0].partitions.iter().map(|row| row.partition));
+                let error_code = codes[requests.len()];
+                requests.push((request.group_id.to_string(), indexes.clone()));
+                let result =
+                    |partition| initialize::PartitionResult { partition, error_code, error_message: None };
+                let partitions = indexes.into_iter().map(result).collect();
+                let results = vec![initialize::InitializeStateResult { topic_id: uuid(TOPIC), partitions }];
+                encode(0, &initialize::InitializeShareGroupStateResponse { results })
+            }
+            _ => continue,
+        };
+        rig.reply(&call, Some(&body));
+    }
+    requests
 }
 
 #[test]
@@ -251,34 +278,55 @@ fn the_persister_batches_by_group_and_follows_the_coordinator() {
     for (group, partition) in [("g", 0), ("g", 1), ("h", 0), ("g", 2)] {
         persist(&mut rig, group, partition);
     }
-    let mut codes = VecDeque::from([0, 16, 0]);
-    let mut requests = Vec::new();
-    while let Some(call) = rig.call() {
-        let body = match call.key {
-            ApiKey::ApiVersions => {
-                let api_keys = vec![ApiVersion { api_key: 83, min_version: 0, max_version: 0 }];
-                encode(call.version, &ApiVersionsResponse { api_keys, ..Default::default() })
-            }
-            ApiKey::InitializeShareGroupState => {
-                let request =
-                    InitializeShareGroupStateRequest::decode(&mut Reader::new(&call.body), 0).unwrap();
-                let indexes = Vec::from_iter(request.topics[0].partitions.iter().map(|row| row.partition));
-                requests.push(format!("{}{indexes:?}", request.group_id));
-                let error_code = codes.pop_front().expect("three requests");
-                let result =
-                    |partition| initialize::PartitionResult { partition, error_code, error_message: None };
-                let partitions = indexes.into_iter().map(result).collect();
-                let results = vec![initialize::InitializeStateResult { topic_id: uuid(TOPIC), partitions }];
-                encode(0, &initialize::InitializeShareGroupStateResponse { results })
-            }
-            _ => continue,
-        };
-        rig.reply(&call, Some(&body));
-    }
+    let requests = serve_remotely(&mut rig, &[0, 16, 0]);
+    let requests = Vec::from_iter(requests.iter().map(|(group, indexes)| format!("{group}{indexes:?}")));
     assert_eq!(requests, ["g[0]", "g[1, 2]", "h[0]"]);
     lead(&mut rig, 1, 7);
     rig.pass(1_000);
     assert_eq!([0, 1, 2].map(|partition| summary(&mut rig, partition).3), [-1, 7, 7]);
+}
+
+#[test]
+fn the_persister_sends_no_more_partitions_of_a_long_group_id_than_a_broker_serves() {
+    let (mut rig, group) = (rig(&[]), "g".repeat(i16::MAX as usize));
+    for (count, is_closed) in [(127, false), (128, true)] {
+        let partitions = (0..count).map(|partition| delete::PartitionData { partition }).collect();
+        let topics = vec![delete::DeleteStateData { topic_id: uuid(TOPIC), partitions }];
+        let sent = rig.send(0, &DeleteShareGroupStateRequest { group_id: group.as_str().into(), topics });
+        assert_eq!(rig.is_closed(sent), is_closed);
+    }
+    rig.apply(&[broker(2, false)]);
+    rig.join();
+    lead(&mut rig, 2, 6);
+    (0..130).for_each(|partition| persist(&mut rig, &group, partition));
+    let requests = serve_remotely(&mut rig, &[0; 3]);
+    assert_eq!(Vec::from_iter(requests.iter().map(|(_, indexes)| indexes.len())), [1, 127, 2]);
+}
+
+#[test]
+fn a_repeated_partition_is_rejected() {
+    let mut rig = rig(&[]);
+    assert_eq!(initialize(&mut rig, 0, 1, 0), 0);
+    let topic = read::ReadStateData { topic_id: uuid(TOPIC), partitions: vec![Default::default(); 2] };
+    let response = rig.ask(0, &ReadShareGroupStateRequest { group_id: "g".into(), topics: vec![topic; 2] });
+    let rows = response.results.iter().flat_map(|topic| &topic.partitions);
+    assert_eq!(Vec::from_iter(rows.map(|row| row.error_code)), [0, 42, 42, 42]);
+}
+
+#[test]
+fn no_request_waits_for_a_write_that_cannot_commit_under_min_isr() {
+    let mut rig = rig(&[]);
+    assert_eq!(initialize(&mut rig, 0, 1, 0), 0);
+    rig.apply(&[
+        broker(2, false),
+        config(Resource::topic("__share_group_state"), "min.insync.replicas", "2"),
+    ]);
+    lead(&mut rig, 1, 6);
+    assert_eq!(summary(&mut rig, 0).0, 0);
+    rig.apply(&[partition_in(7, STATE, 0, &[1, 2], &[1, 2], 1)]);
+    persist(&mut rig, "h", 0);
+    lead(&mut rig, 1, 8);
+    assert_eq!(summary(&mut rig, 0).0, 15);
 }
 
 #[test]

@@ -16,7 +16,6 @@ use crate::node::Node;
 
 const IN_FLIGHT_COUNT_MAX: usize = 1_000;
 
-/// See the module's comment.
 #[derive(Default)]
 pub struct MarkerQueue {
     /// By the row of its request; each with the coordinator's number for it.

@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use coordinator::ask::Client;
+use coordinator::log::LogEvent;
 use coordinator::share_state::{BATCHES_COUNT_MAX, Operation, PartitionState, Request, Response};
 use metadata::config::keys::NO_OP_PERSISTERS;
 use protocol::{BrokerId, ErrorCode, Map, Mono, PartitionIndex, Set};
@@ -33,6 +34,10 @@ use wire::Api;
 const PENDING_COUNT_MAX: usize = 65_536;
 /// How many queued requests are considered for one wire request.
 const BATCH_COUNT_MAX: usize = 1_000;
+/// Bounds the work of one wire request, sent or served: its partitions, times the size of a record's key.
+const KEYS_SIZE_MAX: usize = 4 << 20;
+/// The size of a key without its group id.
+const KEY_SIZE: usize = 24;
 const BACKOFF_MS_MIN: i64 = 10;
 const BACKOFF_MS_MAX: i64 = 1_000;
 /// No retry starts later than this after the request. It outlasts the election that follows a broker's death.
@@ -45,7 +50,12 @@ pub fn send(node: &mut Node, requester: Requester, request: Request) {
     node.send(node.core, Mesh::ShareStateRequest { requester, request: Box::new(request) });
 }
 
-/// See the module's comment.
+/// How many partitions a wire request of this group may name: over 100,000 with a short id, and 127 with the longest.
+#[must_use]
+pub fn keys_count_max(group: &str) -> usize {
+    KEYS_SIZE_MAX / (group.len() + KEY_SIZE)
+}
+
 #[derive(Default)]
 pub struct Persister {
     pending: Map<u32, Pending>,
@@ -56,7 +66,7 @@ pub struct Persister {
     in_flight: Map<Token, (Route, Vec<u32>)>,
     needs_topic: bool,
     /// To be logged at the end of the pass.
-    warning: Option<Vec<(&'static str, String)>>,
+    warning: Option<LogEvent>,
     quiet_until: Mono,
 }
 
@@ -130,12 +140,12 @@ impl Persister {
         let needs_operator = is_retriable || response.error == ErrorCode::ClusterAuthorizationFailed;
         if needs_operator && self.quiet_until <= now {
             self.quiet_until = now.after_ms(WARNING_INTERVAL_MS);
-            self.warning = Some(vec![
-                ("group", key.group.to_string()),
-                ("topic.id", key.topic.to_string()),
-                ("partition", key.partition.to_string()),
-                ("error", response.error.name().to_owned()),
-            ]);
+            let event = LogEvent::warn("a request to the share coordinator failed")
+                .with("group", &key.group)
+                .with("topic.id", key.topic)
+                .with("partition", key.partition)
+                .with("error", response.error.name());
+            self.warning = Some(event);
         }
         respond(node, pending.requester, response);
         self.pending.remove(&number);
@@ -181,8 +191,8 @@ impl Persister {
 
     /// Ends a pass: sends one request on each route that is free.
     pub fn finish(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
-        if let Some(fields) = self.warning.take() {
-            effects.log(Level::Warn, "a request to the share coordinator failed", fields);
+        if let Some(event) = self.warning.take() {
+            effects.log(Level::Warn, event.message, event.fields);
         }
         for route in std::mem::take(&mut self.ready) {
             let numbers = self.next_batch(route);
@@ -208,6 +218,7 @@ impl Persister {
         for number in queue.drain(..queue.len().min(BATCH_COUNT_MAX)) {
             let Request { key, operation } = &self.pending[&number].request;
             if key.group != *group
+                || numbers.len() >= keys_count_max(group)
                 || batches_count >= BATCHES_COUNT_MAX
                 || !seen.insert((key.topic, key.partition))
             {
