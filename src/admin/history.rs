@@ -156,6 +156,7 @@ mod tests {
                 throttled_rates: [0.0; 2],
                 rebalance_rates: [0.0; 3],
                 authorization_rates: [0.0; 2],
+                share_write_rate: 0.0,
             }],
             apis: Default::default(),
             topics: Default::default(),

@@ -491,7 +491,9 @@ pub static TABLE: &[Metric] = table! {
     /// Mean load time of a __share_group_state partition since the node started, in milliseconds.
     attribute("kafka.server:type=share-coordinator-metrics", "partition-load-time-avg", |v, out| mean_load(v, out, |s| s.loads[2]));
     /// Writes of share-partition state that this broker's share coordinators have handled.
-    attribute("kafka.server:type=share-coordinator-metrics", "write-total", |v, out| one(out, of_shards(v, |s| s.share_writes.count)));
+    total("kafka.server:type=share-coordinator-metrics", "write-total", |v, out| one(out, of_shards(v, |s| s.share_writes.count)));
+    /// Recent writes of share-partition state per second.
+    attribute("kafka.server:type=share-coordinator-metrics", "write-rate", |v, out| out(&[], Value::Float(v.cores.iter().map(|core| core.share_write_rate).sum())));
     /// Longest write of share-partition state since the node started, in milliseconds.
     attribute("kafka.server:type=share-coordinator-metrics", "write-latency-max", |v, out| one(out, most(v, |s| s.share_writes.ms_max)));
     /// Mean time of a write of share-partition state since the node started, in milliseconds.
@@ -500,6 +502,8 @@ pub static TABLE: &[Metric] = table! {
     attribute("kafka.server:type=share-coordinator-metrics,state=loading", "num-partitions", |v, out| one(out, of_shards(v, |s| s.share_coordinators[0])));
     /// Partitions of __share_group_state whose coordinator is active on this broker.
     attribute("kafka.server:type=share-coordinator-metrics,state=active", "num-partitions", |v, out| one(out, of_shards(v, |s| s.share_coordinators[1])));
+    /// Always 0: a load that fails is retried.
+    attribute("kafka.server:type=share-coordinator-metrics,state=failed", "num-partitions", |_, out| one(out, 0_u64));
     /// Committed offsets of the groups that this broker coordinates.
     attribute("kafka.server:type=group-coordinator-metrics", "offset-count", |v, out| one(out, v.offsets_count)).of_groups();
     /// Classic groups that this broker coordinates.

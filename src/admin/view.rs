@@ -88,6 +88,8 @@ pub struct Core {
     pub authorization_rates: [f64; 2],
     /// Rebalances a second in the same time: of consumer, share and streams groups.
     pub rebalance_rates: [f64; 3],
+    /// Writes of share-partition state a second in the same time.
+    pub share_write_rate: f64,
 }
 
 /// See the module's comment.
@@ -155,6 +157,7 @@ impl View {
             });
             let rebalance_rates =
                 [0, 1, 2].map(|kind| rate(&|report| report.shard.map_or(0, |it| it.rebalances[kind])));
+            let share_write_rate = rate(&|report| report.shard.map_or(0, |shard| shard.share_writes.count));
             cores.push(Core {
                 report: *report,
                 traffic: seen.traffic,
@@ -164,6 +167,7 @@ impl View {
                 throttled_rates,
                 authorization_rates,
                 rebalance_rates,
+                share_write_rate,
             });
         }
         let newest = cores.iter().max_by_key(|core| core.report.image.provenance.last);
