@@ -149,6 +149,7 @@ impl Shares {
                 && let Some(index) = partition.fetches.iter().position(|other| *other == id)
             {
                 partition.fetches.remove(index);
+                partition.used_at = turn.now.mono;
                 if partition.fetches.is_empty() {
                     partition.fetches.shrink_to_fit();
                 }

@@ -291,7 +291,7 @@ impl Shares {
         Ok(None)
     }
 
-    /// The same, created if need be.
+    /// The same, created anew if it is absent or stale.
     fn open(
         &mut self,
         turn: &mut Turn<'_>,
@@ -299,10 +299,10 @@ impl Shares {
         key: PartitionKey,
     ) -> Result<&mut SharePartition, ErrorCode> {
         if let Some(token) = self.find(turn, group, key)? {
-            return Ok(self
-                .partitions
-                .get_mut(&token)
-                .expect("a group lists only existing share-partitions"));
+            if !self.partitions[&token].is_stale(turn.now.mono) {
+                return Ok(self.partitions.get_mut(&token).expect("it was found in the line above"));
+            }
+            self.unload(turn, token, ErrorCode::NotLeaderOrFollower);
         }
         if self.partitions.len() >= PARTITIONS_COUNT_MAX {
             turn.node.metrics.share.rejected += 1;

@@ -31,6 +31,9 @@ use crate::turn::Turn;
 const RETRY_BACKOFF_MS: i64 = 200;
 /// A share-partition without requests for this long is unloaded.
 const IDLE_MS: i64 = 600_000;
+/// After this long without requests, the next fetch loads the state again. The group may have become empty meanwhile although a
+/// session stayed open, and its offsets may have been altered or deleted. It is well below a member's session timeout.
+const STALE_MS: i64 = 10_000;
 
 pub struct SharePartition {
     pub origin: Origin,
@@ -45,6 +48,8 @@ pub struct SharePartition {
     pub is_abandoned: bool,
     /// It is listed for a write at the end of the pass.
     pub is_listed: bool,
+    /// When a request last arrived, was served or completed.
+    pub used_at: Mono,
     stage: Stage,
     state_epoch: i32,
     /// The acknowledgements that wait for the next write, and for the write in flight.
@@ -54,7 +59,6 @@ pub struct SharePartition {
     retry_at: Mono,
     /// When the load, or the last read of the log, began.
     busy_since: Mono,
-    used_at: Mono,
     timer_at: Mono,
 }
 
@@ -285,11 +289,12 @@ impl SharePartition {
 
     /// Whether it is unused, and unloading it loses nothing.
     pub fn may_unload(&self, now: Mono) -> bool {
-        (self.is_abandoned || self.used_at.after_ms(IDLE_MS) <= now)
-            && self.fetches.is_empty()
-            && self.writing.is_none()
-            && matches!(self.stage, Stage::Unloaded | Stage::Active)
-            && self.window.is_stored()
+        (self.is_abandoned || self.used_at.after_ms(IDLE_MS) <= now) && self.is_at_rest()
+    }
+
+    /// Whether the next fetch has to load the state again.
+    pub fn is_stale(&self, now: Mono) -> bool {
+        self.used_at.after_ms(STALE_MS) <= now && self.is_at_rest()
     }
 
     /// Fails the acknowledgements that wait, and leaves no timer or watch behind.
@@ -323,6 +328,14 @@ impl SharePartition {
             fields.extend_from_slice(more);
             fields
         });
+    }
+
+    /// No request is pending, and the stored state is complete.
+    fn is_at_rest(&self) -> bool {
+        self.fetches.is_empty()
+            && self.writing.is_none()
+            && matches!(self.stage, Stage::Unloaded | Stage::Active)
+            && self.window.is_stored()
     }
 
     fn maybe_load(&mut self, turn: &mut Turn<'_>) {

@@ -1,5 +1,6 @@
 //! A share-partition and its stored state: start offsets, restarts, leader changes, failed writes.
 
+use protocol::client::delete_share_group_state::{self as delete, DeleteShareGroupStateRequest};
 use sim::rig::records::{broker, partition_in};
 
 use super::*;
@@ -138,4 +139,26 @@ fn an_unused_share_partition_is_unloaded_and_loses_nothing() {
     rig.pass(700_000);
     assert_eq!(Member::new(&mut rig, "b").fetch(&mut rig), "8-9x2");
     assert_eq!(rig.lines("loaded share-partition group=g partition=t-0"), 2);
+}
+
+/// A new group begins with a low state epoch, so the coordinator would not fence a write of the old state.
+#[test]
+fn a_session_that_stays_open_does_not_hide_altered_offsets_or_a_new_group() {
+    for state_epoch in [8, 1] {
+        let mut rig = started(&[]);
+        initialize(&mut rig, "g", 7, 0);
+        produce(&mut rig, 0, 10);
+        let mut silent = Member::new(&mut rig, "a");
+        assert_eq!(silent.fetch(&mut rig), "0-9");
+        assert_eq!(silent.acknowledge(&mut rig, &[(0, 9, &[ACCEPT])]), 0);
+        rig.pass(45_000);
+        if state_epoch == 1 {
+            let partitions =
+                (0..PARTITIONS_COUNT).map(|partition| delete::PartitionData { partition }).collect();
+            let topics = vec![delete::DeleteStateData { topic_id: uuid(TOPIC), partitions }];
+            rig.ask_and_wait(0, &DeleteShareGroupStateRequest { group_id: "g".into(), topics });
+        }
+        initialize(&mut rig, "g", state_epoch, 3);
+        assert_eq!(Member::new(&mut rig, "b").fetch(&mut rig), "3-9");
+    }
 }
