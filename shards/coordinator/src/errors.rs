@@ -233,12 +233,33 @@ fn share_partitions(group_id: Cow<'static, str>, error_code: i16) -> Response {
     })
 }
 
+/// The message of a failed AlterShareGroupOffsets or DeleteShareGroupOffsets. Kafka always sends one.
+#[must_use]
+pub fn share_offsets_message(error_code: i16) -> Option<Cow<'static, str>> {
+    let message = match ErrorCode::try_from(error_code).ok()? {
+        ErrorCode::GroupAuthorizationFailed => "Group authorization failed.",
+        ErrorCode::InvalidGroupId => "The group id is invalid.",
+        other => other.name(),
+    };
+    Some(message.into())
+}
+
 fn alter_share_offsets(error_code: i16) -> Response {
-    Response::AlterShareOffsets(AlterShareGroupOffsetsResponse { error_code, ..Default::default() })
+    let error_message = share_offsets_message(error_code);
+    Response::AlterShareOffsets(AlterShareGroupOffsetsResponse {
+        error_code,
+        error_message,
+        ..Default::default()
+    })
 }
 
 fn delete_share_offsets(error_code: i16) -> Response {
-    Response::DeleteShareOffsets(DeleteShareGroupOffsetsResponse { error_code, ..Default::default() })
+    let error_message = share_offsets_message(error_code);
+    Response::DeleteShareOffsets(DeleteShareGroupOffsetsResponse {
+        error_code,
+        error_message,
+        ..Default::default()
+    })
 }
 
 fn streams_heartbeat(error_code: i16) -> Response {

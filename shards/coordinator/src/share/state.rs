@@ -241,7 +241,7 @@ pub fn delete_offsets(
         };
         response.responses.push(DeleteShareGroupOffsetsResponseTopic {
             topic_name: wanted.topic_name.clone(),
-            topic_id: id.unwrap_or(Uuid::ZERO),
+            topic_id: id.filter(|_| error == ErrorCode::None).unwrap_or(Uuid::ZERO),
             error_code: error.code(),
             error_message,
         });
@@ -316,7 +316,12 @@ fn empty_group<'a>(groups: &'a Groups, name: &str) -> Result<&'a Group, Refusal>
 }
 
 fn message_of(error: ErrorCode) -> Option<Cow<'static, str>> {
-    if error == ErrorCode::None { None } else { share_state::Response::error(error).message }
+    match error {
+        ErrorCode::None => None,
+        // The tools print this text.
+        ErrorCode::UnknownTopicOrPartition => Some("This server does not host this topic-partition.".into()),
+        _ => share_state::Response::error(error).message,
+    }
 }
 
 fn contains(partitions: &NamedPartitions, (topic, index): Partition) -> bool {

@@ -3,6 +3,7 @@
 //! All need `share.version` 1. Topics on which the client is not authorized are rejected here; the group's coordinator does the rest.
 
 use bytes::BytesMut;
+use coordinator::errors::share_offsets_message;
 use coordinator::{Request, Response};
 use protocol::client::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse, AlterShareGroupOffsetsResponsePartition,
@@ -65,7 +66,8 @@ pub fn alter_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::Close;
     };
     if let Err(error) = check_group(cx, AclOperation::Read, &request.group_id) {
-        return cx.answer(AlterShareGroupOffsetsResponse { error_code: error.code(), ..Default::default() });
+        let (error_code, error_message) = (error.code(), share_offsets_message(error.code()));
+        return cx.answer(AlterShareGroupOffsetsResponse { error_code, error_message, ..Default::default() });
     }
     let mut request = request.into_owned();
     let denied =
@@ -93,7 +95,12 @@ pub fn delete_offsets(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::Close;
     };
     if let Err(error) = check_group(cx, AclOperation::Delete, &request.group_id) {
-        return cx.answer(DeleteShareGroupOffsetsResponse { error_code: error.code(), ..Default::default() });
+        let (error_code, error_message) = (error.code(), share_offsets_message(error.code()));
+        return cx.answer(DeleteShareGroupOffsetsResponse {
+            error_code,
+            error_message,
+            ..Default::default()
+        });
     }
     let mut request = request.into_owned();
     let denied =
