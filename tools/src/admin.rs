@@ -3,6 +3,7 @@
 pub mod configs;
 pub mod groups;
 pub mod offsets;
+pub mod share_groups;
 pub mod topics;
 
 use crate::cluster::checked;

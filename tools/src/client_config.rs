@@ -12,7 +12,7 @@ mod values;
 use crate::failure::Exception;
 use crate::warning::{did_you_mean, warn};
 use crate::{files, providers};
-use Client::{Admin, Consumer, Producer};
+use Client::{Admin, Consumer, Producer, ShareConsumer};
 use Support::{Fixed, Ignored, Rejected, Security, UsedBy};
 use metadata::config::{Props, keys, properties};
 
@@ -22,6 +22,7 @@ pub enum Client {
     Admin,
     Producer,
     Consumer,
+    ShareConsumer,
     /// `add-controller` reads the new controller's own configs from the same file.
     Controller,
 }
@@ -42,7 +43,7 @@ enum Support {
     },
 }
 
-pub const ALL: &[Client] = &[Admin, Producer, Consumer];
+pub const ALL: &[Client] = &[Admin, Producer, Consumer, ShareConsumer];
 const CONFIG_EXCEPTION: &str = "org.apache.kafka.common.config.ConfigException";
 
 /// A name that ends in a dot stands for every key that starts with it.
@@ -88,15 +89,10 @@ const TABLE: &[(Support, &[&str])] = &[
     (
         UsedBy(&[Consumer]),
         &[
-            "allow.auto.create.topics",
             "auto.commit.interval.ms",
             "auto.offset.reset",
             "enable.auto.commit",
             "exclude.internal.topics",
-            "fetch.max.bytes",
-            "fetch.max.wait.ms",
-            "fetch.min.bytes",
-            "group.id",
             "group.instance.id",
             "group.protocol",
             "group.remote.assignor",
@@ -105,10 +101,21 @@ const TABLE: &[(Support, &[&str])] = &[
             "max.partition.fetch.bytes",
             "max.poll.interval.ms",
             "partition.assignment.strategy",
-            "receive.buffer.bytes",
             "session.timeout.ms",
         ],
     ),
+    (
+        UsedBy(&[Consumer, ShareConsumer]),
+        &[
+            "allow.auto.create.topics",
+            "fetch.max.bytes",
+            "fetch.max.wait.ms",
+            "fetch.min.bytes",
+            "group.id",
+            "receive.buffer.bytes",
+        ],
+    ),
+    (UsedBy(&[ShareConsumer]), &["max.poll.records", "share.acquire.mode"]),
     (Fixed("true"), &["check.crcs", "partitioner.adaptive.partitioning.enable"]),
     (Fixed("false"), &["enable.metrics.push", "metadata.cluster.check.enable", "partitioner.rack.aware"]),
     (Fixed("use_all_dns_ips"), &["client.dns.lookup"]),
@@ -179,7 +186,6 @@ const TABLE: &[(Support, &[&str])] = &[
             "buffer.memory.allocation.strategy",
             "connections.max.idle.ms",
             "internal.throw.on.fetch.stable.offset.unsupported",
-            "max.poll.records",
             "metadata.max.idle.ms",
             "metadata.recovery.rebootstrap.trigger.ms",
             "metadata.recovery.strategy",
@@ -187,7 +193,6 @@ const TABLE: &[(Support, &[&str])] = &[
             "reconnect.backoff.ms",
             "retry.backoff.max.ms",
             "share.acknowledgement.mode",
-            "share.acquire.mode",
             "socket.connection.setup.timeout.max.ms",
             "socket.connection.setup.timeout.ms",
         ],
@@ -241,7 +246,9 @@ fn check(place: &str, key: &str, value: &str, clients: &[Client]) -> Result<(), 
         Some(Security) => return Ok(()),
         Some(Fixed(fixed) | Rejected { unless: fixed, .. }) if is(fixed) => return Ok(()),
         // An admin client neither writes nor reads records, and the file may be shared with those that do.
-        Some(Rejected { why, .. }) if clients.contains(&Producer) || clients.contains(&Consumer) => {
+        Some(Rejected { why, .. })
+            if [Producer, Consumer, ShareConsumer].iter().any(|it| clients.contains(it)) =>
+        {
             return Err(Exception::new(CONFIG_EXCEPTION, format!("{place}: {key} is not supported: {why}")));
         }
         Some(UsedBy(_) | Rejected { .. }) => "this tool does not use it.".to_owned(),
@@ -268,6 +275,7 @@ mod tests {
     use crate::cluster::Cluster;
     use crate::consumer::ConsumerConfig;
     use crate::producer::ProducerConfig;
+    use crate::share_consumer::ShareConsumerConfig;
     use crate::tests::Saved;
     use crate::warning;
 
@@ -300,6 +308,7 @@ mod tests {
             match client {
                 Producer => format!("{:?} {cluster:?}", ProducerConfig::new(&props)),
                 Consumer => format!("{:?} {cluster:?}", ConsumerConfig::new(&props)),
+                ShareConsumer => format!("{:?} {cluster:?}", ShareConsumerConfig::new(&props)),
                 _ => format!("{cluster:?}"),
             }
         };

@@ -4,7 +4,7 @@
 //! with exit code 0, as there.
 
 pub(crate) mod csv;
-mod print;
+pub(crate) mod print;
 pub mod reset;
 
 use crate::admin::groups::{Described, Listed};
@@ -12,10 +12,9 @@ use crate::admin::offsets::{LATEST, PartitionName};
 use crate::cluster::Cluster;
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::options::{COMMAND_CONFIG, Opt, Options};
-use crate::{Grammar, Streams, Tool, Uncaught, hashed, progress};
+use crate::{Grammar, Streams, Tool, Uncaught, group_tools, hashed, progress};
 use regex::bytes::RegexBuilder;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 pub static TOOL: Tool = Tool {
     name: "consumer-groups",
@@ -49,8 +48,7 @@ pub static TOOL: Tool = Tool {
         Opt::flag(&["describe"], "Print the offsets and lag of a group, or its members or state."),
         Opt::flag(&["all-groups"], "Select every consumer group."),
         Opt::flag(&["delete"], "Delete empty groups with their committed offsets."),
-        Opt::number(&["timeout"], "Long", "ms", "Time limit for each request, retries included.")
-            .default("30000"),
+        group_tools::TIMEOUT,
         COMMAND_CONFIG,
         Opt::flag(
             &["reset-offsets"],
@@ -59,59 +57,21 @@ pub static TOOL: Tool = Tool {
              changes without --execute.",
         ),
         Opt::flag(&["delete-offsets"], "Delete the committed offsets of --group for --topic."),
-        Opt::flag(&["dry-run"], "With --reset-offsets: print the new offsets without committing them."),
-        Opt::flag(&["execute"], "With --reset-offsets: commit the new offsets."),
-        Opt::flag(&["export"], "With --reset-offsets: print the new offsets as CSV that --from-file reads."),
-        Opt::number(
-            &["to-offset"],
-            "Long",
-            "offset",
-            "Reset to this offset, clamped to the log start and end offsets.",
-        )
-        .repeated(),
-        Opt::text(
-            &["from-file"],
-            "file",
-            "Reset to the offsets in a CSV file, whose rows are topic,partition,offset or \
-             group,topic,partition,offset.",
-        )
-        .repeated(),
-        Opt::text(
-            &["to-datetime"],
-            "datetime",
-            "Reset to the first record at or after this time, such as `2026-01-31T23:59:59.000`. It is UTC \
-             unless it ends in an offset such as +02:00.",
-        )
-        .repeated(),
-        Opt::text(
-            &["by-duration"],
-            "duration",
-            "Reset to the first record newer than this ISO 8601 duration, such as PT1H30M.",
-        ),
-        Opt::flag(&["to-earliest"], "Reset to the log start offset."),
-        Opt::flag(&["to-latest"], "Reset to the log end offset."),
-        Opt::flag(
-            &["to-current"],
-            "Keep the committed offsets. Partitions without one get the log end offset.",
-        ),
-        Opt::number(
-            &["shift-by"],
-            "Long",
-            "count",
-            "Add this number to each committed offset. A negative one rewinds.",
-        ),
-        Opt::flag(&["members"], "With --describe: print the members.").only_with(&["describe"]),
+        reset::DRY_RUN,
+        reset::EXECUTE,
+        reset::EXPORT,
+        reset::TO_OFFSET,
+        reset::FROM_FILE,
+        reset::TO_DATETIME,
+        reset::BY_DURATION,
+        reset::TO_EARLIEST,
+        reset::TO_LATEST,
+        reset::TO_CURRENT,
+        reset::SHIFT_BY,
+        group_tools::MEMBERS,
         Opt::flag(&["verbose"], "With --describe: add epochs and assignments.").only_with(&["describe"]),
-        Opt::flag(&["offsets"], "With --describe: print offsets and lag, which is the default view.")
-            .only_with(&["describe"]),
-        Opt::text(
-            &["state"],
-            "states",
-            "With --describe: print the group state. With --list: add a state column, and filter by a \
-             list such as stable,empty.",
-        )
-        .optional()
-        .only_with(&["describe", "list"]),
+        group_tools::OFFSETS,
+        group_tools::STATE,
         Opt::text(
             &["type"],
             "types",
@@ -150,7 +110,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     }
 }
 
-fn complain(streams: &mut Streams<'_>, why: &str) -> Result<(), Refusal> {
+pub(crate) fn complain(streams: &mut Streams<'_>, why: &str) -> Result<(), Refusal> {
     Ok(writeln!(streams.out, "\nError: {why}")?)
 }
 
@@ -211,10 +171,7 @@ fn check(options: &Options, streams: &mut Streams<'_>) -> Result<(), Refusal> {
                 "Option [reset-offsets] takes one of these options: [group], [all-groups]".to_owned(),
             );
         }
-        for scenario in reset::SCENARIOS {
-            let others: Vec<&str> = reset::SCENARIOS.into_iter().filter(|other| *other != scenario).collect();
-            options.exclude(scenario, &others)?;
-        }
+        reset::check_scenarios(options)?;
     }
     options.exclude("group", &["all-groups", "list"])?;
     options.exclude("topic", &["list", "describe"])
@@ -233,16 +190,20 @@ fn act(options: &Options, streams: &mut Streams<'_>) -> Result<(), Refusal> {
         };
         return Ok(writeln!(streams.out, "The regular expression `{text}` is {said}")?);
     }
-    let mut cluster = Cluster::of(options)?;
-    let is_configured = cluster.config().contains_key("default.api.timeout.ms") && !options.has("timeout");
-    if let Some(timeout) = options.number::<u64>("timeout")?.filter(|_| !is_configured) {
-        cluster.set_timeout(Duration::from_millis(timeout.min(u32::MAX.into())));
-    }
+    let mut cluster = group_tools::connect(options)?;
     match () {
         () if options.has("list") => list(options, &mut cluster, streams),
         () if options.has("describe") => describe(options, &mut cluster, streams),
         () if options.has("delete") => delete(options, &mut cluster, streams),
-        () if options.has("delete-offsets") => delete_offsets(options, &mut cluster, streams),
+        () if options.has("delete-offsets") => {
+            options.warn_of_repeats(&["group"]);
+            delete_offsets(
+                &mut cluster,
+                options.value("group").unwrap_or_default(),
+                options.values("topic"),
+                streams,
+            )
+        }
         () => reset_offsets(options, &mut cluster, streams),
     }
 }
@@ -387,16 +348,16 @@ fn delete(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -
     Ok(())
 }
 
-fn delete_offsets(
-    options: &Options,
+/// Each of `topics` is a name, or a name with partitions.
+pub(crate) fn delete_offsets(
     cluster: &mut Cluster,
+    group: &str,
+    topics: &[String],
     streams: &mut Streams<'_>,
 ) -> Result<(), Refusal> {
-    options.warn_of_repeats(&["group"]);
-    let group = options.value("group").unwrap_or_default();
     let mut results: BTreeMap<PartitionName, Option<Exception>> = BTreeMap::new();
     let mut partitions = BTreeSet::new();
-    for topic in options.values("topic") {
+    for topic in topics {
         if topic.contains(':') {
             partitions.extend(reset::partitions_of(topic)?);
             continue;
@@ -473,10 +434,7 @@ fn reset_offsets(options: &Options, cluster: &mut Cluster, streams: &mut Streams
             Err(exception) => return Err(exception.wrapped().into()),
         };
         if !matches!(state.as_str(), "Empty" | "Dead") {
-            let why = format!(
-                "Assignments can only be reset if the group '{group}' is inactive, but the current state is {state}."
-            );
-            complain(streams, &why)?;
+            reset::complain_of_active(&group, &state, streams)?;
             plans.push((group, Vec::new()));
             continue;
         }

@@ -319,6 +319,12 @@ fn text_of(code: ErrorCode) -> &'static str {
         ErrorCode::MismatchedEndpointType => "The request was sent to an endpoint of the wrong type.",
         ErrorCode::UnsupportedEndpointType => "This endpoint type is not supported yet.",
         ErrorCode::UnknownControllerId => "This controller ID is not known.",
+        ErrorCode::InvalidRecordState => {
+            "The record state is invalid. The acknowledgement of delivery could not be completed."
+        }
+        ErrorCode::ShareSessionNotFound => "The share session was not found.",
+        ErrorCode::InvalidShareSessionEpoch => "The share session epoch is invalid.",
+        ErrorCode::GroupMaxSizeReached => "The group has reached its maximum size.",
         ErrorCode::DuplicateVoter => "The voter is already part of the set of voters.",
         ErrorCode::VoterNotFound => "The voter is not part of the set of voters.",
         _ => "The server experienced an unexpected error when processing the request.",

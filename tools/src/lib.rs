@@ -48,6 +48,7 @@ mod console_producer;
 mod dial;
 mod dump_log;
 mod given;
+mod group_tools;
 mod leaders;
 mod line;
 mod numbers;
@@ -55,7 +56,10 @@ mod perf;
 mod progress;
 mod records;
 mod replica_verification;
+mod share_consumer;
+mod share_groups;
 mod sockets;
+mod streams_groups;
 #[cfg(test)]
 mod stub;
 #[cfg(test)]
@@ -157,6 +161,8 @@ pub static TOOLS: &[&Tool] = &[
     &acls::TOOL,
     &delegation_tokens::TOOL,
     &consumer_groups::TOOL,
+    &share_groups::TOOL,
+    &streams_groups::TOOL,
     &groups::TOOL,
     &get_offsets::TOOL,
     &delete_records::TOOL,
@@ -172,13 +178,16 @@ pub static TOOLS: &[&Tool] = &[
     &streams_application_reset::TOOL,
     &console_consumer::TOOL,
     &console_producer::TOOL,
+    &console_consumer::share::TOOL,
     &perf::consumer::TOOL,
     &dump_log::TOOL,
     &perf::latency::TOOL,
     &perf::producer::TOOL,
     &replica_verification::TOOL,
+    &perf::share_consumer::TOOL,
     &verifiable::consumer::TOOL,
     &verifiable::producer::TOOL,
+    &verifiable::share_consumer::TOOL,
 ];
 
 /// The tool of this name, or of this script with or without `.sh`.

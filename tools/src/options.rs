@@ -21,6 +21,12 @@ pub const BOOTSTRAP_SERVER: Opt =
     Opt::text(&["bootstrap-server"], "host:port,...", "Required. Brokers to connect to.");
 pub const COMMAND_CONFIG: Opt =
     Opt::text(&["command-config"], "file", "Properties file with client configs.");
+pub const COMMAND_PROPERTY: Opt = Opt::text(
+    &["command-property"],
+    "key=value",
+    "One client config, which overrides --command-config. Repeatable.",
+)
+.repeated();
 
 /// Options that every flat tool has.
 pub(crate) static COMMON: [Opt; 2] = [
@@ -221,6 +227,11 @@ impl Options {
     #[must_use]
     pub fn has(&self, name: &str) -> bool {
         self.row(name).is_some()
+    }
+
+    /// The same for code that several tools share, of which only some have the option.
+    pub(crate) fn has_if_known(&self, name: &str) -> bool {
+        self.given.iter().any(|(opt, _)| opt.names.contains(&name))
     }
 
     /// Its value, or its default. Of several, Kafka's flat tools use the first and its nested tools the last.

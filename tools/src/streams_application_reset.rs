@@ -401,7 +401,7 @@ fn delete_topics(
 }
 
 /// Whether Kafka Streams gives such names to topics of its own.
-fn is_of_streams(topic: &str) -> bool {
+pub(crate) fn is_of_streams(topic: &str) -> bool {
     let ends =
         ["-changelog", "-repartition", "-subscription-registration-topic", "-subscription-response-topic"];
     let join = Whole::new(r".+-KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\d+-topic");

@@ -9,11 +9,20 @@ use crate::{here, peer, tools_cluster};
 use it::folder::Folder;
 use it::node::Node;
 use it::script::{self, Runner};
-use it::tools::{NODE, plain, words};
+use it::tools::{DISPATCH, NODE, plain, words};
 
 /// What a run without `--full` leaves out: each command starts a JVM.
-const LONG: [&str; 7] =
-    ["6-groups", "7-cluster", "8-partitions", "9-clients", "9-measures", "9-options", "9-replicas"];
+const LONG: [&str; 9] = [
+    "6-groups",
+    "7-cluster",
+    "8-partitions",
+    "9-clients",
+    "9-measures",
+    "9-options",
+    "9-replicas",
+    "9-share-groups",
+    "9-streams-groups",
+];
 
 /// Runs the scripts of `tools/`, or those named. Returns how many differ.
 pub fn run(words: &[&str], is_full: bool) -> u32 {
@@ -37,7 +46,7 @@ pub fn run(words: &[&str], is_full: bool) -> u32 {
         scripts(&mut report, if words.is_empty() { &usual } else { words }, &kafkas, &node, false);
     }
     if words == ["ours"] || words.is_empty() && is_full {
-        let ours = ["timeout", "60", &it::binary().display().to_string()];
+        let ours = ["timeout", "60", "sh", "-c", DISPATCH, &it::binary().display().to_string()];
         peer::with_kafka(&mut report, &NODE, |report, node| {
             scripts(report, &all_but(&[]), &ours, node, false)
         });
@@ -55,6 +64,7 @@ fn scripts(report: &mut Report, only: &[&str], program: &[&str], node: &Node, is
         if !only.is_empty() && !only.contains(&name.as_str()) {
             continue;
         }
+        let _members = it::tools::members(&name, node);
         let words = words(node, &folder);
         let runner = Runner { program, folder: &folder, words: &words, plain };
         if is_recording {

@@ -16,6 +16,7 @@ pub mod hostile;
 pub mod http;
 pub mod kdc;
 pub mod lease;
+pub mod members;
 pub mod node;
 pub mod ports;
 pub mod probe;

@@ -26,6 +26,12 @@ pub const CLUSTER_ID: &str = "MkU3OEVBNTcwNTJENDM2Qk";
 /// Every node of a run has the runtime that `CORELOG_RUNTIME` names, whatever its test asks for.
 const RUNTIME: &str = "corelog.runtime";
 
+/// What a single node needs for share groups.
+pub const SHARE_STATE_ON_ONE_NODE: [(&str, &str); 2] = [
+    ("share.coordinator.state.topic.replication.factor", "1"),
+    ("share.coordinator.state.topic.min.isr", "1"),
+];
+
 impl Node {
     /// Writes the properties and formats the directory. `settings` win over what a test node has otherwise: two plain
     /// listeners for clients, one for the controller, internal topics with one replica.

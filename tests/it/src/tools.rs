@@ -2,15 +2,22 @@
 //! run on the binary with them, and the binary's.
 
 use crate::folder::Folder;
-use crate::node::Node;
+use crate::members::Members;
+use crate::node::{Node, SHARE_STATE_ON_ONE_NODE};
 use crate::script::Word;
 use std::path::{Path, PathBuf};
 
 /// Settings of the node that show in the answers.
-pub const NODE: [(&str, &str); 2] = [("num.partitions", "4"), ("default.replication.factor", "1")];
+pub const NODE: [(&str, &str); 4] = [
+    ("num.partitions", "4"),
+    ("default.replication.factor", "1"),
+    SHARE_STATE_ON_ONE_NODE[0],
+    SHARE_STATE_ON_ONE_NODE[1],
+];
 
-/// APIs that Kafka serves and the binary does not, yet: tools that list APIs show them.
-const UNSERVED: [&str; 3] = ["Share", "StreamsGroup", "UUID(91)"];
+/// For `sh -c`, with the binary and a tool's words. `corelog cluster` has more commands than Kafka's script, and a usage of
+/// its own. The link is Kafka's script alone.
+pub const DISPATCH: &str = r#"[ "$1" = cluster ] && shift && ln -sf "$0" kafka-cluster.sh && exec ./kafka-cluster.sh "$@"; exec "$0" "$@""#;
 
 /// All scripts, in the order in which they are run on one node.
 pub fn scripts() -> Vec<PathBuf> {
@@ -20,6 +27,11 @@ pub fn scripts() -> Vec<PathBuf> {
     files.retain(|path| path.extension().is_some_and(|extension| extension == "txt"));
     files.sort();
     files
+}
+
+/// Starts the group members that a script describes, if any. They stay until the result is dropped.
+pub fn members(script: &str, node: &Node) -> Option<Members> {
+    (script == "9-streams-groups").then(|| Members::start(node))
 }
 
 /// What differs between nodes, by the word that stands for it.
@@ -46,9 +58,6 @@ pub fn plain(line: &str) -> Option<String> {
         if let Some((_, text)) = rest.split_once("] ").filter(|(time, _)| time.starts_with("20")) {
             return Some(format!("[TIME] {text}"));
         }
-    }
-    if line.starts_with('\t') && UNSERVED.iter().any(|name| line.contains(name)) {
-        return None;
     }
     // A tool that is run without options describes itself, each in its own words.
     if ["This tool ", "An interactive shell ", "Create, delete, ", "corelog "]
@@ -79,6 +88,14 @@ pub fn plain(line: &str) -> Option<String> {
         options.sort_unstable();
         return Some(format!("{text} takes one of these options: {}", options.join(", ")));
     }
+    if let Some((before, rest)) =
+        line.split_once("\"offsets\":[").filter(|_| line.contains("offsets_acknowledged"))
+    {
+        let (offsets, after) = rest.split_once(']')?;
+        let mut offsets: Vec<&str> = offsets.split(',').collect();
+        offsets.sort_unstable();
+        return Some(without_times(&format!("{before}\"offsets\":[{}]{after}", offsets.join(","))));
+    }
     // Keys of our own that test nodes have in their settings.
     if line.starts_with("  corelog.") {
         return None;
@@ -92,7 +109,8 @@ pub fn plain(line: &str) -> Option<String> {
 /// Whether a line says how fast something was: of a consumer's test, of latencies, of a verifiable producer.
 fn is_measured(line: &str) -> bool {
     let is_latency = line.strip_prefix("0\t").is_some_and(|rest| rest.parse::<f64>().is_ok());
-    (line.starts_with("20") && line.matches(", ").count() > 7)
+    (line.starts_with("20") && line.matches(", ").count() > 5)
+        || line.starts_with("Share consumer ")
         || line.starts_with("Avg latency: ")
         || line.starts_with("Percentiles: ")
         || line.contains("\"avg_throughput\":")

@@ -182,7 +182,7 @@ const UNKNOWN: i16 = 3;
 const LEADERLESS: i16 = 5;
 const NOT_LEADER: i16 = 6;
 
-fn by_topic(partitions: &[(PartitionName, i64)]) -> BTreeMap<&str, Vec<(i32, i64)>> {
+pub(super) fn by_topic(partitions: &[(PartitionName, i64)]) -> BTreeMap<&str, Vec<(i32, i64)>> {
     let mut out: BTreeMap<&str, Vec<(i32, i64)>> = BTreeMap::new();
     for ((topic, index), value) in partitions {
         out.entry(topic).or_default().push((*index, *value));

@@ -43,6 +43,7 @@ fn cause(client: Client, key: &str, value: &str) -> Option<String> {
         }
         (Client::Producer, _) => ProducerConfig::new(&props).err(),
         (Client::Consumer, _) => ConsumerConfig::new(&props).err(),
+        (Client::ShareConsumer, _) => crate::share_consumer::ShareConsumerConfig::new(&props).err(),
         (Client::Admin | Client::Controller, _) => None,
     }?;
     let (_, cause) = error.message().split_once(&format!(" for configuration {key}: "))?;

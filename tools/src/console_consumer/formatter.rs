@@ -201,7 +201,10 @@ impl Columns {
         }
         if self.has_delivery {
             begin(out)?;
-            out.write_all(b"Delivery:NOT_PRESENT")?;
+            match record.delivery_count {
+                Some(count) => write!(out, "Delivery:{count}")?,
+                None => out.write_all(b"Delivery:NOT_PRESENT")?,
+            }
         }
         if self.has_epoch {
             begin(out)?;
@@ -357,6 +360,7 @@ mod tests {
     #[test]
     fn columns_stand_in_kafkas_order_with_separators_between() {
         let record = Incoming {
+            delivery_count: None,
             offset: 5,
             timestamp: 9,
             timestamp_type: Some(TimestampType::CreateTime),
@@ -404,6 +408,7 @@ mod tests {
                 bytes
             });
             let record = Incoming {
+                delivery_count: None,
                 offset: 5,
                 timestamp: 9,
                 timestamp_type: Some(TimestampType::CreateTime),

@@ -1,11 +1,13 @@
 //! `kafka-console-consumer.sh`: records on standard output, until there are enough of them or somebody has.
 
 mod formatter;
+pub mod share;
 
 use crate::client_config::Client;
 use crate::consumer::{CLOSE_TIMEOUT, Consumer, Fetched, Wanted};
 use crate::failure::{Exception, Outcome, Refusal};
-use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
+use crate::group_tools::usage;
+use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, COMMAND_PROPERTY, Opt, Options};
 use crate::{Grammar, Streams, Tool, Uncaught, calendar, given, pattern, signals};
 use formatter::Formatter;
 use metadata::config::Props;
@@ -33,6 +35,31 @@ pub static TOOL: Tool = Tool {
     run,
 };
 
+const FORMATTER: Opt = Opt::text(
+    &["formatter"],
+    "class",
+    "How records are printed. Kafka's own formatter classes are built in; others cannot be loaded.",
+)
+.default(formatter::DEFAULT);
+const FORMATTER_PROPERTY: Opt = Opt::text(
+        &["formatter-property"],
+        "key=value",
+        "One formatter setting. Repeatable.\n\
+         print.timestamp, print.partition, print.offset, print.epoch, print.delivery, print.headers, print.key \
+         and print.value (true or false) select the fields.\n\
+         key.separator goes between fields, line.separator between records and headers.separator between \
+         headers.\n\
+         null.literal is printed for null.\n\
+         key.deserializer, value.deserializer and headers.deserializer name classes of \
+         org.apache.kafka.common.serialization.",
+    )
+    .repeated();
+const FORMATTER_CONFIG: Opt = Opt::text(
+    &["formatter-config"],
+    "file",
+    "Properties file with formatter settings, which --formatter-property overrides.",
+);
+
 static OPTIONS: &[Opt] = &[
     Opt::text(&["topic"], "name", "Subscribe to this topic."),
     Opt::text(&["include"], "regex", "Subscribe to every topic whose whole name matches."),
@@ -40,39 +67,13 @@ static OPTIONS: &[Opt] = &[
     Opt::text(&["offset"], "offset", "With --partition: where to start, as a number, earliest or latest.")
         .default("latest"),
     Opt::text(&["consumer-property"], "key=value", "Deprecated name of --command-property.").repeated(),
-    Opt::text(
-        &["command-property"],
-        "key=value",
-        "One client config, which overrides --command-config. Repeatable.",
-    )
-    .repeated(),
+    COMMAND_PROPERTY,
     Opt::text(&["consumer.config"], "file", "Deprecated name of --command-config."),
     COMMAND_CONFIG,
-    Opt::text(
-        &["formatter"],
-        "class",
-        "How records are printed. Kafka's own formatter classes are built in; others cannot be loaded.",
-    )
-    .default(formatter::DEFAULT),
+    FORMATTER,
     Opt::text(&["property"], "key=value", "Deprecated name of --formatter-property.").repeated(),
-    Opt::text(
-        &["formatter-property"],
-        "key=value",
-        "One formatter setting. Repeatable.\n\
-         print.timestamp, print.partition, print.offset, print.epoch, print.headers, print.key and \
-         print.value (true or false) select the fields.\n\
-         key.separator goes between fields, line.separator between records and headers.separator between \
-         headers.\n\
-         null.literal is printed for null.\n\
-         key.deserializer, value.deserializer and headers.deserializer name classes of \
-         org.apache.kafka.common.serialization.",
-    )
-    .repeated(),
-    Opt::text(
-        &["formatter-config"],
-        "file",
-        "Properties file with formatter settings, which --formatter-property overrides.",
-    ),
+    FORMATTER_PROPERTY,
+    FORMATTER_CONFIG,
     Opt::flag(&["from-beginning"], "Start at the log start offset in partitions without a committed offset."),
     Opt::number(&["max-messages"], "Integer", "count", "Exit after this many records."),
     Opt::number(&["timeout-ms"], "Long", "ms", "Exit when no record has arrived for this long."),
@@ -121,7 +122,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 
     signals::watch();
     let mut consumer = match consumer(options, props, offset) {
-        Err(Refusal::Thrown(exception)) => return Err(unknown(&exception, streams)),
+        Err(Refusal::Thrown(exception)) => return Err(unknown(CLASS, &exception, streams)),
         made => made?,
     };
     if !options.has("partition") && !consumer.config().is_modern {
@@ -145,18 +146,14 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         }
     }
     match done {
-        Err(Refusal::Thrown(exception)) => Err(unknown(&exception, streams)),
+        Err(Refusal::Thrown(exception)) => Err(unknown(CLASS, &exception, streams)),
         other => other,
     }
 }
 
-fn unknown(exception: &Exception, streams: &mut Streams<'_>) -> Refusal {
-    streams.log("ERROR", CLASS, "Unknown error when running consumer: ");
+fn unknown(class: &str, exception: &Exception, streams: &mut Streams<'_>) -> Refusal {
+    streams.log("ERROR", class, "Unknown error when running consumer: ");
     Refusal::Stopped(exception.trace())
-}
-
-fn usage<T>(text: &str) -> Result<T, Refusal> {
-    Err(Refusal::Usage(text.to_owned()))
 }
 
 fn warn_of(options: &Options, old: &str, new: &str, streams: &mut Streams<'_>) -> io::Result<()> {
@@ -169,27 +166,33 @@ fn warn_of(options: &Options, old: &str, new: &str, streams: &mut Streams<'_>) -
     Ok(())
 }
 
-fn consumer_props(options: &Options) -> Result<Props, Refusal> {
-    const GROUP: &str = "group.id";
-    let file = given::file(options, ["command-config", "consumer.config"], Client::Consumer)?;
-    let extra =
-        given::configs(given::values(options, ["command-property", "consumer-property"]), Client::Consumer)?;
+const GROUP: &str = "group.id";
+
+/// The group id on which the option and the configs agree, if any of them has one.
+fn group_id(options: &Options, configs: [&Props; 2], file_option: &str) -> Result<Option<String>, Refusal> {
     let mut groups: Vec<&str> = options.values("group").iter().map(String::as_str).collect();
-    groups.extend([&file, &extra].into_iter().filter_map(|props| props.get(GROUP)).map(String::as_str));
+    groups.extend(configs.into_iter().filter_map(|props| props.get(GROUP)).map(String::as_str));
     groups.sort_unstable();
     groups.dedup();
     if groups.len() > 1 {
         let groups: Vec<String> = groups.iter().map(|group| format!("'{group}'")).collect();
         return Err(Refusal::Usage(format!(
             "The group ids provided in different places (directly using '--group', via '--consumer-property', or via \
-             '--consumer.config') do not match. Detected group ids: {}",
+             '--{file_option}') do not match. Detected group ids: {}",
             groups.join(", ")
         )));
     }
-    if !groups.is_empty() && options.has("partition") {
+    Ok(groups.first().map(|&group| group.to_owned()))
+}
+
+fn consumer_props(options: &Options) -> Result<Props, Refusal> {
+    let file = given::file(options, ["command-config", "consumer.config"], Client::Consumer)?;
+    let extra =
+        given::configs(given::values(options, ["command-property", "consumer-property"]), Client::Consumer)?;
+    let group = group_id(options, [&file, &extra], "consumer.config")?;
+    if group.is_some() && options.has("partition") {
         return usage("Options group and partition cannot be specified together.");
     }
-    let group = groups.first().map(|&group| group.to_owned());
     let mut props = file;
     props.extend(extra);
     let is_from_beginning = options.has("from-beginning");
@@ -270,6 +273,12 @@ struct Seen {
     timeout: Option<Duration>,
 }
 
+impl Seen {
+    fn wants_more(&self) -> bool {
+        self.max.is_none_or(|max| self.count < max) && !signals::is_stopped()
+    }
+}
+
 /// The consumer of what is asked for. `offset` is where to begin in a partition that was named.
 fn consumer(options: &Options, mut props: Props, offset: i64) -> Result<Consumer, Refusal> {
     let topic = options.value("topic").unwrap_or_default().to_owned();
@@ -303,7 +312,7 @@ fn read(
     /// How soon a signal is noticed that came between two waits.
     const SLICE: Duration = Duration::from_millis(500);
     let mut silent_since = Instant::now();
-    while seen.max.is_none_or(|max| seen.count < max) && !signals::is_stopped() {
+    while seen.wants_more() {
         let end = seen.timeout.map(|timeout| silent_since + timeout);
         let slice = Instant::now() + SLICE;
         let until = end.map_or(slice, |end| end.min(slice));
@@ -312,10 +321,10 @@ fn read(
         let mut fetched = match consumer.poll(until) {
             Ok(Some(fetched)) => fetched,
             Ok(None) if end.is_some_and(|end| Instant::now() >= end) => {
-                return terminated("org.apache.kafka.common.errors.TimeoutException\n", streams);
+                return terminated(CLASS, "org.apache.kafka.common.errors.TimeoutException\n", streams);
             }
             Ok(None) => continue,
-            Err(exception) => return terminated(&exception.trace(), streams),
+            Err(exception) => return terminated(CLASS, &exception.trace(), streams),
         };
         let before = seen.count;
         let shown = show(&mut fetched, formatter, seen, is_skipping, streams);
@@ -328,7 +337,7 @@ fn read(
             consumer.consumed(&fetched.topic, fetched.partition, fetched.position());
         }
         if let Some(exception) = shown? {
-            return terminated(&exception.trace(), streams);
+            return terminated(CLASS, &exception.trace(), streams);
         }
     }
     Ok(0)
@@ -343,7 +352,7 @@ fn show(
     streams: &mut Streams<'_>,
 ) -> Result<Option<Exception>, Refusal> {
     let partition = fetched.partition;
-    while seen.max.is_none_or(|max| seen.count < max) && !signals::is_stopped() {
+    while seen.wants_more() {
         let record = match fetched.next_record() {
             Ok(Some(record)) => record,
             Ok(None) => break,
@@ -363,8 +372,8 @@ fn show(
 }
 
 /// What ends the reading ends the tool in order.
-fn terminated(trace: &str, streams: &mut Streams<'_>) -> Outcome {
-    streams.log("ERROR", CLASS, "Error processing message, terminating consumer process: ");
+fn terminated(class: &str, trace: &str, streams: &mut Streams<'_>) -> Outcome {
+    streams.log("ERROR", class, "Error processing message, terminating consumer process: ");
     let _ = streams.err.write_all(trace.as_bytes());
     Ok(0)
 }

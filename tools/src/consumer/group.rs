@@ -129,7 +129,8 @@ impl Seat {
         }
     }
 
-    fn wanted(&self) -> (Option<sockets::Wanted>, Instant) {
+    #[must_use]
+    pub fn wanted(&self) -> (Option<sockets::Wanted>, Instant) {
         if self.finding.is_some() {
             return (None, Instant::now() + DIALLING_SLICE);
         }

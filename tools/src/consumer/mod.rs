@@ -24,9 +24,9 @@ mod tests;
 
 pub use assignors::TopicPartition;
 pub use config::{ConsumerConfig, Reset};
+pub(crate) use group::Seat;
 pub use records::{Fetched, Incoming};
 
-use crate::calendar;
 use crate::cluster::{At, Cluster};
 use crate::failure::Exception;
 use crate::leaders::Asking;
@@ -39,6 +39,7 @@ use modern::Modern;
 use protocol::client::metadata::{MetadataRequest, MetadataRequestTopic};
 use protocol::{ErrorCode, Rng, Uuid};
 use std::collections::{BTreeMap, VecDeque};
+use std::hash::{BuildHasher, RandomState};
 use std::time::{Duration, Instant};
 
 /// How soon a topic that is not there is asked for again.
@@ -108,6 +109,11 @@ pub enum Event {
     Assigned(Vec<TopicPartition>),
 }
 
+/// Differs between processes, and between the members of one process.
+pub(crate) fn random_member_id() -> Uuid {
+    Uuid::random(&mut Rng::new(RandomState::new().hash_one(std::process::id())))
+}
+
 impl Consumer {
     /// `props` are Kafka's settings of a consumer; `bootstrap.servers` among them.
     pub fn new(mut props: Props, wanted: Wanted) -> Result<Self, Exception> {
@@ -127,9 +133,7 @@ impl Consumer {
                 return Err(Exception::kafka("InvalidGroupId", why));
             }
             (_, Some(group)) if config.is_modern => {
-                let id =
-                    Uuid::random(&mut Rng::new(calendar::now() as u64 ^ u64::from(std::process::id()) << 40));
-                let mut member = Modern::new(group.clone(), id);
+                let mut member = Modern::new(group.clone(), random_member_id());
                 member.seat.patience = config.request_timeout;
                 member.instance_id.clone_from(&config.instance_id);
                 member.rebalance_timeout_ms = config.poll_interval_max_ms;

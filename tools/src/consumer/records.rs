@@ -63,6 +63,8 @@ pub struct Incoming<'a> {
     pub key: Option<&'a [u8]>,
     pub value: Option<&'a [u8]>,
     pub headers: Option<Headers<'a>>,
+    /// Only in a share group; the first delivery is 1.
+    pub delivery_count: Option<i16>,
 }
 
 impl Fetched {
@@ -141,6 +143,7 @@ impl Fetched {
             key: record.key,
             value: record.value,
             headers: Some(record.headers()),
+            delivery_count: None,
         }))
     }
 
@@ -225,6 +228,7 @@ impl Fetched {
             key: key_size.map(|size| &self.unpacked[..size]),
             value: has_value.then(|| &self.unpacked[value_at..]),
             headers: None,
+            delivery_count: None,
         }
     }
 }

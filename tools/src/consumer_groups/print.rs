@@ -18,7 +18,7 @@ pub(super) struct Row {
     pub(super) consumer: Option<(String, String, String)>,
 }
 
-fn or_dash<T: ToString>(value: Option<T>) -> String {
+pub(crate) fn or_dash<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
@@ -97,7 +97,7 @@ pub(super) fn offsets(
 }
 
 /// `topic:0,1;other:2`.
-fn assignment(partitions: &[PartitionName]) -> String {
+pub(crate) fn assignment(partitions: &[PartitionName]) -> String {
     let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
     for (topic, index) in partitions {
         topics.entry(topic).or_default().push(*index);

@@ -4,13 +4,13 @@ use super::csv::{Row, invalid};
 use crate::admin::offsets::{EARLIEST, LATEST, PartitionName, shown};
 use crate::cluster::Cluster;
 use crate::failure::{Exception, Refusal};
-use crate::options::Options;
+use crate::options::{Opt, Options};
 use crate::warning::warn;
 use crate::{Streams, calendar, hashed};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Options that say where to.
-pub(super) const SCENARIOS: [&str; 8] = [
+pub(crate) const SCENARIOS: [&str; 8] = [
     "to-offset",
     "to-datetime",
     "by-duration",
@@ -20,6 +20,48 @@ pub(super) const SCENARIOS: [&str; 8] = [
     "shift-by",
     "from-file",
 ];
+
+pub(crate) const DRY_RUN: Opt =
+    Opt::flag(&["dry-run"], "With --reset-offsets: print the new offsets without committing them.");
+pub(crate) const EXECUTE: Opt = Opt::flag(&["execute"], "With --reset-offsets: commit the new offsets.");
+pub(crate) const EXPORT: Opt =
+    Opt::flag(&["export"], "With --reset-offsets: print the new offsets as CSV that --from-file reads.");
+pub(crate) const TO_OFFSET: Opt = Opt::number(
+    &["to-offset"],
+    "Long",
+    "offset",
+    "Reset to this offset, clamped to the log start and end offsets.",
+)
+.repeated();
+pub(crate) const FROM_FILE: Opt = Opt::text(
+    &["from-file"],
+    "file",
+    "Reset to the offsets in a CSV file, whose rows are topic,partition,offset or \
+             group,topic,partition,offset.",
+)
+.repeated();
+pub(crate) const TO_DATETIME: Opt = Opt::text(
+    &["to-datetime"],
+    "datetime",
+    "Reset to the first record at or after this time, such as `2026-01-31T23:59:59.000`. It is UTC \
+             unless it ends in an offset such as +02:00.",
+)
+.repeated();
+pub(crate) const BY_DURATION: Opt = Opt::text(
+    &["by-duration"],
+    "duration",
+    "Reset to the first record newer than this ISO 8601 duration, such as PT1H30M.",
+);
+pub(crate) const TO_EARLIEST: Opt = Opt::flag(&["to-earliest"], "Reset to the log start offset.");
+pub(crate) const TO_LATEST: Opt = Opt::flag(&["to-latest"], "Reset to the log end offset.");
+pub(crate) const TO_CURRENT: Opt =
+    Opt::flag(&["to-current"], "Keep the committed offsets. Partitions without one get the log end offset.");
+pub(crate) const SHIFT_BY: Opt = Opt::number(
+    &["shift-by"],
+    "Long",
+    "count",
+    "Add this number to each committed offset. A negative one rewinds.",
+);
 
 /// New offsets, in the order in which they are printed.
 pub type Plan = Vec<(PartitionName, i64)>;
@@ -58,7 +100,7 @@ pub fn partitions(cluster: &mut Cluster, topics: &[String]) -> Result<Vec<Partit
     Ok(out)
 }
 
-pub(super) fn plan(
+pub(crate) fn plan(
     options: &Options,
     cluster: &mut Cluster,
     group: &str,
@@ -77,7 +119,42 @@ pub(super) fn plan(
             ));
         }
     };
-    check(cluster, &partitions)?;
+    targets(options, cluster, group, &partitions, |cluster| committed(cluster, group), from_file, streams)
+}
+
+pub(crate) fn check_scenarios(options: &Options) -> Result<(), Refusal> {
+    SCENARIOS.into_iter().try_for_each(|scenario| {
+        let others: Vec<&str> = SCENARIOS.into_iter().filter(|other| *other != scenario).collect();
+        options.exclude(scenario, &others)
+    })
+}
+
+pub(crate) fn complain_of_active(group: &str, state: &str, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+    let why = format!(
+        "Assignments can only be reset if the group '{group}' is inactive, but the current state is {state}."
+    );
+    super::complain(streams, &why)
+}
+
+pub(crate) fn committed(
+    cluster: &mut Cluster,
+    group: &str,
+) -> Result<BTreeMap<PartitionName, i64>, Exception> {
+    let committed = cluster.committed(group).map_err(Exception::wrapped)?;
+    Ok(committed.into_iter().map(|(name, at)| (name, at.offset)).collect())
+}
+
+/// The new offsets of these partitions. `current` reads the group's present ones.
+pub(crate) fn targets(
+    options: &Options,
+    cluster: &mut Cluster,
+    group: &str,
+    partitions: &[PartitionName],
+    current: impl FnOnce(&mut Cluster) -> Result<BTreeMap<PartitionName, i64>, Exception>,
+    from_file: Option<&Plan>,
+    streams: &mut Streams<'_>,
+) -> Result<Plan, Refusal> {
+    check(cluster, partitions)?;
     let all = |offset: i64| partitions.iter().map(|name| (name.clone(), offset)).collect::<Plan>();
     let mut plan = match () {
         () if options.has("to-offset") => {
@@ -86,18 +163,18 @@ pub(super) fn plan(
         }
         () if options.has("to-earliest") => found(cluster, all(EARLIEST))?,
         () if options.has("to-latest") => found(cluster, all(LATEST))?,
-        () if options.has("shift-by") => {
+        () if options.has_if_known("shift-by") => {
             let by: i64 = options.number("shift-by")?.unwrap_or(0);
-            let committed = cluster.committed(group).map_err(Exception::wrapped)?;
+            let committed = current(cluster)?;
             let mut wanted = Plan::new();
-            for name in &partitions {
+            for name in partitions {
                 let at = committed.get(name).ok_or_else(|| {
                     let name = shown(name);
                     Exception::argument(format!(
                         "Cannot shift offset for partition {name} since there is no current committed offset"
                     ))
                 })?;
-                wanted.push((name.clone(), at.offset.saturating_add(by)));
+                wanted.push((name.clone(), at.saturating_add(by)));
             }
             within(cluster, wanted, streams)?
         }
@@ -106,7 +183,7 @@ pub(super) fn plan(
             let time = calendar::date_time(time).map_err(Exception::caused)?;
             from_time(cluster, all(time), streams)?
         }
-        () if options.has("by-duration") => {
+        () if options.has_if_known("by-duration") => {
             let duration = calendar::duration(options.value("by-duration").unwrap_or_default())?;
             from_time(cluster, all(calendar::ago(duration)), streams)?
         }
@@ -122,13 +199,11 @@ pub(super) fn plan(
             }
         },
         () if options.has("to-current") => {
-            let committed = cluster.committed(group).map_err(Exception::wrapped)?;
+            let committed = current(cluster)?;
             let (known, new): (Vec<PartitionName>, Vec<PartitionName>) =
                 partitions.iter().cloned().partition(|name| committed.contains_key(name));
-            let mut plan: Plan = known
-                .into_iter()
-                .filter_map(|name| Some((name.clone(), committed.get(&name)?.offset)))
-                .collect();
+            let mut plan: Plan =
+                known.into_iter().filter_map(|name| Some((name.clone(), *committed.get(&name)?))).collect();
             plan.extend(found(cluster, new.into_iter().map(|name| (name, LATEST)).collect())?);
             plan
         }
@@ -146,7 +221,7 @@ pub(super) fn plan(
 }
 
 /// The exception itself where a task's failure wraps one of Kafka's.
-fn unwrapped(exception: Exception) -> Exception {
+pub(crate) fn unwrapped(exception: Exception) -> Exception {
     match exception.cause {
         Some(cause) => *cause,
         None => exception,
@@ -154,7 +229,7 @@ fn unwrapped(exception: Exception) -> Exception {
 }
 
 /// That all partitions are there and have a leader.
-fn check(cluster: &mut Cluster, partitions: &[PartitionName]) -> Result<(), Exception> {
+pub(crate) fn check(cluster: &mut Cluster, partitions: &[PartitionName]) -> Result<(), Exception> {
     let mut names: Vec<String> = partitions.iter().map(|(topic, _)| topic.clone()).collect();
     names.sort();
     names.dedup();
@@ -181,7 +256,7 @@ fn check(cluster: &mut Cluster, partitions: &[PartitionName]) -> Result<(), Exce
 }
 
 /// What ListOffsets finds for each; all have to be found.
-fn found(cluster: &mut Cluster, wanted: Plan) -> Result<Plan, Exception> {
+pub(crate) fn found(cluster: &mut Cluster, wanted: Plan) -> Result<Plan, Exception> {
     let mut out = Plan::new();
     for (name, offset) in cluster.offsets(&wanted).map_err(Exception::wrapped)? {
         out.push((name, offset.map_err(Exception::wrapped)?));
@@ -228,7 +303,7 @@ fn within(cluster: &mut Cluster, wanted: Plan, streams: &mut Streams<'_>) -> Res
     Ok(out)
 }
 
-pub(super) fn print(plans: &[(String, Plan)], streams: &mut Streams<'_>) -> Result<(), Refusal> {
+pub(crate) fn print(plans: &[(String, Plan)], streams: &mut Streams<'_>) -> Result<(), Refusal> {
     let groups = plans.iter().map(|(group, _)| group.len()).max().unwrap_or(0).max(15);
     let topics = plans.iter().flat_map(|(_, plan)| plan).map(|((topic, _), _)| topic.len());
     let topics = topics.max().unwrap_or(0).max(15);
@@ -244,7 +319,7 @@ pub(super) fn print(plans: &[(String, Plan)], streams: &mut Streams<'_>) -> Resu
 }
 
 /// Rows of `topic,partition,offset`, with the group in front where there are several.
-pub(super) fn csv(plans: &[(String, Plan)], is_single: bool) -> String {
+pub(crate) fn csv(plans: &[(String, Plan)], is_single: bool) -> String {
     let mut out = String::new();
     for (group, plan) in plans {
         for ((topic, index), offset) in plan {
@@ -266,10 +341,10 @@ fn quoted(text: &str) -> String {
 }
 
 /// The plans of `--from-file` by group, checked before any group is reset. Of two rows for a partition the later holds.
-pub(super) fn read(options: &Options, groups: &[String]) -> Result<BTreeMap<String, Plan>, Exception> {
+pub(crate) fn read(options: &Options, groups: &[String]) -> Result<BTreeMap<String, Plan>, Exception> {
     let Some(path) = options.value("from-file") else { return Ok(BTreeMap::new()) };
-    if options.has("topic") {
-        warn(&format!("--topic does not limit --from-file: every partition in {path} is reset."));
+    for name in ["topic", "input-topic"].into_iter().filter(|name| options.has_if_known(name)) {
+        warn(&format!("--{name} does not limit --from-file: every partition in {path} is reset."));
     }
     let mut plans: BTreeMap<String, BTreeMap<PartitionName, i64>> = BTreeMap::new();
     let rows = super::csv::read(path)?;

@@ -10,10 +10,11 @@ use crate::{Grammar, KAFKA_VERSION, Tool, help};
 const WIDTH: usize = 75;
 
 /// Scripts that call themselves otherwise in their usage.
-const NAMES: [(&str, &str); 3] = [
+const NAMES: [(&str, &str); 4] = [
     ("kafka-transactions.sh", "kafka-transactions.sh"),
     ("kafka-verifiable-producer.sh", "verifiable-producer"),
     ("kafka-verifiable-consumer.sh", "verifiable-consumer"),
+    ("kafka-verifiable-share-consumer.sh", "verifiable-share-consumer"),
 ];
 
 static HELP: Opt = Opt::flag(&["h", "help"], "Print this help.");
@@ -291,7 +292,8 @@ impl Parser {
             length @ ..=30 => (head, length),
             _ => (format!("{head}\n      "), 6),
         };
-        let mut width = indent;
+        // Below a long name, Kafka's parser counts the indent of the first line twice.
+        let mut width = if out.contains('\n') { 2 * indent } else { indent };
         for (index, word) in words.iter().enumerate() {
             if index > 0 && width + word.len() + 1 > WIDTH {
                 out += &format!("\n{:indent$}", "");

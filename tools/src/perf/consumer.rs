@@ -2,10 +2,10 @@
 
 use super::dates::DateFormat;
 use crate::client_config::Client;
-use crate::consumer::{CLOSE_TIMEOUT, Consumer, Event, Wanted};
+use crate::consumer::{CLOSE_TIMEOUT, Consumer, Event, Incoming, Wanted};
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::numbers::fixed;
-use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
+use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, COMMAND_PROPERTY, Opt, Options};
 use crate::progress::Progress;
 use crate::{Grammar, Streams, Tool, Uncaught, calendar, given, pattern, signals};
 use metadata::config::Props;
@@ -33,12 +33,7 @@ static OPTIONS: &[Opt] = &[
     Opt::text(&["include"], "regex", "Subscribe to every topic whose whole name matches."),
     Opt::text(&["group"], "id", "Join this group instead of one with a random id."),
     Opt::number(&["fetch-size"], "Integer", "bytes", "Sets max.partition.fetch.bytes.").default("1048576"),
-    Opt::text(
-        &["command-property"],
-        "key=value",
-        "One client config, which overrides --command-config. Repeatable.",
-    )
-    .repeated(),
+    COMMAND_PROPERTY,
     Opt::flag(&["from-latest"], "Start at the log end offset in partitions without a committed offset."),
     Opt::number(&["socket-buffer-size"], "Integer", "bytes", "Sets receive.buffer.bytes.").default("2097152"),
     Opt::text(&["consumer.config"], "file", "Deprecated name of --command-config."),
@@ -59,10 +54,17 @@ static OPTIONS: &[Opt] = &[
 
 /// What has been read by some time.
 #[derive(Clone, Copy, Debug, Default)]
-struct Reading {
-    at: i64,
-    records: u64,
-    bytes: u64,
+pub(super) struct Reading {
+    pub at: i64,
+    pub records: u64,
+    pub bytes: u64,
+}
+
+impl Reading {
+    pub(super) fn count(&mut self, record: &Incoming<'_>) {
+        self.records += 1;
+        self.bytes += (record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len)) as u64;
+    }
 }
 
 struct Test {
@@ -84,20 +86,7 @@ struct Test {
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     options.require(&["bootstrap-server"])?;
     options.one_of(&["topic", "include"])?;
-    options.one_of(&["messages", "num-records"])?;
-    options.exclude("consumer.config", &["command-config"])?;
-    for (old, new) in [("messages", "num-records"), ("consumer.config", "command-config")] {
-        if options.has(old) {
-            writeln!(streams.out, "Warning: --{old} is deprecated. Use --{new} instead.")?;
-        }
-    }
-    let interval_ms = options.number::<i64>("reporting-interval")?.unwrap_or_default();
-    if interval_ms <= 0 {
-        return Err(Exception::argument("Reporting interval must be greater than 0.").into());
-    }
-    let count = if options.has("num-records") { "num-records" } else { "messages" };
-    let wanted =
-        options.number::<i64>(count)?.and_then(|count| u64::try_from(count).ok()).unwrap_or_default();
+    let (wanted, interval_ms) = wanted_count(options, streams)?;
     let timeout = options.number::<i64>("timeout")?.and_then(|ms| u64::try_from(ms).ok()).unwrap_or_default();
     let dates = DateFormat::new(options.value("date-format").unwrap_or_default())?;
     let is_detailed = options.has("show-detailed-stats");
@@ -148,6 +137,34 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     Ok(0)
 }
 
+/// Checks the options that both consumer tests have. Returns the number of records to read, and the reporting interval.
+pub(super) fn wanted_count(options: &Options, streams: &mut Streams<'_>) -> Result<(u64, i64), Refusal> {
+    options.one_of(&["messages", "num-records"])?;
+    options.exclude("consumer.config", &["command-config"])?;
+    for (old, new) in [("messages", "num-records"), ("consumer.config", "command-config")] {
+        if options.has(old) {
+            writeln!(streams.out, "Warning: --{old} is deprecated. Use --{new} instead.")?;
+        }
+    }
+    let interval_ms = options.number::<i64>("reporting-interval")?.unwrap_or_default();
+    if interval_ms <= 0 {
+        return Err(Exception::argument("Reporting interval must be greater than 0.").into());
+    }
+    let count = if options.has("num-records") { "num-records" } else { "messages" };
+    let wanted =
+        options.number::<i64>(count)?.and_then(|count| u64::try_from(count).ok()).unwrap_or_default();
+    Ok((wanted, interval_ms))
+}
+
+pub(super) fn warn_of_timeout(timeout: Duration, out: &mut dyn Write) -> io::Result<()> {
+    writeln!(
+        out,
+        "WARNING: Exiting before consuming the expected number of records: timeout ({} ms) exceeded. You can use the \
+         --timeout option to increase the timeout.",
+        timeout.as_millis()
+    )
+}
+
 fn consumer_props(options: &Options) -> Result<Props, Refusal> {
     let mut props = given::file(options, ["command-config", "consumer.config"], Client::Consumer)?;
     props.extend(given::configs(options.values("command-property"), Client::Consumer)?);
@@ -172,7 +189,7 @@ fn consumer_props(options: &Options) -> Result<Props, Refusal> {
     Ok(props)
 }
 
-fn mebibytes(bytes: u64) -> f64 {
+pub(super) fn mebibytes(bytes: u64) -> f64 {
     bytes as f64 / (1024.0 * 1024.0)
 }
 
@@ -196,9 +213,7 @@ impl Test {
             silent_since = Instant::now();
             // All that came counts, as it does there.
             while let Some(record) = fetched.next_record()? {
-                self.now.records += 1;
-                self.now.bytes += record.key.map_or(0, |key| key.len() as u64);
-                self.now.bytes += record.value.map_or(0, |value| value.len() as u64);
+                self.now.count(&record);
             }
             consumer.consumed(&fetched.topic, fetched.partition, fetched.position());
             if self.now.at - self.before.at >= self.interval_ms {
@@ -210,12 +225,7 @@ impl Test {
         }
         drop(progress);
         if self.now.records < self.wanted {
-            writeln!(
-                streams.out,
-                "WARNING: Exiting before consuming the expected number of records: timeout ({} ms) exceeded. You can use the \
-                 --timeout option to increase the timeout.",
-                self.timeout.as_millis()
-            )?;
+            warn_of_timeout(self.timeout, streams.out)?;
         }
         Ok(())
     }

@@ -4,6 +4,7 @@ pub mod consumer;
 mod dates;
 pub mod latency;
 pub mod producer;
+pub mod share_consumer;
 mod stats;
 
 use std::io::{self, Write};

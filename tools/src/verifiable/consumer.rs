@@ -1,6 +1,6 @@
 //! `kafka-verifiable-consumer.sh`: says what it was given to read, what it has read and what it has committed.
 
-use super::{event, text};
+use super::{event, record_data};
 use crate::client_config::Client;
 use crate::consumer::{Consumer, Event, Fetched, TopicPartition, Wanted};
 use crate::failure::{Exception, Outcome, Refusal};
@@ -195,14 +195,7 @@ fn read_some(
             continue;
         }
         if is_verbose {
-            let shown = |bytes: Option<&[u8]>| text(bytes.map(String::from_utf8_lossy).as_deref());
-            let rest = format!(
-                ",\"key\":{},\"value\":{},\"topic\":{topic},\"partition\":{partition},\"offset\":{}",
-                shown(record.key),
-                shown(record.value),
-                record.offset
-            );
-            event("record_data", &rest, streams.out)?;
+            event("record_data", &record_data(&topic, partition, &record), streams.out)?;
         }
         count += 1;
         offsets = Some((offsets.map_or(record.offset, |(first, _)| first), record.offset));

@@ -2,8 +2,10 @@
 
 pub mod consumer;
 pub mod producer;
+pub mod share_consumer;
 
 use crate::calendar;
+use crate::consumer::Incoming;
 use crate::records::json::quoted;
 use std::io::{self, Write};
 
@@ -15,4 +17,13 @@ fn event(name: &str, rest: &str, out: &mut dyn Write) -> io::Result<()> {
 
 fn text(text: Option<&str>) -> String {
     text.map_or("null".to_owned(), quoted)
+}
+
+/// The fields of a `record_data` event. `topic` is a JSON string.
+fn record_data(topic: &str, partition: i32, record: &Incoming<'_>) -> String {
+    let shown = |bytes: Option<&[u8]>| text(bytes.map(String::from_utf8_lossy).as_deref());
+    let (key, value, offset) = (shown(record.key), shown(record.value), record.offset);
+    format!(
+        ",\"key\":{key},\"value\":{value},\"topic\":{topic},\"partition\":{partition},\"offset\":{offset}"
+    )
 }

@@ -1,0 +1,114 @@
+//! Share groups: their members, and the start offsets of their share-partitions.
+
+use super::offsets::PartitionName;
+use super::row;
+use crate::cluster::{At, Cluster};
+use crate::failure::Exception;
+use client::Error;
+use protocol::client::alter_share_group_offsets::{
+    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
+};
+use protocol::client::delete_share_group_offsets::{
+    DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequestTopic,
+};
+use protocol::client::describe_share_group_offsets::{
+    DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
+};
+use protocol::client::share_group_describe::{DescribedGroup, ShareGroupDescribeRequest};
+use std::collections::BTreeMap;
+
+/// A field is `None` until the broker knows it.
+#[derive(Clone, Copy, Debug)]
+pub struct ShareOffset {
+    pub start: Option<i64>,
+    pub leader_epoch: Option<i32>,
+    pub lag: Option<i64>,
+}
+
+impl Cluster {
+    pub fn describe_share_group(&mut self, id: &str) -> Result<DescribedGroup<'static>, Exception> {
+        let request =
+            ShareGroupDescribeRequest { group_ids: vec![id.into()], include_authorized_operations: false };
+        self.ask("describeShareGroups", At::Group(id), |connection| {
+            let group = connection.call_highest(&request)?.groups.pop().ok_or(Error::Missing("group"))?;
+            Ok(row(group.error_code, group.error_message.as_deref())?.map(|()| group.into_owned()))
+        })?
+    }
+
+    /// Every share-partition that the group has state for.
+    pub fn share_offsets(&mut self, id: &str) -> Result<BTreeMap<PartitionName, ShareOffset>, Exception> {
+        let groups = vec![DescribeShareGroupOffsetsRequestGroup { group_id: id.into(), topics: None }];
+        let request = DescribeShareGroupOffsetsRequest { groups };
+        self.ask("describeShareGroupOffsets", At::Group(id), |connection| {
+            let group = connection.call_highest(&request)?.groups.pop().ok_or(Error::Missing("group"))?;
+            if let Err(exception) = row(group.error_code, group.error_message.as_deref())? {
+                return Ok(Err(exception));
+            }
+            let mut offsets = BTreeMap::new();
+            for topic in &group.topics {
+                for entry in &topic.partitions {
+                    // Kafka's client leaves out a partition with an error, too.
+                    if row(entry.error_code, entry.error_message.as_deref())?.is_err() {
+                        continue;
+                    }
+                    let start = Some(entry.start_offset).filter(|offset| *offset >= 0);
+                    let offset = ShareOffset {
+                        start,
+                        leader_epoch: start.map(|_| entry.leader_epoch).filter(|epoch| *epoch >= 0),
+                        lag: start.map(|_| entry.lag).filter(|lag| *lag >= 0),
+                    };
+                    offsets.insert((topic.topic_name.to_string(), entry.partition_index), offset);
+                }
+            }
+            Ok(Ok(offsets))
+        })?
+    }
+
+    /// Sets start offsets of an empty group, which is created if need be. Returns the first error.
+    pub fn alter_share_offsets(
+        &mut self,
+        id: &str,
+        offsets: &[(PartitionName, i64)],
+    ) -> Result<(), Exception> {
+        let topics = super::offsets::by_topic(offsets).into_iter().map(|(name, entries)| {
+            let partitions = entries.into_iter().map(|(partition_index, start_offset)| {
+                AlterShareGroupOffsetsRequestPartition { partition_index, start_offset }
+            });
+            AlterShareGroupOffsetsRequestTopic { topic_name: name.into(), partitions: partitions.collect() }
+        });
+        let request = AlterShareGroupOffsetsRequest { group_id: id.into(), topics: topics.collect() };
+        self.ask("alterShareGroupOffsets", At::Group(id), |connection| {
+            let response = connection.call_highest(&request)?;
+            let mut result = row(response.error_code, response.error_message.as_deref())?;
+            for entry in response.responses.iter().flat_map(|topic| &topic.partitions) {
+                result = result.and(row(entry.error_code, entry.error_message.as_deref())?);
+            }
+            Ok(result)
+        })?
+    }
+
+    /// Deletes an empty group's state for these topics: the result for each, or an error of the whole request.
+    pub fn delete_share_offsets(
+        &mut self,
+        id: &str,
+        topics: &[&str],
+    ) -> Result<BTreeMap<String, Result<(), Exception>>, Exception> {
+        let topics =
+            topics.iter().map(|name| DeleteShareGroupOffsetsRequestTopic { topic_name: (*name).into() });
+        let request = DeleteShareGroupOffsetsRequest { group_id: id.into(), topics: topics.collect() };
+        self.ask("deleteShareGroupOffsets", At::Group(id), |connection| {
+            let response = connection.call_highest(&request)?;
+            if let Err(exception) = row(response.error_code, response.error_message.as_deref())? {
+                return Ok(Err(exception));
+            }
+            let mut results = BTreeMap::new();
+            for topic in &response.responses {
+                results.insert(
+                    topic.topic_name.to_string(),
+                    row(topic.error_code, topic.error_message.as_deref())?,
+                );
+            }
+            Ok(Ok(results))
+        })?
+    }
+}
