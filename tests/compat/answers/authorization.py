@@ -15,6 +15,7 @@ from typing import Any
 
 from caselib.codec import TABLE, ZERO_ID, encode_request
 from caselib.wire import Closed
+from groups import VERSIONS
 from requests import (
     BUILT,
     List,
@@ -27,6 +28,8 @@ from requests import (
     records,
     topic,
 )
+from share import stored, wait_for_coordinator
+from streams import joining
 
 Body = dict[str, Any]
 # Resource type, name, operation.
@@ -99,6 +102,30 @@ def group_rows() -> Iterator[Row]:
     yield "consumer_group_describe", "", {"group_ids": ["missing"]}, on_group(DESCRIBE, "missing")
 
 
+def share_rows() -> Iterator[Row]:
+    member = {"group_id": "s", "member_id": "nobody", "member_epoch": 5, "subscribed_topic_names": ["t"]}
+    yield "share_group_heartbeat", "", member, on_group(READ, "s") + on_topic(DESCRIBE)
+    yield "share_group_describe", "", {"group_ids": ["s"]}, on_group(DESCRIBE, "s")
+    absent = named(topic_name="t", partitions=[{"partition_index": 9}])
+    yield "share_fetch", "", {**member, "max_records": 1, "batch_size": 1, "topics": absent}, on_group(READ, "s") + on_topic(READ)
+    yield "share_acknowledge", "", {**member, "share_session_epoch": 1, "member_id": "other", "topics": absent}, on_group(READ, "s")
+    wanted = {"groups": [{"group_id": "s", "topics": named(topic_name="t", partitions=[0])}]}
+    yield "describe_share_group_offsets", "", wanted, on_group(DESCRIBE, "s") + on_topic(DESCRIBE)
+    yield "alter_share_group_offsets", "", {"group_id": "altered", "topics": absent}, on_group(READ, "altered") + on_topic(READ)
+    yield "delete_share_group_offsets", "", {"group_id": "altered", "topics": absent}, on_group(DELETE, "altered") + on_topic(READ)
+    yield "find_coordinator", "share", {"key": "s", "key_type": 2, "coordinator_keys": ["s:AAAAAAAAAAAAAAAAAAAAAg:0"]}, cluster(CLUSTER_ACTION)
+    for api in VERSIONS:
+        if "share_group_state" in api:
+            yield api, "", stored("stored", "t"), cluster(CLUSTER_ACTION)
+
+
+def streams_rows() -> Iterator[Row]:
+    join = joining("app", source="missing")
+    yield "streams_group_heartbeat", "", join, on_group(READ, "app") + on_topic(DESCRIBE, "missing")
+    yield "streams_group_describe", "", {"group_ids": ["app"]}, on_group(DESCRIBE, "app") + on_topic(DESCRIBE, "missing")
+    yield "streams_group_topology_description_update", "", {**join, "topology_description": {}}, on_group(READ, "app")
+
+
 def transaction_rows() -> Iterator[Row]:
     write, look = [(TRANSACTION, "x", WRITE)], [(TRANSACTION, "x", DESCRIBE)]
     who = {"transactional_id": "x", "producer_id": 999_999, "producer_epoch": 0}
@@ -140,6 +167,8 @@ def broker_rows() -> Iterator[Row]:
     yield "list_config_resources", "", {"resource_types": [16]}, cluster(DESCRIBE_CONFIGS)
     yield "describe_delegation_token", "", {"owners": []}, []
     yield "push_telemetry", "", {}, []
+    yield from share_rows()
+    yield from streams_rows()
 
 
 def shared_rows() -> Iterator[Row]:
@@ -338,7 +367,7 @@ def build() -> list[Any]:
 
     x.call("create_topics", 7, "set-up", create(topic("t", 2)))
     for label, *step in (("topic", "ready", ["t"]), ("producer ids", "ids"), ("groups", "coordinator"), ("transactions", "transactions"),
-                         ("ACLs", "function", partial(grant, rights))):
+                         ("share groups", "function", wait_for_coordinator), ("ACLs", "function", partial(grant, rights))):
         x.add(f"wait for {label}", *step)
     listed = {"api_versions", "create_delegation_token", *LOGIN}
     for is_controller, rows in ((False, [*broker_rows(), *shared_rows()]), (True, list(controller_rows()))):
@@ -354,6 +383,6 @@ def build() -> list[Any]:
                 for column, user in columns.items():
                     words = ["controller" * is_controller, api, f"v{version}", label]
                     x.add(f"{' '.join(filter(None, words))}: {column}", "function", partial(call, is_controller, user, api, version, body))
-    assert BUILT <= {TABLE.key[api] for api in listed}, "an API has no row"
+    assert set(VERSIONS) <= listed and BUILT <= {TABLE.key[api] for api in listed}, "an API has no row"
     add_tokens(x, rights)
     return list(x.steps)

@@ -12,7 +12,7 @@ SERVED = {"produce": (3, 13), "fetch": (4, 18), "list_offsets": (1, 11), "metada
           "offset_commit": (2, 10), "offset_fetch": (1, 10), "offset_delete": (0, 0), "describe_groups": (0, 6), "list_groups": (0, 5),
           "delete_groups": (0, 3), "consumer_group_heartbeat": (0, 1), "consumer_group_describe": (0, 1), "delete_records": (0, 2),
           **administration.SERVED}
-# What ApiVersions lists on a client's listener as long as the rest is not built. The comparison leaves Kafka's other rows out.
+# With those of the list `groups`, what ApiVersions lists on a client's listener.
 BUILT = {TABLE.key[api] for api in [
     *SERVED, "alter_configs", "create_partitions", "elect_leaders", "alter_partition_reassignments",
     "list_partition_reassignments", "describe_quorum", "update_features", "unregister_broker", "add_raft_voter",

@@ -42,9 +42,7 @@ func overview() {
 	versions := broker.Raw()
 	served := map[string][]int16{}
 	for _, key := range versions.ApiKeys {
-		if name := kmsg.NameForKey(key.ApiKey); !strings.Contains(name, "Share") && !strings.Contains(name, "Streams") {
-			served[fmt.Sprintf("%02d", key.ApiKey)] = []int16{key.MinVersion, key.MaxVersion}
-		}
+		served[fmt.Sprintf("%02d", key.ApiKey)] = []int16{key.MinVersion, key.MaxVersion}
 	}
 	show("ApiVersions")(served, nil)
 	show("Metadata")(admin.Metadata(ctx))

@@ -3,19 +3,19 @@
 use crate::cases::python;
 use crate::report::Report;
 use crate::{here, peer};
-use it::node::Node;
+use it::node::{Node, SHARE_STATE_ON_ONE_NODE};
 use std::process::Command;
 
 /// Settings that show in the answers.
 const NODE: [(&str, &str); 2] = [("num.partitions", "2"), ("socket.request.max.bytes", "104857600")];
 
 /// The lists, each sent to a fresh node.
-const LISTS: [&str; 3] = ["requests", "transactions", "authorization"];
+const LISTS: [&str; 4] = ["requests", "transactions", "authorization", "groups"];
 
 /// Hands over the settings of the node for a list.
 fn with_settings<T>(list: &str, more: &[(&str, &str)], run: impl FnOnce(&[(&str, &str)]) -> T) -> T {
     let named = ["node", "none", "describer", "owner", "renewer", "requester", "auditor"].map(String::from);
-    let users = named.into_iter().chain((0..64).map(|number| format!("user{number}")));
+    let users = named.into_iter().chain((0..96).map(|number| format!("user{number}")));
     let users: Vec<String> = users.map(|user| format!("user_{user}={user}")).collect();
     let plain = format!(
         "org.apache.kafka.common.security.plain.PlainLoginModule required username=node password=node {};",
@@ -38,10 +38,23 @@ fn with_settings<T>(list: &str, more: &[(&str, &str)], run: impl FnOnce(&[(&str,
         ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
         ("super.users", "User:ANONYMOUS;User:node"),
         ("delegation.token.secret.key", "answers"),
+    ];
+    let coordinators = [
         ("offsets.topic.num.partitions", "4"),
         ("transaction.state.log.num.partitions", "4"),
+        ("share.coordinator.state.topic.num.partitions", "4"),
+        ("group.share.assignment.interval.ms", "0"),
+        ("group.share.assignor.offload.enable", "false"),
+        ("group.streams.assignment.interval.ms", "0"),
+        ("group.streams.assignor.offload.enable", "false"),
+        ("group.streams.initial.rebalance.delay.ms", "0"),
     ];
-    run(&[&NODE[..], if list == "authorization" { &secure } else { &[] }, more].concat())
+    let own = match list {
+        "authorization" => [&secure[..], &coordinators, &SHARE_STATE_ON_ONE_NODE].concat(),
+        "groups" => [&coordinators[..], &SHARE_STATE_ON_ONE_NODE].concat(),
+        _ => Vec::new(),
+    };
+    run(&[&NODE[..], &own, more].concat())
 }
 
 /// Compares, or with `record` writes the tables anew; the name of a list takes that one alone, another word is the beginning

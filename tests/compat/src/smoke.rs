@@ -1,17 +1,14 @@
 //! The smoke programs of `peer/smoke` against the binary: every client library and kcat, step by step, in the request versions
-//! that each takes by itself; what they ask of the admin APIs too. Steps that need what is not built are left out by their titles.
+//! that each takes by itself; what they ask of the admin APIs too.
 //!
 //! With the first word `scram` they use SASL_SSL, with `mtls` a client certificate; both as a user who has ACLs and is no super user.
 
 use crate::here;
 use crate::report::Report;
 use crate::secured::{SCRAM, data, scram_env};
-use it::node::Node;
+use it::node::{Node, SHARE_STATE_ON_ONE_NODE};
 use std::net::SocketAddr;
 use std::process::Command;
-
-/// Words in the titles of steps that need share groups.
-const NOT_BUILT: &str = "share|of all types";
 
 const PROGRAMS: [&str; 9] =
     ["kcat", "aiokafka", "confluent", "kafka-python", "java", "franz", "sarama", "kafkajs", "platformatic"];
@@ -26,7 +23,8 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
     }
     let mut report = Report::new("smoke");
     for (shards, backend) in WAYS.iter().take(if is_full { WAYS.len() } else { 1 }) {
-        let node = Node::up("smoke", &[("corelog.shards", shards), ("corelog.runtime", backend)]);
+        let way = [("corelog.shards", *shards), ("corelog.runtime", *backend)];
+        let node = Node::up("smoke", &[way, SHARE_STATE_ON_ONE_NODE].concat());
         for program in programs(only) {
             report.check(&format!("{program} {shards} shards {backend}"), || {
                 smoke(program, node.address(), &[])
@@ -55,7 +53,7 @@ fn run_secured(login: &str, only: &[&str]) -> u32 {
         ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
         ("super.users", "User:ANONYMOUS"),
     ];
-    let node = Node::up("smoke", &settings);
+    let node = Node::up("smoke", &[&settings[..], &SHARE_STATE_ON_ONE_NODE].concat());
     node.tool(
         "configs --alter --entity-type users --entity-name app --add-config SCRAM-SHA-512=[password=app]",
     );
@@ -74,7 +72,6 @@ fn smoke(program: &str, address: SocketAddr, env: &[(&str, String)]) -> Result<S
     let out = Command::new(here().join("peer/clients"))
         .args(["smoke", program, &address.to_string()])
         .envs(env.iter().cloned())
-        .env("SKIP_STEPS", NOT_BUILT)
         // For a machine with much else to do: of a step, and of a program.
         .envs([("STEP_SECONDS", "120"), ("CAP", "900")])
         .output()

@@ -1,9 +1,9 @@
 //! Public test suites of clients, unchanged from their packages: the tests named in `suites/`, which are those that pass on
-//! Apache Kafka 4.4.0 and want nothing that is not served yet.
+//! Apache Kafka 4.4.0.
 
 use crate::here;
 use crate::report::Report;
-use it::node::Node;
+use it::node::{Node, SHARE_STATE_ON_ONE_NODE};
 use std::process::Command;
 
 /// Each by its list: the suite, and the protocol that its consumers speak where it can be told.
@@ -13,7 +13,8 @@ const SUITES: [(&str, &str, Option<&str>); 3] = [
     ("librdkafka-consumer", "librdkafka", Some("consumer")),
 ];
 /// What the suites count on; `kafka up` of the peer has the same.
-const NODE: [(&str, &str); 1] = [("num.partitions", "4")];
+const NODE: [(&str, &str); 3] =
+    [("num.partitions", "4"), SHARE_STATE_ON_ONE_NODE[0], SHARE_STATE_ON_ONE_NODE[1]];
 
 /// Runs the named suites, all by default. Returns how many failed.
 pub fn run(only: &[&str]) -> u32 {

@@ -1,20 +1,13 @@
 //! What ApiVersions answers, field by field, against what Apache Kafka 4.4.0 answered to the same bytes on both listeners
-//! (`data/api-versions-*.txt`), less the APIs that are not built.
+//! (`data/api-versions-*.txt`).
 //!
 //! The answers are read here by hand, to the last byte, so that a fault of the codec cannot hide itself.
 
 use it::node::Node;
-use it::wire::{Outcome, ask, frame, from_hex};
+use it::wire::{Outcome, ask, from_hex};
 use std::net::SocketAddr;
 use std::path::Path;
 
-/// APIs that have to be listed on a listener of clients.
-const BUILT: &[i16] = &[
-    0, 1, 2, 3, 8, 9, 10, 11, 12, 13, 14, 15, 16, 18, 19, 20, 22, 23, 24, 25, 26, 27, 28, 32, 33, 37, 42, 43,
-    44, 45, 46, 47, 49, 55, 57, 60, 61, 64, 65, 66, 68, 69, 75, 80, 81, 94,
-];
-/// The same on the controller's listener.
-const BUILT_ON_CONTROLLER: &[i16] = &[18, 19, 20, 32, 43, 44, 45, 46, 60, 62, 63, 67];
 /// The cluster that was asked when the answers were recorded, and the one asked here.
 const CLUSTERS: (&[u8; 22], &[u8; 22]) = (b"MkU3OEVBNTcwNTJENDM2Qg", b"MkU3OEVBNTcwNTJENDM2Qk");
 
@@ -128,14 +121,8 @@ fn read(body: &[u8], version: i16) -> Answer {
     answer
 }
 
-/// Sends every recorded request of a listener and compares; `adapt` changes what was recorded, and what came. Returns what is listed.
-fn compare(
-    listener: &str,
-    address: SocketAddr,
-    built: &[i16],
-    adapt: impl Fn(&mut Answer, &mut Answer),
-) -> Vec<(i16, i16, i16)> {
-    let mut listed = None;
+/// Sends every recorded request of a listener and compares; `adapt` changes what was recorded, and what came.
+fn compare(listener: &str, address: SocketAddr, adapt: impl Fn(&mut Answer, &mut Answer)) {
     for case in cases(listener) {
         let mut request = case.request;
         if let Some(at) = request.windows(22).position(|part| part == CLUSTERS.0) {
@@ -148,12 +135,6 @@ fn compare(
             panic!("{listener} {}: no answer", case.name)
         };
         let mut have = read(&body, version);
-        if want.keys.len() > 1 {
-            let keys = listed.get_or_insert_with(|| have.keys.clone());
-            let missing: Vec<_> = built.iter().filter(|key| keys.iter().all(|k| k.0 != **key)).collect();
-            assert!(missing.is_empty(), "{listener} {}: not listed: {missing:?}", case.name);
-            want.keys.retain(|(key, ..)| keys.iter().any(|k| k.0 == *key));
-        }
         if let (Some(want), Some(have)) = (&mut want.finalized_epoch, &mut have.finalized_epoch) {
             // The offset of a metadata record, which depends on what has been written.
             assert!(*have > 0, "{listener} {}: epoch {have}", case.name);
@@ -162,33 +143,17 @@ fn compare(
         adapt(&mut want, &mut have);
         assert_eq!(have, want, "{listener} {}", case.name);
     }
-    listed.expect("there are cases with keys")
-}
-
-/// What Kafka lists and we do not is refused as an unknown key is.
-fn what_is_not_listed_closes(listener: &str, address: SocketAddr, listed: &[(i16, i16, i16)]) {
-    let all = cases(listener).remove(0);
-    for (key, _, max) in read(&all.answer[4..], 0).keys {
-        if !listed.iter().any(|(other, ..)| *other == key) {
-            // An empty client id, and zeros that would do for many a body.
-            let head = [key.to_be_bytes(), max.to_be_bytes(), [0, 0], [0, 1], [0, 0]].concat();
-            let outcome = ask(address, &frame(&[&head[..], &[0; 40]].concat()));
-            assert_eq!(outcome, Outcome::Closed, "{listener} key {key}");
-        }
-    }
 }
 
 #[test]
-fn every_version_answers_what_kafka_answers_less_what_is_not_built() {
+fn every_version_answers_what_kafka_answers_on_both_listeners() {
     let mut node = Node::format_standalone("api-versions", &[]);
     node.start();
     node.wait_until_it_serves();
     for address in [node.address(), node.external()] {
-        let listed = compare("broker", address, BUILT, |_, _| {});
-        what_is_not_listed_closes("broker", address, &listed);
+        compare("broker", address, |_, _| {});
     }
-    let listed = compare("controller", node.controller(), BUILT_ON_CONTROLLER, |_, _| {});
-    what_is_not_listed_closes("controller", node.controller(), &listed);
+    compare("controller", node.controller(), |_, _| {});
 }
 
 #[test]
@@ -200,6 +165,6 @@ fn a_quorum_in_the_properties_has_no_level_of_its_feature() {
         want.finalized.sort();
         have.finalized.sort();
     };
-    compare("broker", node.address(), BUILT, without);
-    compare("controller", node.controller(), BUILT_ON_CONTROLLER, without);
+    compare("broker", node.address(), without);
+    compare("controller", node.controller(), without);
 }
