@@ -14,7 +14,7 @@ LONG_ONLY="prometheus quotas suites kafka-tests appliance bench year"
 long_parts() {
   printf '%s\n' \
     sim:{node,groups,transactions,crashes,directories,cluster,share,bugs} \
-    it:{limits,group-crash,faults,kills-1,kills-2,glommio} \
+    it:{limits,group-crash,faults,kills-1,kills-2,queue,glommio} \
     cases:slow smoke:{all,scram,mtls} transactions:all \
     clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic} \
     programs:{pipeline,streams,connect,spring,flink,spark,debezium,mirror} \
@@ -133,6 +133,7 @@ long_part() {
     it:faults) CLUSTER_FULL=1 it --test cluster;;
     it:kills-*) CLUSTER_KILLS=500 CLUSTER_SEED=${2#kills-} it --test cluster kills_of_leaders;;
     # One test is about a kernel that rejects what glommio needs.
+    it:queue) QUEUE_KILLS=100 it --test cluster a_share_group;;
     it:glommio) CORELOG_RUNTIME=glommio it -- --skip refuses_io_uring;;
     smoke:scram | smoke:mtls) compat smoke "$2";;
     cases:* | smoke:* | transactions:*) compat "$1" --full;;

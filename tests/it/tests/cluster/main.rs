@@ -6,6 +6,7 @@ mod load;
 mod metrics;
 mod network;
 mod operator;
+mod queue;
 mod quorum;
 
 /// Where a test has to wait for the end of a session.
