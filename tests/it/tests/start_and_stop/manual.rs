@@ -1,4 +1,4 @@
-//! Runs every `sh` block of the README, the quick start and the migration page, in order.
+//! Runs every `sh` block of the README, the quick start and the pages on queues and migration, in order.
 //!
 //! A `text` block after it is the expected output: its lines must appear in that order, and `...` matches anything. Ports and
 //! Kafka's paths are replaced, the built binary stands in for `cargo run --release`, and `tests/run` only lists its parts.
@@ -25,6 +25,11 @@ fn the_readme_runs_as_printed() {
 #[test]
 fn the_quick_start_runs_as_printed() {
     Reader::new(consecutive_ports(), None).follow("docs/quickstart.md");
+}
+
+#[test]
+fn the_queue_example_runs_as_printed() {
+    Reader::new(consecutive_ports(), None).follow("docs/queues.md");
 }
 
 #[test]
