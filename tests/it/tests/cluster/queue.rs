@@ -182,12 +182,16 @@ fn printed(cluster: &Cluster) -> BTreeSet<Record> {
     text.lines().filter_map(record).collect()
 }
 
+/// The backlog depends on the machine, so the deadline is for each change of the lag.
 fn wait_until_drained(cluster: &Cluster, group: &str) {
-    eventually(&format!("{group} has no lag"), || {
-        std::thread::sleep(Duration::from_millis(200));
-        let table = cluster.tool("share-groups", &format!("--describe --group {group}")).ok()?;
-        (table.lines().filter(|line| line.ends_with(" 0")).count() == PARTITIONS).then_some(())
-    });
+    let mut table = String::new();
+    while table.lines().filter(|line| line.ends_with(" 0")).count() < PARTITIONS {
+        table = eventually(&format!("the lag of {group} changes from {table}"), || {
+            std::thread::sleep(Duration::from_millis(200));
+            let described = cluster.tool("share-groups", &format!("--describe --group {group}"));
+            described.ok().filter(|now| now.contains("LAG") && *now != table)
+        });
+    }
 }
 
 /// The load has no transactions, so every offset is a record.
