@@ -159,6 +159,8 @@ fn properties(id: u16, count: u16, first_port: u16, folder: &Path, protocol: &st
          offsets.topic.replication.factor={factor}\n\
          transaction.state.log.replication.factor={factor}\n\
          transaction.state.log.min.isr={min_isr}\n\
+         share.coordinator.state.topic.replication.factor={factor}\n\
+         share.coordinator.state.topic.min.isr={min_isr}\n\
          group.initial.rebalance.delay.ms=0\n\
          corelog.admin.listener={}\n\
          corelog.shards=1\n",

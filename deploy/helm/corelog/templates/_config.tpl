@@ -14,6 +14,8 @@
   "default.replication.factor" $replicas
   "min.insync.replicas" $isr
   "offsets.topic.replication.factor" $replicas
+  "share.coordinator.state.topic.replication.factor" $replicas
+  "share.coordinator.state.topic.min.isr" $isr
   "transaction.state.log.replication.factor" $replicas
   "transaction.state.log.min.isr" $isr -}}
 {{- if .Values.tls.secretName -}}
