@@ -31,7 +31,6 @@ struct Findings {
     /// Records that a start would remove.
     truncations: Vec<String>,
     changes: Vec<String>,
-    unserved: Vec<String>,
 }
 
 /// The report, and the exit code.
@@ -48,7 +47,6 @@ pub fn report(dirs: &[&Path]) -> (String, u8) {
     for (what, lines) in [
         ("A node would not start", &found.refusals),
         ("What a start changes", &found.changes),
-        ("Kept as it is, and not served", &found.unserved),
         ("Warning: a start would truncate records. Copy these directories first", &found.truncations),
     ] {
         if !lines.is_empty() {
@@ -114,7 +112,6 @@ fn look(dirs: &[&Path], found: &mut Findings) -> Result<(), String> {
         changes(dir, log_dir, &examined.image, found);
     }
     missing(&examined.image, first.node_id, &partitions, found);
-    unserved(&examined.image, found);
     Ok(())
 }
 
@@ -328,13 +325,6 @@ fn torn_from(name: &DirName, found: &LogDir, image: &Image) -> Option<Offset> {
     let is_synced = image.topic_config(&name.topic)?.get("flush.messages").is_some_and(|it| it.trim() == "1");
     let hw = of(&found.high_watermarks, name).filter(|_| is_synced && found.clean_shutdown.is_none())?;
     Some(hw.max(of(&found.recovery_points, name).unwrap_or_default()))
-}
-
-/// What the cluster has that is not built here yet.
-fn unserved(image: &Image, found: &mut Findings) {
-    if !image.tokens.is_empty() {
-        found.unserved.push(format!("{} delegation tokens", image.tokens.len()));
-    }
 }
 
 #[cfg(test)]
