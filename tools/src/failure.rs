@@ -325,7 +325,9 @@ fn text_of(code: ErrorCode) -> &'static str {
         ErrorCode::ShareSessionNotFound => "The share session was not found.",
         ErrorCode::InvalidShareSessionEpoch => "The share session epoch is invalid.",
         ErrorCode::GroupMaxSizeReached => "The group has reached its maximum size.",
-        ErrorCode::InconsistentGroupProtocol => "The group is of another type, or its members use another protocol.",
+        ErrorCode::InconsistentGroupProtocol => {
+            "The group is of another type, or its members use another protocol."
+        }
         ErrorCode::DuplicateVoter => "The voter is already part of the set of voters.",
         ErrorCode::VoterNotFound => "The voter is not part of the set of voters.",
         _ => "The server experienced an unexpected error when processing the request.",

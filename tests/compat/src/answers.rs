@@ -6,8 +6,12 @@ use crate::{here, peer};
 use it::node::{Node, SHARE_STATE_ON_ONE_NODE};
 use std::process::Command;
 
-/// Settings that show in the answers.
-const NODE: [(&str, &str); 2] = [("num.partitions", "2"), ("socket.request.max.bytes", "104857600")];
+/// Settings that show in the answers. The records have old timestamps, so retention must not start during a list.
+const NODE: [(&str, &str); 3] = [
+    ("num.partitions", "2"),
+    ("socket.request.max.bytes", "104857600"),
+    ("log.initial.task.delay.ms", "3600000"),
+];
 
 /// The lists, each sent to a fresh node.
 const LISTS: [&str; 4] = ["requests", "transactions", "authorization", "groups"];

@@ -257,11 +257,7 @@ impl Client {
             let batches = ranges(offsets).map(|(first_offset, last_offset, acknowledge_types)| {
                 fetch::AcknowledgementBatch { first_offset, last_offset, acknowledge_types }
             });
-            fetch::FetchPartition {
-                partition_index: *index,
-                acknowledgement_batches: batches.collect(),
-                ..Default::default()
-            }
+            fetch::FetchPartition { partition_index: *index, acknowledgement_batches: batches.collect() }
         });
         let version = pick(&mut self.rng, &[1, 2, 2]);
         let request = ShareFetchRequest {
