@@ -24,7 +24,7 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
     let mut report = Report::new("smoke");
     for (shards, backend) in WAYS.iter().take(if is_full { WAYS.len() } else { 1 }) {
         let way = [("corelog.shards", *shards), ("corelog.runtime", *backend)];
-        let node = Node::up("smoke", &[way, SHARE_STATE_ON_ONE_NODE].concat());
+        let node = start(&way);
         for program in programs(only) {
             report.check(&format!("{program} {shards} shards {backend}"), || {
                 smoke(program, node.address(), &[])
@@ -53,7 +53,7 @@ fn run_secured(login: &str, only: &[&str]) -> u32 {
         ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
         ("super.users", "User:ANONYMOUS"),
     ];
-    let node = Node::up("smoke", &[&settings[..], &SHARE_STATE_ON_ONE_NODE].concat());
+    let node = start(&settings);
     node.tool(
         "configs --alter --entity-type users --entity-name app --add-config SCRAM-SHA-512=[password=app]",
     );
@@ -66,6 +66,11 @@ fn run_secured(login: &str, only: &[&str]) -> u32 {
 
 fn programs<'a>(only: &'a [&str]) -> impl Iterator<Item = &'static str> + 'a {
     PROGRAMS.into_iter().filter(|name| only.is_empty() || only.contains(name))
+}
+
+/// kcat cannot create topics, and its two group members need a partition each.
+fn start(settings: &[(&str, &str)]) -> Node {
+    Node::up("smoke", &[settings, &SHARE_STATE_ON_ONE_NODE, &[("num.partitions", "4")]].concat())
 }
 
 fn smoke(program: &str, address: SocketAddr, env: &[(&str, String)]) -> Result<String, String> {
