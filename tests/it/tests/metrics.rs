@@ -131,9 +131,12 @@ fn the_queries_of_well_known_dashboards_find_their_series() {
     }
 }
 
-/// What Kafka has only once something has failed, and what the rules that Strimzi ships leave out, or spell otherwise than the example of the
-/// exporter.
-const BESIDE: [&str; 8] = [
+/// What Kafka has only once something has failed or a share consumer has fetched, and what the rules that Strimzi ships leave out, or spell
+/// otherwise than the example of the exporter.
+const BESIDE: [&str; 11] = [
+    "kafka_server_brokertopicmetrics_totalshare",
+    "kafka_server_delayedsharefetchmetrics_",
+    "kafka_server_share_coordinator_metrics_",
     "kafka_server_app_info_",
     "kafka_server_transaction_coordinator_metrics_",
     "kafka_server_brokertopicmetrics_failed",
