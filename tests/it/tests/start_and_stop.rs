@@ -192,7 +192,7 @@ fn a_cpu_that_is_not_there_is_refused_with_those_that_are() {
 fn what_is_set_without_effect_is_named_at_the_start() {
     let settings = [
         ("num.io.threads", "9"),
-        ("group.share.max.size", "7"),
+        ("remote.log.storage.manager.class.path", "libs"),
         ("sasl.kerberos.kinit.cmd", "kinit"),
         ("my.key", "1"),
     ];
@@ -203,7 +203,7 @@ fn what_is_set_without_effect_is_named_at_the_start() {
     let log = node.log();
     for said in [
         "msg=\"settings have no effect in Corelog\" keys=num.io.threads,sasl.kerberos.kinit.cmd",
-        "msg=\"settings have no effect: their feature is not implemented\" keys=group.share.max.size",
+        "msg=\"settings have no effect: their feature is not implemented\" keys=remote.log.storage.manager.class.path",
         "msg=\"unknown setting\" key=my.key",
     ] {
         assert!(log.contains(said), "{said}: {log}");
