@@ -340,7 +340,14 @@ impl Model {
         }
     }
 
-    fn audit_partition(&mut self, topic: usize, part: i32, log: LogSeen, least: Option<&Least>, wall: i64) {
+    fn audit_partition(
+        &mut self,
+        topic: usize,
+        part: i32,
+        mut log: LogSeen,
+        least: Option<&Least>,
+        wall: i64,
+    ) {
         let name = format!("{}-{part}", self.topics[topic].name);
         self.audit_start(topic, part, &log, least, wall);
         let mut lanes: Map<u64, u64> = Map::default();
@@ -361,6 +368,8 @@ impl Model {
             if let Some(first) = missing.first() {
                 panic!("{name}: the record at {first} is gone, the log ends at {}", log.end);
             }
+            // A client can see the new log start before the deleted segment has been renamed.
+            log.holes.retain(|(_, end)| *end > entry.start);
             assert_eq!(log.holes, entry.holes, "{name}: holes come from crashes of the machine");
             return;
         };
