@@ -282,7 +282,6 @@ impl Model {
             }
         }
         entry.start = start;
-        entry.holes.retain(|(_, end)| *end > start);
     }
 
     /// Takes in batches that a consumer was given for `from`; answers where to go on. A batch that is not whole ends them.
@@ -340,14 +339,7 @@ impl Model {
         }
     }
 
-    fn audit_partition(
-        &mut self,
-        topic: usize,
-        part: i32,
-        mut log: LogSeen,
-        least: Option<&Least>,
-        wall: i64,
-    ) {
+    fn audit_partition(&mut self, topic: usize, part: i32, log: LogSeen, least: Option<&Least>, wall: i64) {
         let name = format!("{}-{part}", self.topics[topic].name);
         self.audit_start(topic, part, &log, least, wall);
         let mut lanes: Map<u64, u64> = Map::default();
@@ -368,8 +360,6 @@ impl Model {
             if let Some(first) = missing.first() {
                 panic!("{name}: the record at {first} is gone, the log ends at {}", log.end);
             }
-            // A client can see the new log start before the deleted segment has been renamed.
-            log.holes.retain(|(_, end)| *end > entry.start);
             assert_eq!(log.holes, entry.holes, "{name}: holes come from crashes of the machine");
             return;
         };
@@ -407,5 +397,6 @@ impl Model {
         }
         // Files go after the start has moved, and may be there again.
         entry.start = log.start;
+        entry.holes.retain(|(_, end)| *end > log.start);
     }
 }
