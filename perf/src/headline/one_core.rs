@@ -1,7 +1,7 @@
 //! The rows with one server on one CPU and the generator on the other.
 //!
 //! One Kafka serves all of them. It is warmed further on each workload right before its rounds, and its topics are deleted after
-//! each round. Corelog and the bare server start anew for each round, so that the disk holds the data of one round at a time.
+//! each round. Corelog and the bare server restart for each round, so that the disk holds the data of one round at a time.
 
 use std::fs;
 use std::io;

@@ -40,7 +40,7 @@ pub fn to_request(request: &Request, version: i16, code: ErrorCode) -> Response 
     match request {
         Request::Join(_) => Response::Join(classic::refusal(version, "", code)),
         Request::Sync(_) => Response::Sync(SyncGroupResponse { error_code: number, ..Default::default() }),
-        // Nobody is put out of a group because it is still being read.
+        // A member must not leave its group because the coordinator is still loading.
         Request::Heartbeat(_) if code == ErrorCode::CoordinatorLoadInProgress => {
             Response::Heartbeat(HeartbeatResponse::default())
         }

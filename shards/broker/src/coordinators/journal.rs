@@ -248,8 +248,8 @@ impl Journal {
         self.appended.iter().find(|batch| batch.body > from).map(|batch| batch.first)
     }
 
-    /// A write and all behind it are taken back; [`Journal::undone`] has the answers that have waited for them. The deferred actions
-    /// that have are dropped.
+    /// Rolls back a write and all later ones. [`Journal::undone`] has the responses that waited for them; their deferred
+    /// actions are dropped.
     pub fn take_back(&mut self, from: WriteId) {
         self.deferred.retain(|(behind, _)| *behind < from);
         self.growing.take_if(|batch| batch.first >= from);

@@ -1,4 +1,4 @@
-//! How many groups and coordinators there are, for whoever looks at the node.
+//! Counts of groups and coordinators, for the metrics.
 
 use std::ops::Bound;
 

@@ -291,7 +291,7 @@ impl Shares {
         Ok(None)
     }
 
-    /// The same, created anew if it is absent or stale.
+    /// The same, created if it is absent or stale.
     fn open(
         &mut self,
         turn: &mut Turn<'_>,

@@ -123,7 +123,7 @@ fn log_start(rig: &mut Rig) -> i64 {
     rig.ask(7, &request).topics[0].partitions[0].offset
 }
 
-/// Hands the persister of core 0 an Initialize whose response nobody waits for.
+/// Hands the persister of core 0 an Initialize whose response is ignored.
 fn persist(rig: &mut Rig, group: &str, partition: i32) {
     let key = SharePartitionKey { group: group.into(), topic: uuid(TOPIC), partition };
     let request =

@@ -32,7 +32,7 @@ use crate::partitions::{Again, Operation, Partitions};
 const ASSIGNED_CHECK_MS: i64 = 100;
 
 impl Partitions {
-    /// Somebody wants a partition to lie in a log dir. `None` when the answer comes later.
+    /// Handles a request to move a partition to a log dir. `None` when the response comes later.
     pub(in crate::partitions) fn move_log(
         &mut self,
         now: Now,
@@ -54,7 +54,7 @@ impl Partitions {
         None
     }
 
-    /// Somebody wants partitions that are not here to begin in these log dirs.
+    /// Records the preferred log dirs of partitions that this broker does not have yet.
     pub fn prefer(&mut self, wanted: &[(Arc<str>, i32, u16)]) {
         self.moves.prefer(wanted);
     }
@@ -220,7 +220,7 @@ impl Partitions {
         });
     }
 
-    /// Whether something is to be tried again that works on files of the log.
+    /// Whether a retry that touches the log's files is pending.
     fn has_trouble(&self, key: PartitionKey) -> bool {
         self.again.iter().any(|(other, what)| *other == key && !matches!(what, Again::Work(_)))
     }
@@ -504,7 +504,7 @@ impl Partitions {
         self.release(now, node, key, effects);
         self.tell_place(node, key, to);
         self.check_writable(now, node, key, effects);
-        // Somebody may want it elsewhere by now.
+        // A newer request may have named another log dir.
         self.step_move(now, node, key, effects);
     }
 
