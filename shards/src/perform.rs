@@ -81,6 +81,10 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.events.push(Event::CacheChecked { token, cached: cached.collect() });
             }
             Effect::Job { queue: lane, job } => self.jobs.run(lane, job),
+            Effect::Store { token, .. } => {
+                self.events
+                    .push(Event::Store { token, result: Err(storage::store::StoreError::Unavailable) });
+            }
             Effect::Mesh { to, message } if to == self.channels.me() => {
                 self.events.push(Event::Mesh { from: to, message });
             }

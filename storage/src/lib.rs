@@ -16,9 +16,11 @@ pub mod lookup;
 pub mod meta_properties;
 pub mod names;
 pub mod producers;
+pub mod remote;
 pub mod search;
 pub mod segment;
 pub mod snapshot;
+pub mod store;
 pub mod txn_index;
 pub mod work;
 

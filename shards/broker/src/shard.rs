@@ -313,6 +313,7 @@ impl Machine for Shard {
                 requests.on_cache_checked(&mut turn, token, cached);
             }
             Event::Job(done) => self.on_job(now, done, effects),
+            Event::Store { .. } => {}
             Event::Mesh { from, message } => self.on_mesh(now, from, message, effects),
             Event::PeerRequest { from, token, .. } => {
                 effects.push(Effect::PeerResponse { to: from, token, result: Err(PeerError::Unsupported) });

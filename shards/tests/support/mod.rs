@@ -298,6 +298,7 @@ impl Machine for TestMachine {
                     Err(other) => panic!("{other:?}"),
                 }
             }
+            Event::Store { .. } => panic!("no request is sent to the store"),
             Event::Dialed { .. } => panic!("nobody dials"),
             Event::CacheChecked { .. } => panic!("nobody asks"),
             Event::PeerRequest { from, token, request } => {

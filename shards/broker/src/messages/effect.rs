@@ -11,6 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use metadata::config::dynamic::Layers;
 use protocol::compress::Scratch;
+use storage::store::StoreRequest;
 use storage::{Disk, FileRef};
 
 use super::ids::{ConnId, CoreId, Token};
@@ -108,6 +109,11 @@ pub enum Effect {
     Job {
         queue: JobQueue,
         job: Job,
+    },
+    /// A request to the remote store; completes with `Event::Store`.
+    Store {
+        token: Token,
+        request: Box<StoreRequest>,
     },
     /// Sends a message to another core.
     Mesh {

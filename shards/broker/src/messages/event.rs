@@ -6,6 +6,7 @@
 use std::net::SocketAddr;
 
 use bytes::{Bytes, BytesMut};
+use storage::store::StoreResult;
 
 use super::ids::{ConnId, CoreId, ListenerId, Token};
 use super::io::IoResult;
@@ -49,6 +50,8 @@ pub enum Event {
     CacheChecked { token: Token, cached: Vec<bool> },
     /// Completes `Effect::Job`.
     Job(JobResult),
+    /// Completes `Effect::Store`.
+    Store { token: Token, result: StoreResult },
     /// A message from another core.
     Mesh { from: CoreId, message: Mesh },
     /// A Kafka request from a core of this node to the quorum's core.

@@ -583,7 +583,11 @@ impl Machine for Quorum {
                     self.read_done(*reading, result, effects);
                 }
             }
-            Event::Stop | Event::Mesh { .. } | Event::Job(_) | Event::CacheChecked { .. } => {}
+            Event::Stop
+            | Event::Mesh { .. }
+            | Event::Job(_)
+            | Event::CacheChecked { .. }
+            | Event::Store { .. } => {}
             Event::Moved { .. } | Event::Load { .. } => {}
         }
     }

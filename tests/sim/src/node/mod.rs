@@ -519,6 +519,9 @@ impl RunningNode {
                 events.push(Event::CacheChecked { token, cached: vec![self.hold.evictions; ranges.len()] });
             }
             Effect::Job { queue: lane, job } => self.job(queue, core, lane, job),
+            Effect::Store { token, .. } => {
+                events.push(Event::Store { token, result: Err(storage::store::StoreError::Unavailable) });
+            }
             Effect::Mesh { to, message } => {
                 self.note_question(&message);
                 self.seen.messages_count += 1;

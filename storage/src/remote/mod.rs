@@ -1,0 +1,193 @@
+//! The index of one partition's remote segments (KIP-405), built from the records of `__remote_log_metadata`.
+//!
+//! It holds the segments of every lineage and state, and knows nothing of the store or of who leads. Replicas roll at different
+//! offsets, so segments overlap after a change of leader: one is found by leader epoch and offset, and the later copy wins.
+//!
+//! Invariants:
+//! - A segment's state never moves back, so a repeated or late record changes nothing.
+//! - A segment costs at most 300 bytes, and no change moves more than a few of them in memory.
+
+pub mod records;
+mod segment;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+
+use protocol::{LeaderEpoch, Offset, Uuid};
+
+use crate::epochs::Epochs;
+use records::Change;
+pub use segment::{RemoteSegment, SegmentState};
+
+#[derive(Default, Debug)]
+pub struct RemoteLog {
+    /// Boxed, because a tree that grows at one end is only half full.
+    entries: BTreeMap<Position, Box<Entry>>,
+    bases: BTreeMap<Uuid, Offset>,
+    /// The segments in `CopyStarted` or `DeleteStarted`.
+    unfinished: BTreeSet<Position>,
+    finished_bytes: u64,
+    copies_count: u64,
+    is_loaded: bool,
+}
+
+/// A segment's base offset and id: its place in the index.
+type Position = (Offset, Uuid);
+
+#[derive(Debug)]
+struct Entry {
+    segment: RemoteSegment,
+    /// The highest `last` of this and all earlier entries. A search for an offset goes back only while this reaches it.
+    reach: Offset,
+    /// Higher for a copy that finished later.
+    copy_number: u64,
+}
+
+impl RemoteLog {
+    /// Whether the partition's metadata was read to its end. Until then nothing may be concluded from a missing segment.
+    #[must_use]
+    pub fn is_loaded(&self) -> bool {
+        self.is_loaded
+    }
+
+    pub fn set_loaded(&mut self) {
+        self.is_loaded = true;
+    }
+
+    /// Applies the next record. As in Kafka, one that names an unknown segment or an impossible transition is ignored.
+    pub fn apply(&mut self, change: Change) {
+        match change {
+            Change::Add(segment) => self.add(segment),
+            Change::Update { id, state, custom_metadata } => self.update(id, state, &custom_metadata),
+        }
+    }
+
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    #[must_use]
+    pub fn get(&self, id: Uuid) -> Option<&RemoteSegment> {
+        self.entries.get(&(*self.bases.get(&id)?, id)).map(|entry| &entry.segment)
+    }
+
+    /// The finished segment whose records of `epoch` include `offset`; of several, the later copy.
+    #[must_use]
+    pub fn segment_at(&self, epoch: LeaderEpoch, offset: Offset) -> Option<&RemoteSegment> {
+        self.reaching(offset)
+            .filter(|entry| {
+                entry.segment.is_finished() && entry.segment.last_of_epoch(epoch, offset).is_some()
+            })
+            .max_by_key(|entry| entry.copy_number)
+            .map(|entry| &entry.segment)
+    }
+
+    /// The segments of any state and lineage, by rising base offset.
+    pub fn segments(&self) -> impl DoubleEndedIterator<Item = &RemoteSegment> {
+        self.entries.values().map(|entry| &entry.segment)
+    }
+
+    /// The finished segments of any lineage, by rising base offset.
+    pub fn finished(&self) -> impl DoubleEndedIterator<Item = &RemoteSegment> {
+        self.segments().filter(|segment| segment.is_finished())
+    }
+
+    /// The finished segments of any lineage that end at or after `offset`, by rising base offset.
+    pub fn finished_from(&self, offset: Offset) -> impl Iterator<Item = &RemoteSegment> {
+        let first = self.reaching(offset).last().map_or(offset, |entry| entry.segment.base);
+        let segments = self.entries.range((first, Uuid::ZERO)..).map(|(_, entry)| &entry.segment);
+        segments.filter(move |segment| segment.is_finished() && segment.last >= offset)
+    }
+
+    /// The segments whose copy or deletion has started and not finished, by rising base offset.
+    pub fn unfinished(&self) -> impl Iterator<Item = &RemoteSegment> {
+        self.unfinished.iter().map(|position| &self.entries[position].segment)
+    }
+
+    /// The number and the total size of the finished segments of any lineage.
+    #[must_use]
+    pub fn finished_size(&self) -> (usize, u64) {
+        (self.entries.len() - self.unfinished.len(), self.finished_bytes)
+    }
+
+    /// The last copied offset of the log with these epochs.
+    #[must_use]
+    pub fn highest_copied(&self, epochs: &Epochs) -> Option<Offset> {
+        let known_from = epochs.entries().first()?.start;
+        let mut highest = None;
+        for entry in self.entries.values().rev() {
+            if entry.reach < known_from || Some(entry.reach) <= highest {
+                break;
+            }
+            if entry.segment.is_finished() && entry.segment.belongs_to(epochs) {
+                highest = highest.max(Some(entry.segment.last));
+            }
+        }
+        highest
+    }
+
+    /// Every entry that includes `offset`, and maybe some between them, by falling base offset.
+    fn reaching(&self, offset: Offset) -> impl Iterator<Item = &Entry> {
+        let entries = self.entries.range(..=(offset, Uuid([u8::MAX; 16]))).rev();
+        entries.map(|(_, entry)| &**entry).take_while(move |entry| entry.reach >= offset)
+    }
+
+    fn add(&mut self, segment: RemoteSegment) {
+        if segment.state != SegmentState::CopyStarted || self.bases.contains_key(&segment.id) {
+            return;
+        }
+        let position = (segment.base, segment.id);
+        let reach = self.reach_before(position).max(segment.last);
+        self.bases.insert(segment.id, segment.base);
+        self.unfinished.insert(position);
+        self.entries.insert(position, Box::new(Entry { segment, reach, copy_number: 0 }));
+        self.update_reaches(position, reach);
+    }
+
+    fn update(&mut self, id: Uuid, state: SegmentState, custom_metadata: &[u8]) {
+        let Some(&base) = self.bases.get(&id) else { return };
+        let position = (base, id);
+        let entry = self.entries.get_mut(&position).expect("every id has its entry");
+        let size_bytes = u64::from(entry.segment.size_bytes);
+        match (entry.segment.state, state) {
+            (SegmentState::CopyStarted, SegmentState::CopyFinished) => {
+                self.copies_count += 1;
+                entry.copy_number = self.copies_count;
+                self.finished_bytes += size_bytes;
+                self.unfinished.remove(&position);
+            }
+            (SegmentState::CopyStarted, SegmentState::DeleteStarted) => {}
+            (SegmentState::CopyFinished, SegmentState::DeleteStarted) => {
+                self.finished_bytes -= size_bytes;
+                self.unfinished.insert(position);
+            }
+            (SegmentState::DeleteStarted, SegmentState::DeleteFinished) => {
+                self.entries.remove(&position);
+                self.bases.remove(&id);
+                self.unfinished.remove(&position);
+                return self.update_reaches(position, self.reach_before(position));
+            }
+            _ => return,
+        }
+        entry.segment.state = state;
+        if !custom_metadata.is_empty() {
+            entry.segment.set_custom_metadata(custom_metadata);
+        }
+    }
+
+    fn reach_before(&self, position: Position) -> Offset {
+        self.entries.range(..position).next_back().map_or(Offset::NONE, |(_, entry)| entry.reach)
+    }
+
+    /// The entries up to `position` reach `reach`.
+    fn update_reaches(&mut self, position: Position, mut reach: Offset) {
+        for (_, entry) in self.entries.range_mut((Bound::Excluded(position), Bound::Unbounded)) {
+            reach = reach.max(entry.segment.last);
+            if entry.reach == reach {
+                break;
+            }
+            entry.reach = reach;
+        }
+    }
+}
