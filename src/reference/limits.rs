@@ -53,6 +53,7 @@ const SECTIONS: [(&str, &[Limit]); 6] = [
     ("Node and storage", &[
         ("Shards", "shards/src/cpus.rs", "SHARDS_MAX"),
         ("A decompressed batch that can be compacted", "storage/src/jobs/clean/filter.rs", "UNPACKED_BYTES_MAX"),
+        ("Records from remote storage in one Fetch response", "shards/broker/src/api/fetch/remote.rs", "RESPONSE_BYTES_MAX"),
         ("Log messages waiting for a slow reader", "src/log/writer.rs", "QUEUE_BYTES_MAX"),
         ("`server.log`, before it is rolled", "src/start_script.rs", "SERVER_LOG_BYTES_MAX"),
         ("Nodes of `corelog cluster start`", "src/cluster/local.rs", "NODES_MAX"),

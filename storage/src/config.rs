@@ -43,6 +43,19 @@ pub struct LogConfig {
     pub recent_batches_max: usize,
     /// Bytes behind the log end that count as resident in the page cache at most.
     pub resident_bytes: u64,
+    /// Set if older segments may be in remote storage (`remote.storage.enable`).
+    pub tiering: Option<Tiering>,
+}
+
+/// The settings of a tiered log (KIP-405).
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Tiering {
+    /// False with `remote.log.copy.disable`. Retention then treats the local segments as those of any log.
+    pub is_copying: bool,
+    /// Copied segments older than this are deleted locally; negative is never (`local.retention.ms`).
+    pub local_retention_ms: i64,
+    /// Copied segments are deleted locally while more than this stays; negative is never (`local.retention.bytes`).
+    pub local_retention_bytes: i64,
 }
 
 impl Default for LogConfig {
@@ -66,6 +79,7 @@ impl Default for LogConfig {
             producers_max: 1 << 20,
             recent_batches_max: 4096,
             resident_bytes: 64 << 20,
+            tiering: None,
         }
     }
 }

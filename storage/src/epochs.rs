@@ -88,6 +88,15 @@ impl Epochs {
         true
     }
 
+    /// Extends the epochs backwards. The entry must begin before the first one, in the same or an older epoch.
+    pub fn prepend(&mut self, entry: EpochStart) {
+        match self.entries.first_mut() {
+            Some(first) if first.epoch == entry.epoch => first.start = entry.start,
+            _ => self.entries.insert(0, entry),
+        }
+        self.changes += 1;
+    }
+
     /// Drops epochs that begin at or above `end`.
     pub fn truncate_from_end(&mut self, end: Offset) {
         let before = self.entries.len();

@@ -255,6 +255,13 @@ pub struct TopicCounts {
     /// Requests with acknowledgements for the topic.
     pub share_acknowledgements: u64,
     pub failed_share_acknowledgements: u64,
+    /// Reads of records from remote storage.
+    pub remote_fetches: u64,
+    pub failed_remote_fetches: u64,
+    pub remote_fetch_bytes: u64,
+    /// Restarts of a follower's log after a remote segment.
+    pub remote_rebuilds: u64,
+    pub failed_remote_rebuilds: u64,
 }
 
 /// The place of a topic among a core's counts, for as long as the topic is there.
@@ -573,6 +580,11 @@ impl TopicCounts {
         self.failed_share_fetches += other.failed_share_fetches;
         self.share_acknowledgements += other.share_acknowledgements;
         self.failed_share_acknowledgements += other.failed_share_acknowledgements;
+        self.remote_fetches += other.remote_fetches;
+        self.failed_remote_fetches += other.failed_remote_fetches;
+        self.remote_fetch_bytes += other.remote_fetch_bytes;
+        self.remote_rebuilds += other.remote_rebuilds;
+        self.failed_remote_rebuilds += other.failed_remote_rebuilds;
     }
 }
 

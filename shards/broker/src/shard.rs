@@ -313,7 +313,9 @@ impl Machine for Shard {
                 requests.on_cache_checked(&mut turn, token, cached);
             }
             Event::Job(done) => self.on_job(now, done, effects),
-            Event::Store { .. } => {}
+            Event::Store { token, result } => {
+                self.partitions.on_store(now, &mut self.node, token, result, effects);
+            }
             Event::Mesh { from, message } => self.on_mesh(now, from, message, effects),
             Event::PeerRequest { from, token, .. } => {
                 effects.push(Effect::PeerResponse { to: from, token, result: Err(PeerError::Unsupported) });

@@ -6,6 +6,7 @@
 pub mod boot;
 mod check;
 pub mod clean;
+pub mod copy;
 pub mod dir;
 pub mod disk;
 pub mod future;

@@ -138,7 +138,7 @@ pub(super) struct Files {
 const SNAPSHOT_BYTES_MAX: u64 = 256 << 20;
 
 impl Files {
-    fn list(disk: &dyn Disk, dir: &Path) -> io::Result<Self> {
+    pub fn list(disk: &dyn Disk, dir: &Path) -> io::Result<Self> {
         Ok(Self::of(dir, disk.list(dir)?))
     }
 
@@ -244,7 +244,7 @@ fn open(
     let mut end = segments.loaded.last().map_or(Offset::ZERO, |segment| segment.end);
 
     let first = segments.loaded.first().map_or(Offset::ZERO, |segment| segment.segment.base);
-    let mut log_start = start.max(first);
+    let log_start = start.max(first);
     if log_start > end {
         // Everything up to the start was deleted, and the end that went with it was lost.
         for base in std::mem::take(&mut files.bases) {
@@ -267,18 +267,23 @@ fn open(
         end = log_start;
         report.restarted = true;
     }
-    log_start = log_start.min(end);
+    let local_start = log_start.min(end);
+    // A tiered log starts before its first local segment, and its epochs do too (KAFKA-15351).
+    let log_start = match options.config.tiering {
+        Some(_) => start.max(Offset::ZERO).min(local_start),
+        None => local_start,
+    };
 
     let (mut epochs, mut epochs_written) = match epochs {
         Some(mut epochs) => {
             if options.is_replicated && !options.clean {
-                restore_first_epochs(disk, &segments, dir, log_start, &mut epochs)?;
+                restore_first_epochs(disk, &segments, dir, local_start, &mut epochs)?;
             }
             (epochs, true)
         }
-        None if effort == Effort::Look && end > log_start => return Ok(None),
+        None if effort == Effort::Look && end > local_start => return Ok(None),
         None => {
-            report.epochs_rebuilt = end > log_start;
+            report.epochs_rebuilt = end > local_start;
             (walk_epochs(disk, &segments, dir, end)?, false)
         }
     };
@@ -295,7 +300,7 @@ fn open(
         let has_gaps = options.config.has_gaps;
         distrust_missing_txnindexes(disk, &mut files, &mut segments, end, has_gaps, &mut report)?;
     }
-    let range = log_start..end;
+    let range = local_start..end;
     let replayed = replay::bring_producers_to_end(disk, &mut files, &mut segments, options, effort, range)?;
     let Some(replayed) = replayed else { return Ok(None) };
     report.producers_from = replayed.from;
@@ -344,11 +349,14 @@ fn checked_start(
     epochs: Option<&Epochs>,
     report: &mut OpenReport,
 ) -> Offset {
-    let start = options.log_start.unwrap_or(Offset::ZERO);
+    let is_tiered = options.config.tiering.is_some();
     let first = epochs.and_then(|epochs| epochs.entries().first()).zip(files.bases.first());
-    let Some(lower) = first.map(|(epoch, base)| epoch.start.max(*base)).filter(|lower| *lower < start) else {
-        return start;
+    let Some(start) = options.log_start else {
+        // The topic may have been tiered since the last checkpoint.
+        return first.filter(|_| is_tiered).map_or(Offset::ZERO, |(epoch, base)| epoch.start.min(*base));
     };
+    let lower = first.map(|(epoch, base)| if is_tiered { epoch.start } else { epoch.start.max(*base) });
+    let Some(lower) = lower.filter(|lower| *lower < start) else { return start };
     // After a clean stop the recovery point is the log end: two files then speak against one.
     if options.clean && lower < options.recovery_point && options.recovery_point < start {
         report.ignored_start = Some(start);

@@ -6,15 +6,26 @@
 use std::io;
 use std::path::Path;
 
+use bytes::Bytes;
 use protocol::Offset;
 
 use super::open::{OpenReport, OpenRules, open_log, remove_segment};
 use super::perform::ignore_missing;
 use super::unsynced::never_retried;
 use super::walk::Walk;
+use crate::epochs::Epochs;
 use crate::file::{Disk, OpenMode};
 use crate::log::Loaded;
 use crate::names;
+
+/// The state of a tiered log at the end of a remote segment.
+#[derive(Clone, Debug)]
+pub struct RemoteStart {
+    pub log_start: Offset,
+    pub epochs: Epochs,
+    /// The producer snapshot.
+    pub snapshot: Bytes,
+}
 
 /// Cuts the log in `dir` so that nothing at or above `to` is left, and opens what remains; a batch that holds `to` goes whole. No
 /// write or other work on this log may be under way; hand the result to `Log::reload`, and write the recovery point before
@@ -53,14 +64,35 @@ pub fn restart_log(
     start: Offset,
     options: &OpenRules,
 ) -> io::Result<(Loaded, OpenReport)> {
+    clear(disk, dir)?;
+    truncate_log(disk, dir, start, &OpenRules { log_start: Some(start), ..options.clone() })
+}
+
+/// The same for a log whose records before `local_start` are in remote storage. Its first segment is created last: until then a crash
+/// leaves an empty log at the old start, which drops the epochs and the snapshot.
+pub fn restart_tiered_log(
+    disk: &dyn Disk,
+    dir: &Path,
+    local_start: Offset,
+    start: &RemoteStart,
+    options: &OpenRules,
+) -> io::Result<(Loaded, OpenReport)> {
+    clear(disk, dir)?;
+    let mut epochs = start.epochs.clone();
+    epochs.truncate_from_start(start.log_start);
+    disk.write_whole(&names::segment_path(dir, local_start, names::SNAPSHOT), &start.snapshot)?;
+    disk.write_atomic(&dir.join(names::LEADER_EPOCHS), &epochs.encode())?;
+    truncate_log(disk, dir, local_start, &OpenRules { log_start: Some(start.log_start), ..options.clone() })
+}
+
+fn clear(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     remove_from(disk, dir, Offset::ZERO)?;
     for entry in disk.list(dir)? {
         if entry.name.ends_with(names::SNAPSHOT) || entry.name == names::LEADER_EPOCHS {
             disk.remove_file(&dir.join(&entry.name))?;
         }
     }
-    disk.sync_dir(dir)?;
-    truncate_log(disk, dir, start, &OpenRules { log_start: Some(start), ..options.clone() })
+    disk.sync_dir(dir)
 }
 
 /// Removes the segments that begin at or above `from`. Answers the last one that is left.

@@ -1,13 +1,15 @@
 //! What goes: retention by time, size and log start, DeleteRecords, truncation's result.
 //!
 //! Kafka's rules: only whole segments go, oldest first, and only below the high watermark; when the active one is due too,
-//! an empty one takes its place first.
+//! an empty one takes its place first. In a tiered log, local retention deletes only segments that have a finished copy, and leaves the
+//! log start where it is.
 
 use std::path::PathBuf;
 
 use protocol::{Now, Offset, Timestamp};
 
 use super::{Loaded, Log};
+use crate::remote::RemoteLog;
 use crate::segment::Segment;
 use crate::work::{DeleteSegments, Piece, Work};
 use crate::{names, snapshot};
@@ -44,11 +46,26 @@ impl Log {
     /// Gives up the segments that retention no longer keeps. The file work is in [`Log::next_work`].
     pub fn delete_old_segments(&mut self, now: Now) -> Deleted {
         let mut deleted = Deleted { below_start: self.delete_below_start(now), ..Deleted::default() };
-        if self.config.delete {
-            deleted.by_size = self.delete_by_size(now);
-            deleted.by_time = self.delete_by_time(now);
+        if self.config.delete && !self.is_copying() {
+            deleted.by_size = self.delete_by_size(now, self.config.retention_bytes, None);
+            deleted.by_time = self.delete_by_time(now, self.config.retention_ms, None);
         }
         deleted
+    }
+
+    /// Local retention: gives up the segments that are due and have a finished copy. An active segment that is due is rolled, so that
+    /// it can be copied.
+    pub fn delete_copied_segments(&mut self, now: Now, remote: &RemoteLog) -> Deleted {
+        let Some(tiering) = self.config.tiering.filter(|it| it.is_copying) else { return Deleted::default() };
+        Deleted {
+            by_size: self.delete_by_size(now, tiering.local_retention_bytes, Some(remote)),
+            by_time: self.delete_by_time(now, tiering.local_retention_ms, Some(remote)),
+            ..Deleted::default()
+        }
+    }
+
+    fn is_copying(&self) -> bool {
+        self.config.tiering.is_some_and(|tiering| tiering.is_copying)
     }
 
     /// The first segment with records dated more than a day ahead, and its largest timestamp. By record time nothing is due
@@ -119,31 +136,37 @@ impl Log {
 
     fn delete_below_start(&mut self, now: Now) -> usize {
         let start = self.log_start;
-        self.delete_while(now, |_, next| next.is_some_and(|base| base <= start))
+        self.delete_while(now, None, |_, next| next.is_some_and(|base| base <= start))
     }
 
-    fn delete_by_size(&mut self, now: Now) -> usize {
-        let keep = self.config.retention_bytes;
+    fn delete_by_size(&mut self, now: Now, keep: i64, remote: Option<&RemoteLog>) -> usize {
         let mut over = self.size_bytes() as i64 - keep;
         if keep < 0 || over < 0 {
             return 0;
         }
-        self.delete_while(now, |segment, _| {
+        self.delete_while(now, remote, |segment, _| {
             over -= i64::from(segment.written.size);
             over >= 0
         })
     }
 
-    fn delete_by_time(&mut self, now: Now) -> usize {
-        let keep = self.config.retention_ms;
+    fn delete_by_time(&mut self, now: Now, keep: i64, remote: Option<&RemoteLog>) -> usize {
         if keep < 0 {
             return 0;
         }
-        self.delete_while(now, |segment, _| now.wall.0.saturating_sub(segment.largest_timestamp().0) > keep)
+        self.delete_while(now, remote, |segment, _| {
+            now.wall.0.saturating_sub(segment.largest_timestamp().0) > keep
+        })
     }
 
-    /// Gives up segments from the front while `due` says so; it sees each one and the base of the next.
-    fn delete_while(&mut self, now: Now, mut due: impl FnMut(&Segment, Option<Offset>) -> bool) -> usize {
+    /// Gives up segments from the front while `due` says so; it sees each one and the base of the next. With `remote`, only
+    /// those that have a copy there.
+    fn delete_while(
+        &mut self,
+        now: Now,
+        remote: Option<&RemoteLog>,
+        mut due: impl FnMut(&Segment, Option<Offset>) -> bool,
+    ) -> usize {
         let mut count = 0;
         if self.is_replacing || self.is_held {
             // The names of their files are changing hands. That is over by the next time.
@@ -156,6 +179,12 @@ impl Log {
             let quiet = (segment.base < self.written_segment && upper < self.end) || self.planned.is_empty();
             let empty_last = next.is_none() && segment.tip.size == 0;
             if !quiet || empty_last || self.high_watermark < upper || !due(segment, next) {
+                break;
+            }
+            if remote.is_some_and(|remote| !self.is_copied(remote, segment.base..upper)) {
+                if next.is_none() {
+                    self.roll(now);
+                }
                 break;
             }
             count += 1;
@@ -184,7 +213,11 @@ impl Log {
         });
         let first = self.segments.front().expect("the active segment was rolled before it was given up").base;
         self.owe_delete(bases, begin);
-        self.move_log_start(first);
+        if remote.is_some() {
+            self.holes.retain(|hole| hole.end > first);
+        } else {
+            self.move_log_start(first);
+        }
         let kept_from = self.recent.partition_point(|batch| batch.base < first);
         self.recent.drain(..kept_from);
         self.spots.retain(|spot| spot.segment.base >= first);
@@ -192,7 +225,7 @@ impl Log {
         count
     }
 
-    fn move_log_start(&mut self, offset: Offset) -> bool {
+    pub(super) fn move_log_start(&mut self, offset: Offset) -> bool {
         if offset <= self.log_start {
             return false;
         }

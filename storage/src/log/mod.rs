@@ -4,7 +4,8 @@
 //! [`crate::lookup::Lookup`]). Knows no request, response, group or broker id, no other partition and no clock.
 //!
 //! Invariants:
-//! - `synced_end <= end <= planned_end`; `log_start <= end`; readers see nothing at or above `end`.
+//! - `synced_end <= end <= planned_end`; `log_start <= local_start <= high_watermark <= end`; readers see nothing at or
+//!   above `end`. The leader epochs describe the log from `log_start` on, also where its segments are only in remote storage.
 //! - Batches lie in the order they were planned in, without gaps; the next one begins where the last one planned ends.
 //! - Of the segments, all but the last planned one are never appended to again; every segment but those with planned
 //!   batches has `tip == written`.
@@ -17,6 +18,7 @@ pub mod moving;
 mod owed;
 mod read;
 mod rewind;
+mod tiered;
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
@@ -35,6 +37,7 @@ use crate::work::Work;
 pub use append::{AppendError, Placement, TakeBack};
 pub use keep::{AboveHighWatermark, Deleted};
 pub use read::{Located, ReadError, ReadRange, TimeAnswer, UpperBound};
+pub use tiered::{ClosedSegment, RemoteSpan};
 
 /// Part of a log that cannot be read: a gap where acknowledged records were.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -256,6 +259,8 @@ impl Log {
         active.stage = Stage::Active;
         active.complete = loaded.active_complete.then_some(active.written);
         log.written_segment = active.base;
+        log.high_watermark = log.local_start();
+        log.maybe_drop_remote();
         log
     }
 
@@ -275,9 +280,17 @@ impl Log {
     pub fn set_config(&mut self, config: LogConfig) {
         let has_gaps = config.has_gaps || self.config.has_gaps;
         self.config = LogConfig { has_gaps, ..config };
+        self.maybe_drop_remote();
     }
 
-    /// The first offset that is served.
+    /// A log that is not tiered, or no longer, starts with its local segments.
+    fn maybe_drop_remote(&mut self) {
+        if self.config.tiering.is_none() {
+            self.move_log_start(self.local_start());
+        }
+    }
+
+    /// The first offset that is served, from either tier.
     #[must_use]
     pub fn log_start(&self) -> Offset {
         self.log_start
@@ -329,7 +342,7 @@ impl Log {
     /// The high watermark of a log that was just opened. No snapshot says which aborted transactions end above it, and the cleaner
     /// would take them for committed.
     pub fn restore_high_watermark(&mut self, hw: Offset) {
-        self.on_high_watermark(hw.max(self.log_start).min(self.end));
+        self.on_high_watermark(hw.max(self.local_start()).min(self.end));
         for segment in &self.segments {
             let stable = segment.aborted.partition_point(|txn| txn.last < self.high_watermark);
             segment.aborted[stable..].iter().for_each(|txn| self.producers.hold_back(txn.first, txn.last));

@@ -74,7 +74,7 @@ pub enum TimeAnswer {
 /// Why nothing can be read at an offset.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ReadError {
-    /// Below the log start or above the log end.
+    /// Below the local log start or above the log end.
     OutOfRange,
     /// Inside a hole.
     Damaged,

@@ -6,9 +6,8 @@
 //! Whoever is no consumer (a replica id other than -1) sees up to the end of the log; -2 may ask a follower too.
 //!
 //! Versions: 2 isolation level (KIP-98); 4 leader epochs (KIP-320); 6 flexible; 7 largest timestamp (KIP-734); 8 earliest
-//! local offset (KIP-405); 9 end of remote storage (KIP-1005); 10 timeout (KIP-1075); 11 start of what is not yet in
+//! local offset (KIP-405); 9 end of remote storage (KIP-1005); 10 remote timeout (KIP-1075); 11 start of what is not yet in
 //! remote storage (KIP-1023).
-//! Not implemented: remote storage; the timeout is for it alone.
 
 use std::borrow::Cow;
 
@@ -25,7 +24,7 @@ use protocol::{ErrorCode, LeaderEpoch, Map, PartitionIndex, Timestamp, Uuid};
 use super::{Cx, Outcome};
 use crate::api::gather::Gather;
 use crate::messages::ids::PartitionKey;
-use crate::messages::partition::{PartitionRequest, ReadEnd, ShardResponse};
+use crate::messages::partition::{OffsetQuery, PartitionRequest, ReadEnd, ShardResponse};
 use crate::partitions::partition::no_offset;
 use crate::partitions::search::special;
 
@@ -74,12 +73,13 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 (Some(code), _) => drop(gather.fill(row, no_offset(code))),
                 (None, None) => drop(gather.fill(row, no_offset(ErrorCode::UnknownTopicOrPartition))),
                 (None, Some(key)) => {
-                    let ask = PartitionRequest::ListOffset {
+                    let ask = PartitionRequest::ListOffset(OffsetQuery {
                         timestamp: Timestamp(partition.timestamp),
                         end,
                         any_replica,
                         leader_epoch: LeaderEpoch(partition.current_leader_epoch),
-                    };
+                        timeout_ms: request.timeout_ms,
+                    });
                     if let Some(answer) = cx.ask_owner(row, key, ask) {
                         gather.fill(row, answer);
                     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use coordinator::Response;
 use coordinator::ask::Marker;
 use metadata::controller::Refusal;
@@ -44,21 +44,15 @@ pub enum PartitionRequest {
     },
     /// Plans a read.
     Fetch(FetchParams),
+    /// Reads the records of a fetch whose result was [`Alternative::Remote`]. The response comes within `remote.fetch.max.wait.ms`.
+    FetchRemote(FetchParams),
     /// Repeats a fetch whose plan led to a corrupt batch. The owner measures the hole first.
     FetchAfterCorruption {
         params: FetchParams,
         segment: SegmentId,
         position: u32,
     },
-    /// ListOffsets, for a timestamp or one of the special values.
-    ListOffset {
-        timestamp: Timestamp,
-        /// Offsets from here on are not visible to the requester.
-        end: ReadEnd,
-        /// A follower may respond too.
-        any_replica: bool,
-        leader_epoch: LeaderEpoch,
-    },
+    ListOffset(OffsetQuery),
     /// Advances the log start offset; -1 means the high watermark. The response waits until the new offset is durable and all live
     /// replicas have reached it, or until the deadline.
     DeleteRecords {
@@ -114,6 +108,28 @@ pub enum ReadEnd {
     HighWatermark,
     /// For replicas and tools.
     LogEnd,
+}
+
+/// One partition's part of a ListOffsets request.
+#[derive(Clone, Copy, Debug)]
+pub struct OffsetQuery {
+    /// A time, or one of the special values.
+    pub timestamp: Timestamp,
+    /// Offsets from here on are not visible to the requester.
+    pub end: ReadEnd,
+    /// A follower may respond too.
+    pub any_replica: bool,
+    pub leader_epoch: LeaderEpoch,
+    /// For a search in remote segments; 0 means `remote.list.offsets.request.timeout.ms`.
+    pub timeout_ms: i32,
+}
+
+impl OffsetQuery {
+    /// The query of a consumer without an isolation level.
+    #[must_use]
+    pub fn of_consumer(timestamp: Timestamp, leader_epoch: LeaderEpoch) -> Self {
+        Self { timestamp, end: ReadEnd::HighWatermark, any_replica: false, leader_epoch, timeout_ms: 0 }
+    }
 }
 
 /// One partition's part of a Fetch request.
@@ -183,7 +199,7 @@ pub enum ShardResponse {
     Notification(PartitionChange),
     /// The Produce request names the partition again. Only the later batch counts, and this one gets no entry in the response.
     Superseded,
-    /// Also for `PartitionRequest::FetchAfterCorruption`.
+    /// Also for `PartitionRequest::FetchRemote` and `FetchAfterCorruption`.
     Fetch(FetchResult),
     ListOffset {
         error: ErrorCode,
@@ -240,8 +256,7 @@ pub struct FetchResult {
     pub log_start: Offset,
     /// `None` when there is nothing to read yet.
     pub plan: Option<ReadRange>,
-    /// Set if the fetcher's log has diverged: the epoch and end offset up to which both logs agree.
-    pub diverging: Option<Box<(LeaderEpoch, Offset)>>,
+    pub alternative: Option<Box<Alternative>>,
     pub readiness: Readiness,
     /// For `read_committed`: the aborted transactions in the range.
     pub aborted: Option<Box<[AbortedTransaction]>>,
@@ -251,6 +266,31 @@ pub struct FetchResult {
     pub preferred: BrokerId,
     /// The bytes count against the leader's replication throttle.
     pub is_throttled: bool,
+}
+
+/// What a fetch gets in place of a read plan. Each of these completes it.
+pub enum Alternative {
+    /// The fetcher's log has diverged: the epoch and end offset up to which both logs agree.
+    Diverging(LeaderEpoch, Offset),
+    /// The records are in remote storage, for `PartitionRequest::FetchRemote` to read.
+    Remote,
+    /// Whole batches from remote storage, at least one.
+    RemoteRecords(Bytes),
+}
+
+impl FetchResult {
+    #[must_use]
+    pub fn is_remote(&self) -> bool {
+        matches!(self.alternative.as_deref(), Some(Alternative::Remote))
+    }
+
+    #[must_use]
+    pub fn remote_records(&self) -> Option<&Bytes> {
+        match self.alternative.as_deref() {
+            Some(Alternative::RemoteRecords(batches)) => Some(batches),
+            _ => None,
+        }
+    }
 }
 
 /// How a partition's result affects a fetch that may wait for `min_bytes`.

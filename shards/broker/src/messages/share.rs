@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use protocol::{ErrorCode, Mono, Offset, ProducerId};
 use storage::{FileRef, ReadRange};
 
@@ -150,9 +150,18 @@ impl Demand {
     }
 }
 
-/// Whole batches in the page cache, and the offsets in them that were acquired.
+/// What the positions of batches refer to.
+#[derive(Clone)]
+pub enum BatchSource {
+    /// A segment, in the page cache.
+    File(FileRef),
+    /// What was read from remote storage.
+    Memory(Bytes),
+}
+
+/// Whole batches, and the offsets in them that were acquired.
 pub struct Records {
-    pub file: FileRef,
+    pub source: BatchSource,
     pub position: u32,
     pub len: u32,
     pub deliveries: Vec<Delivery>,

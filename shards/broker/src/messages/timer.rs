@@ -41,6 +41,8 @@ pub enum Timer {
     /// Retries the verifications that a transaction coordinator was too busy for.
     RetryVerification,
     RetryOpen(PartitionKey),
+    /// The deadline, or the end of a pause, of a request that reads remote segments.
+    RemoteRead(Token),
     /// The next deadline of this partition's coordinator.
     Coordinator(PartitionKey),
     /// Retries the persister's request of this number.

@@ -84,6 +84,36 @@ impl Partition {
         }
     }
 
+    pub(super) fn log_deleted_local_segments(
+        &self,
+        now: Mono,
+        node: &mut Node,
+        deleted: Deleted,
+        effects: &mut Effects,
+    ) {
+        let reasons = [
+            (deleted.by_size, "local.retention.bytes exceeded"),
+            (deleted.by_time, "local.retention.ms exceeded"),
+        ];
+        for (count, reason) in reasons.into_iter().filter(|(count, _)| *count > 0) {
+            node.log_limiter.log(
+                now,
+                effects,
+                Level::Info,
+                "deleting local segments that are in remote storage",
+                || {
+                    vec![
+                        self.name_field(),
+                        self.epoch_field(),
+                        ("count", count.to_string()),
+                        ("local.start", self.log.local_start().to_string()),
+                        ("reason", reason.to_owned()),
+                    ]
+                },
+            );
+        }
+    }
+
     #[cold]
     pub(super) fn log_fenced_producer(
         &self,
@@ -107,7 +137,7 @@ impl Partition {
         });
     }
 
-    fn name_field(&self) -> (&'static str, String) {
+    pub(super) fn name_field(&self) -> (&'static str, String) {
         ("partition", DirName::current(&self.topic, self.key.partition))
     }
 }

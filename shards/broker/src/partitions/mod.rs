@@ -5,7 +5,8 @@
 //! knows neither connections nor who stands behind an `Requester`.
 //!
 //! `lifecycle` opens, closes and deletes logs; `replication` has the leader's and the follower's side; `maintenance` the background
-//! work. The files beside this one serve requests: `partition` and `writes` append, `reads` and `search` read, and `transactions` holds
+//! work; `remote` reads from remote storage.
+//! The files beside this one serve requests: `partition` and `writes` append, `reads` and `search` read, and `transactions` holds
 //! what waits for a coordinator.
 
 mod check;
@@ -17,6 +18,7 @@ mod page_cache;
 pub mod partition;
 pub mod reads;
 pub mod records;
+mod remote;
 pub mod replication;
 mod report;
 pub mod search;
@@ -29,17 +31,19 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use metadata::config::topic::TopicConfig;
 use protocol::{ErrorCode, Map, Mono, Now, Offset, Rng};
+use storage::config::Tiering;
 use storage::jobs::{hole_marks, perform};
 use storage::log::Hole;
 use storage::lookup::{Outcome, ReadWanted};
 use storage::names::DirName;
+use storage::remote::RemoteLog;
+use storage::remote::records::METADATA_TOPIC;
 use storage::work::{SyncPlan, Work};
 use storage::{Disk, LogConfig, SegmentId, TakeBack};
 
 use crate::admission::{Admission, Patience};
-use crate::node::{Identity, Node};
+use crate::node::{Identity, Node, TopicEntry};
 
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{CoreId, Issuer, PartitionKey, Requester, Token};
@@ -73,6 +77,9 @@ pub struct Partitions {
     pub verifications: verifications::Verifications,
     /// Partitions that begin to lead with transactions in doubt, likewise.
     pub in_doubt: Vec<PartitionKey>,
+    /// The remote segments of this shard's tiered partitions, whether their logs are open or not. Only `tiered/` changes them.
+    pub remote_logs: Map<PartitionKey, RemoteLog>,
+    remote_reads: remote::RemoteReads,
     /// Batches that wait for those answers.
     admission: Admission<transactions::Batch>,
     core: CoreId,
@@ -149,6 +156,8 @@ impl Partitions {
             fired: Vec::new(),
             verifications: verifications::Verifications::default(),
             in_doubt: Vec::new(),
+            remote_logs: Map::default(),
+            remote_reads: remote::RemoteReads::default(),
             admission: Admission::new(Patience::of(identity)),
             core,
             identity: Arc::clone(identity),
@@ -297,9 +306,11 @@ impl Partitions {
                 };
                 self.go_on(node, key, requester, step, effects)
             }
-            PartitionRequest::ListOffset { timestamp, end, any_replica, leader_epoch } => {
-                let step = Search::offset(partition, timestamp, end, any_replica, leader_epoch);
-                self.go_on(node, key, requester, step, effects)
+            PartitionRequest::FetchRemote(params) => {
+                self.fetch_remote(now, node, requester, key, params, effects)
+            }
+            PartitionRequest::ListOffset(query) => {
+                self.list_offset(now, node, requester, key, query, effects)
             }
             PartitionRequest::DeleteRecords { .. } if partition.log.is_held() => {
                 self.moves.delete_later(key, requester, ask);
@@ -641,10 +652,10 @@ fn absent(ask: &PartitionRequest, error: ErrorCode) -> ShardResponse {
         PartitionRequest::Produce { .. } | PartitionRequest::Rejected { .. } => {
             partition::refused(error, None)
         }
-        PartitionRequest::Fetch(_) | PartitionRequest::FetchAfterCorruption { .. } => {
-            ShardResponse::Fetch(FetchResult::error(error))
-        }
-        PartitionRequest::ListOffset { .. } => partition::no_offset(error),
+        PartitionRequest::Fetch(_)
+        | PartitionRequest::FetchRemote(_)
+        | PartitionRequest::FetchAfterCorruption { .. } => ShardResponse::Fetch(FetchResult::error(error)),
+        PartitionRequest::ListOffset(_) => partition::no_offset(error),
         PartitionRequest::DeleteRecords { .. } => partition::not_deleted(error),
         PartitionRequest::AlterLogDir { .. } => ShardResponse::AlterLogDir(match error {
             ErrorCode::NotLeaderOrFollower => ErrorCode::ReplicaNotAvailable,
@@ -684,7 +695,18 @@ pub fn damaged(partition: &Partition, hole: &Hole) -> Vec<(&'static str, String)
 }
 
 /// What a log needs of its topic's configs.
-fn log_config(config: &TopicConfig, node: &Node) -> LogConfig {
+fn log_config(topic: &TopicEntry, node: &Node) -> LogConfig {
+    let config = &topic.config;
+    let is_tiered = config.remote_storage_enable
+        && !config.is_compacted()
+        && !metadata::topics::is_internal(&topic.name)
+        && &*topic.name != METADATA_TOPIC;
+    let or_total = |local, total| if local == -2 { total } else { local };
+    let tiering = is_tiered.then(|| Tiering {
+        is_copying: !config.remote_log_copy_disable,
+        local_retention_ms: or_total(config.local_retention_ms, config.retention_ms),
+        local_retention_bytes: or_total(config.local_retention_bytes, config.retention_bytes),
+    });
     LogConfig {
         segment_bytes: config.segment_bytes().max(0) as u32,
         segment_ms: config.segment_ms_max(),
@@ -702,6 +724,7 @@ fn log_config(config: &TopicConfig, node: &Node) -> LogConfig {
         preallocate: config.preallocate,
         producers_max: node.identity.producers_max,
         producer_expiration_ms: i64::from(node.layers.settings.read::<i32>("producer.id.expiration.ms")),
+        tiering,
         ..LogConfig::default()
     }
 }

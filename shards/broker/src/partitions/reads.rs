@@ -13,7 +13,9 @@ use storage::{Located, ReadError, ReadRange};
 use super::partition::{Partition, no_epoch_end};
 
 use crate::messages::ids::Requester;
-use crate::messages::partition::{FetchParams, FetchResult, FetchedBy, ReadEnd, Readiness, ShardResponse};
+use crate::messages::partition::{
+    Alternative, FetchParams, FetchResult, FetchedBy, ReadEnd, Readiness, ShardResponse,
+};
 
 /// Somebody waits for more to read.
 pub(super) struct Watch {
@@ -79,8 +81,9 @@ impl Partition {
         if ask.last_fetched_epoch.0 >= 0 {
             match self.diverging(ask) {
                 Ok(None) => {}
-                Ok(Some(point)) => {
-                    return Some(FetchResult { diverging: Some(Box::new(point)), ..self.row(false) });
+                Ok(Some((epoch, end))) => {
+                    let alternative = Some(Box::new(Alternative::Diverging(epoch, end)));
+                    return Some(FetchResult { alternative, ..self.row(false) });
                 }
                 Err(code) => return Some(FetchResult::error(code)),
             }
@@ -133,9 +136,17 @@ impl Partition {
                 row.plan = Some(range);
                 FetchStep::Done(row)
             }
+            Err(_) if self.log.config().tiering.is_some() && self.is_remote(ask, offset) => {
+                FetchStep::Done(self.remote_row(ask))
+            }
             Err(ReadError::OutOfRange) => FetchStep::Done(FetchResult::error(ErrorCode::OffsetOutOfRange)),
             Err(ReadError::Damaged) => FetchStep::Done(FetchResult::error(ErrorCode::KafkaStorageError)),
         }
+    }
+
+    /// Whether a fetch that the local log cannot serve belongs to the remote tier. A consumer may also find the records of a hole there.
+    fn is_remote(&self, ask: &FetchParams, offset: Offset) -> bool {
+        offset < self.log.local_start() || ask.end() != ReadEnd::LogEnd
     }
 
     /// The aborted transactions that reach into `range`, which begins at `from` and lies below `limit`; or the look-up that has to
@@ -172,7 +183,7 @@ impl Partition {
             lso: self.log.last_stable_offset(),
             log_start: self.log.log_start(),
             plan: None,
-            diverging: None,
+            alternative: None,
             readiness: Readiness::Final,
             aborted: committed.then(Box::default),
             end: self.log.end(),
@@ -256,7 +267,7 @@ impl FetchResult {
             lso: Offset::NONE,
             log_start: Offset::NONE,
             plan: None,
-            diverging: None,
+            alternative: None,
             readiness: Readiness::Final,
             aborted: None,
             end: Offset::NONE,

@@ -11,7 +11,7 @@ use storage::work::Survey;
 use storage::{ReadRange, SegmentId};
 
 use crate::messages::job::FoundRecord;
-use crate::messages::partition::{FetchParams, FetchResult, ReadEnd, ShardResponse};
+use crate::messages::partition::{FetchParams, FetchResult, OffsetQuery, ReadEnd, ShardResponse};
 use crate::partitions::partition::{Partition, Role};
 use crate::partitions::reads::{FetchStep, UnknownEnd};
 use crate::partitions::records::{Find, Sought};
@@ -145,18 +145,12 @@ impl Search {
         Step::Read(Box::new(Self { goal, step: Reading::Lookup(lookup), surveys }), wanted)
     }
 
-    /// Answers a question about time, at once where memory knows.
-    pub fn offset(
-        partition: &mut Partition,
-        timestamp: Timestamp,
-        end: ReadEnd,
-        any_replica: bool,
-        believed: LeaderEpoch,
-    ) -> Step {
-        let epoch = match (partition.check_leader(believed), partition.role) {
-            (Ok(epoch), _) => epoch,
-            (Err(ErrorCode::NotLeaderOrFollower), Role::Follower(_, epoch)) if any_replica => epoch,
-            (Err(code), _) => return Step::Done(crate::partitions::partition::no_offset(code)),
+    /// Serves ListOffsets from the local log, at once where memory knows.
+    pub fn offset(partition: &mut Partition, query: &OffsetQuery) -> Step {
+        let &OffsetQuery { timestamp, end, .. } = query;
+        let epoch = match partition.check_lister(query) {
+            Ok(epoch) => epoch,
+            Err(code) => return Step::Done(crate::partitions::partition::no_offset(code)),
         };
         let at = |offset: Offset, leader_epoch: LeaderEpoch| {
             Step::Done(ShardResponse::ListOffset {
@@ -169,9 +163,9 @@ impl Search {
         match timestamp.0 {
             special::LATEST if is_behind(partition, end) => unseen(partition, end),
             special::LATEST => at(partition.end_for(end), epoch),
-            special::EARLIEST | special::EARLIEST_LOCAL => {
-                let start = partition.log.log_start();
-                at(start, partition.epoch_of(start))
+            special::EARLIEST => at(partition.log.log_start(), partition.epoch_of(partition.log.log_start())),
+            special::EARLIEST_LOCAL => {
+                at(partition.log.local_start(), partition.epoch_of(partition.log.local_start()))
             }
             special::LATEST_TIERED | special::EARLIEST_PENDING_UPLOAD => at(Offset::NONE, LeaderEpoch::NONE),
             special::MAX_TIMESTAMP => Self::max(partition, end, 0),
@@ -319,6 +313,34 @@ impl Search {
     }
 }
 
+impl Partition {
+    /// Checks that this replica may serve a ListOffsets. Returns the current leader epoch.
+    pub(super) fn check_lister(&self, query: &OffsetQuery) -> Result<LeaderEpoch, ErrorCode> {
+        match (self.check_leader(query.leader_epoch), self.role) {
+            (Err(ErrorCode::NotLeaderOrFollower), Role::Follower(_, epoch)) if query.any_replica => Ok(epoch),
+            (checked, _) => checked,
+        }
+    }
+}
+
+/// The ListOffsets response for an offset that was found, if the requester may see it.
+pub(super) fn if_visible(
+    partition: &Partition,
+    end: ReadEnd,
+    offset: Offset,
+    timestamp: Timestamp,
+) -> ShardResponse {
+    if offset >= partition.end_for(end) {
+        return invisible(partition, end);
+    }
+    ShardResponse::ListOffset {
+        error: ErrorCode::None,
+        timestamp,
+        offset,
+        leader_epoch: partition.epoch_of(offset),
+    }
+}
+
 /// Whether a consumer may have seen more under the leader before than it would now (KIP-207).
 fn is_behind(partition: &Partition, end: ReadEnd) -> bool {
     end != ReadEnd::LogEnd && partition.hw() < partition.isr.epoch_start
@@ -326,8 +348,12 @@ fn is_behind(partition: &Partition, end: ReadEnd) -> bool {
 
 /// The answer where nothing is found that may be seen.
 fn unseen(partition: &Partition, end: ReadEnd) -> Step {
+    Step::Done(invisible(partition, end))
+}
+
+fn invisible(partition: &Partition, end: ReadEnd) -> ShardResponse {
     let error = if is_behind(partition, end) { ErrorCode::OffsetNotAvailable } else { ErrorCode::None };
-    Step::Done(crate::partitions::partition::no_offset(error))
+    crate::partitions::partition::no_offset(error)
 }
 
 fn nothing() -> ShardResponse {

@@ -20,7 +20,7 @@ impl Partitions {
         for (key, future) in self.moves.future_sizes().filter(|(key, _)| is_wanted(key)) {
             if let Some(Life::Open(partition)) = self.entries.get(&key).map(|entry| &entry.life) {
                 let log = &partition.log;
-                let lag = log.end().0 - future.end.unwrap_or(log.log_start()).0;
+                let lag = log.end().0 - future.end.unwrap_or(log.local_start()).0;
                 let FutureSize { dir, size_bytes, .. } = future;
                 sizes.push(LogSize { dir, size_bytes, lag, is_future: true, ..of(partition) });
             }

@@ -2,7 +2,8 @@
 //!
 //! The next fetch leaves when what the last one brought is written, since it acknowledges that. A partition that cannot go on (an error, a
 //! truncation, a throttle, a slow disk) leaves the session until it can, and holds up no other. Where the leader says that an offset is
-//! out of range, it is asked between two fetches where its log begins, and then where it ends.
+//! out of range, it is asked between two fetches where its log begins, and then where it ends. Where it says that the offset has
+//! moved to tiered storage, it is asked where its local log begins, and then for the leader epoch of the record before that.
 //!
 //! A round costs what has changed in it; only a new session names every partition.
 
@@ -11,7 +12,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use protocol::client::fetch::FetchRequest;
 use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
-use protocol::{BrokerId, ErrorCode, Map, Mono, Offset, PartitionIndex, Request};
+use protocol::client::offset_for_leader_epoch::{
+    OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
+};
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Offset, PartitionIndex, Request};
 use storage::names::DirName;
 
 use super::session::Session;
@@ -20,6 +24,7 @@ use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::log::Level;
 use crate::messages::peer::Peer;
 use crate::partitions::replication::following::{Position, Readiness, Setback};
+use crate::partitions::replication::restore::TierBoundary;
 use crate::partitions::search::special;
 use crate::peers;
 use crate::turn::Turn;
@@ -43,8 +48,10 @@ pub(super) struct Fetcher {
     /// The next fetch waits for these, until `patient_until`.
     writing: BTreeSet<PartitionKey>,
     patient_until: Mono,
-    /// Each with the special timestamp that is to be asked for.
-    out_of_range: BTreeMap<PartitionKey, (Position, i64)>,
+    /// For the next ListOffsets.
+    out_of_range: BTreeMap<PartitionKey, (Position, Wanted)>,
+    /// For the next OffsetForLeaderEpoch. Until then `previous_epoch` is the epoch of the boundary itself.
+    boundaries: BTreeMap<PartitionKey, (Position, TierBoundary)>,
     in_flight: Option<(Token, Asked)>,
     backoff: Backoff,
 }
@@ -60,7 +67,17 @@ struct Member {
 
 enum Asked {
     Fetch,
-    Offsets(Vec<(PartitionKey, (Position, i64))>),
+    Offsets(Vec<(PartitionKey, (Position, Wanted))>),
+    Epochs(Vec<(PartitionKey, (Position, TierBoundary))>),
+}
+
+/// An offset of the leader's log. The tiered ones carry its log start offset.
+#[derive(Clone, Copy)]
+enum Wanted {
+    Start,
+    End,
+    LocalStart(Offset),
+    PendingUpload(Offset),
 }
 
 impl Fetcher {
@@ -75,6 +92,7 @@ impl Fetcher {
             writing: BTreeSet::new(),
             patient_until: Mono(0),
             out_of_range: BTreeMap::new(),
+            boundaries: BTreeMap::new(),
             in_flight: None,
             backoff: Backoff::default(),
         }
@@ -116,6 +134,10 @@ impl Fetcher {
             self.ask_offsets(turn);
             return None;
         }
+        if !self.boundaries.is_empty() {
+            self.ask_epochs(turn);
+            return None;
+        }
         while self.resting.first().is_some_and(|(until, _)| *until <= now) {
             self.stirred.extend(self.resting.pop_first().map(|(_, key)| key));
         }
@@ -145,6 +167,7 @@ impl Fetcher {
     pub fn answered(&mut self, turn: &mut Turn<'_>, body: Option<&Bytes>) {
         let result = match self.in_flight.take() {
             Some((_, Asked::Offsets(asked))) => return self.on_offsets(turn, asked, body),
+            Some((_, Asked::Epochs(asked))) => return self.on_epochs(turn, asked, body),
             _ => self.on_fetched(turn, body),
         };
         let Err(error) = result else {
@@ -235,8 +258,13 @@ impl Fetcher {
                             Err(Setback::Unsound) => self.set_back(turn, key, ErrorCode::CorruptMessage),
                         }
                     }
-                    ErrorCode::OffsetOutOfRange => {
-                        _ = self.out_of_range.insert(key, (asked, special::EARLIEST))
+                    ErrorCode::OffsetOutOfRange => _ = self.out_of_range.insert(key, (asked, Wanted::Start)),
+                    ErrorCode::OffsetMovedToTieredStorage if row.log_start_offset >= 0 => {
+                        let wanted = match turn.partitions.starts_at_last_tiered(turn.node, key) {
+                            true => Wanted::PendingUpload(Offset(row.log_start_offset)),
+                            false => Wanted::LocalStart(Offset(row.log_start_offset)),
+                        };
+                        self.out_of_range.insert(key, (asked, wanted));
                     }
                     error => self.set_back(turn, key, error),
                 }
@@ -247,10 +275,15 @@ impl Fetcher {
 
     fn ask_offsets(&mut self, turn: &mut Turn<'_>) {
         let asked: Vec<_> = std::mem::take(&mut self.out_of_range).into_iter().collect();
-        let topics = by_topic(&asked, |partition_index, &(position, timestamp)| ListOffsetsPartition {
+        let topics = by_topic(&asked, |partition_index, &(position, wanted)| ListOffsetsPartition {
             partition_index,
             current_leader_epoch: position.leader_epoch.0,
-            timestamp,
+            timestamp: match wanted {
+                Wanted::Start => special::EARLIEST,
+                Wanted::End => special::LATEST,
+                Wanted::LocalStart(_) => special::EARLIEST_LOCAL,
+                Wanted::PendingUpload(_) => special::EARLIEST_PENDING_UPLOAD,
+            },
         });
         let topics = topics.filter_map(|(id, partitions)| {
             Some(ListOffsetsTopic { name: turn.node.topic(id)?.name.to_string().into(), partitions })
@@ -266,7 +299,7 @@ impl Fetcher {
     fn on_offsets(
         &mut self,
         turn: &mut Turn<'_>,
-        asked: Vec<(PartitionKey, (Position, i64))>,
+        asked: Vec<(PartitionKey, (Position, Wanted))>,
         body: Option<&Bytes>,
     ) {
         let response = body.and_then(|body| peers::read::<ListOffsetsRequest<'_>>(body).ok());
@@ -274,25 +307,104 @@ impl Fetcher {
         for topic in response.iter().flat_map(|response| &response.topics) {
             let Some(id) = turn.node.topic_named(&topic.name).map(|topic| topic.id) else { continue };
             let rows = topic.partitions.iter().filter(|row| row.error_code == 0 && row.offset >= 0);
-            offsets.extend(rows.map(|row| ((id, row.partition_index), Offset(row.offset))));
+            offsets.extend(
+                rows.map(|row| {
+                    ((id, row.partition_index), (Offset(row.offset), LeaderEpoch(row.leader_epoch)))
+                }),
+            );
         }
-        for (key, (position, timestamp)) in asked {
+        for (key, (position, wanted)) in asked {
             let Turn { partitions, node, effects, .. } = turn;
-            let is_explained = match (offsets.get(&(key.topic, key.partition.0)), timestamp) {
-                (Some(start), special::EARLIEST) => {
-                    partitions.on_leader_start(node, key, &position, *start, effects)
+            // What is to be asked for next, if anything.
+            let next = match (offsets.get(&(key.topic, key.partition.0)).copied(), wanted) {
+                (Some((start, _)), Wanted::Start)
+                    if start > position.offset && partitions.starts_at_last_tiered(node, key) =>
+                {
+                    Ok(Some(Wanted::PendingUpload(start)))
                 }
-                (Some(end), _) => {
-                    partitions.on_leader_end(node, key, &position, *end, effects).map(|()| true)
+                (Some((start, _)), Wanted::Start) => partitions
+                    .on_leader_start(node, key, &position, start, effects)
+                    .map(|is_explained| (!is_explained).then_some(Wanted::End)),
+                (Some((end, _)), Wanted::End) => {
+                    partitions.on_leader_end(node, key, &position, end, effects).map(|()| None)
                 }
+                (Some((offset, epoch)), Wanted::LocalStart(log_start) | Wanted::PendingUpload(log_start)) => {
+                    let boundary = TierBoundary { log_start, offset, previous_epoch: epoch };
+                    if offset <= log_start {
+                        // Nothing is in the remote tier.
+                        let restarted = partitions.on_leader_start(node, key, &position, offset, effects);
+                        restarted.and_then(|is_explained| is_explained.then_some(None).ok_or(Setback::Retry))
+                    } else if epoch.0 > 0 {
+                        self.boundaries.insert(key, (position, boundary));
+                        Ok(None)
+                    } else {
+                        self.restore(turn, key, &position, boundary);
+                        Ok(None)
+                    }
+                }
+                // All is copied, or the leader does not know this timestamp.
+                (None, Wanted::PendingUpload(log_start)) => Ok(Some(Wanted::LocalStart(log_start))),
                 (None, _) => Err(Setback::Retry),
             };
-            match is_explained {
-                Ok(true) => {}
-                Ok(false) => _ = self.out_of_range.insert(key, (position, special::LATEST)),
+            match next {
+                Ok(None) => {}
+                Ok(Some(wanted)) => _ = self.out_of_range.insert(key, (position, wanted)),
                 Err(_) => self.set_back(turn, key, ErrorCode::OffsetOutOfRange),
             }
         }
+    }
+
+    fn ask_epochs(&mut self, turn: &mut Turn<'_>) {
+        let asked: Vec<_> = std::mem::take(&mut self.boundaries).into_iter().collect();
+        let topics = by_topic(&asked, |partition, (position, boundary)| OffsetForLeaderPartition {
+            partition,
+            current_leader_epoch: position.leader_epoch.0,
+            leader_epoch: boundary.previous_epoch.0 - 1,
+        });
+        let topics = topics.filter_map(|(id, partitions)| {
+            Some(OffsetForLeaderTopic { topic: turn.node.topic(id)?.name.to_string().into(), partitions })
+        });
+        let request =
+            OffsetForLeaderEpochRequest { replica_id: turn.node.identity.id.0, topics: topics.collect() };
+        self.send(turn, &request, Asked::Epochs(asked));
+    }
+
+    fn on_epochs(
+        &mut self,
+        turn: &mut Turn<'_>,
+        asked: Vec<(PartitionKey, (Position, TierBoundary))>,
+        body: Option<&Bytes>,
+    ) {
+        let response = body.and_then(|body| peers::read::<OffsetForLeaderEpochRequest<'_>>(body).ok());
+        let mut ends = Map::default();
+        for topic in response.iter().flat_map(|response| &response.topics) {
+            let Some(id) = turn.node.topic_named(&topic.topic).map(|topic| topic.id) else { continue };
+            let rows = topic.partitions.iter().filter(|row| row.error_code == 0);
+            ends.extend(
+                rows.map(|row| {
+                    ((id, row.partition), (LeaderEpoch(row.leader_epoch), Offset(row.end_offset)))
+                }),
+            );
+        }
+        for (key, (position, mut boundary)) in asked {
+            let Some(&(earlier, end)) = ends.get(&(key.topic, key.partition.0)) else {
+                self.set_back(turn, key, ErrorCode::OffsetMovedToTieredStorage);
+                continue;
+            };
+            if end >= boundary.offset {
+                boundary.previous_epoch = earlier;
+            }
+            self.restore(turn, key, &position, boundary);
+        }
+    }
+
+    /// Has a partition restart from the remote tier. It backs off in any case, since that may still fail; a new offset ends the backoff.
+    fn restore(&mut self, turn: &mut Turn<'_>, key: PartitionKey, asked: &Position, boundary: TierBoundary) {
+        let error = match turn.partitions.on_tier_boundary(turn.node, key, asked, boundary, turn.effects) {
+            Ok(()) => ErrorCode::None,
+            Err(_) => ErrorCode::OffsetMovedToTieredStorage,
+        };
+        self.set_back(turn, key, error);
     }
 
     /// A partition is left out for a while.

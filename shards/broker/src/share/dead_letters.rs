@@ -16,7 +16,6 @@ use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProdu
 use protocol::compress::{Scratch, decompress};
 use protocol::records::{self, BatchBuilder, Header, MixedBatch, MixedBatches, Records, ValidateRules};
 use protocol::{BrokerId, ErrorCode, Mono, Offset, PartitionIndex};
-use storage::ReadRange;
 use storage::batch::BatchInfo;
 use storage::file::read_full;
 
@@ -27,7 +26,7 @@ use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
-use crate::messages::partition::{Acks, PartitionRequest};
+use crate::messages::partition::{Acks, FetchResult, PartitionRequest};
 use crate::messages::peer::{Peer, PeerError};
 use crate::messages::share::ShareJobResult;
 use crate::node::TopicEntry;
@@ -83,15 +82,29 @@ impl SharePartition {
             Some(log_start) => {
                 let params = self.origin.params(first.max(log_start));
                 if let Some(result) = self.origin.plan(turn, Purpose::DeadLetters, params) {
-                    self.build_dead_letters(turn, result.plan);
+                    self.on_dead_letter_source(turn, result);
                 }
             }
             None => self.build_dead_letters(turn, None),
         }
     }
 
+    /// The partition has responded to the fetch for the letters' records.
+    pub fn on_dead_letter_source(&mut self, turn: &mut Turn<'_>, result: FetchResult) {
+        let first = self.dead_letters.as_ref().and_then(|it| it.letters.first()).map(|letter| letter.offset);
+        let log = turn.partitions.leader(turn.node, self.origin.key).map(|(partition, _)| &partition.log);
+        let is_remote =
+            first.zip(log.ok()).is_some_and(|(first, log)| first.max(log.log_start()) < log.local_start());
+        let is_missing = result.plan.is_none() && result.remote_records().is_none();
+        if is_remote && is_missing && (result.error == ErrorCode::None || result.error.retriable()) {
+            return self
+                .on_obstacle(turn, Obstacle::Transient("the records cannot be read from remote storage"));
+        }
+        self.build_dead_letters(turn, Some(result));
+    }
+
     /// Has a job build the batch, with the keys and values that it finds in `source`.
-    pub fn build_dead_letters(&mut self, turn: &mut Turn<'_>, source: Option<ReadRange>) {
+    fn build_dead_letters(&mut self, turn: &mut Turn<'_>, source: Option<FetchResult>) {
         let Some(DeadLetters { letters, topic: Some(topic), .. }) = self.dead_letters.as_deref() else {
             return;
         };
@@ -106,15 +119,20 @@ impl SharePartition {
             partition: key.partition.to_string(),
             rules: ValidateRules { now: turn.now.wall, ..topic.rules },
         };
+        let remote = source.as_ref().and_then(FetchResult::remote_records).cloned();
+        let source = source.and_then(|result| result.plan);
         let queue = if source.is_some() { JobQueue::File } else { JobQueue::Compute };
         turn.effects.job(queue, move |disk| {
-            let read = |range: ReadRange| {
+            let read = |range: storage::ReadRange| {
                 let mut bytes = vec![0; range.len as usize];
                 let len = read_full(range.file.get(disk).ok()?, &mut bytes, range.position).ok()?;
                 bytes.truncate(len);
-                Some(bytes)
+                Some(Bytes::from(bytes))
             };
-            JobResult::Share(token, Box::new(writer.finish(&source.and_then(read).unwrap_or_default())))
+            JobResult::Share(
+                token,
+                Box::new(writer.finish(&source.and_then(read).or(remote).unwrap_or_default())),
+            )
         });
     }
 

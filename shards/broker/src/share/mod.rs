@@ -132,13 +132,14 @@ impl Shares {
             }
             ShardResponse::ListOffset { error, offset, .. } => partition.on_start(turn, error, offset),
             ShardResponse::Fetch(result) if row == Purpose::Plan as u32 => {
-                if let Err(error) = partition.source.on_plan(turn, partition.origin, result) {
-                    self.fail_fetches(turn, token, error);
+                match partition.source.on_plan(turn, partition.origin, result) {
+                    Ok(()) => partition.wake_at(turn, partition.source.deadline()),
+                    Err(error) => self.fail_fetches(turn, token, error),
                 }
                 Ok(())
             }
             ShardResponse::Fetch(result) if row == Purpose::DeadLetters as u32 => {
-                partition.build_dead_letters(turn, result.plan);
+                partition.on_dead_letter_source(turn, result);
                 Ok(())
             }
             ShardResponse::Produce { error, .. } => {

@@ -11,7 +11,6 @@ use std::sync::Arc;
 
 use coordinator::share_state::{self, Operation, PartitionState, SharePartitionKey};
 use protocol::{ErrorCode, Mono, Offset, Timestamp};
-use storage::FileRef;
 
 use super::dead_letters::DeadLetters;
 use super::settings::{OffsetReset, Settings};
@@ -21,8 +20,8 @@ use super::{Purpose, respond};
 use crate::coordinators::persister;
 use crate::messages::ids::Requester;
 use crate::messages::log::Level;
-use crate::messages::partition::{PartitionRequest, ReadEnd, ShardResponse};
-use crate::messages::share::{Acknowledgement, Demand, FetchId, Holder, Records, ShareResponse};
+use crate::messages::partition::{OffsetQuery, PartitionRequest, ShardResponse};
+use crate::messages::share::{Acknowledgement, BatchSource, Demand, FetchId, Holder, Records, ShareResponse};
 use crate::messages::timer::Timer;
 use crate::partitions::search::special;
 use crate::turn::Turn;
@@ -127,7 +126,7 @@ impl SharePartition {
                 self.busy_since = now;
             }
             let committed = self.settings.reads_committed;
-            let (file, acquired) =
+            let (source, acquired) =
                 match self.source.locate(turn, self.origin, offset, demand.bytes_min, committed)? {
                     Located::Nothing => break,
                     Located::TooFew => return Ok(Attempt::TooFew),
@@ -136,19 +135,19 @@ impl SharePartition {
                         let (partition, _) = turn.partitions.leader(turn.node, self.origin.key)?;
                         let batches = source::recent_batches(&partition.log, &range);
                         let acquired = self.window.acquire(now, offset, batches, demand, &limits);
-                        (range.file, acquired)
+                        (BatchSource::File(range.file), acquired)
                     }
                     Located::Scanned => {
-                        let Some((file, batches)) = self.source.scanned(offset) else { break };
+                        let Some((source, batches)) = self.source.scanned(offset) else { break };
                         let batches = batches.iter().copied();
-                        (FileRef::clone(file), self.window.acquire(now, offset, batches, demand, &limits))
+                        (source, self.window.acquire(now, offset, batches, demand, &limits))
                     }
                 };
             if let Some(acquired) = acquired {
                 self.is_abandoned = false;
                 self.wake_at(turn, now.after_ms(limits.lock_duration_ms.into()));
                 let (position, len, deliveries) = (acquired.position, acquired.len, acquired.deliveries);
-                return Ok(Attempt::Records(Records { file, position, len, deliveries }));
+                return Ok(Attempt::Records(Records { source, position, len, deliveries }));
             }
         }
         Ok(Attempt::Nothing)
@@ -244,8 +243,10 @@ impl SharePartition {
                 self.stage = Stage::WritingStart;
                 self.write(turn);
             }
-            // A new leader's high watermark is still catching up.
-            ErrorCode::OffsetNotAvailable => self.back_off(turn),
+            // A new leader's high watermark is still catching up, or the remote tier cannot be searched yet.
+            ErrorCode::OffsetNotAvailable | ErrorCode::ReplicaNotAvailable | ErrorCode::RequestTimedOut => {
+                self.back_off(turn)
+            }
             error => return Err(error),
         }
         Ok(())
@@ -340,8 +341,7 @@ impl SharePartition {
             OffsetReset::Earliest => special::EARLIEST,
             OffsetReset::ByDuration { ms } => turn.now.wall.0.saturating_sub(ms).max(0),
         });
-        let (end, leader_epoch) = (ReadEnd::HighWatermark, self.origin.epoch);
-        let request = PartitionRequest::ListOffset { timestamp, end, any_replica: false, leader_epoch };
+        let request = PartitionRequest::ListOffset(OffsetQuery::of_consumer(timestamp, self.origin.epoch));
         match self.origin.ask(turn, Purpose::Start, request) {
             Some(ShardResponse::ListOffset { error, offset, .. }) => self.on_start(turn, error, offset),
             _ => Ok(()),

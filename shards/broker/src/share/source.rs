@@ -2,14 +2,16 @@
 //!
 //! The log remembers the boundaries of its recent batches. Older ones are scanned by a job, as are those near an aborted
 //! transaction, whose producers have to be known. The scan of a cold range checks its CRCs and leaves it in the page cache.
-//! The shard never reads a file.
+//! The shard never reads a file. Records from remote storage come as bytes, which are kept while they are delivered.
 
 use std::io;
 
-use protocol::{ErrorCode, LeaderEpoch, Mono, Offset};
+use bytes::Bytes;
+use protocol::client::fetch::AbortedTransaction;
+use protocol::{ErrorCode, LeaderEpoch, Mono, Offset, Set};
 use storage::batch::{HEADER_BYTES, Header};
 use storage::file::read_full;
-use storage::{Disk, FileRef, Log, ReadRange};
+use storage::{Disk, Log, ReadRange, SegmentId};
 
 use super::Purpose;
 use crate::messages::ids::{PartitionKey, Token};
@@ -18,7 +20,7 @@ use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::partition::{
     FetchParams, FetchResult, FetchedBy, PartitionRequest, ReadEnd, Readiness, ShardResponse,
 };
-use crate::messages::share::{BatchPlace, ShareJobResult};
+use crate::messages::share::{BatchPlace, BatchSource, ShareJobResult};
 use crate::turn::Turn;
 
 /// The bytes of one read plan, and so of one partition in a response, unless a single batch is larger.
@@ -28,6 +30,8 @@ const SCAN_BATCHES_COUNT_MAX: usize = 4096;
 const BLOCK_BYTES: usize = 4096;
 /// How long a scanned range is taken to stay in the page cache.
 const SCAN_LIFETIME_MS: i64 = 5_000;
+/// The pause after a remote read that was throttled or has timed out.
+const REMOTE_BACKOFF_MS: i64 = 100;
 
 /// The partition that a share-partition reads, and its address for responses.
 #[derive(Clone, Copy)]
@@ -42,12 +46,18 @@ pub struct Source {
     scan: Option<Box<Scan>>,
     /// The offset for which a read plan or a scan is in flight.
     reading: Option<Offset>,
+    /// The read in flight was started with other settings.
+    is_outdated: bool,
+    /// No read starts before this.
+    retry_at: Option<Mono>,
     /// The partition will report new records. One watch serves all pending fetches.
     pub is_watching: bool,
 }
 
 struct Scan {
-    range: ReadRange,
+    source: BatchSource,
+    /// `None` for records from remote storage.
+    segment: Option<SegmentId>,
     /// Offsets from here to the first batch have no records.
     from: Offset,
     batches: Vec<BatchPlace>,
@@ -67,9 +77,15 @@ pub enum Located {
 }
 
 impl Origin {
-    /// Obtains a read plan, for records and for dead letters alike. `None` if it comes later, as a response for `purpose`.
+    /// Obtains a read plan or remote records, for records and for dead letters alike. `None` if it comes later, as a response for `purpose`.
     pub fn plan(self, turn: &mut Turn<'_>, purpose: Purpose, params: FetchParams) -> Option<FetchResult> {
-        match self.ask(turn, purpose, PartitionRequest::Fetch(params)) {
+        let response = match self.ask(turn, purpose, PartitionRequest::Fetch(params)) {
+            Some(ShardResponse::Fetch(result)) if result.is_remote() => {
+                self.ask(turn, purpose, PartitionRequest::FetchRemote(params))
+            }
+            response => response,
+        };
+        match response {
             Some(ShardResponse::Fetch(result)) => Some(result),
             _ => None,
         }
@@ -117,7 +133,8 @@ impl Source {
             return Ok(Located::Scanned);
         }
         let end = partition.end_for(if committed { ReadEnd::LastStable } else { ReadEnd::HighWatermark });
-        if self.is_reading() || (self.is_watching && offset >= end) {
+        self.retry_at.take_if(|at| *at <= turn.now.mono);
+        if self.is_reading() || self.retry_at.is_some() || (self.is_watching && offset >= end) {
             return Ok(Located::Nothing);
         }
         self.scan = None;
@@ -143,21 +160,38 @@ impl Source {
         Ok(Located::Nothing)
     }
 
-    /// The file and the batches from `offset` on, after [`Located::Scanned`].
-    pub fn scanned(&self, offset: Offset) -> Option<(&FileRef, &[BatchPlace])> {
+    /// The batches from `offset` on, after [`Located::Scanned`].
+    pub fn scanned(&self, offset: Offset) -> Option<(BatchSource, &[BatchPlace])> {
         let scan = self.scan.as_ref()?;
-        Some((&scan.range.file, &scan.batches[scan.batches.partition_point(|batch| batch.end <= offset)..]))
+        Some((
+            scan.source.clone(),
+            &scan.batches[scan.batches.partition_point(|batch| batch.end <= offset)..],
+        ))
     }
 
-    /// A read plan has come after a look-up.
+    /// A read plan has come after a look-up, or the result of a remote read.
     pub fn on_plan(
         &mut self,
         turn: &mut Turn<'_>,
         origin: Origin,
         result: FetchResult,
     ) -> Result<(), ErrorCode> {
-        if let (Some(from), Some(range)) = (self.reading.take(), self.range_of(result)?) {
-            self.start_scan(turn, origin, range, from);
+        let is_current = !std::mem::take(&mut self.is_outdated);
+        let (from, now) = (self.reading.take().filter(|_| is_current), turn.now.mono);
+        if let Some((from, bytes)) = from.zip(result.remote_records()) {
+            let batches = scan_remote(bytes, from, result.aborted.as_deref().unwrap_or_default());
+            let (source, expires_at) = (BatchSource::Memory(bytes.clone()), now.after_ms(SCAN_LIFETIME_MS));
+            self.scan = Some(Box::new(Scan { source, segment: None, from, batches, expires_at }));
+            return Ok(());
+        }
+        match (from, self.range_of(result)?) {
+            (Some(from), Some(range)) => self.start_scan(turn, origin, range, from),
+            (Some(from), None)
+                if from < turn.partitions.leader(turn.node, origin.key)?.0.log.local_start() =>
+            {
+                self.retry_at = Some(now.after_ms(REMOTE_BACKOFF_MS));
+            }
+            _ => {}
         }
         Ok(())
     }
@@ -165,6 +199,7 @@ impl Source {
     /// Drops the scan and the watch, which depend on the isolation level.
     pub fn reset(&mut self, turn: &mut Turn<'_>, origin: Origin) {
         self.scan = None;
+        self.is_outdated = self.is_reading();
         if std::mem::take(&mut self.is_watching) || self.is_reading() {
             turn.partitions.unwatch(Purpose::Plan.requester(turn.node, origin.token), origin.key);
         }
@@ -198,7 +233,7 @@ impl Source {
         batches: IoResult<Vec<BatchPlace>>,
         committed: bool,
     ) -> Result<(), ErrorCode> {
-        self.reading = None;
+        (self.reading, self.is_outdated) = (None, false);
         let (partition, _) = turn.partitions.leader(turn.node, origin.key)?;
         if !partition.log.has_file(range.segment) {
             return Ok(());
@@ -217,17 +252,19 @@ impl Source {
             mark_aborted(&partition.log, from, &mut batches);
         }
         let expires_at = turn.now.mono.after_ms(SCAN_LIFETIME_MS);
-        self.scan = Some(Box::new(Scan { range, from, batches, expires_at }));
+        let (source, segment) = (BatchSource::File(range.file), Some(range.segment));
+        self.scan = Some(Box::new(Scan { source, segment, from, batches, expires_at }));
         Ok(())
     }
 
-    /// When the scan is to be dropped.
+    /// When the scan is to be dropped, or a remote read retried.
     pub fn deadline(&self) -> Mono {
-        self.scan.as_ref().map_or(Mono::NEVER, |scan| scan.expires_at)
+        self.scan.as_ref().map(|scan| scan.expires_at).or(self.retry_at).unwrap_or(Mono::NEVER)
     }
 
+    /// The deadline has passed.
     pub fn drop_scan(&mut self) {
-        self.scan = None;
+        (self.scan, self.retry_at) = (None, None);
     }
 }
 
@@ -235,7 +272,7 @@ impl Scan {
     fn covers(&self, now: Mono, log: &Log, offset: Offset) -> bool {
         now < self.expires_at
             && self.batches.last().is_some_and(|last| (self.from..last.end).contains(&offset))
-            && log.has_file(self.range.segment)
+            && self.segment.is_none_or(|segment| log.has_file(segment))
     }
 }
 
@@ -263,6 +300,43 @@ fn mark_aborted(log: &Log, from: Offset, batches: &mut [BatchPlace]) {
     }
 }
 
+/// Lists the batches that the remote store has returned and checked. As for a consumer, an aborted transaction lasts from its first
+/// offset to its producer's next marker.
+fn scan_remote(bytes: &Bytes, from: Offset, aborted: &[AbortedTransaction]) -> Vec<BatchPlace> {
+    let mut aborted: Vec<_> = aborted.iter().map(|txn| (Offset(txn.first_offset), txn.producer_id)).collect();
+    aborted.sort_unstable_by(|a, b| b.cmp(a));
+    let (mut batches, mut aborting, mut at, mut next) = (Vec::new(), Set::default(), 0, from);
+    while batches.len() < SCAN_BATCHES_COUNT_MAX
+        && let Ok(header) = Header::parse(&bytes[at..])
+        && header.size as usize <= bytes.len() - at
+    {
+        while let Some((_, producer)) = aborted.pop_if(|(first, _)| *first <= header.last) {
+            aborting.insert(producer);
+        }
+        if header.control() {
+            aborting.remove(&header.producer_id.0);
+        }
+        let mut batch = place_of(&header, at as u32, next);
+        batch.is_aborted = batch.producer.is_some_and(|producer| aborting.contains(&producer.0));
+        (at, next) = (at + header.size as usize, batch.end);
+        batches.push(batch);
+    }
+    batches
+}
+
+/// `next` is the offset after the previous batch.
+fn place_of(header: &Header, position: u32, next: Offset) -> BatchPlace {
+    BatchPlace {
+        // The old formats give only the last offset of a compressed set.
+        first: if header.magic == 2 { header.base } else { next },
+        end: header.last.plus(1),
+        position,
+        size: header.size,
+        producer: (header.transactional() && !header.control()).then_some(header.producer_id),
+        is_aborted: false,
+    }
+}
+
 /// Lists the whole batches of a range, up to the first corrupt one.
 fn scan(disk: &dyn Disk, range: &ReadRange, from: Offset) -> io::Result<Vec<BatchPlace>> {
     let file = range.file.get(disk)?;
@@ -287,15 +361,7 @@ fn scan(disk: &dyn Disk, range: &ReadRange, from: Offset) -> io::Result<Vec<Batc
             break;
         }
         if header.last >= next {
-            batches.push(BatchPlace {
-                // The old formats give only the last offset of a compressed set.
-                first: if header.magic == 2 { header.base } else { next },
-                end: header.last.plus(1),
-                position: range.position as u32 + at as u32,
-                size: header.size,
-                producer: (header.transactional() && !header.control()).then_some(header.producer_id),
-                is_aborted: false,
-            });
+            batches.push(place_of(&header, range.position as u32 + at as u32, next));
             next = header.last.plus(1);
         }
         at += size;

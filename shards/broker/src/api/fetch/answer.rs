@@ -17,7 +17,7 @@ use crate::connections::reply::{self, FileRange};
 use crate::messages::fetch_session::SentPartition as SessionRow;
 use crate::messages::ids::{ListenerId, Requester, RequesterKind};
 use crate::messages::mesh::Mesh;
-use crate::messages::partition::{FetchResult, FetchedBy, Readiness};
+use crate::messages::partition::{Alternative, FetchResult, FetchedBy, Readiness};
 use crate::node::Node;
 use crate::partitions::replication::throttle::Side;
 
@@ -84,7 +84,7 @@ fn note_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
             hw: answer.hw,
             log_start: answer.log_start,
             records: row.given,
-            is_urgent: answer.diverging.is_some()
+            is_urgent: answer.alternative.is_some()
                 || answer.readiness == Readiness::Urgent
                 || (is_of_follower && row.has_newer_hw()),
         };
@@ -213,7 +213,7 @@ fn put_row(
         preferred_read_replica: answer.preferred.0,
         ..SaidRow::default()
     };
-    if let Some((epoch, end_offset)) = answer.diverging.as_deref() {
+    if let Some(Alternative::Diverging(epoch, end_offset)) = answer.alternative.as_deref() {
         said.diverging_epoch = EpochEndOffset { epoch: epoch.0, end_offset: end_offset.0 };
     }
     let at = writer.partition(out, &said, Some(len as usize))?;

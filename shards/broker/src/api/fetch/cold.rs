@@ -24,7 +24,8 @@ pub struct ColdRange {
     pub key: PartitionKey,
     /// The file they lie in.
     pub segment: SegmentId,
-    file: FileRef,
+    /// `None` for records from remote storage, which are in memory and checked.
+    file: Option<FileRef>,
     begin: u64,
     asked: u64,
     sent: u64,
@@ -54,7 +55,7 @@ impl ColdRange {
         Box::new(Self {
             key,
             segment: plan.segment,
-            file: FileRef::clone(&plan.file),
+            file: Some(FileRef::clone(&plan.file)),
             begin: plan.position,
             asked: plan.position,
             sent: plan.position,
@@ -64,6 +65,30 @@ impl ColdRange {
             pieces: VecDeque::new(),
             is_cut: false,
         })
+    }
+
+    /// Records from remote storage.
+    #[must_use]
+    pub fn in_memory(key: PartitionKey, batches: Bytes) -> Box<Self> {
+        let end = batches.len() as u64;
+        Box::new(Self {
+            key,
+            segment: SegmentId { base: Offset::NONE, copy: 0 },
+            file: None,
+            begin: 0,
+            asked: end,
+            sent: 0,
+            end,
+            first_len: 0,
+            checker: Checker::new(0, Offset::ZERO, Offset::ZERO),
+            pieces: VecDeque::from([(Token::NONE, Piece::Checked(batches))]),
+            is_cut: false,
+        })
+    }
+
+    #[must_use]
+    pub fn is_in_file(&self) -> bool {
+        self.file.is_some()
     }
 
     /// How much is still to be handed on.
@@ -97,7 +122,8 @@ impl ColdRange {
         self.asked += u64::from(len);
         // The header behind a piece confirms the offsets before it; behind the last one it tells where the next fetch begins.
         let behind = HEADER_BYTES as u32;
-        effects.push(Effect::Read { token, file: FileRef::clone(&self.file), position, len: len + behind });
+        let file = self.file.clone().expect("a range in memory has nothing left to ask for");
+        effects.push(Effect::Read { token, file, position, len: len + behind });
         self.pieces.push_back((token, Piece::Asked(len)));
         len
     }

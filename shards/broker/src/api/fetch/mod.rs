@@ -5,7 +5,7 @@
 //! checked in this run, if the kernel confirms that it is cached. Of what is cold the first piece is
 //! read before anything is said, and the CRC of its batches checked: a batch that is broken ends the row before it. As the
 //! first one it sends the row back to its owner, who measures the damage and answers again: KAFKA_STORAGE_ERROR inside the
-//! hole. The rest is read while the answer is sent (`stream`).
+//! hole. The rest is read while the answer is sent (`stream`). Records in remote storage come as bytes (`remote`).
 //!
 //! Versions: 5 log start offset; 7 sessions (KIP-227); 9 leader epoch; 11 rack; 12 flexible, divergence; 13 topic ids;
 //! 15 replica state; 16 node endpoints; 17 directory ids; 18 high watermark.
@@ -13,6 +13,7 @@
 
 pub mod answer;
 pub mod cold;
+mod remote;
 pub mod session;
 pub mod standing;
 pub mod stream;
@@ -154,9 +155,15 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
         fetch.is_shared_out = false;
         read_cold(cx, &mut fetch);
     } else if fetch.reading == 0 && fetch.rows.iter().all(|row| row.cold.is_none()) {
-        fetch.share();
+        let has_remote = fetch.share();
+        if has_remote && remote::read(cx, &mut fetch) {
+            return proceed(cx, fetch);
+        }
         if cx.node.quotas.are_set(QuotaKind::Fetch) && !fetch.is_of_follower() {
             charge(cx, &mut fetch);
+        }
+        if has_remote {
+            remote::attach(&mut fetch);
         }
         if fetch.rows.iter().any(FetchRow::is_cold) {
             check_cache_or_read(cx, &mut fetch);

@@ -202,10 +202,13 @@ fn hand_over(cx: &mut Cx<'_>, stream: &mut Stream) -> Result<(), (Box<ColdRange>
                     if !range.is_empty() {
                         continue;
                     }
-                    let (owner, key, segment) = (cx.node.identity.owner(range.key), range.key, range.segment);
-                    cx.node.send(owner, Mesh::RangeChecked { key, segment, range: range.checked() });
-                    if let Some(outcome) = range.behind() {
-                        cx.node.send(owner, Mesh::BatchLocated { key, outcome });
+                    if range.is_in_file() {
+                        let (owner, key, segment) =
+                            (cx.node.identity.owner(range.key), range.key, range.segment);
+                        cx.node.send(owner, Mesh::RangeChecked { key, segment, range: range.checked() });
+                        if let Some(outcome) = range.behind() {
+                            cx.node.send(owner, Mesh::BatchLocated { key, outcome });
+                        }
                     }
                 }
                 Some(Err(unsound)) => {

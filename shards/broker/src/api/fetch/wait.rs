@@ -10,6 +10,7 @@ use bytes::Bytes;
 use metadata::topics::NAME_LENGTH_MAX;
 use protocol::{ErrorCode, Mono, Uuid};
 use storage::ReadRange;
+use storage::batch::Header;
 
 use crate::api::fetch::cold::ColdRange;
 use crate::api::gather::is_small;
@@ -351,7 +352,7 @@ impl FetchWait {
             }
             asked = true;
             if answer.error != ErrorCode::None
-                || answer.diverging.is_some()
+                || answer.alternative.is_some()
                 || answer.readiness == Readiness::Urgent
             {
                 return true;
@@ -366,18 +367,27 @@ impl FetchWait {
         !asked || bytes >= self.min_bytes
     }
 
-    /// Shares the budget out over the rows.
-    pub fn share(&mut self) {
+    /// Shares the budget out over the rows. Returns whether any has its records in remote storage.
+    pub fn share(&mut self) -> bool {
+        let mut has_remote = false;
         let mut left = self.max_bytes;
         let mut first = true;
         for row in &mut self.rows {
             row.given = 0;
-            let Some(plan) = row.answer.as_ref().and_then(|answer| answer.plan.as_ref()) else { continue };
+            let Some(answer) = &row.answer else { continue };
+            let (len, first_len) = match &answer.plan {
+                Some(plan) => (plan.len, plan.first_len),
+                None => {
+                    let Some(sizes) = remote_sizes(answer) else { continue };
+                    has_remote = true;
+                    sizes
+                }
+            };
             let limit = i64::from(row.wanted.max_bytes).min(left).max(0);
-            let mut given = i64::from(plan.len).min(limit);
-            if given < i64::from(plan.first_len) {
+            let mut given = i64::from(len).min(limit);
+            if given < i64::from(first_len) {
                 // Half a batch helps nobody: the first row gives it whole, the others give nothing.
-                given = if first { i64::from(plan.first_len) } else { 0 };
+                given = if first { i64::from(first_len) } else { 0 };
             }
             if given > 0 {
                 first = false;
@@ -385,5 +395,13 @@ impl FetchWait {
             left = (left - given).max(0);
             row.given = given as u32;
         }
+        has_remote
     }
+}
+
+/// The size of a result's remote records and of their first batch. Before they are read they count as enough to fill any share.
+fn remote_sizes(answer: &FetchResult) -> Option<(u32, u32)> {
+    let Some(batches) = answer.remote_records() else { return answer.is_remote().then_some((u32::MAX, 1)) };
+    let len = batches.len() as u32;
+    Some((len, Header::parse(batches).map_or(len, |first| first.size.min(len))))
 }

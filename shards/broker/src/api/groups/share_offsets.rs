@@ -31,7 +31,7 @@ use crate::api::{Cx, Outcome};
 use crate::connections::reply::RequestHead;
 use crate::coordinators::persister;
 use crate::messages::ids::{Issuer, PartitionKey, Requester};
-use crate::messages::partition::{PartitionRequest, ReadEnd, ShardResponse};
+use crate::messages::partition::{OffsetQuery, PartitionRequest, ShardResponse};
 use crate::messages::peer::{Peer, PeerError};
 use crate::partitions::search::special;
 use crate::peers;
@@ -254,12 +254,10 @@ impl Lookup {
             }
             return;
         }
-        let request = PartitionRequest::ListOffset {
-            timestamp: Timestamp(special::LATEST),
-            end: ReadEnd::HighWatermark,
-            any_replica: false,
-            leader_epoch: LeaderEpoch::NONE,
-        };
+        let request = PartitionRequest::ListOffset(OffsetQuery::of_consumer(
+            Timestamp(special::LATEST),
+            LeaderEpoch::NONE,
+        ));
         self.missing_count += 1;
         if let Some(response) = cx.ask_owner(index as u32, key, request) {
             self.fill(index as u32, response);

@@ -1,4 +1,4 @@
-//! Encodes the responses to ShareFetch and ShareAcknowledge, and counts them. Records stay in their files.
+//! Encodes the responses to ShareFetch and ShareAcknowledge, and counts them. Local records stay in their files.
 
 use protocol::client::share_acknowledge::{
     self, PartitionData, ShareAcknowledgeResponse, ShareAcknowledgeTopicResponse,
@@ -14,7 +14,7 @@ use crate::api::leaders::Leaders;
 use crate::api::{Cx, Outcome};
 use crate::connections::reply::{self, FileRange};
 use crate::messages::quota::QuotaKind;
-use crate::messages::share::{Failure, Records};
+use crate::messages::share::{BatchSource, Failure, Records};
 
 /// An error of the whole request.
 pub fn reject(cx: &mut Cx<'_>, error: ErrorCode) -> Outcome {
@@ -46,7 +46,10 @@ pub fn respond(cx: &mut Cx<'_>, mut rows: Vec<Row>, lock_duration_ms: i32) -> Ou
     cx.scratch.pieces.clear();
     let from = reply::begin(&mut cx.effects.bytes, cx.head);
     if put_fetched(cx, &rows, lock_duration_ms)
-        .and_then(|()| reply::end(&mut cx.effects.bytes, from, size))
+        .and_then(|()| {
+            let in_files = cx.scratch.pieces.iter().map(|(_, range)| range.len as usize).sum();
+            reply::end(&mut cx.effects.bytes, from, in_files)
+        })
         .is_err()
     {
         cx.effects.bytes.truncate(from);
@@ -150,9 +153,15 @@ fn put_fetched(cx: &mut Cx<'_>, rows: &[Row], lock_duration_ms: i32) -> Result<(
             put_string_opt(out, message, true)?;
             share_fetch::LeaderIdAndEpoch { leader_id, leader_epoch }.encode(out, version)?;
             put_length(out, row.records().map_or(0, |records| records.len as usize), true)?;
-            if let Some(Records { file, position, len, .. }) = row.records() {
-                let range = FileRange { file: file.clone(), position: u64::from(*position), len: *len };
-                cx.scratch.pieces.push((out.len(), range));
+            match row.records() {
+                Some(Records { source: BatchSource::File(file), position, len, .. }) => {
+                    let range = FileRange { file: file.clone(), position: u64::from(*position), len: *len };
+                    cx.scratch.pieces.push((out.len(), range));
+                }
+                Some(Records { source: BatchSource::Memory(bytes), position, len, .. }) => {
+                    out.extend_from_slice(&bytes[*position as usize..][..*len as usize]);
+                }
+                None => {}
             }
             put_array(out, row.records().map_or(&[][..], |records| &records.deliveries), true, |out, it| {
                 let (first_offset, last_offset) = (it.first.0, it.end.0 - 1);

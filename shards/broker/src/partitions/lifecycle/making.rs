@@ -49,7 +49,7 @@ impl Partitions {
         let token = self.begin(node, key, Operation::Open(place));
         new.bundles.resize_with(self.identity.dirs.len(), Bundle::default);
         let bundle = &mut new.bundles[usize::from(place)];
-        bundle.push(token, (partition, log_config(&topic.config, node)));
+        bundle.push(token, (partition, log_config(topic, node)));
         if bundle.is_full() {
             self.hand_over_new(now, place, new, effects);
         }

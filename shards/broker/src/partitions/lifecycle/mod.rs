@@ -158,10 +158,17 @@ impl Partitions {
                 let key = PartitionKey { topic: entry.id, partition: PartitionIndex(partition) };
                 if let Some(partition) = self.get(key) {
                     partition.config = Arc::clone(&entry.config);
-                    partition.log.set_config(super::log_config(&entry.config, node));
+                    let was_tiered = partition.log.config().tiering.is_some();
+                    partition.log.set_config(super::log_config(&entry, node));
+                    let is_switched = was_tiered != partition.log.config().tiering.is_some();
                     if partition.replica_count > 1 && is_wanted(node, key) {
                         // `min.insync.replicas` may be another, or who is throttled.
                         self.lead(now, node, key, effects);
+                    }
+                    if is_switched {
+                        // The log start offset enters its checkpoint, or rises to the local one.
+                        self.settle_leader(now, node, key);
+                        self.work(node, key, effects);
                     }
                 }
                 self.note_unsynced(key);

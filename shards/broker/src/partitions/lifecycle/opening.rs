@@ -123,7 +123,7 @@ impl Partitions {
             };
             let log_dir = &self.identity.dirs[usize::from(place)];
             let is_clean = log_dir.clean && is_told_of;
-            let mut config = log_config(&topic.config, node);
+            let mut config = log_config(&topic, node);
             config.has_gaps |= log_dir.was_compacted(&topic.name, key.partition);
             let recovery_point = log_dir.recovery_point(&topic.name, key.partition);
             let mut rules = OpenRules {
@@ -318,7 +318,7 @@ impl Partitions {
                     node.image.partition(key.topic, key.partition).map_or(-1, |one| one.leader_epoch.0);
                 tell(&field, epoch, report, resolved, effects);
                 let log_dir = &self.identity.dirs[usize::from(place)];
-                let mut config = log_config(&topic.config, node);
+                let mut config = log_config(&topic, node);
                 config.has_gaps |= !is_new && log_dir.was_compacted(&topic.name, key.partition);
                 let known = self.lifecycle.deleted.remove(&key).and_then(|deleted| deleted.known);
                 config.has_gaps |= !is_new && known.is_some_and(|known| known.has_gaps);

@@ -75,10 +75,11 @@ impl CheckpointEntries {
     fn push(&mut self, partition: &Partition, recovery_point: Offset) {
         let start = partition.log.log_start();
         let first = partition.log.segments().next().map_or(start, |(base, _, _)| base);
+        let is_tiered = partition.log.config().tiering.is_some();
         let offsets = CheckpointOffsets {
             recovery_point: Some(recovery_point),
-            // As long as the files before it are there, a start would find them.
-            log_start: (start > first || partition.log.has_given_up()).then_some(start),
+            // As long as the files before it are there, a start would find them. The files do not tell a tiered log's start.
+            log_start: (start > first || partition.log.has_given_up() || is_tiered).then_some(start),
             hw: Some(partition.hw()),
             cleaned: partition.log.cleaned(),
         };

@@ -142,10 +142,11 @@ impl Partitions {
 
     /// Something of this room is due.
     pub fn on_due(&mut self, now: Now, node: &mut Node, due: Timer, effects: &mut Effects) {
-        if self.lifecycle.queue.stage >= Stage::Closing {
+        if self.lifecycle.queue.stage >= Stage::Closing && !matches!(due, Timer::RemoteRead(_)) {
             return;
         }
         match due {
+            Timer::RemoteRead(token) => self.on_remote_due(now, node, token, effects),
             Timer::Maintenance(round) => {
                 node.timers.insert(now.mono.after_ms(self.schedule.period_ms(node, round)), due);
                 self.begin_round(now, node, round, effects);

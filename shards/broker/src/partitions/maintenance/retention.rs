@@ -1,6 +1,7 @@
 //! Retention of this shard's logs, and the delayed removal of the files that it, the cleaner, moves and topic deletion have renamed.
 //!
-//! Which segments are due is decided by `storage::Log`.
+//! Which segments are due is decided by `storage::Log`. In a tiered partition this is local retention, on every replica; it waits until the
+//! remote metadata is loaded. Remote segments are deleted by `tiered/`.
 
 use std::path::PathBuf;
 
@@ -71,8 +72,13 @@ impl Retention {
 impl Partitions {
     /// Deletes the segments that retention no longer keeps.
     pub(super) fn retain(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        let is_cleaning = self.cleaner.is_cleaning(key);
+        if !is_cleaning && let Some((partition, remote)) = self.tiered(node, key, effects) {
+            let deleted = partition.log.delete_copied_segments(now, remote);
+            partition.log_deleted_local_segments(now.mono, node, deleted, effects);
+        }
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
-        if !self.cleaner.is_cleaning(key) {
+        if !is_cleaning {
             let deleted = partition.log.delete_old_segments(now);
             partition.log_deleted_segments(now.mono, node, deleted, effects);
             // The last stable offset is never before the log start.

@@ -23,7 +23,7 @@ use storage::names::DirName;
 use super::throttle::Side;
 use super::truncation::Cut;
 use crate::messages::effect::Effects;
-use crate::messages::ids::PartitionKey;
+use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::log::Level;
 use crate::node::Node;
 use crate::partitions::Partitions;
@@ -45,6 +45,8 @@ pub(in crate::partitions) struct Following {
     leader_start: Offset,
     /// The log is to be cut as soon as nothing works on it.
     pub cut: Option<Box<Cut>>,
+    /// The store request for which a restart from the remote tier waits.
+    pub restore: Option<Token>,
     /// Holes before this offset stay: the leader lacks those records too, or later ones that are here.
     pub holes_from: Offset,
     /// It has named its log end while it was not in sync: the controller may have it in the ISR before the metadata here does.
@@ -268,7 +270,7 @@ impl Partitions {
         Ok(())
     }
 
-    fn still_at(
+    pub(super) fn still_at(
         &mut self,
         node: &Node,
         key: PartitionKey,
@@ -341,7 +343,7 @@ impl Partition {
 
     fn readiness(&self, node: &Node) -> Readiness {
         let Some((_, leader_epoch)) = self.followed() else { return Readiness::Paused };
-        if self.following.cut.is_some() || self.log.is_held() {
+        if self.following.cut.is_some() || self.following.restore.is_some() || self.log.is_held() {
             return Readiness::Paused;
         }
         let log_start = self.log.log_start();

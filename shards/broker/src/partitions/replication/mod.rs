@@ -1,18 +1,21 @@
-//! What replication means for a shard's logs. `leading` and `isr` are the leader's side; `following`, `truncation` and `holes` the
+//! What replication means for a shard's logs. `leading` and `isr` are the leader's side; `following`, `truncation`, `restore` and `holes` the
 //! follower's; `throttle` limits both; `unwritable` takes a replica out of the ISR. The requests to other nodes are sent by `replicas`.
 
 pub mod following;
 mod holes;
 pub mod isr;
 pub(super) mod leading;
+pub mod restore;
 pub mod throttle;
 mod truncation;
 pub(super) mod unwritable;
 
 use std::sync::Arc;
 
+use protocol::Map;
+
 use super::in_turn::InTurn;
-use crate::messages::ids::PartitionKey;
+use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::job::JobQueue;
 use crate::node::Identity;
 
@@ -26,6 +29,7 @@ pub struct Replication {
     pub(super) cuts: Vec<PartitionKey>,
     /// The jobs that truncate logs by reading their files.
     truncations: InTurn,
+    restores: Map<Token, restore::Restore>,
     pub(super) unwritable: unwritable::Unwritable,
 }
 
@@ -37,6 +41,7 @@ impl Replication {
             throttles: throttle::Throttles::new(Arc::clone(identity)),
             cuts: Vec::new(),
             truncations: InTurn::of(JobQueue::Failover),
+            restores: Map::default(),
             unwritable: unwritable::Unwritable::default(),
         }
     }

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use protocol::{Now, Offset};
 use storage::jobs::open::OpenRules;
-use storage::jobs::truncate::{restart_log, truncate_log};
+use storage::jobs::truncate::{RemoteStart, restart_log, restart_tiered_log, truncate_log};
 use storage::names::DirName;
 use storage::{Disk, Loaded};
 
@@ -38,15 +38,21 @@ pub(in crate::partitions) struct Cut {
     to: Offset,
     /// Where nothing of it is kept: the batches that it begins with.
     anew: Option<Vec<u8>>,
+    /// Where the records before `to` are in remote storage: the state at their end.
+    remote: Option<RemoteStart>,
 }
 
 impl Cut {
     pub fn back_to(to: Offset) -> Self {
-        Self { to, anew: None }
+        Self { to, anew: None, remote: None }
     }
 
     pub fn anew_at(to: Offset, records: Vec<u8>) -> Self {
-        Self { to, anew: Some(records) }
+        Self { to, anew: Some(records), remote: None }
+    }
+
+    pub fn after_remote(to: Offset, start: RemoteStart) -> Self {
+        Self { to, anew: Some(Vec::new()), remote: Some(start) }
     }
 }
 
@@ -55,6 +61,9 @@ impl Partitions {
     pub(super) fn cut(&mut self, node: &mut Node, key: PartitionKey, cut: Cut, effects: &mut Effects) {
         let Some(partition) = self.get(key) else { return };
         let (level, what) = match cut.anew {
+            Some(_) if cut.remote.is_some() => {
+                (Level::Info, "truncated log fully; restarting after a remote segment")
+            }
             Some(_) => (Level::Info, "truncated log fully; restarting at the leader's log start offset"),
             None if partition.log.holes().iter().any(|hole| (hole.from..hole.end).contains(&cut.to)) => {
                 (Level::Warn, "truncating log at a corrupt batch; fetching it again from the leader")
@@ -84,7 +93,7 @@ impl Partitions {
                 continue;
             };
             if let Some(partition) = entry.open()
-                && let Some(Cut { to, anew: None }) = partition.following.cut.as_deref()
+                && let Some(Cut { to, anew: None, .. }) = partition.following.cut.as_deref()
                 && let Some(back) = partition.log.maybe_rewind(*to, now)
             {
                 partition.following = Following::default();
@@ -101,6 +110,7 @@ impl Partitions {
             let Some(cut) = partition.following.cut.as_ref().filter(|_| !log.is_held()) else { continue };
             let (to, is_anew, dir) =
                 (cut.to, cut.anew.is_some() || cut.to < log.log_start(), log.dir().to_owned());
+            let remote = cut.remote.clone();
             let rules = OpenRules {
                 config: log.config().clone(),
                 now: now.wall,
@@ -118,11 +128,12 @@ impl Partitions {
             };
             let token = self.begin(node, key, Operation::Truncate);
             let job = move |disk: &dyn Disk| {
-                let cut = if is_anew { restart_log } else { truncate_log };
-                JobResult::Truncated(
-                    token,
-                    io_result(cut(disk, &dir, to, &rules)).map(|(loaded, _)| Box::new(loaded)),
-                )
+                let opened = match &remote {
+                    Some(start) => restart_tiered_log(disk, &dir, to, start, &rules),
+                    None if is_anew => restart_log(disk, &dir, to, &rules),
+                    None => truncate_log(disk, &dir, to, &rules),
+                };
+                JobResult::Truncated(token, io_result(opened).map(|(loaded, _)| Box::new(loaded)))
             };
             self.replication.truncations.add(token, job, effects);
         }
@@ -212,7 +223,7 @@ impl Partitions {
         }
         if let Some(topic) = node.topic(key.topic) {
             partition.config = Arc::clone(&topic.config);
-            partition.log.set_config(log_config(&topic.config, node));
+            partition.log.set_config(log_config(topic, node));
         }
         partition.feed = self.feeds.get(&key).cloned().unwrap_or_default();
         (partition.is_changed, partition.is_unsynced, partition.is_ahead) = (false, false, false);

@@ -1,0 +1,223 @@
+//! Reads one partition's records from one remote segment, for Fetch and ShareFetch.
+//!
+//! A `read_committed` fetch also needs the aborted transactions that reach into those records. Their markers may be in this or any later
+//! segment, remote or local. The search ends at an abort after which no earlier transaction was open, or at a producer snapshot that
+//! shows none; records without transactions need no search.
+
+use bytes::Bytes;
+use protocol::client::fetch::AbortedTransaction;
+use protocol::{ErrorCode, Now, Offset};
+use storage::batch::Header;
+use storage::remote::RemoteLog;
+use storage::snapshot;
+use storage::store::{
+    FOLLOWING_COUNT_MAX, IndexKind, READ_AHEAD_BYTES_MAX, SegmentRead, StoreRequest, StoreResponse,
+};
+use storage::txn_index::AbortedTxn;
+
+use super::{Goal, Pending, Step};
+use crate::messages::effect::Effects;
+use crate::messages::ids::{PartitionKey, Requester};
+use crate::messages::partition::{
+    Alternative, FetchParams, FetchResult, FetchedBy, PartitionRequest, Readiness, ShardResponse,
+};
+use crate::node::Node;
+use crate::partitions::Partitions;
+use crate::partitions::partition::Partition;
+
+/// After so many segments without aborts the search reads a producer snapshot, which usually ends it.
+const WALK_COUNT_MAX: usize = 64;
+
+pub(super) struct RemoteFetch {
+    params: FetchParams,
+    /// The first offset that is still to be read, or, once there are records, to be searched for abort markers.
+    cursor: Offset,
+    /// Up to where the segment of the request in flight has this log's records.
+    span_end: Offset,
+    /// The records, and the offset after them.
+    records: Option<(Bytes, Offset)>,
+    aborted: Vec<AbortedTransaction>,
+}
+
+impl Partition {
+    /// The result of a fetch for records that the local log of a tiered partition cannot serve.
+    #[cold]
+    pub(in crate::partitions) fn remote_row(&self, params: &FetchParams) -> FetchResult {
+        let row = FetchResult { readiness: Readiness::Urgent, ..self.row(params.committed) };
+        match params.by {
+            // Kafka's followers take the log start offset from this response.
+            FetchedBy::Follower(_) => FetchResult { error: ErrorCode::OffsetMovedToTieredStorage, ..row },
+            _ => FetchResult { alternative: Some(Box::new(Alternative::Remote)), ..row },
+        }
+    }
+}
+
+impl Partitions {
+    #[cold]
+    pub(in crate::partitions) fn fetch_remote(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        requester: Requester,
+        key: PartitionKey,
+        params: FetchParams,
+        effects: &mut Effects,
+    ) -> Option<ShardResponse> {
+        let wait_ms = node.layers.settings.read::<i32>("remote.fetch.max.wait.ms");
+        let (cursor, deadline) = (params.offset, now.mono.after_ms(wait_ms.into()));
+        let fetch = RemoteFetch { params, cursor, span_end: cursor, records: None, aborted: Vec::new() };
+        let pending = Pending { requester, key, deadline, segment: None, goal: Goal::Fetch(fetch) };
+        self.start_remote(now, node, pending, effects)
+    }
+}
+
+impl RemoteFetch {
+    /// `response` is to the request of the previous step.
+    pub fn step(
+        &mut self,
+        node: &mut Node,
+        partition: &Partition,
+        remote: &RemoteLog,
+        response: Option<StoreResponse>,
+    ) -> Step {
+        if let Some(row) = partition.objection(&self.params) {
+            return Step::Respond(ShardResponse::Fetch(row));
+        }
+        let counts = node.metrics.topics.of(partition.place);
+        let end = self.records.as_ref().map_or(self.cursor, |(_, end)| *end);
+        let is_complete = match response {
+            Some(StoreResponse::Records { batches, next }) if batches.is_empty() => {
+                // The batch at the cursor is not visible yet, or compaction had left a gap before the topic was tiered.
+                if next <= self.cursor {
+                    return Step::Respond(self.no_records(partition));
+                }
+                self.cursor = next.min(self.span_end);
+                false
+            }
+            Some(StoreResponse::Records { batches, next }) => {
+                counts.remote_fetch_bytes += batches.len() as u64;
+                let is_complete = !self.params.committed || !has_transactions(&batches);
+                self.records = Some((batches, next));
+                is_complete
+            }
+            Some(StoreResponse::Aborted(all)) => {
+                let markers = std::mem::replace(&mut self.cursor, self.span_end)..self.span_end;
+                let own = || all.iter().filter(|txn| markers.contains(&txn.last));
+                self.aborted.extend(own().filter(|txn| txn.first < end).map(on_the_wire));
+                own().any(|txn| txn.last_stable >= end)
+            }
+            Some(StoreResponse::Index(bytes)) => snapshot::decode(&bytes).is_some_and(|producers| {
+                producers.iter().all(|(_, entry)| entry.txn_first.is_none_or(|first| first >= end))
+            }),
+            _ => false,
+        };
+        if self.records.is_none() {
+            let step = self.read(partition, remote);
+            counts.remote_fetches += u64::from(matches!(step, Step::Store(..)));
+            return step;
+        }
+        if is_complete { self.complete(partition) } else { self.find_aborted(partition, remote) }
+    }
+
+    /// The fetch goes on waiting for its other partitions.
+    pub fn no_records(&self, partition: &Partition) -> ShardResponse {
+        ShardResponse::Fetch(partition.row(self.params.committed))
+    }
+
+    /// The read has outlasted `remote.fetch.max.wait.ms`. The client's next fetch finds it in the store's cache.
+    pub fn retry_now(&self, partition: &Partition) -> ShardResponse {
+        let empty = || FetchResult { readiness: Readiness::Urgent, ..partition.row(self.params.committed) };
+        ShardResponse::Fetch(partition.objection(&self.params).unwrap_or_else(empty))
+    }
+
+    pub fn local_request(&self) -> PartitionRequest {
+        PartitionRequest::Fetch(FetchParams { offset: self.cursor, watch_below: 0, ..self.params })
+    }
+
+    fn read(&mut self, partition: &Partition, remote: &RemoteLog) -> Step {
+        let (log, offset) = (&partition.log, self.cursor);
+        let local_start = log.local_start();
+        if offset > self.params.offset && offset >= local_start && partition.behind_holes(offset) == offset {
+            return Step::ContinueLocally;
+        }
+        let mut spans = log.remote_spans(remote, offset);
+        let Some(span) = spans.next() else {
+            // At or above the local start the fetch has come here from a hole.
+            return fail(if offset < local_start {
+                ErrorCode::OffsetOutOfRange
+            } else {
+                ErrorCode::KafkaStorageError
+            });
+        };
+        let (mut following, mut following_bytes, mut next) = (Vec::new(), 0, span.end);
+        while next < local_start
+            && following.len() < FOLLOWING_COUNT_MAX
+            && following_bytes < READ_AHEAD_BYTES_MAX
+            && let Some(span) = spans.next()
+        {
+            following.push(partition.stored(span.segment));
+            (following_bytes, next) = (following_bytes + u64::from(span.segment.size_bytes), span.end);
+        }
+        self.span_end = span.end;
+        let read = SegmentRead {
+            segment: partition.stored(span.segment),
+            offset,
+            end: span.end.min(partition.end_for(self.params.end())),
+            bytes_max: self.params.max_bytes.max(0) as u32,
+            following,
+        };
+        Step::Store(span.segment.id, StoreRequest::Read(read))
+    }
+
+    fn find_aborted(&mut self, partition: &Partition, remote: &RemoteLog) -> Step {
+        let (log, end) = (&partition.log, self.records.as_ref().map_or(self.cursor, |(_, end)| *end));
+        let mut walked_count = 0;
+        while self.cursor < log.local_start() {
+            // Without that segment's aborts the records could be wrong.
+            let Some(span) = log.remote_span(remote, self.cursor) else {
+                return fail(ErrorCode::KafkaStorageError);
+            };
+            let segment = span.segment;
+            if !segment.is_txn_index_empty {
+                self.span_end = span.end;
+                return Step::Store(segment.id, StoreRequest::Aborted(partition.stored(segment)));
+            }
+            (self.cursor, walked_count) = (span.end, walked_count + 1);
+            if walked_count >= WALK_COUNT_MAX && span.end > segment.last && span.end >= end {
+                let request = StoreRequest::Index(partition.stored(segment), IndexKind::ProducerSnapshot);
+                return Step::Store(segment.id, request);
+            }
+        }
+        self.aborted.extend(log.aborted(self.cursor, end).map(on_the_wire));
+        self.complete(partition)
+    }
+
+    fn complete(&mut self, partition: &Partition) -> Step {
+        Step::Respond(ShardResponse::Fetch(FetchResult {
+            alternative: self
+                .records
+                .take()
+                .map(|(batches, _)| Box::new(Alternative::RemoteRecords(batches))),
+            aborted: self.params.committed.then(|| std::mem::take(&mut self.aborted).into()),
+            ..partition.row(false)
+        }))
+    }
+}
+
+fn fail(error: ErrorCode) -> Step {
+    Step::Respond(ShardResponse::Fetch(FetchResult::error(error)))
+}
+
+fn on_the_wire(txn: &AbortedTxn) -> AbortedTransaction {
+    AbortedTransaction { producer_id: txn.producer_id.0, first_offset: txn.first.0 }
+}
+
+fn has_transactions(mut batches: &[u8]) -> bool {
+    while let Ok(header) = Header::parse(batches) {
+        if header.transactional() {
+            return true;
+        }
+        batches = batches.get(header.size as usize..).unwrap_or_default();
+    }
+    false
+}

@@ -1,0 +1,247 @@
+//! Reads of a partition below its local log start offset (KIP-405): `fetch` reads records, and `offsets` serves ListOffsets. This file
+//! keeps the requests that wait for the remote store. The index of remote segments is filled by `tiered/`.
+//!
+//! A pending request is no operation of its partition, since a slow store must not delay a truncation or a shutdown. So it looks the
+//! partition up again at every step.
+//!
+//! Invariants:
+//! - A pending request has at most one store request in flight, under its own token.
+//! - It gets exactly one response, at its deadline at the latest. A later result of the store is dropped, and stays in the store's cache.
+
+mod fetch;
+mod offsets;
+
+use protocol::{ErrorCode, Map, Mono, Now, Uuid};
+use storage::log::ClosedSegment;
+use storage::remote::{RemoteLog, RemoteSegment};
+use storage::store::{StoreError, StoreRequest, StoreResult, StoredSegment};
+
+use super::Partitions;
+use super::lifecycle::Entry;
+use super::partition::{Partition, Role, no_offset};
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::{Issuer, PartitionKey, Requester, Token};
+use crate::messages::log::Level;
+use crate::messages::partition::{FetchResult, ShardResponse};
+use crate::messages::timer::Timer;
+use crate::node::Node;
+
+/// Kafka's error while a partition's remote metadata is not read to its end. Clients retry it.
+const NOT_LOADED: ErrorCode = ErrorCode::ReplicaNotAvailable;
+
+#[derive(Default)]
+pub(super) struct RemoteReads {
+    pending: Map<Token, Pending>,
+}
+
+struct Pending {
+    requester: Requester,
+    key: PartitionKey,
+    deadline: Mono,
+    /// The segment of the store request in flight. `None` while the request waits for a timer.
+    segment: Option<Uuid>,
+    goal: Goal,
+}
+
+enum Goal {
+    Fetch(fetch::RemoteFetch),
+    Search(offsets::RemoteSearch),
+}
+
+/// What a pending request does next.
+enum Step {
+    Respond(ShardResponse),
+    /// A request to the store about the segment with this id.
+    Store(Uuid, StoreRequest),
+    /// Continues after so many milliseconds.
+    Pause(i64),
+    /// The remote tier has nothing more for it.
+    ContinueLocally,
+}
+
+impl Partition {
+    /// The next segment to copy: see [`storage::Log::closed_segment`]. One with a hole is held back if there are other replicas, because
+    /// they would delete their good copies.
+    pub fn closed_segment(&mut self, from: protocol::Offset) -> Option<ClosedSegment> {
+        let closed = self.log.closed_segment(from)?;
+        let has_hole = self.log.holes().iter().any(|hole| hole.from < closed.end && hole.end > closed.base);
+        (!has_hole || self.replica_count == 1).then_some(closed)
+    }
+
+    pub(super) fn stored(&self, segment: &RemoteSegment) -> StoredSegment {
+        segment.stored(&self.topic, self.key.topic, self.key.partition)
+    }
+}
+
+impl Partitions {
+    /// An open partition of a tiered topic whose remote metadata is loaded. First repairs what only that metadata can: lost leader epochs,
+    /// and on a leader a log start offset below the first remote segment.
+    pub fn tiered(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) -> Option<(&mut Partition, &RemoteLog)> {
+        let remote = self.remote_logs.get(&key).filter(|remote| remote.is_loaded())?;
+        let partition = self.entries.get_mut(&key).and_then(Entry::open)?;
+        partition.log.config().tiering?;
+        let mut is_repaired = partition.log.restore_remote_epochs(remote);
+        if is_repaired {
+            let fields = vec![partition.name_field(), partition.epoch_field()];
+            effects.log(Level::Warn, "restored lost leader epochs from the remote log metadata", fields);
+        }
+        if matches!(partition.role, Role::Leader(_))
+            && !partition.log.is_held()
+            && partition.log.delete_records(partition.log.first_stored(remote)) == Ok(true)
+        {
+            let start = ("start", partition.log.log_start().to_string());
+            let fields = vec![partition.name_field(), partition.epoch_field(), start];
+            effects.log(Level::Info, "raised log start offset to the first remaining segment", fields);
+            partition.fire(&mut self.fired);
+            is_repaired = true;
+        }
+        if is_repaired {
+            self.note_changed(key);
+            self.work(node, key, effects);
+        }
+        self.entries.get_mut(&key).and_then(Entry::open).zip(self.remote_logs.get(&key))
+    }
+
+    /// The remote store has responded.
+    pub fn on_store(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        token: Token,
+        result: StoreResult,
+        effects: &mut Effects,
+    ) {
+        match self.remote_reads.pending.remove(&token) {
+            Some(pending) => self.resume_remote(now, node, token, pending, Some(result), effects),
+            None => self.on_restore_step(now, node, token, result, effects),
+        }
+    }
+
+    /// The deadline of a pending request has passed, or its pause is over.
+    pub(super) fn on_remote_due(&mut self, now: Now, node: &mut Node, token: Token, effects: &mut Effects) {
+        let Some(pending) = self.remote_reads.pending.remove(&token) else { return };
+        if now.mono < pending.deadline {
+            return self.resume_remote(now, node, token, pending, None, effects);
+        }
+        let response = match (self.get(pending.key), &pending.goal) {
+            (Some(partition), Goal::Fetch(fetch)) => fetch.retry_now(partition),
+            (_, Goal::Fetch(_)) => pending.goal.fail(self.missing(node, pending.key)),
+            (_, Goal::Search(_)) => pending.goal.fail(ErrorCode::RequestTimedOut),
+        };
+        self.answers.push((pending.requester, response));
+    }
+
+    fn start_remote(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        pending: Pending,
+        effects: &mut Effects,
+    ) -> Option<ShardResponse> {
+        let token = node.token(Issuer::Partition);
+        node.timers.insert(pending.deadline, Timer::RemoteRead(token));
+        self.step_remote(now, node, token, pending, None, effects)
+    }
+
+    fn resume_remote(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        token: Token,
+        pending: Pending,
+        result: Option<StoreResult>,
+        effects: &mut Effects,
+    ) {
+        let requester = pending.requester;
+        if let Some(response) = self.step_remote(now, node, token, pending, result, effects) {
+            self.answers.push((requester, response));
+        }
+    }
+
+    fn step_remote(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        token: Token,
+        mut pending: Pending,
+        result: Option<StoreResult>,
+        effects: &mut Effects,
+    ) -> Option<ShardResponse> {
+        let (key, is_running) = (pending.key, !self.are_closing());
+        let is_open = is_running && self.get(key).is_some();
+        let step = match self.tiered(node, key, effects).filter(|_| is_running) {
+            Some((partition, remote)) => pending.next_step(node, partition, remote, result),
+            None if is_open => Step::Respond(pending.goal.fail(NOT_LOADED)),
+            None => Step::Respond(pending.goal.fail(self.missing(node, key))),
+        };
+        let (requester, deadline) = (pending.requester, pending.deadline);
+        let response = match step {
+            Step::Store(segment, request) => {
+                effects.push(Effect::Store { token, request: Box::new(request) });
+                self.remote_reads.pending.insert(token, Pending { segment: Some(segment), ..pending });
+                return None;
+            }
+            Step::Pause(ms) => {
+                node.timers.insert(now.mono.after_ms(ms), Timer::RemoteRead(token));
+                self.remote_reads.pending.insert(token, Pending { segment: None, ..pending });
+                return None;
+            }
+            Step::Respond(response) => Some(response),
+            Step::ContinueLocally => match pending.goal {
+                Goal::Fetch(fetch) => self.ask(now, node, requester, key, fetch.local_request(), effects),
+                Goal::Search(search) => self.list_local_offset(node, requester, key, &search.query, effects),
+            },
+        };
+        node.timers.remove(deadline, &Timer::RemoteRead(token));
+        response
+    }
+}
+
+impl Pending {
+    fn next_step(
+        &mut self,
+        node: &mut Node,
+        partition: &Partition,
+        remote: &RemoteLog,
+        result: Option<StoreResult>,
+    ) -> Step {
+        // Retention, or a change of leader, may have removed the segment since: the step is then planned again.
+        let segment = self.segment.and_then(|id| remote.get(id)).filter(|segment| segment.is_finished());
+        let response = match result.filter(|_| segment.is_some()) {
+            None => None,
+            Some(Ok(response)) => Some(response),
+            Some(Err(StoreError::Throttled)) => {
+                return match &self.goal {
+                    Goal::Fetch(fetch) => Step::Respond(fetch.no_records(partition)),
+                    Goal::Search(_) => Step::Pause(offsets::THROTTLE_BACKOFF_MS),
+                };
+            }
+            Some(Err(error)) => {
+                let is_fetch = matches!(self.goal, Goal::Fetch(_));
+                node.metrics.topics.of(partition.place).failed_remote_fetches += u64::from(is_fetch);
+                return Step::Respond(self.goal.fail(match error {
+                    StoreError::NotFound => ErrorCode::UnknownServerError,
+                    _ => ErrorCode::KafkaStorageError,
+                }));
+            }
+        };
+        match &mut self.goal {
+            Goal::Fetch(fetch) => fetch.step(node, partition, remote, response),
+            Goal::Search(search) => search.step(partition, remote, response),
+        }
+    }
+}
+
+impl Goal {
+    fn fail(&self, error: ErrorCode) -> ShardResponse {
+        match self {
+            Self::Fetch(_) => ShardResponse::Fetch(FetchResult::error(error)),
+            Self::Search(_) => no_offset(error),
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! ListOffsets on a tiered partition: the offsets that describe the remote tier (KIP-1005, KIP-1023), and the search for a timestamp in
+//! remote segments (KIP-1075). As in Kafka, the largest timestamp is that of the local segments.
+
+use protocol::{ErrorCode, Now, Offset, Timestamp};
+use storage::remote::RemoteLog;
+use storage::store::{StoreRequest, StoreResponse};
+
+use super::{Goal, NOT_LOADED, Pending, Step};
+use crate::messages::effect::Effects;
+use crate::messages::ids::{PartitionKey, Requester};
+use crate::messages::partition::{OffsetQuery, ShardResponse};
+use crate::node::Node;
+use crate::partitions::Partitions;
+use crate::partitions::partition::{Partition, no_offset};
+use crate::partitions::search::{self, Search, special};
+
+pub(super) const THROTTLE_BACKOFF_MS: i64 = 100;
+/// Segments whose largest timestamp is compared in one turn.
+const SLICE_COUNT: usize = 512;
+
+pub(super) struct RemoteSearch {
+    pub query: OffsetQuery,
+    /// No record before this is recent enough.
+    cursor: Offset,
+    /// Up to where the segment of the request in flight has this log's records.
+    span_end: Offset,
+}
+
+impl Partitions {
+    /// `None` if the response comes later.
+    pub(in crate::partitions) fn list_offset(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        requester: Requester,
+        key: PartitionKey,
+        query: OffsetQuery,
+        effects: &mut Effects,
+    ) -> Option<ShardResponse> {
+        let tiered = self.tiered(node, key, effects);
+        let copied = tiered.and_then(|(partition, remote)| remote.highest_copied(partition.log.epochs()));
+        let is_loaded = self.remote_logs.get(&key).is_some_and(RemoteLog::is_loaded);
+        let partition = self.get(key)?;
+        if let Err(error) = partition.check_lister(&query) {
+            return Some(no_offset(error));
+        }
+        let (log, is_tiered) = (&partition.log, partition.log.config().tiering.is_some());
+        let (start, has_remote) = (log.log_start(), log.log_start() < log.local_start());
+        let offset = match query.timestamp.0 {
+            special::LATEST_TIERED | special::EARLIEST_PENDING_UPLOAD if has_remote && !is_loaded => {
+                return Some(no_offset(NOT_LOADED));
+            }
+            special::LATEST_TIERED if is_tiered => copied,
+            special::EARLIEST_PENDING_UPLOAD if is_tiered => match copied {
+                Some(last) => Some(last.plus(1).max(start)),
+                None => Some(start).filter(|_| !has_remote),
+            },
+            0.. if has_remote => {
+                let timeout_ms = match query.timeout_ms {
+                    1.. => i64::from(query.timeout_ms),
+                    _ => node.layers.settings.read("remote.list.offsets.request.timeout.ms"),
+                };
+                let goal = Goal::Search(RemoteSearch { query, cursor: start, span_end: start });
+                let pending =
+                    Pending { requester, key, deadline: now.mono.after_ms(timeout_ms), segment: None, goal };
+                return self.start_remote(now, node, pending, effects);
+            }
+            _ => return self.list_local_offset(node, requester, key, &query, effects),
+        };
+        Some(offset.map_or(no_offset(ErrorCode::None), |offset| {
+            search::if_visible(partition, query.end, offset, Timestamp::NONE)
+        }))
+    }
+
+    pub(super) fn list_local_offset(
+        &mut self,
+        node: &mut Node,
+        requester: Requester,
+        key: PartitionKey,
+        query: &OffsetQuery,
+        effects: &mut Effects,
+    ) -> Option<ShardResponse> {
+        let step = Search::offset(self.get(key)?, query);
+        self.go_on(node, key, requester, step, effects)
+    }
+}
+
+impl RemoteSearch {
+    /// `response` is to the request of the previous step.
+    pub fn step(
+        &mut self,
+        partition: &Partition,
+        remote: &RemoteLog,
+        response: Option<StoreResponse>,
+    ) -> Step {
+        if let Err(error) = partition.check_lister(&self.query) {
+            return Step::Respond(no_offset(error));
+        }
+        let (log, timestamp) = (&partition.log, self.query.timestamp);
+        match response {
+            // The log start offset has passed it meanwhile.
+            Some(StoreResponse::Found(Some((offset, ..)))) if offset < log.log_start() => {}
+            Some(StoreResponse::Found(Some((offset, found, _)))) if offset < self.span_end => {
+                return Step::Respond(search::if_visible(partition, self.query.end, offset, found));
+            }
+            Some(_) => self.cursor = self.span_end,
+            None => {}
+        }
+        self.cursor = self.cursor.max(log.log_start());
+        for _ in 0..SLICE_COUNT {
+            let from = self.cursor;
+            if from >= log.local_start() {
+                return Step::ContinueLocally;
+            }
+            self.cursor = match log.remote_span(remote, from) {
+                Some(span) if span.segment.max_timestamp >= timestamp => {
+                    self.span_end = span.end;
+                    let request =
+                        StoreRequest::Search { segment: partition.stored(span.segment), timestamp, from };
+                    return Step::Store(span.segment.id, request);
+                }
+                Some(span) => span.end,
+                None => {
+                    let mut bases = remote.finished_from(from).map(|segment| segment.base);
+                    bases.find(|base| *base > from).unwrap_or(log.local_start())
+                }
+            };
+        }
+        Step::Pause(1)
+    }
+}

@@ -1,0 +1,130 @@
+//! A follower that needs records which its leader has only in the remote tier (KIP-405). It does not copy them: its log restarts after
+//! the remote segment that has the record before the leader's local start, with that segment's leader epochs and producer snapshot.
+//!
+//! `replicas` asks the leader for that offset and its epoch. The partition is not fetched while the two indexes are read. After a failure
+//! the next fetch starts all of this again.
+
+use protocol::{LeaderEpoch, Now, Offset};
+use storage::epochs::Epochs;
+use storage::jobs::truncate::RemoteStart;
+use storage::snapshot;
+use storage::store::{IndexKind, StoreRequest, StoreResponse, StoreResult, StoredSegment};
+
+use super::following::{Position, Setback};
+use super::truncation::Cut;
+use crate::messages::effect::{Effect, Effects};
+use crate::messages::ids::{Issuer, PartitionKey, Token};
+use crate::messages::log::Level;
+use crate::node::Node;
+use crate::partitions::Partitions;
+use crate::partitions::lifecycle::Entry;
+
+/// A restart that waits for the remote store.
+pub(super) struct Restore {
+    key: PartitionKey,
+    segment: StoredSegment,
+    leader_start: Offset,
+    /// They are read first, and then the producer snapshot.
+    epochs: Option<Epochs>,
+}
+
+/// Where a leader's two tiers meet.
+#[derive(Clone, Copy, Debug)]
+pub struct TierBoundary {
+    /// The leader's log start offset.
+    pub log_start: Offset,
+    /// Its local log start offset, or the first offset that it has not copied (KIP-1023). Above `log_start`.
+    pub offset: Offset,
+    /// The leader epoch of the record before `offset`.
+    pub previous_epoch: LeaderEpoch,
+}
+
+impl Partitions {
+    /// Whether a follower skips all that is copied, and not only what its leader has deleted locally (KIP-1023).
+    pub fn starts_at_last_tiered(&mut self, node: &Node, key: PartitionKey) -> bool {
+        self.get(key)
+            .is_some_and(|it| it.log.config().tiering.is_some() && it.log.end() == it.log.log_start())
+            && node.layers.settings.read::<bool>("follower.fetch.last.tiered.offset.enable")
+    }
+
+    /// The leader has the offset of a fetch from `asked` only in the remote tier.
+    pub fn on_tier_boundary(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        asked: &Position,
+        boundary: TierBoundary,
+        effects: &mut Effects,
+    ) -> Result<(), Setback> {
+        let partition = self.still_at(node, key, asked)?;
+        if boundary.offset <= partition.log.end() {
+            // The fetch was for a hole, which local retention will delete.
+            partition.following.holes_from = boundary.offset.max(partition.following.holes_from);
+            return Ok(());
+        }
+        // The topic's config, or the segment's metadata, may not have arrived yet.
+        let (partition, remote) = self.tiered(node, key, effects).ok_or(Setback::Retry)?;
+        let segment = remote.segment_at(boundary.previous_epoch, boundary.offset.plus(-1));
+        let segment = partition.stored(segment.ok_or(Setback::Retry)?);
+        let token = node.token(Issuer::Partition);
+        partition.following.restore = Some(token);
+        node.metrics.topics.of(partition.place).remote_rebuilds += 1;
+        let request = Box::new(StoreRequest::Index(segment.clone(), IndexKind::LeaderEpochs));
+        effects.push(Effect::Store { token, request });
+        let restore = Restore { key, segment, leader_start: boundary.log_start, epochs: None };
+        self.replication.restores.insert(token, restore);
+        Ok(())
+    }
+
+    pub(in crate::partitions) fn on_restore_step(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        token: Token,
+        result: StoreResult,
+        effects: &mut Effects,
+    ) {
+        let Some(restore) = self.replication.restores.remove(&token) else { return };
+        let (key, last, is_running) = (restore.key, restore.segment.last, !self.are_closing());
+        let partition = self.entries.get_mut(&key).and_then(Entry::open);
+        // Another leader epoch has begun otherwise.
+        let Some(partition) = partition.filter(|it| is_running && it.following.restore == Some(token)) else {
+            return;
+        };
+        let index = match result {
+            Ok(StoreResponse::Index(bytes)) => Ok(bytes),
+            other => {
+                Err(other.map_or_else(|error| format!("{error:?}"), |_| "unexpected response".to_owned()))
+            }
+        };
+        let outcome = match (index, restore.epochs) {
+            (Ok(text), None) => match Epochs::decode(&text).ok().filter(|it| it.epoch_for(last).is_some()) {
+                Some(epochs) => {
+                    let request = StoreRequest::Index(restore.segment.clone(), IndexKind::ProducerSnapshot);
+                    effects.push(Effect::Store { token, request: Box::new(request) });
+                    self.replication.restores.insert(token, Restore { epochs: Some(epochs), ..restore });
+                    return;
+                }
+                None => Err("corrupt leader epochs".to_owned()),
+            },
+            (Ok(snapshot), Some(epochs)) if snapshot::decode(&snapshot).is_some() => {
+                Ok(RemoteStart { log_start: restore.leader_start, epochs, snapshot })
+            }
+            (Ok(_), Some(_)) => Err("corrupt producer snapshot".to_owned()),
+            (Err(error), _) => Err(error),
+        };
+        partition.following.restore = None;
+        self.replication.dirty.push(key);
+        match outcome {
+            Ok(start) => self.cut(node, key, Cut::after_remote(last.plus(1), start), effects),
+            Err(error) => {
+                node.metrics.topics.of(partition.place).failed_remote_rebuilds += 1;
+                let what = "failed to read the indexes of a remote segment for a follower; retrying";
+                node.log_limiter.log(now.mono, effects, Level::Warn, what, || {
+                    let segment = ("segment.id", restore.segment.id.to_string());
+                    vec![partition.name_field(), partition.epoch_field(), segment, ("error", error)]
+                });
+            }
+        }
+    }
+}

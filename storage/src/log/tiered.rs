@@ -1,0 +1,160 @@
+//! A log whose older segments are in remote storage (KIP-405): which segment is copied next, which remote segment holds an offset,
+//! and the repairs that only the remote metadata makes possible.
+//!
+//! Invariant: a remote segment is read, or relied on for local retention, only where its leader epochs are this log's.
+
+use std::ops::Range;
+use std::path::PathBuf;
+
+use bytes::Bytes;
+use protocol::{LeaderEpoch, Offset, Timestamp};
+
+use super::Log;
+use crate::epochs::EpochStart;
+use crate::file::FileRef;
+use crate::remote::{RemoteLog, RemoteSegment};
+use crate::segment::Stage;
+use crate::store::IndexSource;
+use crate::txn_index::AbortedTxn;
+
+/// A segment that can be copied. `jobs::copy::prepare` turns it into the store's request.
+#[derive(Clone, Debug)]
+pub struct ClosedSegment {
+    pub base: Offset,
+    /// Exclusive.
+    pub end: Offset,
+    pub size_bytes: u32,
+    /// The file's modification time if the records have no timestamps.
+    pub max_timestamp: Timestamp,
+    /// The size of all later segments.
+    pub bytes_after: u64,
+    /// Kafka's `SegmentLeaderEpochs`. Never empty.
+    pub epochs: Vec<EpochStart>,
+    pub is_txn_index_empty: bool,
+    pub(crate) dir: PathBuf,
+    pub(crate) log: FileRef,
+    pub(crate) offset_index: IndexSource,
+    pub(crate) time_index: IndexSource,
+    pub(crate) leader_epochs: Bytes,
+    pub(crate) txn_index: Bytes,
+    pub(crate) producers_max: usize,
+}
+
+/// A remote segment, from some offset on as far as it has this log's records.
+#[derive(Clone, Copy, Debug)]
+pub struct RemoteSpan<'a> {
+    pub segment: &'a RemoteSegment,
+    /// Exclusive. Below the segment's end only after an unclean election.
+    pub end: Offset,
+}
+
+impl Log {
+    /// The first offset on this node's disk that is served. Above the log start only in a tiered log.
+    #[must_use]
+    pub fn local_start(&self) -> Offset {
+        self.log_start.max(self.segments[0].base)
+    }
+
+    /// The first segment with records that ends after `from` and after the log start, if it is rolled and durable, and ends at or below
+    /// the last stable offset.
+    pub fn closed_segment(&mut self, from: Offset) -> Option<ClosedSegment> {
+        let first = self.segment_index(from.max(self.log_start)).unwrap_or(0);
+        let at = (first..self.segments.len()).find(|at| self.segments[*at].written.size > 0)?;
+        let (base, end) = (self.segments[at].base, self.segments.get(at + 1)?.base);
+        let is_busy = self.is_held || self.is_replacing || self.segments[at].stage != Stage::Finished;
+        if is_busy || end > self.last_stable_offset() {
+            return None;
+        }
+        let mut epochs = self.epochs.clone();
+        epochs.truncate_from_end(end);
+        let leader_epochs = epochs.encode().into();
+        epochs.truncate_from_start(base);
+        // The metadata has no way to describe a segment without leader epochs.
+        epochs.latest()?;
+        let bytes_after = self.segments.range(at + 1..).map(|it| u64::from(it.written.size)).sum();
+        let segment = &mut self.segments[at];
+        let index = |file, len| match len {
+            0 => IndexSource::Bytes(Bytes::new()),
+            len => IndexSource::File { file, len: Some(len) },
+        };
+        Some(ClosedSegment {
+            base,
+            end,
+            size_bytes: segment.written.size,
+            max_timestamp: segment.largest_timestamp(),
+            bytes_after,
+            epochs: epochs.entries().to_vec(),
+            is_txn_index_empty: segment.aborted.is_empty(),
+            dir: self.dir.clone(),
+            log: segment.log.clone(),
+            offset_index: index(segment.index_file(), segment.written.index_entries * 8),
+            time_index: index(segment.timeindex_file(), segment.written.time_entries * 12),
+            leader_epochs,
+            txn_index: segment.aborted.iter().flat_map(AbortedTxn::encode).collect(),
+            producers_max: self.config.producers_max,
+        })
+    }
+
+    /// The remote segment that has this log's record at `offset`.
+    #[must_use]
+    pub fn remote_span<'a>(&self, remote: &'a RemoteLog, offset: Offset) -> Option<RemoteSpan<'a>> {
+        let segment = remote.segment_at(self.epochs.epoch_for(offset)?, offset)?;
+        let mut end = offset;
+        while let Some(epoch) = self.epochs.epoch_for(end)
+            && let Some(last) = segment.last_of_epoch(epoch, end)
+            && let Some((_, epoch_end)) = self.epochs.end_offset_for(epoch, Offset(i64::MAX))
+            && end < epoch_end
+        {
+            end = epoch_end.min(Offset(last.0.saturating_add(1)));
+        }
+        (end > offset).then_some(RemoteSpan { segment, end })
+    }
+
+    /// The remote segments that a reader passes from `from` on, up to the first offset that none has.
+    pub fn remote_spans<'a>(
+        &'a self,
+        remote: &'a RemoteLog,
+        from: Offset,
+    ) -> impl Iterator<Item = RemoteSpan<'a>> {
+        std::iter::successors(self.remote_span(remote, from), move |span| self.remote_span(remote, span.end))
+    }
+
+    /// Whether every offset of a range that is still in the log has a finished copy.
+    pub(super) fn is_copied(&self, remote: &RemoteLog, range: Range<Offset>) -> bool {
+        let from = range.start.max(self.log_start);
+        from >= range.end || self.remote_spans(remote, from).any(|span| span.end >= range.end)
+    }
+
+    /// If `leader-epoch-checkpoint` was lost, the local batches give only the later epochs. Takes the earlier ones from the remote
+    /// segments, which would otherwise be unreadable and be deleted (KAFKA-15351). Returns whether it has added any.
+    pub fn restore_remote_epochs(&mut self, remote: &RemoteLog) -> bool {
+        let unknown = EpochStart { epoch: LeaderEpoch(i32::MAX), start: self.local_start() };
+        let mut first = self.epochs.entries().first().copied().unwrap_or(unknown);
+        let mut earlier: Vec<EpochStart> = Vec::new();
+        while first.start > self.log_start {
+            let offset = first.start.plus(-1);
+            let segments = remote.finished_from(offset).take_while(|segment| segment.base <= offset);
+            let entries = segments.filter_map(|it| it.epochs().filter(|entry| entry.start <= offset).last());
+            let Some(entry) = entries.filter(|it| it.epoch <= first.epoch).max_by_key(|it| it.epoch) else {
+                break;
+            };
+            first = EpochStart { start: entry.start.max(self.log_start), ..entry };
+            earlier.pop_if(|later| later.epoch == first.epoch);
+            earlier.push(first);
+        }
+        earlier.iter().for_each(|entry| self.epochs.prepend(*entry));
+        !earlier.is_empty()
+    }
+
+    /// The first offset that either tier may still have. It is above the log start if this replica has missed a deletion by an
+    /// earlier leader.
+    #[must_use]
+    pub fn first_stored(&self, remote: &RemoteLog) -> Offset {
+        let local_start = self.local_start();
+        let segments = remote.finished_from(self.log_start).take_while(|it| it.base < local_start);
+        let mut starts = segments.map(|segment| segment.base.max(self.log_start));
+        let may_be_own =
+            |at: &Offset| self.epochs.epoch_for(*at).is_none() || self.remote_span(remote, *at).is_some();
+        starts.find(may_be_own).unwrap_or(local_start)
+    }
+}
