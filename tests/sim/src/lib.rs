@@ -35,5 +35,6 @@ pub mod queue;
 pub mod rig;
 pub mod seeds;
 pub mod stage;
+pub mod store;
 pub mod trace;
 pub mod world;

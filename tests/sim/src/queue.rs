@@ -4,10 +4,12 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use broker::messages::event::Event;
+use broker::messages::ids::Token;
 use broker::messages::job::JobQueue;
 use broker::messages::moves::MovedConnection;
 use bytes::BytesMut;
 use protocol::{Mono, Now, Timestamp};
+use storage::store::StoreRequest;
 
 use crate::node::files::FileOp;
 
@@ -28,6 +30,8 @@ pub enum Thing {
     JobStep(u16, JobQueue),
     /// A file operation is carried out.
     File(u16, FileOp),
+    /// A core's request reaches the remote store.
+    Store(u16, Token, Box<StoreRequest>),
     /// A connection reaches the node, with the event for its core.
     Opened(usize, Event),
     /// A connection reaches the shard that it moves to.

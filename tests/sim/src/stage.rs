@@ -10,6 +10,7 @@ use crate::disk::{Crash, SimDisk};
 use crate::net::Net;
 use crate::node::{Cast, RunningNode};
 use crate::queue::{Queue, Thing};
+use crate::store::SimStore;
 
 /// See the module's comment.
 pub struct Stage {
@@ -19,6 +20,8 @@ pub struct Stage {
     pub net: Net,
     /// The disk.
     pub disk: SimDisk,
+    /// The remote store.
+    pub store: SimStore,
     /// The node, if it runs.
     pub node: Option<RunningNode>,
     /// The number of the last start, from 1 on.
@@ -31,12 +34,21 @@ impl Stage {
     /// A disk without anything, and no node.
     #[must_use]
     pub fn new(disk: SimDisk, net: Net) -> Self {
-        Self { queue: Queue::default(), net, disk, node: None, run: 0, system_run: 1 }
+        Self {
+            queue: Queue::default(),
+            net,
+            disk,
+            store: SimStore::default(),
+            node: None,
+            run: 0,
+            system_run: 1,
+        }
     }
 
     /// Starts a node on what was read from the disk.
     pub fn start(&mut self, identity: Identity, cast: Cast, dice: Dice) -> &mut RunningNode {
-        let node = RunningNode::new(self.run, identity, cast, self.disk.clone(), dice, &mut self.queue);
+        let mut node = RunningNode::new(self.run, identity, cast, self.disk.clone(), dice, &mut self.queue);
+        node.remote.store = self.store.clone();
         self.node.insert(node)
     }
 

@@ -32,6 +32,7 @@ use crate::net::{Net, Piece, SLOTS_COUNT};
 use crate::node::files::{Append, FileOp, Files, Hold};
 use crate::node::watched::{BeforeImage, Watched};
 use crate::queue::{MS, Queue, Thing};
+use crate::store::StoreClient;
 use crate::trace::Trace;
 
 /// Passes of one turn, as at the edge.
@@ -86,6 +87,8 @@ pub struct RunningNode {
     effects: Effects,
     disk: SimDisk,
     dice: Dice,
+    /// Its store is empty and its own until another is set.
+    pub remote: StoreClient,
     /// What its clocks show.
     pub clock: Clock,
     /// What its cores want of connections to other nodes, for a cluster to take; `None` of a node that is alone.
@@ -208,6 +211,7 @@ impl RunningNode {
             effects: Effects::default(),
             disk,
             dice,
+            remote: StoreClient::default(),
             clock: Clock::default(),
             outgoing: None,
             ready: false,
@@ -359,6 +363,16 @@ impl RunningNode {
             Thing::Turn(core) => return self.turn(queue, net, core, &mut |_, _| {}),
             Thing::JobStep(core, lane) => return self.job_step(queue, core, lane),
             Thing::File(core, op) => return self.file(queue, core, op),
+            Thing::Store(core, token, request) => {
+                return self.remote.perform(
+                    queue,
+                    &mut self.dice,
+                    (self.run, core),
+                    token,
+                    *request,
+                    &self.disk,
+                );
+            }
             Thing::Deliver(core, event) => Some((core, event)),
             Thing::Opened(conn, event) => Some((net.get(conn).core, event)),
             Thing::Moved(conn, moved) => {
@@ -519,8 +533,8 @@ impl RunningNode {
                 events.push(Event::CacheChecked { token, cached: vec![self.hold.evictions; ranges.len()] });
             }
             Effect::Job { queue: lane, job } => self.job(queue, core, lane, job),
-            Effect::Store { token, .. } => {
-                events.push(Event::Store { token, result: Err(storage::store::StoreError::Unavailable) });
+            Effect::Store { token, request } => {
+                self.remote.send(queue, &mut self.dice, (self.run, core), token, request)
             }
             Effect::Mesh { to, message } => {
                 self.note_question(&message);

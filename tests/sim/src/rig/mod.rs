@@ -214,6 +214,12 @@ impl Rig {
         self.stage.node.as_mut().expect("it runs between the steps of a script")
     }
 
+    /// The remote store, which stays over restarts.
+    #[must_use]
+    pub fn bucket(&self) -> std::sync::MutexGuard<'_, crate::store::Bucket> {
+        self.stage.store.bucket()
+    }
+
     /// What no client notices.
     pub fn seen(&mut self) -> &mut Seen {
         &mut self.running_mut().seen
