@@ -171,12 +171,12 @@ mod tests {
     fn every_key_that_is_not_followed_is_told_with_its_line() {
         let more = "num.io.threads=9\nlog.retention.hour=1\nzookeeper.connect=a\nretention.ms=5\nsomething.else=1\n\
                     corelog.shard=2\nKAFKA_NUM_PARTITIONS=2\nclear\\u001b[2J=1\nbroker.rack='a'\nsuper.users=User:a\n";
-        let (said, code) = check(more, &[("remote.log.storage.system.enable", "true")]);
+        let (said, code) = check(more, &[("create.topic.policy.class.name", "x")]);
         assert_eq!(
             said,
             "\
 Rejected:
-  --override remote.log.storage.system.enable (tiered storage is not built yet)
+  --override create.topic.policy.class.name (policies written in Java cannot be loaded; built in is what fr.syalioune.kafka.policy.TopicPolicyEvaluator does)
 Unknown keys (ignored):
   line 7: log.retention.hour (did you mean log.retention.hours?)
   line 8: zookeeper.connect (removed in Kafka 4.0)

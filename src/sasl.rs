@@ -25,7 +25,8 @@ fn prepare(
     config: &StaticConfig,
     prepare_server: fn(&Registry, &str, &Spec) -> Result<(), String>,
 ) -> Result<Registry, String> {
-    let sasl = SaslConfig::read(config.originals(), &config.node, config.jaas.as_deref())?;
+    let mut sasl = SaslConfig::read(config.originals(), &config.node, config.jaas.as_deref())?;
+    sasl.add_remote_log(config.originals(), config)?;
     let registry = Registry::new(Environment::of_process(), |message, reason| {
         log::warn(message, &[("reason", &reason)])
     });
@@ -35,7 +36,9 @@ fn prepare(
             prepared.map_err(|cause| format!("{} of listener {name}: {cause}", spec.mechanism))?;
         }
     }
-    for (peers, method) in [("brokers", &sasl.inter_broker), ("controllers", &sasl.controller)] {
+    let logins =
+        [("brokers", &sasl.inter_broker), ("controllers", &sasl.controller), ("brokers", &sasl.remote_log)];
+    for (peers, method) in logins {
         if let Some(Method::External(spec)) = method {
             registry
                 .check_client(spec)

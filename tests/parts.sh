@@ -9,7 +9,7 @@ CPU_BOUND="fmt lint test sim clippy fuzz"
 NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers container budgets
   packages"
 # These have only long parts, which run when they are named or with --full.
-LONG_ONLY="prometheus quotas suites kafka-tests appliance bench year"
+LONG_ONLY="prometheus quotas suites kafka-tests appliance bench memory year"
 
 long_parts() {
   printf '%s\n' \
@@ -18,16 +18,17 @@ long_parts() {
     cases:slow smoke:{all,scram,mtls} transactions:all \
     clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic} \
     programs:{pipeline,streams,connect,spring,flink,spark,debezium,mirror} \
-    cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,groups} \
-    exchange:{untouched,groups,stop,kill-1,kill-2,older} \
+    cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,groups,tiered} \
+    exchange:{untouched,groups,tiered,stop,kill-1,kill-2,older} \
     tools:{kafka,ours,cluster} \
     container:all \
     prometheus:all quotas:all suites:{kgo,librdkafka,librdkafka-consumer} \
     kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
-    kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl} \
+    kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl,tiered} \
     packages:{debian,cargo-install,targets} \
     appliance:qemu \
     bench:{kafka,agreement} \
+    memory:remote-index \
     year:{test,sim,it}
 }
 
@@ -110,7 +111,7 @@ short_part() {
 # long_part GROUP NAME
 long_part() {
   case $1 in
-    sim | packages) ;;
+    sim | packages | memory) ;;
     it | year | container) build || return;;
     appliance) need qemu-system-x86_64 apt-get cpio depmod mcopy mkfs.fat sfdisk xz zstd; build || return;;
     suites) need python3 go cc c++ make; build || return;;
@@ -138,10 +139,12 @@ long_part() {
     cases:* | smoke:* | transactions:*) compat "$1" --full;;
     # The number of kills is also the seed.
     cluster:groups) compat share-streams mixed;;
+    cluster:tiered) compat tiered mixed;;
     cluster:kills-*) CLUSTER_KILLS=$((248 + ${2#kills-})) compat cluster kills --full;;
     clients:* | programs:* | cluster:*) compat "$1" "$2" --full;;
     exchange:untouched) compat untouched;;
     exchange:groups) compat share-streams handover;;
+    exchange:tiered) compat tiered handover;;
     exchange:stop) compat rounds stop --full;;
     exchange:kill-*) ROUNDS_SEED=$((5 * ${2#kill-} - 3)) ROUNDS_SEEDS=5 compat rounds kill --full;;
     exchange:older) ROUNDS_SEED=12 compat rounds 4.0 3.9 3.6 --full;;
@@ -160,6 +163,7 @@ long_part() {
     packages:targets) need rustup aarch64-linux-gnu-gcc musl-gcc; tests/packages/targets;;
     appliance:*)
       CORELOG_BIN=$PWD/target/release/corelog cargo_test -p appliance -p corelog --test qemu -- --nocapture --test-threads 1;;
+    memory:remote-index) REMOTE_SEGMENTS=1000000 cargo_test -p storage -p corelog --test remote_memory -- --nocapture;;
     bench:kafka) compat bench;;
     bench:agreement) compat bench --full;;
     quotas:*) compat quotas;;

@@ -74,13 +74,25 @@ const ROOMS: &[(&str, &[&str])] = &[
     ("partitions", &["node"]),
     ("coordinators", &["node", "partitions", "peers"]),
     ("share", &["node", "partitions", "coordinators", "peers"]),
+    ("tiered", &["node", "partitions", "peers"]),
     ("replicas", &["node", "partitions", "peers"]),
     ("life", &["node", "connections", "peers"]),
     ("api", &["node", "connections", "partitions", "coordinators", "peers", "life"]),
     ("quorum", &["node", "connections", "peers", "api"]),
     (
         "shard",
-        &["node", "connections", "partitions", "coordinators", "replicas", "share", "peers", "life", "api"],
+        &[
+            "node",
+            "connections",
+            "partitions",
+            "coordinators",
+            "replicas",
+            "share",
+            "tiered",
+            "peers",
+            "life",
+            "api",
+        ],
     ),
 ];
 

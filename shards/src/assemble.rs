@@ -3,7 +3,7 @@
 //! The binary knows configuration and directories, the machines know their identity (`broker::node::identity`); this is the step
 //! between.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -81,7 +81,7 @@ impl std::fmt::Display for AssembleError {
             Self::Tiered(topics) => write!(
                 f,
                 "You have to delete all topics with the property remote.storage.enable=true before disabling tiered storage \
-                 cluster-wide, and it is not built here yet. Nothing was changed. The topics are {}",
+                 cluster-wide. To keep them, set remote.log.storage.system.enable=true. Nothing was changed. The topics are {}",
                 topics.join(", ")
             ),
             Self::Tls(cause) => f.write_str(cause),
@@ -163,7 +163,7 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     setup.tls = Arc::clone(&tls);
     let shards = layout.shards;
     (setup.shards, setup.pinned, setup.others) = (shards, layout.pinned, layout.others);
-    refuse_tiered(&*disk, &metadata_log(&parts.config))?;
+    refuse_tiered(&*disk, &parts.config)?;
     let origin = Origin {
         config: parts.config,
         cluster: parts.cluster,
@@ -196,15 +196,20 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
 pub(crate) const METADATA_DIR: &str = "__cluster_metadata-0";
 
 /// Where the metadata log lies.
-pub(crate) fn metadata_log(config: &StaticConfig) -> PathBuf {
+fn metadata_log(config: &StaticConfig) -> PathBuf {
     PathBuf::from(&config.node.metadata_log_dir).join(METADATA_DIR)
 }
 
-pub(crate) fn refuse_tiered(disk: &dyn Disk, metadata_log: &Path) -> Result<(), AssembleError> {
-    match tiered::topics(disk, metadata_log) {
+/// A broker without tiered storage must not open the logs of tiered topics.
+pub(crate) fn refuse_tiered(disk: &dyn Disk, config: &StaticConfig) -> Result<(), AssembleError> {
+    if !config.node.is_broker || metadata::config::remote_log::is_enabled(config.settings()) {
+        return Ok(());
+    }
+    let metadata_log = metadata_log(config);
+    match tiered::topics(disk, &metadata_log) {
         Ok(topics) if topics.is_empty() => Ok(()),
         Ok(topics) => Err(AssembleError::Tiered(topics)),
-        Err(error) => Err(AssembleError::Dirs(Refusal::Unreadable(metadata_log.to_path_buf(), error))),
+        Err(error) => Err(AssembleError::Dirs(Refusal::Unreadable(metadata_log, error))),
     }
 }
 

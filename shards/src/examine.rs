@@ -16,7 +16,7 @@ use protocol::{Mono, Now, Timestamp};
 use storage::Disk;
 use storage::jobs::dir::HeldDir;
 
-use crate::assemble::{AssembleError, METADATA_DIR, metadata_log, refuse_tiered};
+use crate::assemble::{AssembleError, METADATA_DIR, refuse_tiered};
 use crate::sys;
 
 /// See the module's comment.
@@ -45,7 +45,7 @@ pub fn examine(
 ) -> Examined {
     let (mut refusals, mut said) = (Vec::new(), Vec::new());
     let mut image = image(disk, Path::new(&config.node.metadata_log_dir));
-    refusals.extend(refuse_tiered(disk, &metadata_log(&config)).err().map(|why| why.to_string()));
+    refusals.extend(refuse_tiered(disk, &config).err().map(|why| why.to_string()));
     let host = "localhost".to_owned();
     let origin = Origin {
         config,

@@ -16,8 +16,8 @@ use shards::metrics::Histogram;
 use values::{
     all, authentications, authorizer, calls, camel_case, checks, cores, count, delayed, each, errors, groups,
     idle, is_at_min_isr, is_under_min_isr, is_under_replicated, leader, mean_load, most, of_shards, one,
-    one_level, partitions, quorum, quorum_idle, requests, states, sum, throttled, throttles, times, traffic,
-    uncleanable, zeros,
+    one_level, partitions, quorum, quorum_idle, remote_all, remote_each, requests, states, sum, throttled,
+    throttles, times, traffic, uncleanable, zeros,
 };
 
 /// The newer and the older name of the JVM's exporter.
@@ -544,6 +544,73 @@ pub static TABLE: &[Metric] = table! {
     total("java.lang:type=GarbageCollector,name=none", "CollectionCount", |_, out| one(out, 0_u64)).named(&["jvm_gc_collection_seconds_count"]).labelled("gc", "none");
     /// Always 0: there is no garbage collector.
     total("java.lang:type=GarbageCollector,name=none", "CollectionTime", |_, out| one(out, 0_u64)).named(&["jvm_gc_collection_seconds_sum"]).labelled("gc", "none");
+    // Tiered storage.
+    /// Bytes of segments copied to remote storage.
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyBytesPerSec", "bytes", |v, out| all(v, out, |t| t.remote_copy_bytes)).of_topics();
+    /// Bytes of segments copied to remote storage.
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyBytesPerSec,topic=*", "bytes", |v, out| each(v, out, |t| t.remote_copy_bytes)).of_topics();
+    /// Copies of segments to remote storage that were started.
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyRequestsPerSec", "requests", |v, out| all(v, out, |t| t.remote_copies)).of_topics();
+    /// Copies of segments to remote storage that were started.
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.remote_copies)).of_topics();
+    /// Copies of segments to remote storage that failed.
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyErrorsPerSec", "requests", |v, out| all(v, out, |t| t.failed_remote_copies)).of_topics();
+    /// Copies of segments to remote storage that failed.
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyErrorsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_remote_copies)).of_topics();
+    /// Deletions of remote segments that were started.
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteRequestsPerSec", "requests", |v, out| all(v, out, |t| t.remote_deletes)).of_topics();
+    /// Deletions of remote segments that were started.
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.remote_deletes)).of_topics();
+    /// Deletions of remote segments that failed.
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteErrorsPerSec", "requests", |v, out| all(v, out, |t| t.failed_remote_deletes)).of_topics();
+    /// Deletions of remote segments that failed.
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteErrorsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_remote_deletes)).of_topics();
+    /// Bytes of record batches read from remote storage.
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchBytesPerSec", "bytes", |v, out| all(v, out, |t| t.remote_fetch_bytes)).of_topics();
+    /// Bytes of record batches read from remote storage.
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchBytesPerSec,topic=*", "bytes", |v, out| each(v, out, |t| t.remote_fetch_bytes)).of_topics();
+    /// Reads of one partition from remote storage.
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchRequestsPerSec", "requests", |v, out| all(v, out, |t| t.remote_fetches)).of_topics();
+    /// Reads of one partition from remote storage.
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.remote_fetches)).of_topics();
+    /// Reads from remote storage that failed.
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchErrorsPerSec", "requests", |v, out| all(v, out, |t| t.failed_remote_fetches)).of_topics();
+    /// Reads from remote storage that failed.
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchErrorsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_remote_fetches)).of_topics();
+    /// Attempts of followers to start from the remote tier.
+    meter("kafka.server:type=BrokerTopicMetrics,name=BuildRemoteLogAuxStateRequestsPerSec", "requests", |v, out| all(v, out, |t| t.remote_rebuilds)).of_topics();
+    /// Attempts of followers to start from the remote tier.
+    meter("kafka.server:type=BrokerTopicMetrics,name=BuildRemoteLogAuxStateRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.remote_rebuilds)).of_topics();
+    /// Failed attempts of followers to start from the remote tier.
+    meter("kafka.server:type=BrokerTopicMetrics,name=BuildRemoteLogAuxStateErrorsPerSec", "requests", |v, out| all(v, out, |t| t.failed_remote_rebuilds)).of_topics();
+    /// Failed attempts of followers to start from the remote tier.
+    meter("kafka.server:type=BrokerTopicMetrics,name=BuildRemoteLogAuxStateErrorsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_remote_rebuilds)).of_topics();
+    /// Bytes of closed segments that are not copied to remote storage yet.
+    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyLagBytes", |v, out| remote_all(v, out, |r| r.copy_lag.bytes)).of_partitions();
+    /// Bytes of closed segments that are not copied to remote storage yet.
+    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyLagBytes,topic=*", |v, out| remote_each(v, out, |r| r.copy_lag.bytes)).of_partitions();
+    /// Closed segments that are not copied to remote storage yet.
+    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyLagSegments", |v, out| remote_all(v, out, |r| r.copy_lag.segments)).of_partitions();
+    /// Closed segments that are not copied to remote storage yet.
+    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyLagSegments,topic=*", |v, out| remote_each(v, out, |r| r.copy_lag.segments)).of_partitions();
+    /// Bytes of remote segments that are due for deletion.
+    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteLagBytes", |v, out| remote_all(v, out, |r| r.delete_lag.bytes)).of_partitions();
+    /// Bytes of remote segments that are due for deletion.
+    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteLagBytes,topic=*", |v, out| remote_each(v, out, |r| r.delete_lag.bytes)).of_partitions();
+    /// Remote segments that are due for deletion.
+    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteLagSegments", |v, out| remote_all(v, out, |r| r.delete_lag.segments)).of_partitions();
+    /// Remote segments that are due for deletion.
+    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteLagSegments,topic=*", |v, out| remote_each(v, out, |r| r.delete_lag.segments)).of_partitions();
+    /// Remote segments of the partitions that this broker leads.
+    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteLogMetadataCount", |v, out| remote_all(v, out, |r| r.segments)).of_partitions();
+    /// Remote segments of the partitions that this broker leads.
+    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteLogMetadataCount,topic=*", |v, out| remote_each(v, out, |r| r.segments)).of_partitions();
+    /// Bytes in remote storage of the partitions that this broker leads.
+    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteLogSizeBytes", |v, out| remote_all(v, out, |r| r.size_bytes)).of_partitions();
+    /// Bytes in remote storage of the partitions that this broker leads.
+    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteLogSizeBytes,topic=*", |v, out| remote_each(v, out, |r| r.size_bytes)).of_partitions();
+    /// Tiered partitions that this broker leads and whose remote log metadata is not read to its end yet.
+    gauge("corelog.remote:type=Metadata,name=LoadingPartitions", |v, out| remote_all(v, out, |r| u64::from(!r.is_loaded))).of_partitions();
     // Our own: the build, each core, and everything that a bound has had dropped.
     /// Always 1. The label is the version of Corelog.
     attribute("corelog.server:type=Build", "version", |_, out| out(&[], Value::Word(env!("CARGO_PKG_VERSION")))).named(&["corelog_build_info"]);

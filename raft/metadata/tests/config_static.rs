@@ -129,7 +129,10 @@ fn kafkas_stock_file_loads_with_nothing_refused_and_nothing_unknown() {
 fn what_is_not_built_is_refused_by_name() {
     for (changes, key) in [
         ("authorizer.class.name=com.example.CustomAuthorizer", "authorizer.class.name"),
-        ("remote.log.storage.system.enable=true", "remote.log.storage.system.enable"),
+        (
+            "remote.log.storage.system.enable=true|remote.log.metadata.manager.class.name=x",
+            "remote.log.metadata.manager.class.name",
+        ),
         ("create.topic.policy.class.name=x", "create.topic.policy.class.name"),
     ] {
         let (_, notices) = StaticConfig::load(with(changes)).unwrap();
@@ -147,7 +150,7 @@ fn unknown_keys_and_keys_without_effect_are_reported_and_kept() {
     let changes = changes.replace("log.retention.ms", "broker.rack");
     let (config, notices) = StaticConfig::load(with(&changes)).unwrap();
     assert_eq!(notices.unknown, ["listener.name.a.nonsense", "no.such.key", "zookeeper.connect"]);
-    assert_eq!(notices.tuning, ["num.io.threads"]);
+    assert_eq!(notices.tuning, ["num.io.threads", "rsm.config.dir"]);
     assert!(notices.refused.is_empty());
     assert_eq!(config.originals()["no.such.key"], "1");
     assert_eq!(config.fixed.broker_rack.as_deref(), Some("${file:/x:y}"));

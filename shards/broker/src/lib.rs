@@ -21,6 +21,7 @@ pub mod replicas;
 pub mod report;
 pub mod shard;
 pub mod share;
+pub mod tiered;
 pub mod turn;
 
 pub use machine::Machine;

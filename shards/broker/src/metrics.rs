@@ -249,6 +249,12 @@ pub struct TopicCounts {
     pub failed_produces: u64,
     /// Looks that failed, but for such reasons.
     pub failed_fetches: u64,
+    /// Bytes of segments whose copy to remote storage has finished.
+    pub remote_copy_bytes: u64,
+    pub remote_copies: u64,
+    pub failed_remote_copies: u64,
+    pub remote_deletes: u64,
+    pub failed_remote_deletes: u64,
     /// ShareFetch responses with records or an error for the topic.
     pub share_fetches: u64,
     pub failed_share_fetches: u64,
@@ -576,6 +582,11 @@ impl TopicCounts {
         self.fetches += other.fetches;
         self.failed_produces += other.failed_produces;
         self.failed_fetches += other.failed_fetches;
+        self.remote_copy_bytes += other.remote_copy_bytes;
+        self.remote_copies += other.remote_copies;
+        self.failed_remote_copies += other.failed_remote_copies;
+        self.remote_deletes += other.remote_deletes;
+        self.failed_remote_deletes += other.failed_remote_deletes;
         self.share_fetches += other.share_fetches;
         self.failed_share_fetches += other.failed_share_fetches;
         self.share_acknowledgements += other.share_acknowledgements;

@@ -241,6 +241,35 @@ pub struct PartitionReport {
     pub holes: u64,
     /// Bytes that were to be compacted, of a log that cannot be.
     pub uncleanable_bytes: Option<u64>,
+    /// Of a tiered partition that this broker leads.
+    pub remote: Option<RemoteReport>,
+}
+
+/// A partition's remote tier.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct RemoteReport {
+    /// Whether its metadata has been read to the end.
+    pub is_loaded: bool,
+    /// Those whose copy has finished.
+    pub segments: u64,
+    pub size_bytes: u64,
+    pub copy_lag: Backlog,
+    pub delete_lag: Backlog,
+}
+
+/// Segments that wait to be copied or deleted.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct Backlog {
+    pub segments: u64,
+    pub bytes: u64,
+}
+
+/// From the sizes of the segments.
+impl FromIterator<u32> for Backlog {
+    fn from_iter<I: IntoIterator<Item = u32>>(sizes: I) -> Self {
+        let add = |sum: Self, size| Self { segments: sum.segments + 1, bytes: sum.bytes + u64::from(size) };
+        sizes.into_iter().fold(Self::default(), add)
+    }
 }
 
 /// How many groups of a kind are in a state; both as ListGroups names them.

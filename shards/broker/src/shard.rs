@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use protocol::{Mono, Now, Rng};
+use storage::remote::records::METADATA_TOPIC;
 
 use crate::api::requests::Requests;
 use crate::api::waiting::Wake;
@@ -34,6 +35,7 @@ use crate::peers::links::Links;
 use crate::replicas::Replicas;
 use crate::report::{Question, Report};
 use crate::share::Shares;
+use crate::tiered::Tiered;
 use crate::turn::Turn;
 
 /// See the module's comment.
@@ -44,6 +46,8 @@ pub struct Shard {
     coordinators: Coordinators,
     replicas: Replicas,
     shares: Shares,
+    /// `None` without tiered storage.
+    tiered: Option<Box<Tiered>>,
     producer_ids: ProducerIds,
     dirs: Dirs,
     links: Links,
@@ -67,6 +71,7 @@ impl Shard {
             coordinators: Coordinators::new(&node, for_coordinators),
             replicas: Replicas::default(),
             shares: Shares::default(),
+            tiered: identity.config.remote_log.is_some().then(Box::default),
             producer_ids: ProducerIds::default(),
             dirs: Dirs::new(core, &identity),
             lifecycle: (core.0 == 0).then(|| Lifecycle::new(identity)),
@@ -131,6 +136,20 @@ impl Shard {
     fn shares<'a>(&'a mut self, now: Now, effects: &'a mut Effects) -> (&'a mut Shares, Turn<'a>) {
         let Self { node, partitions, producer_ids, .. } = self;
         (&mut self.shares, Turn { now, node, partitions, producer_ids, effects })
+    }
+
+    /// Runs `work` on the state of tiered storage, if that is enabled.
+    fn with_tiered(
+        &mut self,
+        now: Now,
+        effects: &mut Effects,
+        work: impl FnOnce(&mut Tiered, &mut Turn<'_>),
+    ) {
+        let Self { node, partitions, producer_ids, tiered: Some(tiered), .. } = self else { return };
+        work(tiered, &mut Turn { now, node, partitions, producer_ids, effects });
+        if tiered.take_needs_topic() {
+            self.requests.create_internal_topic(&mut self.node, METADATA_TOPIC, effects);
+        }
     }
 
     /// Something that a client's request waits for has happened.
@@ -207,6 +226,9 @@ impl Shard {
                 let (shares, mut turn) = self.shares(now, effects);
                 shares.on_job(&mut turn, token, *result);
             }
+            JobResult::Tiered(token, result) => {
+                self.with_tiered(now, effects, |tiered, turn| tiered.on_job(turn, token, *result));
+            }
             JobResult::SaltedPassword(..)
             | JobResult::LoginStep(..)
             | JobResult::Quorum(_)
@@ -225,6 +247,7 @@ impl Shard {
             Issuer::Coordinator
             | Issuer::Persister
             | Issuer::Share
+            | Issuer::Tiered
             | Issuer::CommitVerification
             | Issuer::InDoubt
             | Issuer::Untracked
@@ -260,6 +283,9 @@ impl Shard {
             Issuer::Share => {
                 let (shares, mut turn) = self.shares(now, effects);
                 shares.on_peer_response(&mut turn, token, &result);
+            }
+            Issuer::Tiered => {
+                self.with_tiered(now, effects, |tiered, turn| tiered.on_peer_response(turn, token, result))
             }
             Issuer::Replicas => {
                 let (replicas, mut turn) = self.replicas(now, effects);
@@ -313,6 +339,9 @@ impl Machine for Shard {
                 requests.on_cache_checked(&mut turn, token, cached);
             }
             Event::Job(done) => self.on_job(now, done, effects),
+            Event::Store { token, result } if token.issuer() == Issuer::Tiered => {
+                self.with_tiered(now, effects, |tiered, turn| tiered.on_store(turn, token, result));
+            }
             Event::Store { token, result } => {
                 self.partitions.on_store(now, &mut self.node, token, result, effects);
             }
@@ -356,6 +385,7 @@ impl Machine for Shard {
                     let (shares, mut turn) = self.shares(now, effects);
                     shares.on_fetch_due(&mut turn, id);
                 }
+                Timer::Tiered => self.with_tiered(now, effects, Tiered::on_timer),
                 Timer::Listings => {
                     let (coordinators, mut turn) = self.coordinators(now, effects);
                     coordinators.list_on(&mut turn);
@@ -414,14 +444,12 @@ impl Machine for Shard {
     }
 
     fn look(&self, question: &Question) -> Option<Report> {
-        Some(Report::of_shard(
-            question,
-            &self.node,
-            &self.requests,
-            &self.partitions,
-            &self.coordinators,
-            &self.shares,
-        ))
+        let Self { node, requests, partitions, coordinators, shares, .. } = self;
+        let mut report = Report::of_shard(question, node, requests, partitions, coordinators, shares);
+        if let (Report::Partitions(rows), Some(tiered)) = (&mut report, &self.tiered) {
+            tiered.report(node, partitions, rows);
+        }
+        Some(report)
     }
 
     fn worked(&mut self, now: Now, time: Duration) {

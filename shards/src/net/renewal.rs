@@ -26,7 +26,7 @@ use metadata::config::sasl::SaslConfig;
 use metadata::config::static_config::StaticConfig;
 use tls::{Context, Settings};
 
-use super::stores::{ADMIN, ListenerTls, Published, Resolve, SecuredListener, lock};
+use super::stores::{ADMIN, ListenerTls, Published, REMOTE_LOG_CLIENT, Resolve, SecuredListener, lock};
 use crate::event_loop::Notify;
 
 /// How often the files are checked, and a config provider or a listener that has failed is retried.
@@ -65,6 +65,8 @@ struct Usage {
     listener: String,
     has_sasl: bool,
     role: Role,
+    /// The settings of a client that has its own, which replace the listener's.
+    client: Option<Props>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -131,6 +133,12 @@ impl Renewal {
             if protocol.has_tls() {
                 this.track(Usage::new(name, protocol, Role::Link))?;
             }
+        }
+        if let Some(config) =
+            file.remote_log.as_ref().filter(|it| it.protocol.has_tls() && it.has_client_tls())
+        {
+            let (listener, client) = (REMOTE_LOG_CLIENT.to_owned(), Some(config.client.clone()));
+            this.track(Usage { listener, has_sasl: false, role: Role::Link, client })?;
         }
         if let Some(name) = admin {
             this.track(Usage::new(name, SecurityProtocol::Ssl, Role::Admin))?;
@@ -404,7 +412,7 @@ impl Tracked {
 
 impl Usage {
     fn new(listener: &str, protocol: SecurityProtocol, role: Role) -> Self {
-        Self { listener: listener.to_uppercase(), has_sasl: protocol.has_sasl(), role }
+        Self { listener: listener.to_uppercase(), has_sasl: protocol.has_sasl(), role, client: None }
     }
 
     fn name(&self) -> &str {
@@ -412,7 +420,10 @@ impl Usage {
     }
 
     fn settings(&self, props: &Props) -> Result<Settings, String> {
-        let get = |key: &str| props.get(key).map(String::as_str);
+        let get = |key: &str| self.client.as_ref().unwrap_or(props).get(key).map(String::as_str);
+        if self.client.is_some() {
+            return Settings::of_client(&get);
+        }
         let settings = Settings::of_listener(&get, &self.listener, self.has_sasl)?;
         // Health probes have no certificate.
         Ok(if self.role == Role::Admin { settings.without_client_auth() } else { settings })

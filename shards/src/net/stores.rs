@@ -29,6 +29,8 @@ const LOGGED_COUNT_MAX: u64 = 10;
 const LOG_WINDOW: Duration = Duration::from_secs(10);
 /// The admin listener in logs and metrics. The names of Kafka's listeners are in upper case.
 pub(super) const ADMIN: &str = "admin";
+/// Likewise the client of `__remote_log_metadata`, if it has its own stores.
+pub(super) const REMOTE_LOG_CLIENT: &str = "remote-log-metadata";
 
 /// Replaces the variables of config providers. It may block on files and on the network.
 pub type Resolve = fn(&mut Props) -> Result<(), ConfigError>;
@@ -38,6 +40,7 @@ pub type Resolve = fn(&mut Props) -> Result<(), ConfigError>;
 pub struct Stores {
     inter_broker: Option<Arc<ListenerTls>>,
     controller: Option<Arc<ListenerTls>>,
+    remote_log: Option<Arc<ListenerTls>>,
     published: Arc<Published>,
     renewal: Option<RenewalThread>,
     /// The last config that was sent to the thread.
@@ -108,6 +111,8 @@ impl Stores {
         let node = &config.node;
         stores.inter_broker = stores.find(&node.inter_broker_listener).filter(|_| node.is_broker);
         stores.controller = stores.find(&node.controller_protocol().0.to_uppercase());
+        let remote_log = config.remote_log.as_ref();
+        stores.remote_log = stores.find(REMOTE_LOG_CLIENT).or_else(|| stores.find(&remote_log?.listener));
         let (renewal, (sender, configs)) = (Arc::new(Mutex::new(renewal)), mpsc::channel());
         stores.renewal = Some((Arc::clone(&renewal), sender));
         let thread = std::thread::Builder::new().name("tls-stores".into());
@@ -129,6 +134,7 @@ impl Stores {
         match kind {
             LinkKind::Broker => self.inter_broker.clone(),
             LinkKind::Controller => self.controller.clone(),
+            LinkKind::RemoteLogMetadata => self.remote_log.clone(),
             LinkKind::Probe => None,
         }
     }

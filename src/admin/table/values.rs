@@ -1,9 +1,11 @@
 //! Computes the values of metrics from a view of the node, for the rows of the table.
 
+use std::collections::BTreeMap;
+
 use crate::admin::metric::{Out, Value};
 use crate::admin::view::{Core, View};
 use shards::metrics::{ApiCounts, Histogram, LoadTimes, TopicCounts};
-use shards::report::{PartitionReport, QuorumReport, ShardReport};
+use shards::report::{PartitionReport, QuorumReport, RemoteReport, ShardReport};
 
 pub fn one<'a>(out: &mut Out<'_>, value: impl Into<Value<'a>>) {
     out(&[], value.into());
@@ -15,6 +17,21 @@ pub fn all(view: &View, out: &mut Out<'_>, of: fn(&TopicCounts) -> u64) {
 
 pub fn each(view: &View, out: &mut Out<'_>, of: fn(&TopicCounts) -> u64) {
     view.topics.iter().for_each(|(name, counts)| out(&[name], of(counts).into()));
+}
+
+pub fn remote_all(view: &View, out: &mut Out<'_>, of: fn(&RemoteReport) -> u64) {
+    one(out, view.partitions.iter().filter_map(|partition| partition.remote.as_ref()).map(of).sum::<u64>());
+}
+
+/// For each tiered topic, the sum over the partitions that this broker leads.
+pub fn remote_each(view: &View, out: &mut Out<'_>, of: fn(&RemoteReport) -> u64) {
+    let mut topics: BTreeMap<&str, u64> = BTreeMap::new();
+    for partition in &view.partitions {
+        if let Some(remote) = &partition.remote {
+            *topics.entry(&partition.topic).or_default() += of(remote);
+        }
+    }
+    topics.into_iter().for_each(|(name, sum)| out(&[name], sum.into()));
 }
 
 pub fn sum(view: &View, of: fn(&Core) -> u64) -> u64 {

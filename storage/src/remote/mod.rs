@@ -8,6 +8,7 @@
 //! - A segment costs at most 300 bytes, and no change moves more than a few of them in memory.
 
 pub mod records;
+pub mod retention;
 mod segment;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use protocol::storage::Record;
 use protocol::storage::remote_log_segment_metadata_record as added;
 use protocol::storage::remote_log_segment_metadata_update_record as updated;
-use protocol::{BrokerId, LeaderEpoch, Offset, PartitionIndex, Timestamp, Uuid};
+use protocol::{LeaderEpoch, Offset, PartitionIndex, Timestamp, Uuid};
 
 use super::{RemoteSegment, SegmentState};
 use crate::checkpoint::Malformed;
@@ -76,9 +76,9 @@ impl<'a> SegmentRecord<'a> {
         Ok(Some(Self { topic, topic_id, partition: PartitionIndex(partition), change }))
     }
 
-    /// The value of the record, as `broker` writes it at `now`.
+    /// The value of the record, as that broker writes it at `now`.
     #[must_use]
-    pub fn encode(&self, broker: BrokerId, now: Timestamp) -> Vec<u8> {
+    pub fn encode(&self, broker_id: i32, now: Timestamp) -> Vec<u8> {
         let (name, id, partition) = (Cow::Borrowed(&*self.topic), self.topic_id, self.partition.0);
         let record: Record<'_> = match &self.change {
             Change::Add(segment) => added::RemoteLogSegmentMetadataRecord {
@@ -88,7 +88,7 @@ impl<'a> SegmentRecord<'a> {
                 },
                 start_offset: segment.base.0,
                 end_offset: segment.last.0,
-                broker_id: broker.0,
+                broker_id,
                 max_timestamp_ms: segment.max_timestamp.0,
                 event_timestamp_ms: now.0,
                 segment_leader_epochs: segment
@@ -110,7 +110,7 @@ impl<'a> SegmentRecord<'a> {
                         topic_id_partition: updated::TopicIdPartitionEntry { name, id, partition },
                         id: *segment_id,
                     },
-                    broker_id: broker.0,
+                    broker_id,
                     event_timestamp_ms: now.0,
                     custom_metadata: null_if_empty(custom_metadata),
                     remote_log_segment_state: *state as i8,

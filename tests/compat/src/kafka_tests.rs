@@ -20,7 +20,7 @@ use crate::programs;
 use crate::report::Report;
 
 /// The groups of tests that are run by default: those about what is built.
-const GROUPS: [&str; 15] = [
+const GROUPS: [&str; 16] = [
     "@produce-fetch",
     "@requests",
     "@quorum",
@@ -36,6 +36,7 @@ const GROUPS: [&str; 15] = [
     "@tools",
     "@acl",
     "@sasl-ssl",
+    "@tiered",
 ];
 const PAGE: &str = "../../docs/reference/kafka-tests.md";
 const CLUSTER_PAGE: &str = "../../docs/reference/kafka-tests-cluster.md";

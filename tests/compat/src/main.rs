@@ -14,6 +14,7 @@
 //!   compat rounds   the same under a workload by seed, stopped or killed, with Kafka 4.4, 4.0, 3.9 and 3.6; part of `exchange --full`
 //!   compat untouched ACLs, SCRAM credentials, tokens and share groups go back to Kafka as they were; part of `exchange --full`
 //!   compat share-streams live share and streams groups: `handover` from Kafka and back, `mixed` in a cluster of both
+//!   compat tiered   a tiered topic: `handover` from Kafka and back, `mixed` in a cluster of both
 //!   compat kafka-tests Kafka's own integration tests; writes docs/compatibility.md. With `own`, `kafka-controllers` or `kafka-brokers` on clusters
 //!   compat tools    Kafka's console tools, line by line what they print against Apache Kafka 4.4.0
 //!   compat transactions histories of transactions while the node is killed; `transactions kafka` tries it on Apache Kafka
@@ -48,6 +49,7 @@ mod secured;
 mod share_streams;
 mod smoke;
 mod suites;
+mod tiered;
 mod told;
 mod tools;
 mod tools_cluster;
@@ -81,6 +83,7 @@ fn main() -> ExitCode {
         ["mechanisms"] => mechanisms::run(),
         ["secured"] => secured::run(),
         ["share-streams", only @ ..] => share_streams::run(only),
+        ["tiered", only @ ..] => tiered::run(only),
         ["untouched"] => untouched::run(),
         ["exchange"] => exchange::run() + books::run(),
         ["bench"] => bench::run(is_full),
@@ -94,7 +97,7 @@ fn main() -> ExitCode {
         ["node", what, folder] => return detached::command(what, folder.as_ref()),
         _ => {
             eprintln!(
-                "compat cases|answers|clients|consoles|dashboards|quotas|bench|smoke|suites|exchange|books|rounds|untouched|share-streams|tools|transactions|programs|cluster|secured|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
+                "compat cases|answers|clients|consoles|dashboards|quotas|bench|smoke|suites|exchange|books|rounds|untouched|share-streams|tiered|tools|transactions|programs|cluster|secured|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
             );
             return ExitCode::from(2);
         }

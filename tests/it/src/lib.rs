@@ -25,6 +25,7 @@ pub mod proxy;
 pub mod scrape;
 pub mod script;
 pub mod seccomp;
+pub mod tiered;
 pub mod tools;
 pub mod transactions;
 pub mod wire;

@@ -161,7 +161,11 @@ fn development_mode_touches_no_folder_of_others() {
 fn what_is_not_built_is_refused_by_name_before_anything_is_opened() {
     let node = Node::format("not-built", &[]);
     for (overrides, key, reason) in [
-        ("remote.log.storage.system.enable=true", "remote.log.storage.system.enable", "not built yet"),
+        (
+            "remote.log.storage.system.enable=true remote.log.metadata.manager.class.name=com.example.Metadata",
+            "remote.log.metadata.manager.class.name",
+            "Java plugins",
+        ),
         ("authorizer.class.name=com.example.CustomAuthorizer", "authorizer.class.name", "Java plugins"),
     ] {
         let mut command = Command::new(binary());

@@ -2,6 +2,7 @@
 
 use super::partition::Partition;
 use protocol::Rng;
+use storage::remote::records::murmur2;
 
 /// The partition of a key among so many.
 pub fn of_key(key: &[u8], count: usize) -> usize {
@@ -32,27 +33,6 @@ pub fn of_choice<M>(partitions: &[Partition<M>], rng: &mut Rng) -> usize {
 pub fn in_turn<M>(partitions: &[Partition<M>], number: usize) -> usize {
     let led = || (0..partitions.len()).filter(|index| partitions[*index].leader >= 0);
     led().nth(number % led().count().max(1)).unwrap_or(number % partitions.len())
-}
-
-/// The hash by which a key chooses its partition.
-fn murmur2(bytes: &[u8]) -> u32 {
-    const M: u32 = 0x5bd1_e995;
-    let (fours, rest) = bytes.as_chunks::<4>();
-    let mut hash = 0x9747_b28c ^ bytes.len() as u32;
-    for four in fours {
-        let mut k = u32::from_le_bytes(*four).wrapping_mul(M);
-        k ^= k >> 24;
-        hash = hash.wrapping_mul(M) ^ k.wrapping_mul(M);
-    }
-    if !rest.is_empty() {
-        for (place, &byte) in rest.iter().enumerate() {
-            hash ^= u32::from(byte) << (8 * place);
-        }
-        hash = hash.wrapping_mul(M);
-    }
-    hash ^= hash >> 13;
-    hash = hash.wrapping_mul(M);
-    hash ^ (hash >> 15)
 }
 
 #[cfg(test)]

@@ -40,6 +40,7 @@ static CLIENT_METRICS_KEYS: [Key; 3] = join(&[resources::CLIENT_METRICS]);
 static DYNAMIC_ONLY_KEYS: [Key; 3] = join(&[resources::DYNAMIC_ONLY]);
 static CLIENT_QUOTA_KEYS: [Key; 4] = join(&[resources::CLIENT_QUOTA]);
 static STATIC_QUOTA_KEYS: [Key; 7] = join(&[resources::STATIC_QUOTA]);
+static REMOTE_LOG_METADATA_KEYS: [Key; 5] = join(&[log::REMOTE_LOG_METADATA]);
 static IP_QUOTA_KEYS: [Key; 1] = join(&[resources::IP_QUOTA]);
 
 /// Every key of `server.properties`.
@@ -55,10 +56,11 @@ pub static CLIENT_QUOTA: Table = Table::new(&CLIENT_QUOTA_KEYS, &sorted(&CLIENT_
 pub static STATIC_QUOTA: Table = Table::new(&STATIC_QUOTA_KEYS, &sorted(&STATIC_QUOTA_KEYS));
 /// Quotas of addresses.
 pub static IP_QUOTA: Table = Table::new(&IP_QUOTA_KEYS, &sorted(&IP_QUOTA_KEYS));
+/// What the metadata manager of tiered storage reads under its prefix.
+pub static REMOTE_LOG_METADATA: Table =
+    Table::new(&REMOTE_LOG_METADATA_KEYS, &sorted(&REMOTE_LOG_METADATA_KEYS));
 
-/// Prefixes of keys that other parts of Kafka read from the file and no table names.
-const FOREIGN_PREFIXES: [&str; 2] = ["rlmm.config.", "rsm.config."];
-/// Keys of the same kind: the standard authorizer's.
+/// Keys that the standard authorizer reads from the file and no table names.
 pub const AUTHORIZER: [&str; 2] = [crate::authorizer::SUPER_USERS, crate::authorizer::ALLOW_EVERYONE];
 
 /// The broker key that holds the default of a topic key.
@@ -115,18 +117,13 @@ pub fn is_dynamic(name: &str) -> bool {
 /// Whether Corelog knows the key, from the tables or as one that a part of Kafka reads by itself.
 pub fn is_known(name: &str) -> bool {
     broker_key(name).is_some()
-        || is_of_missing_plugin(name)
+        || ["rlmm.config.", "rsm.config."].iter().any(|prefix| name.starts_with(prefix))
         || AUTHORIZER.contains(&name)
         || STATIC_QUOTA.get(name).is_some()
         || static_quotas::is_idle(name)
         || name == policy::POLICIES
         || name.starts_with(policy::PREFIX)
         || name.starts_with("config.providers.")
-}
-
-/// Whether the key configures a tiered storage plugin, which is not implemented.
-pub fn is_of_missing_plugin(name: &str) -> bool {
-    FOREIGN_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// Whether a value, in Kafka's text form, is one that Corelog cannot accept at run time; with the reason.
@@ -196,10 +193,10 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_key_is_accepted_with_its_default_only() {
-        let key = BROKER.get("remote.log.storage.system.enable").unwrap();
-        assert!(refusal(key, "false").is_none());
-        assert!(refusal(key, "true").is_some());
+    fn a_refused_key_is_accepted_with_its_known_values_only() {
+        let key = BROKER.get("create.topic.policy.class.name").unwrap();
+        assert!(refusal(key, policy::CLASS).is_none());
+        assert!(refusal(key, "com.example.Policy").is_some());
         let key = BROKER.get("num.partitions").unwrap();
         assert!(refusal(key, "77").is_none());
     }

@@ -24,6 +24,7 @@ pub mod policy;
 pub mod properties;
 mod reconfigure;
 pub mod relations;
+pub mod remote_log;
 pub mod sasl;
 pub mod settings;
 pub mod static_config;

@@ -22,6 +22,8 @@ pub struct SaslConfig {
     pub inter_broker: Option<Method>,
     /// The same for the first of `controller.listener.names`, which a broker needs although it does not listen there.
     pub controller: Option<Method>,
+    /// The same for reading and writing `__remote_log_metadata`.
+    pub remote_log: Option<Method>,
 }
 
 impl SaslConfig {
@@ -44,6 +46,34 @@ impl SaslConfig {
         let login = (node.inter_broker_listener.as_str(), "sasl.mechanism.inter.broker.protocol");
         let login = self.add((props, file), node, false, has_login.then_some(login))?;
         self.inter_broker = login.or(self.inter_broker.take());
+        Ok(())
+    }
+
+    /// Adds the login to the brokers that lead `__remote_log_metadata`.
+    pub fn add_remote_log(&mut self, props: &Props, file: &StaticConfig) -> Result<(), String> {
+        let Some(config) = file.remote_log.as_ref().filter(|it| it.protocol.has_sasl()) else {
+            return Ok(());
+        };
+        let jaas = file.jaas.as_deref();
+        self.remote_log = if config.has_client_login() {
+            let source = Source { get: &|key| config.client.get(key).map(String::as_str), file: jaas };
+            Some(
+                source
+                    .client_login()
+                    .map_err(|cause| format!("the client of __remote_log_metadata: {cause}"))?,
+            )
+        } else {
+            let source = Source { get: &|key| props.get(key).map(String::as_str), file: jaas };
+            let login = source.node_login(&config.listener, "sasl.mechanism.inter.broker.protocol");
+            let missing = || {
+                format!(
+                    "remote.log.metadata.manager.listener.name is {}, for which this broker has no credentials: set \
+                     sasl.mechanism and sasl.jaas.config under rlmm.config.remote.log.metadata.common.client.",
+                    config.listener
+                )
+            };
+            Some(login.ok().flatten().ok_or_else(missing)?)
+        };
         Ok(())
     }
 

@@ -11,6 +11,7 @@ use super::key::{Class, Preset};
 use super::keys;
 use super::policy::{self, TopicPolicies};
 use super::relations::{self, NodeConfig};
+use super::remote_log::{self, RemoteLogConfig};
 use super::settings::{Settings, typed_settings};
 use super::static_quotas::{self, StaticQuotas};
 use super::value::Value;
@@ -36,6 +37,8 @@ pub struct StaticConfig {
     pub policies: TopicPolicies,
     /// `None` allows everything.
     pub authorizer: Option<Authorizer>,
+    /// `None` unless this is a broker with tiered storage.
+    pub remote_log: Option<RemoteLogConfig>,
     /// `None` disables delegation tokens.
     pub token_key: Option<TokenKey>,
     /// The JAAS file that `KAFKA_OPTS` names. The caller reads it, where the node has SASL.
@@ -70,7 +73,8 @@ impl StaticConfig {
         let originals = with_both_ids(props);
         let settings = Settings::parse(&keys::BROKER, &originals)?;
         let node = relations::check(&originals, &settings)?;
-        let notices = notices(&originals);
+        let notices = notices(&originals, &settings);
+        let remote_log = RemoteLogConfig::read(&originals, &settings, &node)?;
         let fixed = FixedConfig::read(&settings);
         let callback: Option<String> = settings.read("client.quota.callback.class");
         let quotas = StaticQuotas::read(callback.as_deref(), &originals)?;
@@ -91,6 +95,7 @@ impl StaticConfig {
                 quotas,
                 policies,
                 authorizer,
+                remote_log,
                 token_key,
                 jaas: None,
                 mechanisms: Default::default(),
@@ -122,18 +127,18 @@ fn with_both_ids(mut props: Props) -> Props {
     props
 }
 
-fn notices(originals: &Props) -> Notices {
+fn notices(originals: &Props, settings: &Settings) -> Notices {
     let has_authorizer = originals.get("authorizer.class.name").is_some_and(|class| !class.trim().is_empty());
     let mut notices = Notices::default();
     for (name, text) in originals {
         let Some(key) = keys::broker_key(name) else {
-            if !keys::is_known(name) {
+            if let Some(has_effect) = remote_log::has_effect(settings, name) {
+                notices.tuning.extend((!has_effect).then(|| name.clone()));
+            } else if !keys::is_known(name) {
                 notices.unknown.push(name.clone());
             } else if static_quotas::is_idle(name) {
                 notices.tuning.push(name.clone());
-            } else if keys::is_of_missing_plugin(name)
-                || (keys::AUTHORIZER.contains(&name.as_str()) && !has_authorizer)
-            {
+            } else if keys::AUTHORIZER.contains(&name.as_str()) && !has_authorizer {
                 notices.unbuilt.push(name.clone());
             }
             continue;
@@ -154,6 +159,13 @@ fn notices(originals: &Props) -> Notices {
             }
             Class::Honoured | Class::Tuning | Class::Unbuilt => {}
         }
+    }
+    let class: String = settings.read("remote.log.metadata.manager.class.name");
+    if remote_log::is_enabled(settings)
+        && ![remote_log::TOPIC_BASED_CLASS, remote_log::NO_OP_CLASS].contains(&&*class)
+    {
+        let why = "Java plugins cannot be loaded; built in is what TopicBasedRemoteLogMetadataManager does";
+        notices.refused.push(Refused { key: remote_log::CLASS_KEY.to_owned(), why });
     }
     notices
 }
@@ -222,6 +234,11 @@ typed_settings! {
         offsets_topic_segment_bytes: i32 = "offsets.topic.segment.bytes",
         producer_id_expiration_check_interval_ms: i32 = "producer.id.expiration.check.interval.ms",
         queued_max_request_bytes: i64 = "queued.max.request.bytes",
+        remote_log_manager_task_interval_ms: i64 = "remote.log.manager.task.interval.ms",
+        remote_log_manager_task_retry_backoff_max_ms: i64 = "remote.log.manager.task.retry.backoff.max.ms",
+        remote_log_manager_task_retry_backoff_ms: i64 = "remote.log.manager.task.retry.backoff.ms",
+        remote_log_manager_task_retry_jitter: f64 = "remote.log.manager.task.retry.jitter",
+        remote_log_metadata_custom_metadata_max_bytes: i32 = "remote.log.metadata.custom.metadata.max.bytes",
         replica_fetch_backoff_ms: i32 = "replica.fetch.backoff.ms",
         replica_fetch_max_bytes: i32 = "replica.fetch.max.bytes",
         replica_fetch_min_bytes: i32 = "replica.fetch.min.bytes",

@@ -11,10 +11,12 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
+use metadata::config::remote_log::RemoteLogConfig;
 use metadata::config::static_config::StaticConfig;
 use metadata::topics;
 use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use protocol::{ErrorCode, Map, Mono, Set};
+use storage::remote::records::METADATA_TOPIC;
 
 use crate::messages::client::Client;
 use crate::messages::effect::Effects;
@@ -74,6 +76,7 @@ impl AutoCreate {
             "__consumer_offsets" => "offsets.topic.replication.factor",
             "__transaction_state" => "transaction.state.log.replication.factor",
             "__share_group_state" => "share.coordinator.state.topic.replication.factor",
+            METADATA_TOPIC => "rlmm.config.remote.log.metadata.topic.replication.factor",
             _ => "default.replication.factor",
         };
         let fields = vec![("topic", topic.name.to_string()), ("setting", key.to_owned())];
@@ -190,6 +193,18 @@ fn topic<'a>(config: &StaticConfig, name: &'a str) -> CreatableTopic<'a> {
                 ("min.insync.replicas", fixed.share_coordinator_state_topic_min_isr.to_string()),
                 ("retention.ms", "-1".to_owned()),
                 ("segment.bytes", fixed.share_coordinator_state_topic_segment_bytes.to_string()),
+            ],
+        ),
+        METADATA_TOPIC if let Some(RemoteLogConfig { topic, .. }) = &config.remote_log => (
+            topic.num_partitions,
+            topic.replication_factor,
+            vec![
+                ("cleanup.policy", "delete".to_owned()),
+                ("min.insync.replicas", topic.min_isr.to_string()),
+                ("remote.storage.enable", "false".to_owned()),
+                // The broker's default would delete the metadata of segments that still exist.
+                ("retention.bytes", "-1".to_owned()),
+                ("retention.ms", topic.topic_retention_ms.to_string()),
             ],
         ),
         _ => (

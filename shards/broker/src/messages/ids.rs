@@ -48,6 +48,8 @@ pub enum Issuer {
     Replicas,
     /// Connections to other nodes.
     Links,
+    /// Tiered storage: `__remote_log_metadata`, copies and deletions.
+    Tiered,
 }
 
 /// Identifies an operation in flight and its issuer; the completion carries the same token. Unique per core and run.
@@ -84,6 +86,7 @@ impl Token {
             Issuer::Share,
             Issuer::Replicas,
             Issuer::Links,
+            Issuer::Tiered,
         ];
         ALL[(self.0 >> Self::NUMBER_BITS) as usize]
     }

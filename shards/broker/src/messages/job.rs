@@ -21,6 +21,7 @@ use super::quorum::QuorumJobResult;
 use super::security::SecurityVerdicts;
 use super::share::ShareJobResult;
 use super::telemetry::{NewSubscription, PushedMetrics};
+use super::tiered::TieredJobResult;
 
 /// Blocking work that owns its inputs and completes with one event. Its thread lends it the codec state.
 pub type Job = Box<dyn FnOnce(&dyn Disk, &mut Scratch) -> JobResult + Send>;
@@ -66,6 +67,7 @@ pub enum JobResult {
     RecordSearched(Token, IoResult<FoundRecord>),
     /// For the share-partition with this token.
     Share(Token, Box<ShareJobResult>),
+    Tiered(Token, Box<TieredJobResult>),
     Cleaned(Token, Box<CleanerStep>),
     Moved(Token, Box<MoveStep>),
     /// A follower's log after truncation.

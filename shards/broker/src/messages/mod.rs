@@ -28,4 +28,5 @@ pub mod security;
 pub mod series;
 pub mod share;
 pub mod telemetry;
+pub mod tiered;
 pub mod timer;

@@ -15,6 +15,8 @@ pub enum Peer {
     Controller,
     /// An unfenced broker.
     Broker(BrokerId),
+    /// The same, as a client of `__remote_log_metadata`.
+    RemoteLogMetadata(BrokerId),
     /// A given controller, for Raft messages.
     Voter(Arc<Address>),
 }
@@ -34,6 +36,8 @@ pub enum LinkKind {
     Broker,
     /// Those of the first of `controller.listener.names`.
     Controller,
+    /// Those of `remote.log.metadata.manager.listener.name`, or of the client settings under `rlmm.config.`.
+    RemoteLogMetadata,
     /// None: it only tests whether the port accepts connections.
     Probe,
 }

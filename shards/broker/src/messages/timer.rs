@@ -55,6 +55,8 @@ pub enum Timer {
     SharePartition(Token),
     /// The deadline of a ShareFetch that waits on this shard's partitions.
     ShareFetch(FetchId),
+    /// The next task or retry of tiered storage.
+    Tiered,
     /// A connection's throttle time has passed.
     Unmute(ConnId),
 }

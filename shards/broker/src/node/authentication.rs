@@ -90,7 +90,7 @@ impl Authentication {
         let controller = self.config.add_controller(file.originals(), &file.node, jaas);
         let broker = check_resolved(props, file.originals(), "")
             .and_then(|()| self.config.add_broker(props, &file.node, jaas));
-        self.error = controller.and(broker).err();
+        self.error = controller.and(broker).and_then(|()| self.config.add_remote_log(props, file)).err();
     }
 
     #[must_use]

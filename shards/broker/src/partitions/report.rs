@@ -63,5 +63,6 @@ fn of(partition: &Partition) -> PartitionReport {
         producers_dropped: log.producers().dropped_count(),
         holes: log.holes().len() as u64,
         uncleanable_bytes: partition.uncleanable_bytes,
+        remote: None,
     }
 }

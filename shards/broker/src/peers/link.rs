@@ -205,11 +205,11 @@ impl Link {
     pub fn on_frame(&mut self, now: Mono, node: &mut Node, frame: Bytes, effects: &mut Effects) {
         match self.state {
             State::Greeting { conn, sent, .. } if let Some(versions) = Versions::read(sent, &frame) => {
-                let config = &node.identity.config.node;
-                let protocol = if self.kind == LinkKind::Broker {
-                    config.inter_broker_protocol
-                } else {
-                    config.controller_protocol().1
+                let config = &node.identity.config;
+                let protocol = match (self.kind, &config.remote_log) {
+                    (LinkKind::Broker, _) => config.node.inter_broker_protocol,
+                    (LinkKind::RemoteLogMetadata, Some(remote_log)) => remote_log.protocol,
+                    _ => config.node.controller_protocol().1,
                 };
                 self.authenticate_at = if protocol.has_sasl() { now } else { Mono::NEVER };
                 self.versions = versions;
@@ -273,7 +273,11 @@ impl Link {
 
     fn authenticate(&mut self, now: Mono, node: &Node, conn: ConnId, effects: &mut Effects) {
         let config = &node.authentication.config;
-        let login = if self.kind == LinkKind::Broker { &config.inter_broker } else { &config.controller };
+        let login = match self.kind {
+            LinkKind::Broker => &config.inter_broker,
+            LinkKind::RemoteLogMetadata => &config.remote_log,
+            LinkKind::Controller | LinkKind::Probe => &config.controller,
+        };
         let login = login
             .clone()
             .ok_or_else(|| "this listener's JAAS entry has no credentials to log in with".to_owned());

@@ -35,6 +35,8 @@ const EXCESS_SIZE_MAX: usize = 128 << 20;
 enum Remote {
     /// A broker in one of its runs, by its broker epoch.
     Broker(BrokerId, BrokerEpoch),
+    /// The same for `__remote_log_metadata`, whose fetches must not wait behind those of replicas.
+    RemoteLogMetadata(BrokerId, BrokerEpoch),
     Voter,
     ActiveController,
 }
@@ -149,6 +151,9 @@ impl Links {
     pub fn on_brokers_changed(&mut self, node: &Node, effects: &mut Effects) {
         self.close(effects, |route| match route.remote {
             Remote::Broker(id, _) => broker(node, id).is_none_or(|(remote, _)| remote != route.remote),
+            Remote::RemoteLogMetadata(id, _) => {
+                remote_log_broker(node, id).is_none_or(|(remote, _)| remote != route.remote)
+            }
             Remote::Voter | Remote::ActiveController => false,
         });
     }
@@ -179,6 +184,7 @@ impl Links {
             let Effect::PeerRequest { token, peer, request } = ask else { continue };
             let to = match peer {
                 Peer::Broker(id) => broker(node, id),
+                Peer::RemoteLogMetadata(id) => remote_log_broker(node, id),
                 Peer::Voter(address) => Some((Remote::Voter, address)),
                 Peer::Controller => None,
             };
@@ -212,8 +218,11 @@ impl Links {
             return call.answer(Err(PeerError::Unreachable), effects);
         }
         let link = self.links.entry(route).or_insert_with_key(|route| {
-            let kind =
-                if let Remote::Broker(..) = route.remote { LinkKind::Broker } else { LinkKind::Controller };
+            let kind = match route.remote {
+                Remote::Broker(..) => LinkKind::Broker,
+                Remote::RemoteLogMetadata(..) => LinkKind::RemoteLogMetadata,
+                Remote::Voter | Remote::ActiveController => LinkKind::Controller,
+            };
             Link::new(
                 node.identity.id,
                 Arc::clone(&route.address),
@@ -241,15 +250,27 @@ impl Links {
 
 /// The controller is asked through the quorum's core of this node.
 fn is_for_another_node(effect: &Effect) -> bool {
-    matches!(effect, Effect::PeerRequest { peer: Peer::Broker(_) | Peer::Voter(_), .. })
+    matches!(
+        effect,
+        Effect::PeerRequest { peer: Peer::Broker(_) | Peer::RemoteLogMetadata(_) | Peer::Voter(_), .. }
+    )
 }
 
 /// Where a broker that is not fenced listens for other brokers.
 fn broker(node: &Node, id: BrokerId) -> Option<(Remote, Arc<Address>)> {
+    let (epoch, address) = endpoint(node, id, &node.layers.node.inter_broker_listener)?;
+    Some((Remote::Broker(id, epoch), address))
+}
+
+fn remote_log_broker(node: &Node, id: BrokerId) -> Option<(Remote, Arc<Address>)> {
+    let (epoch, address) = endpoint(node, id, &node.identity.config.remote_log.as_ref()?.listener)?;
+    Some((Remote::RemoteLogMetadata(id, epoch), address))
+}
+
+fn endpoint(node: &Node, id: BrokerId, listener: &str) -> Option<(BrokerEpoch, Arc<Address>)> {
     let broker = node.image.brokers.get(&id).filter(|broker| !broker.fenced)?;
-    let endpoint = broker.endpoint(&node.layers.node.inter_broker_listener)?;
-    let address = Address { host: endpoint.host.clone(), port: endpoint.port };
-    Some((Remote::Broker(id, broker.epoch), Arc::new(address)))
+    let endpoint = broker.endpoint(listener)?;
+    Some((broker.epoch, Arc::new(Address { host: endpoint.host.clone(), port: endpoint.port })))
 }
 
 fn limits(node: &Node, remote: Remote, api: ApiKey) -> Limits {

@@ -1,4 +1,4 @@
-//! Topics whose older records lie in remote storage (KIP-405), looked for before a node starts on a directory.
+//! Topics whose older records lie in remote storage (KIP-405), looked for before a broker starts without tiered storage.
 //!
 //! Of such a topic the log dir holds the newest segments only, while its log start and its leader epochs are those of the
 //! remote ones. A node that knows no remote storage would draw both up to what it finds, and Kafka deletes the remote segments

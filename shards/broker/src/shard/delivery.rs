@@ -118,6 +118,9 @@ impl Shard {
                     let (shares, mut turn) = self.shares(now, effects);
                     shares.on_response(&mut turn, token, requester.row, answer);
                 }
+                Issuer::Tiered => {
+                    self.with_tiered(now, effects, |tiered, turn| tiered.on_response(turn, token, answer))
+                }
                 // These send no requests to shards.
                 Issuer::Request
                 | Issuer::Untracked
@@ -145,6 +148,9 @@ impl Shard {
                 Issuer::Share => {
                     let (shares, mut turn) = self.shares(now, effects);
                     shares.on_watch_fired(&mut turn, token);
+                }
+                Issuer::Tiered => {
+                    self.with_tiered(now, effects, |tiered, turn| tiered.on_watch_fired(turn, token))
                 }
                 // These leave no watches.
                 Issuer::Partition
@@ -220,6 +226,7 @@ impl Shard {
             }
             Mesh::MetadataPublished(published) => {
                 let before = Arc::clone(&self.node.layers);
+                let image = Arc::clone(&self.node.image);
                 self.partitions.publish(now, &mut self.node, &published, effects);
                 let (coordinators, mut turn) = self.coordinators(now, effects);
                 coordinators.publish(&mut turn, &published);
@@ -227,6 +234,7 @@ impl Shard {
                 shares.publish(&mut turn, &published.delta);
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.publish(&mut turn, &published.delta);
+                self.with_tiered(now, effects, |tiered, turn| tiered.publish(turn, &image, &published.delta));
                 if !published.delta.brokers.is_empty() {
                     self.links.on_brokers_changed(&self.node, effects);
                 }

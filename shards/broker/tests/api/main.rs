@@ -32,6 +32,7 @@ mod share_state;
 mod starting;
 mod stopping;
 mod telemetry;
+mod tiering;
 mod topic_configs;
 mod transactions;
 mod trouble;

@@ -27,6 +27,7 @@ use Shown::{By, In, Waits};
 const CLEANING: &str = include_str!("cleaning.rs");
 const CONTROLLER: &str = include_str!("../../../../raft/metadata/src/controller/tests/administration.rs");
 const FOLLOWER: &str = include_str!("../replicas/follower.rs");
+const TIERING: &str = include_str!("tiering.rs");
 const KEPT_SPACE: &str = include_str!("../../../../tests/it/tests/kept_space.rs");
 
 const CONFIGS: [(&str, Shown); 38] = [
@@ -53,8 +54,8 @@ const CONFIGS: [(&str, Shown); 38] = [
         "leader.replication.throttled.replicas",
         In(FOLLOWER, "a_throttle_holds_for_replicas_that_are_named_and_not_in_sync"),
     ),
-    ("local.retention.bytes", Waits("tiered storage")),
-    ("local.retention.ms", Waits("tiered storage")),
+    ("local.retention.bytes", In(TIERING, "local_retention_deletes_what_is_copied")),
+    ("local.retention.ms", In(TIERING, "local_retention_deletes_what_is_copied")),
     ("max.compaction.lag.ms", By(old_records_are_compacted)),
     (
         "max.decompressed.message.bytes",
@@ -74,11 +75,17 @@ const CONFIGS: [(&str, Shown); 38] = [
     ("min.compaction.lag.ms", By(|rig| holds_the_cleaner_back(rig, "min.compaction.lag.ms", "3600000"))),
     ("min.insync.replicas", By(too_few_replicas_refuse_a_write)),
     ("preallocate", In(KEPT_SPACE, "a_whole_segment_is_kept_once_its_topic_says_preallocate")),
-    ("remote.copy.lag.bytes", Waits("tiered storage")),
-    ("remote.copy.lag.ms", Waits("tiered storage")),
-    ("remote.log.copy.disable", Waits("tiered storage")),
-    ("remote.log.delete.on.disable", Waits("tiered storage")),
-    ("remote.storage.enable", Waits("tiered storage")),
+    ("remote.copy.lag.bytes", In(TIERING, "a_segment_waits_for_either_copy_lag")),
+    ("remote.copy.lag.ms", In(TIERING, "a_segment_waits_for_either_copy_lag")),
+    ("remote.log.copy.disable", In(TIERING, "with_copying_disabled_the_remote_segments_stay_readable")),
+    (
+        "remote.log.delete.on.disable",
+        In(TIERING, "disabling_deletes_all_remote_segments_and_enabling_copies_the_local_ones_again"),
+    ),
+    (
+        "remote.storage.enable",
+        In(TIERING, "a_topic_is_tiered_from_when_it_is_enabled_and_so_are_its_new_partitions"),
+    ),
     ("retention.bytes", By(|rig| is_given_up(rig, "retention.bytes", "300"))),
     ("retention.ms", By(|rig| is_given_up(rig, "retention.ms", "1000"))),
     ("segment.bytes", By(|rig| rolls_by(rig, "segment.bytes", "1048576", 600_000))),
@@ -109,7 +116,7 @@ fn every_config_of_a_topic_does_what_it_does_in_kafka_or_is_said_to_wait() {
                 failed.extend(shown.err().map(|_| *key));
             }
             In(file, test) => assert!(file.contains(&format!("fn {test}()")), "{key}: {test}"),
-            Waits(what) => assert!(["share groups", "tiered storage"].contains(what)),
+            Waits(what) => assert!(*what == "share groups"),
         }
     }
     assert!(failed.is_empty(), "{failed:?}");

@@ -1,58 +1,56 @@
 //! Broker keys of logs: segments, retention, cleaning, replication and tiered storage.
 //!
-//! Data only, in the order in which Kafka defines them. Tiered storage itself is refused, so its settings alone change nothing.
+//! Data only, in the order in which Kafka defines them.
 
-use crate::config::key::{FILLED_LIST, Key, Rule, boolean, class, double, int, list, long, string};
-use crate::config::policy;
+use crate::config::key::{FILLED_LIST, Key, Rule, boolean, class, double, int, list, long, short, string};
+use crate::config::{policy, remote_log};
 
 const NO_POLICY: &str = "policies written in Java cannot be loaded; built in is what \
                          fr.syalioune.kafka.policy.TopicPolicyEvaluator does";
 
 pub(super) const REMOTE_LOG: &[Key] = &[
-    boolean("remote.log.storage.system.enable", "false").refused("tiered storage is not built yet"),
-    string("remote.log.storage.manager.impl.prefix", "rsm.config.").rule(Rule::NonEmpty).unbuilt(),
-    string("remote.log.metadata.manager.impl.prefix", "rlmm.config.").rule(Rule::NonEmpty).unbuilt(),
-    string("remote.log.storage.manager.class.name", "").or_null().rule(Rule::NonEmpty).unbuilt(),
-    string("remote.log.storage.manager.class.path", "").or_null().unbuilt(),
-    string(
-        "remote.log.metadata.manager.class.name",
-        "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager",
-    )
-    .rule(Rule::NonEmpty)
-    .unbuilt(),
-    string("remote.log.metadata.manager.class.path", "").or_null().unbuilt(),
-    string("remote.log.metadata.manager.listener.name", "").or_null().rule(Rule::NonEmpty).unbuilt(),
-    int("remote.log.metadata.custom.metadata.max.bytes", "128").at_least(0).unbuilt(),
-    long("remote.log.index.file.cache.total.size.bytes", "1073741824").at_least(1).cluster_wide().unbuilt(),
-    long("remote.log.index.file.cache.ttl.ms", "900000").at_least(-1).internal().unbuilt(),
-    int("remote.log.manager.thread.pool.size", "2").at_least(1).unbuilt(),
-    int("remote.log.manager.copier.thread.pool.size", "10").at_least(1).cluster_wide().unbuilt(),
-    int("remote.log.manager.expiration.thread.pool.size", "10").at_least(1).cluster_wide().unbuilt(),
-    int("remote.log.manager.follower.thread.pool.size", "2").at_least(1).cluster_wide().unbuilt(),
-    long("remote.log.manager.task.interval.ms", "30000").at_least(1).unbuilt(),
-    long("remote.log.manager.task.retry.backoff.ms", "500").at_least(1).internal().unbuilt(),
-    long("remote.log.manager.task.retry.backoff.max.ms", "30000").at_least(1).internal().unbuilt(),
-    double("remote.log.manager.task.retry.jitter", "0.2").between(0.0, 0.5).internal().unbuilt(),
-    int("remote.log.reader.threads", "10").at_least(1).cluster_wide().unbuilt(),
-    int("remote.log.reader.max.pending.tasks", "100").at_least(1).unbuilt(),
-    long("log.local.retention.ms", "-2").at_least(-2).cluster_wide().unbuilt(),
-    long("log.local.retention.bytes", "-2").at_least(-2).cluster_wide().unbuilt(),
-    long("log.remote.copy.lag.ms", "0").at_least(-1).cluster_wide().unbuilt(),
-    long("log.remote.copy.lag.bytes", "-1").at_least(-1).cluster_wide().unbuilt(),
-    long("remote.log.manager.copy.max.bytes.per.second", "9223372036854775807")
-        .at_least(1)
-        .cluster_wide()
-        .unbuilt(),
-    int("remote.log.manager.copy.quota.window.num", "11").at_least(1).unbuilt(),
-    int("remote.log.manager.copy.quota.window.size.seconds", "1").at_least(1).unbuilt(),
-    long("remote.log.manager.fetch.max.bytes.per.second", "9223372036854775807")
-        .at_least(1)
-        .cluster_wide()
-        .unbuilt(),
-    int("remote.log.manager.fetch.quota.window.num", "11").at_least(1).unbuilt(),
-    int("remote.log.manager.fetch.quota.window.size.seconds", "1").at_least(1).unbuilt(),
-    int("remote.fetch.max.wait.ms", "500").at_least(1).cluster_wide().unbuilt(),
-    long("remote.list.offsets.request.timeout.ms", "30000").at_least(1).cluster_wide().unbuilt(),
+    boolean("remote.log.storage.system.enable", "false"),
+    string("remote.log.storage.manager.impl.prefix", "rsm.config.").rule(Rule::NonEmpty),
+    string("remote.log.metadata.manager.impl.prefix", "rlmm.config.").rule(Rule::NonEmpty),
+    string("remote.log.storage.manager.class.name", "").or_null().rule(Rule::NonEmpty),
+    string("remote.log.storage.manager.class.path", "").or_null().tuning(),
+    string("remote.log.metadata.manager.class.name", remote_log::TOPIC_BASED_CLASS).rule(Rule::NonEmpty),
+    string("remote.log.metadata.manager.class.path", "").or_null().tuning(),
+    string("remote.log.metadata.manager.listener.name", "").or_null().rule(Rule::NonEmpty),
+    int("remote.log.metadata.custom.metadata.max.bytes", "128").at_least(0),
+    long("remote.log.index.file.cache.total.size.bytes", "1073741824").at_least(1).cluster_wide().tuning(),
+    long("remote.log.index.file.cache.ttl.ms", "900000").at_least(-1).internal().tuning(),
+    int("remote.log.manager.thread.pool.size", "2").at_least(1).tuning(),
+    int("remote.log.manager.copier.thread.pool.size", "10").at_least(1).cluster_wide(),
+    int("remote.log.manager.expiration.thread.pool.size", "10").at_least(1).cluster_wide(),
+    int("remote.log.manager.follower.thread.pool.size", "2").at_least(1).cluster_wide().tuning(),
+    long("remote.log.manager.task.interval.ms", "30000").at_least(1),
+    long("remote.log.manager.task.retry.backoff.ms", "500").at_least(1).internal(),
+    long("remote.log.manager.task.retry.backoff.max.ms", "30000").at_least(1).internal(),
+    double("remote.log.manager.task.retry.jitter", "0.2").between(0.0, 0.5).internal(),
+    int("remote.log.reader.threads", "10").at_least(1).cluster_wide().tuning(),
+    int("remote.log.reader.max.pending.tasks", "100").at_least(1).tuning(),
+    long("log.local.retention.ms", "-2").at_least(-2).cluster_wide(),
+    long("log.local.retention.bytes", "-2").at_least(-2).cluster_wide(),
+    long("log.remote.copy.lag.ms", "0").at_least(-1).cluster_wide(),
+    long("log.remote.copy.lag.bytes", "-1").at_least(-1).cluster_wide(),
+    long("remote.log.manager.copy.max.bytes.per.second", "9223372036854775807").at_least(1).cluster_wide(),
+    int("remote.log.manager.copy.quota.window.num", "11").at_least(1).tuning(),
+    int("remote.log.manager.copy.quota.window.size.seconds", "1").at_least(1).tuning(),
+    long("remote.log.manager.fetch.max.bytes.per.second", "9223372036854775807").at_least(1).cluster_wide(),
+    int("remote.log.manager.fetch.quota.window.num", "11").at_least(1).tuning(),
+    int("remote.log.manager.fetch.quota.window.size.seconds", "1").at_least(1).tuning(),
+    int("remote.fetch.max.wait.ms", "500").at_least(1).cluster_wide(),
+    long("remote.list.offsets.request.timeout.ms", "30000").at_least(1).cluster_wide(),
+];
+
+/// Under `remote.log.metadata.manager.impl.prefix`.
+pub(super) const REMOTE_LOG_METADATA: &[Key] = &[
+    short("remote.log.metadata.topic.replication.factor", "3").at_least(1),
+    int("remote.log.metadata.topic.num.partitions", "50").at_least(1),
+    long("remote.log.metadata.topic.retention.ms", "-1"),
+    short("remote.log.metadata.topic.min.isr", "2").at_least(1),
+    long("remote.log.metadata.consume.wait.ms", "120000").at_least(0),
 ];
 
 pub(super) const REPLICATION: &[Key] = &[
@@ -90,7 +88,7 @@ pub(super) const REPLICATION: &[Key] = &[
         ],
         "no Java class can be loaded; Kafka's own two selectors are built in",
     ),
-    boolean("follower.fetch.last.tiered.offset.enable", "false").cluster_wide().unbuilt(),
+    boolean("follower.fetch.last.tiered.offset.enable", "false").cluster_wide(),
 ];
 
 pub(super) const CLEANER: &[Key] = &[

@@ -174,6 +174,7 @@ impl Partitions {
             | Timer::RetryShareState(_)
             | Timer::SharePartition(_)
             | Timer::ShareFetch(_)
+            | Timer::Tiered
             | Timer::Listings => {}
         }
     }

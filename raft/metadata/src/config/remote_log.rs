@@ -1,0 +1,115 @@
+//! The settings of tiered storage's metadata manager: the topic `__remote_log_metadata`, and how a broker connects to the brokers
+//! that lead its partitions. Those of the storage manager are read by the store.
+//!
+//! Kafka has a producer, a consumer and an admin client for the topic. Here one identity does all three, and the most specific
+//! of their settings applies.
+
+use super::Props;
+use super::error::ConfigError;
+use super::keys;
+use super::listener::SecurityProtocol;
+use super::relations::NodeConfig;
+use super::settings::{Settings, typed_settings};
+
+pub const CLASS_KEY: &str = "remote.log.metadata.manager.class.name";
+pub const TOPIC_BASED_CLASS: &str =
+    "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager";
+/// Of Kafka's tests. It remembers no segment, so nothing is copied.
+pub const NO_OP_CLASS: &str = "org.apache.kafka.server.log.remote.storage.NoOpRemoteLogMetadataManager";
+
+const LISTENER_KEY: &str = "remote.log.metadata.manager.listener.name";
+/// A later one overrides an earlier one.
+const CLIENT_PREFIXES: [&str; 4] = [
+    "remote.log.metadata.common.client.",
+    "remote.log.metadata.admin.",
+    "remote.log.metadata.consumer.",
+    "remote.log.metadata.producer.",
+];
+
+#[derive(Clone, PartialEq, Debug)]
+pub struct RemoteLogConfig {
+    pub topic: MetadataTopicConfig,
+    /// The listener of other brokers that this one connects to; by default the inter-broker listener.
+    pub listener: String,
+    pub protocol: SecurityProtocol,
+    /// The client settings, without their prefixes.
+    pub client: Props,
+}
+
+typed_settings! {
+    MetadataTopicConfig {
+        consume_wait_ms: i64 = "remote.log.metadata.consume.wait.ms",
+        min_isr: i16 = "remote.log.metadata.topic.min.isr",
+        num_partitions: i32 = "remote.log.metadata.topic.num.partitions",
+        replication_factor: i16 = "remote.log.metadata.topic.replication.factor",
+        topic_retention_ms: i64 = "remote.log.metadata.topic.retention.ms",
+    }
+}
+
+impl RemoteLogConfig {
+    /// `None` unless the node is a broker that keeps remote log metadata.
+    pub(super) fn read(
+        file: &Props,
+        settings: &Settings,
+        node: &NodeConfig,
+    ) -> Result<Option<Self>, ConfigError> {
+        if !is_enabled(settings) || !node.is_broker || settings.read::<String>(CLASS_KEY) != TOPIC_BASED_CLASS
+        {
+            return Ok(None);
+        }
+        let own: Props = below(file, &metadata_prefix(settings)).collect();
+        let topic = MetadataTopicConfig::read(&Settings::parse(&keys::REMOTE_LOG_METADATA, &own)?);
+        let client: Props = CLIENT_PREFIXES.iter().flat_map(|prefix| below(&own, prefix)).collect();
+        let (listener, protocol) = match settings.read::<Option<String>>(LISTENER_KEY) {
+            None => (node.inter_broker_listener.clone(), node.inter_broker_protocol),
+            Some(name) => {
+                let mut listeners = node.listeners.iter().filter(|it| !node.is_controller_listener(&it.name));
+                let found = listeners.find(|it| it.name.eq_ignore_ascii_case(&name));
+                let wrong = || {
+                    ConfigError::invalid_value(LISTENER_KEY, &name, "It must name a listener of this broker")
+                };
+                found.map(|it| (it.name.clone(), it.protocol)).ok_or_else(wrong)?
+            }
+        };
+        Ok(Some(Self { topic, listener, protocol, client }))
+    }
+
+    /// Whether the client settings have their own TLS stores. Otherwise the listener's are used.
+    #[must_use]
+    pub fn has_client_tls(&self) -> bool {
+        self.client.keys().any(|key| key.starts_with("ssl.truststore.") || key.starts_with("ssl.keystore."))
+    }
+
+    /// Whether the client settings have their own SASL login. Otherwise the listener's JAAS entry is used.
+    #[must_use]
+    pub fn has_client_login(&self) -> bool {
+        ["sasl.mechanism", "sasl.jaas.config"].iter().any(|key| self.client.contains_key(*key))
+    }
+}
+
+#[must_use]
+pub fn is_enabled(settings: &Settings) -> bool {
+    settings.read("remote.log.storage.system.enable")
+}
+
+/// Whether `name` configures the storage manager or the metadata manager, and if so, whether it has an effect.
+pub(super) fn has_effect(settings: &Settings, name: &str) -> Option<bool> {
+    let is_used = if let Some(key) = name.strip_prefix(&metadata_prefix(settings)) {
+        let of_client = CLIENT_PREFIXES.iter().find_map(|prefix| key.strip_prefix(prefix));
+        let is_security =
+            |key: &str| ["ssl.", "sasl.", "security.protocol"].iter().any(|it| key.starts_with(it));
+        of_client.map_or(keys::REMOTE_LOG_METADATA.get(key).is_some(), is_security)
+    } else {
+        name.strip_prefix(&settings.read::<String>("remote.log.storage.manager.impl.prefix"))?;
+        true
+    };
+    Some(is_used && is_enabled(settings))
+}
+
+fn metadata_prefix(settings: &Settings) -> String {
+    settings.read("remote.log.metadata.manager.impl.prefix")
+}
+
+fn below<'a>(props: &'a Props, prefix: &'a str) -> impl Iterator<Item = (String, String)> + 'a {
+    props.iter().filter_map(move |(key, value)| Some((key.strip_prefix(prefix)?.to_owned(), value.clone())))
+}

@@ -1,0 +1,25 @@
+//! The results of tiered storage's jobs.
+
+use protocol::{Offset, PartitionIndex};
+use storage::remote::records::SegmentRecord;
+use storage::store::SegmentCopy;
+
+use super::io::IoResult;
+
+pub enum TieredJobResult {
+    /// The files and indexes of a segment are ready to be copied.
+    Prepared(IoResult<SegmentCopy>),
+    Decoded(Vec<MetadataChunk>),
+}
+
+/// What one fetch has brought of one partition of `__remote_log_metadata`.
+pub struct MetadataChunk {
+    pub partition: PartitionIndex,
+    pub records: Vec<(Offset, SegmentRecord<'static>)>,
+    /// The offset after the last batch that was read.
+    pub next: Offset,
+    /// The batch at `next` is corrupt or cannot be read.
+    pub is_stuck: bool,
+    /// Records of intact batches that are not remote log metadata.
+    pub malformed_count: u64,
+}

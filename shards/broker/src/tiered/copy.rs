@@ -1,0 +1,216 @@
+//! A leader copies its closed segments to the remote store, oldest first: COPY_SEGMENT_STARTED, the objects, COPY_SEGMENT_FINISHED.
+//!
+//! What to copy next is derived from the index and the log each time, so nothing here goes stale with a new leader or log dir.
+//!
+//! Invariants:
+//! - No object is written before its segment is in the metadata, so each can be found and deleted.
+//! - A copy is finished only by the leader, in the epoch in which it started it.
+//! - A copy is abandoned only if it can no longer become finished.
+
+use protocol::{LeaderEpoch, Offset, Timestamp, Uuid};
+use storage::log::ClosedSegment;
+use storage::remote::records::Change;
+use storage::remote::{RemoteSegment, SegmentState};
+use storage::store::{SegmentCopy, StoreError, StoreRequest, StoreResponse, StoreResult, StoredSegment};
+
+use super::task::{Context, Outcome, Step};
+use crate::messages::log::Level;
+use crate::partitions::partition::{Partition, Role};
+use crate::report::Backlog;
+
+/// With so many failed copies that cannot be deleted either, no new one starts.
+const ABANDONED_COUNT_MAX: usize = 256;
+
+#[derive(Default)]
+pub struct Copier {
+    state: State,
+    /// In which the present copy was started.
+    epoch: LeaderEpoch,
+    /// As in Kafka, custom metadata that is too large stops the copying until the next leader epoch.
+    stopped_in: Option<LeaderEpoch>,
+    /// The closed segments that are not copied yet.
+    pub lag: Backlog,
+}
+
+#[derive(Default)]
+enum State {
+    #[default]
+    Idle,
+    Preparing(RemoteSegment),
+    Starting(Box<SegmentCopy>),
+    Uploading(StoredSegment),
+    /// The objects are stored. The task rests in this state after a failed write, whose outcome is unknown.
+    Finishing(StoredSegment),
+}
+
+impl Copier {
+    pub fn is_idle(&self) -> bool {
+        matches!(self.state, State::Idle)
+    }
+
+    pub fn start(&mut self, cx: &mut Context<'_, '_>) -> Step {
+        match std::mem::take(&mut self.state) {
+            State::Finishing(segment) => self.finish(cx, segment),
+            _ => self.plan(cx),
+        }
+    }
+
+    pub fn on_outcome(&mut self, cx: &mut Context<'_, '_>, outcome: Outcome) -> Step {
+        let step = match (std::mem::take(&mut self.state), outcome) {
+            (State::Preparing(_), _) if !self.may_go_on(cx) => Step::Again,
+            (State::Preparing(segment), Outcome::Prepared(Ok(copy))) => {
+                self.state = State::Starting(Box::new(copy));
+                Step::Write(vec![Change::Add(segment)])
+            }
+            (_, Outcome::Prepared(Err(failure))) => {
+                Step::Failed(format!("cannot read the segment's files: {failure}"))
+            }
+            (State::Starting(copy), Outcome::Written(Ok(()))) if self.may_go_on(cx) => {
+                cx.counts().remote_copies += 1;
+                self.state = State::Uploading(copy.segment.clone());
+                Step::Store(vec![StoreRequest::Copy(*copy)])
+            }
+            (State::Starting(copy), Outcome::Written(Ok(()))) => abandon(cx, copy.segment),
+            (State::Uploading(segment), Outcome::Stored(mut results)) => {
+                self.on_uploaded(cx, segment, results.pop().unwrap_or(Err(StoreError::Abandoned)))
+            }
+            (State::Finishing(segment), Outcome::Written(Ok(()))) => self.finish(cx, segment),
+            (state, Outcome::Written(Err(error))) => {
+                if let State::Finishing(_) = state {
+                    self.state = state;
+                }
+                Step::write_failed(error)
+            }
+            _ => unreachable!("each state has one kind of step in flight"),
+        };
+        if let Step::Failed(_) = step {
+            cx.counts().failed_remote_copies += 1;
+        }
+        step
+    }
+
+    fn plan(&mut self, cx: &mut Context<'_, '_>) -> Step {
+        self.lag = Backlog::default();
+        let turn = &mut *cx.turn;
+        let Some((partition, remote)) = turn.partitions.tiered(turn.node, cx.key, turn.effects) else {
+            return Step::Idle;
+        };
+        let Some(epoch) = copying_epoch(partition) else { return Step::Idle };
+        let log = &partition.log;
+        let from = remote
+            .highest_copied(log.epochs())
+            .map_or(Offset::ZERO, |last| last.plus(1))
+            .max(log.log_start());
+        let ends = log.segments().skip(1).map(|(base, ..)| base);
+        let uncopied = log.segments().zip(ends).filter(|(_, end)| *end > from);
+        self.lag = uncopied.map(|((_, size_bytes, _), _)| size_bytes).collect();
+        if self.stopped_in == Some(epoch) {
+            return Step::Idle;
+        }
+        let closed = partition.closed_segment(from).filter(|closed| is_due(partition, closed, turn.now.wall));
+        let Some(closed) = closed else { return Step::Idle };
+        if cx.abandoned.len() >= ABANDONED_COUNT_MAX {
+            return Step::Failed("too many failed copies are waiting to be deleted".to_owned());
+        }
+        let segment = RemoteSegment::new(
+            Uuid::random(&mut turn.node.rng),
+            closed.base,
+            closed.end.plus(-1),
+            closed.size_bytes,
+            closed.max_timestamp,
+            closed.is_txn_index_empty,
+            closed.epochs.clone(),
+        );
+        // Such a copy could not be found, and would be made again and again.
+        if !segment.belongs_to(partition.log.epochs()) {
+            return Step::Failed(format!("the segment at offset {} has no leader epoch", closed.base));
+        }
+        let stored = segment.stored(cx.topic, cx.key.topic, cx.key.partition);
+        (self.state, self.epoch) = (State::Preparing(segment), epoch);
+        Step::Prepare(closed, stored)
+    }
+
+    fn on_uploaded(
+        &mut self,
+        cx: &mut Context<'_, '_>,
+        mut segment: StoredSegment,
+        result: StoreResult,
+    ) -> Step {
+        if let Ok(StoreResponse::Copied { custom_metadata }) = &result {
+            segment.custom_metadata = custom_metadata.clone();
+        }
+        let size_max =
+            cx.turn.node.identity.config.fixed.remote_log_metadata_custom_metadata_max_bytes as usize;
+        match result {
+            _ if !self.may_go_on(cx) => abandon(cx, segment),
+            Ok(_) if segment.custom_metadata.len() <= size_max => self.finish(cx, segment),
+            Ok(_) => {
+                let message =
+                    "custom metadata exceeds remote.log.metadata.custom.metadata.max.bytes; copying stops";
+                cx.log(Level::Error, message, &[("bytes", segment.custom_metadata.len().to_string())]);
+                cx.counts().failed_remote_copies += 1;
+                self.stopped_in = Some(self.epoch);
+                abandon(cx, segment)
+            }
+            Err(error) => {
+                cx.abandoned.push(segment);
+                Step::store_failed(error)
+            }
+        }
+    }
+
+    /// Goes on with a segment whose objects are stored, by what the index says of it.
+    fn finish(&mut self, cx: &mut Context<'_, '_>, segment: StoredSegment) -> Step {
+        match cx.index().get(segment.id).map(|known| known.state) {
+            Some(SegmentState::CopyStarted) if self.may_go_on(cx) => {
+                let (id, custom_metadata) = (segment.id, segment.custom_metadata.to_vec());
+                self.state = State::Finishing(segment);
+                Step::Write(vec![Change::Update { id, state: SegmentState::CopyFinished, custom_metadata }])
+            }
+            // A write whose response was lost may yet finish it. If none does, the leader deletes it.
+            Some(SegmentState::CopyStarted) => Step::Again,
+            Some(SegmentState::CopyFinished) => {
+                cx.counts().remote_copy_bytes += u64::from(segment.size_bytes);
+                let fields = [
+                    ("epoch", self.epoch.to_string()),
+                    ("base", segment.base.to_string()),
+                    ("last", segment.last.to_string()),
+                    ("bytes", segment.size_bytes.to_string()),
+                    ("id", segment.id.to_string()),
+                ];
+                cx.log(Level::Info, "copied segment to remote storage", &fields);
+                Step::Again
+            }
+            // It was deleted during the upload, maybe before its objects existed.
+            _ => abandon(cx, segment),
+        }
+    }
+
+    fn may_go_on(&self, cx: &mut Context<'_, '_>) -> bool {
+        let leader = cx.turn.partitions.leader(cx.turn.node, cx.key);
+        leader.is_ok_and(|(partition, _)| copying_epoch(partition) == Some(self.epoch))
+    }
+}
+
+fn abandon(cx: &mut Context<'_, '_>, segment: StoredSegment) -> Step {
+    cx.abandoned.push(segment);
+    Step::Again
+}
+
+fn copying_epoch(partition: &Partition) -> Option<LeaderEpoch> {
+    let Role::Leader(epoch) = partition.role else { return None };
+    partition.log.config().tiering.as_ref().is_some_and(|tiering| tiering.is_copying).then_some(epoch)
+}
+
+/// Whether either copy lag is reached. -1 stands for the local retention, which may be unlimited.
+fn is_due(partition: &Partition, segment: &ClosedSegment, now: Timestamp) -> bool {
+    let Some(tiering) = &partition.log.config().tiering else { return false };
+    let limit = |lag: i64, retention: i64| u64::try_from(if lag < 0 { retention } else { lag }).ok();
+    let ms = limit(partition.config.remote_copy_lag_ms, tiering.local_retention_ms);
+    let bytes = limit(partition.config.remote_copy_lag_bytes, tiering.local_retention_bytes);
+    // A timestamp in the future must not hold a segment back.
+    let age_ms = u64::try_from(now.0.saturating_sub(segment.max_timestamp.0)).unwrap_or(u64::MAX);
+    (ms, bytes) == (None, None)
+        || ms.is_some_and(|ms| age_ms >= ms)
+        || bytes.is_some_and(|bytes| segment.bytes_after >= bytes)
+}

@@ -1,0 +1,222 @@
+//! Deleting remote segments, a batch at a time: DELETE_SEGMENT_STARTED, the objects, DELETE_SEGMENT_FINISHED.
+//!
+//! The leader deletes what retention has passed, and everything once `remote.storage.enable` is false. After a topic's deletion
+//! whoever `members` has chosen does. Any broker deletes the copies that it has abandoned itself.
+//!
+//! Invariants:
+//! - It runs only on a loaded index.
+//! - The log start is durably beyond a finished segment of the log before that segment's deletion starts.
+
+use protocol::{ErrorCode, Mono, Offset, Timestamp};
+use storage::Log;
+use storage::remote::records::Change;
+use storage::remote::retention::{Lineage, SLICE_COUNT, SizeWalk, Walked};
+use storage::remote::{RemoteLog, RemoteSegment, SegmentState};
+use storage::store::{StoreError, StoreRequest, StoreResult, StoredSegment};
+
+use super::task::{Context, Outcome, Step};
+use crate::messages::log::Level;
+use crate::report::Backlog;
+
+/// Segments of one partition whose deletion is in flight.
+const BATCH_COUNT_MAX: usize = 32;
+
+#[derive(Default)]
+pub struct Expirer {
+    state: State,
+    /// A log start that this leader has made durable.
+    durable_start: Offset,
+    /// How many of the abandoned copies are in the batch. The copier only appends to them.
+    abandoned_count: usize,
+    /// The segments that are due for deletion, as far as one slice shows them.
+    pub lag: Backlog,
+}
+
+#[derive(Default)]
+enum State {
+    #[default]
+    Idle,
+    /// The task rests in this state between two slices.
+    Sizing(SizeWalk),
+    RaisingLogStart(Offset),
+    Starting(Vec<StoredSegment>),
+    Deleting(Vec<StoredSegment>),
+    /// With the error of those that could not be deleted.
+    Finishing(Option<StoreError>),
+}
+
+impl Expirer {
+    /// `deleted_from` is set for a deleted topic: when this broker is to delete its segments.
+    pub fn start(&mut self, cx: &mut Context<'_, '_>, deleted_from: Option<Mono>) -> Step {
+        let walk = match std::mem::take(&mut self.state) {
+            State::Sizing(walk) => Some(walk),
+            _ => None,
+        };
+        self.lag = Backlog::default();
+        match deleted_from {
+            Some(from) if cx.turn.now.mono < from && cx.abandoned.is_empty() => return Step::NotBefore(from),
+            Some(from) if cx.turn.now.mono >= from => return self.delete_all(cx),
+            _ => {}
+        }
+        let is_disabled = cx.turn.node.topic(cx.key.topic).is_some_and(|it| !it.config.remote_storage_enable);
+        let Ok((partition, _)) = cx.turn.partitions.leader(cx.turn.node, cx.key) else {
+            self.durable_start = Offset::ZERO;
+            return self.delete(cx, Vec::new());
+        };
+        if !is_disabled {
+            return self.apply_retention(cx, walk);
+        }
+        let start = partition.log.log_start().max(partition.log.local_start());
+        if start > self.durable_start && !cx.index().is_empty() {
+            return self.raise_log_start(start);
+        }
+        self.delete_all(cx)
+    }
+
+    pub fn on_outcome(&mut self, cx: &mut Context<'_, '_>, outcome: Outcome) -> Step {
+        match (std::mem::take(&mut self.state), outcome) {
+            (State::RaisingLogStart(start), Outcome::LogStartRaised(error)) => match error {
+                // A follower is late, or the topic has left tiered storage and is compacted now.
+                ErrorCode::None | ErrorCode::RequestTimedOut | ErrorCode::PolicyViolation => {
+                    self.durable_start = start;
+                    Step::Again
+                }
+                ErrorCode::NotLeaderOrFollower | ErrorCode::UnknownTopicOrPartition => Step::Idle,
+                error => Step::Failed(format!("cannot raise the log start offset: {}", error.name())),
+            },
+            (State::Starting(batch), Outcome::Written(Ok(()))) => self.delete_objects(cx, batch),
+            (State::Deleting(batch), Outcome::Stored(results)) => self.on_deleted(cx, batch, results),
+            (State::Finishing(error), Outcome::Written(Ok(()))) => {
+                error.map_or(Step::Again, Step::store_failed)
+            }
+            (_, Outcome::Written(Err(error))) => Step::write_failed(error),
+            _ => unreachable!("each state has one kind of step in flight"),
+        }
+    }
+
+    fn apply_retention(&mut self, cx: &mut Context<'_, '_>, walk: Option<SizeWalk>) -> Step {
+        let turn = &mut *cx.turn;
+        let Some((partition, remote)) = turn.partitions.tiered(turn.node, cx.key, turn.effects) else {
+            return Step::Idle;
+        };
+        let (log, config) = (&partition.log, &partition.config);
+        let lineage = lineage_of(log);
+        let limit = |retention: i64| u64::try_from(retention).ok().filter(|_| config.is_deleted());
+        let by_time = limit(config.retention_ms).map_or(lineage.log_start, |_| {
+            lineage.start_by_time(remote, Timestamp(turn.now.wall.0.saturating_sub(config.retention_ms)))
+        });
+        let walked = limit(config.retention_bytes).map(|bytes| {
+            let local = log.segments().map(|(base, size_bytes, _)| (base, size_bytes));
+            let walk = walk.filter(|walk| walk.retention_bytes == bytes);
+            lineage.walk(remote, walk.unwrap_or_else(|| lineage.begin_size_walk(remote, local, bytes)))
+        });
+        let start = match walked {
+            Some(Walked::Paused(walk)) => {
+                self.state = State::Sizing(walk);
+                return Step::Again;
+            }
+            Some(Walked::Done(by_size)) => by_time.max(by_size),
+            None => by_time,
+        };
+        if start > lineage.log_start {
+            let reason = if start == by_time { "retention.ms" } else { "retention.bytes" };
+            let fields =
+                [partition.epoch_field(), ("offset", start.to_string()), ("reason", reason.to_owned())];
+            cx.log(Level::Info, "remote retention raises the log start offset", &fields);
+            return self.raise_log_start(start);
+        }
+        if start > self.durable_start && lineage.expired(remote).next().is_some() {
+            return self.raise_log_start(start);
+        }
+        let due: Vec<&RemoteSegment> = lineage.unfinished(remote).chain(lineage.expired(remote)).collect();
+        self.lag = due.iter().map(|segment| segment.size_bytes).collect();
+        let batch =
+            due.iter().take(BATCH_COUNT_MAX).map(|it| it.stored(cx.topic, cx.key.topic, cx.key.partition));
+        let batch = batch.collect();
+        self.delete(cx, batch)
+    }
+
+    fn raise_log_start(&mut self, start: Offset) -> Step {
+        self.state = State::RaisingLogStart(start);
+        Step::RaiseLogStart(start)
+    }
+
+    /// Newest first: if the topic is tiered again before the end, what is left has no gap that nobody would copy.
+    fn delete_all(&mut self, cx: &mut Context<'_, '_>) -> Step {
+        let all = || cx.index().segments().rev();
+        self.lag = all().take(SLICE_COUNT).map(|segment| segment.size_bytes).collect();
+        let batch = all().take(BATCH_COUNT_MAX).map(|it| it.stored(cx.topic, cx.key.topic, cx.key.partition));
+        let batch = batch.collect();
+        self.delete(cx, batch)
+    }
+
+    /// Starts on these and on abandoned copies.
+    fn delete(&mut self, cx: &mut Context<'_, '_>, mut batch: Vec<StoredSegment>) -> Step {
+        self.abandoned_count = cx.abandoned.len().min(BATCH_COUNT_MAX);
+        for segment in &cx.abandoned[..self.abandoned_count] {
+            batch.retain(|other| other.id != segment.id);
+            batch.push(segment.clone());
+        }
+        if batch.is_empty() {
+            return Step::Idle;
+        }
+        let changes = changes(cx.index(), &batch, SegmentState::DeleteStarted);
+        if changes.is_empty() {
+            return self.delete_objects(cx, batch);
+        }
+        self.state = State::Starting(batch);
+        Step::Write(changes)
+    }
+
+    fn delete_objects(&mut self, cx: &mut Context<'_, '_>, batch: Vec<StoredSegment>) -> Step {
+        cx.counts().remote_deletes += batch.len() as u64;
+        let requests = batch.iter().cloned().map(StoreRequest::Delete).collect();
+        self.state = State::Deleting(batch);
+        Step::Store(requests)
+    }
+
+    fn on_deleted(
+        &mut self,
+        cx: &mut Context<'_, '_>,
+        batch: Vec<StoredSegment>,
+        results: Vec<StoreResult>,
+    ) -> Step {
+        let error = results.iter().find_map(|result| result.as_ref().err().copied());
+        let deleted: Vec<_> =
+            batch.into_iter().zip(&results).filter(|(_, it)| it.is_ok()).map(|(it, _)| it).collect();
+        cx.counts().failed_remote_deletes += (results.len() - deleted.len()) as u64;
+        // A copy that was abandoned since may have written its objects after this deletion, and is deleted once more.
+        let later = cx.abandoned.split_off(self.abandoned_count);
+        cx.abandoned.retain(|segment| !deleted.contains(segment));
+        cx.abandoned.extend(later);
+        if !deleted.is_empty() {
+            let bytes: u64 = deleted.iter().map(|segment| u64::from(segment.size_bytes)).sum();
+            let fields = [("count", deleted.len().to_string()), ("bytes", bytes.to_string())];
+            cx.log(Level::Info, "deleted remote segments", &fields);
+        }
+        let changes = changes(cx.index(), &deleted, SegmentState::DeleteFinished);
+        if changes.is_empty() {
+            return error.map_or(Step::Again, Step::store_failed);
+        }
+        self.state = State::Finishing(error);
+        Step::Write(changes)
+    }
+}
+
+fn lineage_of(log: &Log) -> Lineage<'_> {
+    Lineage {
+        epochs: log.epochs(),
+        log_start: log.log_start(),
+        high_watermark: log.high_watermark(),
+        end: log.end(),
+    }
+}
+
+/// The records that take these segments to `state`. Kafka replaces a segment's custom metadata with each record's.
+fn changes(index: &RemoteLog, segments: &[StoredSegment], state: SegmentState) -> Vec<Change> {
+    let behind =
+        segments.iter().filter(|segment| index.get(segment.id).is_some_and(|known| known.state < state));
+    behind
+        .map(|it| Change::Update { id: it.id, state, custom_metadata: it.custom_metadata.to_vec() })
+        .collect()
+}

@@ -1,0 +1,181 @@
+//! Which tiered partitions a shard keeps an index of, and who deletes the remote segments of a deleted topic.
+//!
+//! That is its leader, once the topic can no longer be undeleted. In case the leader dies, the other live replicas follow one after
+//! the other, and where there is at most one of them, a broker without a replica does too. A broker that restarts takes up the topics
+//! whose `-delete` directories it finds.
+//!
+//! Invariant: a topic counts as deleted only on the evidence of its deletion, never because the metadata lacks it. Metadata may be
+//! behind, or restored from a backup.
+
+use std::sync::Arc;
+
+use metadata::delta::{Delta, TopicChange, TopicDelta};
+use metadata::image::Image;
+use metadata::records::ResourceKind;
+use protocol::{BrokerId, Mono, PartitionIndex};
+use storage::remote::records::METADATA_TOPIC;
+use storage::store::StoredSegment;
+
+use super::copy::Copier;
+use super::expiry::Expirer;
+use super::{Kind, Run, Tiered};
+use crate::messages::ids::PartitionKey;
+use crate::node::Node;
+use crate::turn::Turn;
+
+/// How long each broker in line leaves a deleted topic to the one before it.
+const TAKEOVER_MS: i64 = 30_000;
+/// How long the empty index of a deleted topic is kept, for copies that another broker had in flight.
+const LINGER_MS: i64 = 60_000;
+
+#[derive(Default)]
+pub(super) struct Member {
+    /// Empty for a deleted topic until a record names it.
+    pub topic: Arc<str>,
+    pub standing: Standing,
+    pub copier: Copier,
+    pub expirer: Expirer,
+    pub abandoned: Vec<StoredSegment>,
+    /// By `Kind`.
+    pub runs: [Run; 2],
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Default)]
+pub(super) enum Standing {
+    #[default]
+    Replica,
+    /// The replica has moved away, or the topic has nothing remote any more.
+    Departed,
+    /// This broker deletes whatever segments are left at that time.
+    Deleted { from: Mono },
+}
+
+impl Tiered {
+    /// `before` is the image that `delta` starts from.
+    pub fn publish(&mut self, turn: &mut Turn<'_>, before: &Image, delta: &Delta) {
+        for topic in &delta.topics {
+            if &*topic.topic.name == METADATA_TOPIC {
+                self.consumer.on_topic_changed(turn);
+            } else if topic.kind == TopicChange::Deleted {
+                self.on_topic_deleted(turn, before, topic);
+            } else {
+                for change in &topic.partitions {
+                    self.reconsider(turn, PartitionKey { topic: topic.topic.id, partition: change.key });
+                }
+            }
+        }
+        for resource in delta.configs.iter().filter(|resource| resource.kind == ResourceKind::TOPIC) {
+            let Some(topic) = turn.node.topic_named(&resource.name).cloned() else { continue };
+            for partition in (0..topic.partitions).map(PartitionIndex) {
+                self.reconsider(turn, PartitionKey { topic: topic.id, partition });
+            }
+        }
+        if !std::mem::replace(&mut self.has_metadata, true) {
+            let identity = Arc::clone(&turn.node.identity);
+            for key in identity.dirs.iter().flat_map(|dir| &dir.leftovers).filter_map(|(key, _)| *key) {
+                if turn.node.topic(key.topic).is_none() && identity.owner(key) == turn.node.core {
+                    self.enter(turn, key, &Arc::default(), deleted(turn.node, turn.now.mono, 0));
+                }
+            }
+        }
+        self.advance(turn);
+    }
+
+    /// Whether nothing is left to do for a partition, whose expirer is not running.
+    pub(super) fn is_over(&mut self, turn: &Turn<'_>, key: PartitionKey) -> bool {
+        let Some(member) = self.members.get_mut(&key) else { return true };
+        let index = &turn.partitions.remote_logs[&key];
+        let has_nothing = if index.is_loaded() {
+            index.is_empty()
+        } else {
+            turn.node.topic_named(METADATA_TOPIC).is_none()
+        };
+        if member.standing == Standing::Replica && has_nothing && !is_tiered(turn.node, key) {
+            member.standing = Standing::Departed;
+        }
+        let is_quiet = member.copier.is_idle() && member.runs[Kind::Copy as usize].due.is_some();
+        let has_failed = member.runs[Kind::Expiry as usize].failures_count > 0;
+        match member.standing {
+            Standing::Replica => false,
+            // The leader deletes the abandoned copies that this broker cannot.
+            Standing::Departed => is_quiet && (member.abandoned.is_empty() || has_failed),
+            Standing::Deleted { from } => {
+                is_quiet
+                    && member.abandoned.is_empty()
+                    && has_nothing
+                    && turn.now.mono >= from.after_ms(LINGER_MS)
+            }
+        }
+    }
+
+    fn reconsider(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
+        let node = &*turn.node;
+        let Some(topic) = node.topic(key.topic).map(|topic| Arc::clone(&topic.name)) else { return };
+        let is_replica = node
+            .image
+            .partition(key.topic, key.partition)
+            .is_some_and(|it| it.replicas.contains(&node.identity.id));
+        if self.members.contains_key(&key) {
+            self.enter(turn, key, &topic, if is_replica { Standing::Replica } else { Standing::Departed });
+        } else if is_replica && is_tiered(node, key) && node.identity.owner(key) == node.core {
+            self.enter(turn, key, &topic, Standing::Replica);
+        }
+    }
+
+    fn on_topic_deleted(&mut self, turn: &mut Turn<'_>, before: &Image, delta: &TopicDelta) {
+        let (topic, id) = (&delta.topic, turn.node.identity.id);
+        let is_set = |key: &str| {
+            let value = before.topic_config(&topic.name).and_then(|config| config.get(key));
+            value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+        };
+        let was_tiered = is_set("remote.storage.enable") || is_set("remote.log.delete.on.disable");
+        for change in &delta.partitions {
+            let key = PartitionKey { topic: topic.id, partition: change.key };
+            let is_member = self.members.contains_key(&key);
+            let Some(state) = change.before.as_ref().filter(|_| is_member || was_tiered) else { continue };
+            let alive = || turn.node.image.alive_brokers().map(|broker| broker.id);
+            let mut line: Vec<BrokerId> = alive().filter(|id| state.replicas.contains(id)).collect();
+            line.sort_by_key(|id| *id != state.leader);
+            if line.len() <= 1 {
+                line.extend(alive().filter(|id| !state.replicas.contains(id)).min());
+            }
+            let rank = line.iter().position(|other| *other == id);
+            if is_member || (rank.is_some() && turn.node.identity.owner(key) == turn.node.core) {
+                self.enter(
+                    turn,
+                    key,
+                    &topic.name,
+                    deleted(turn.node, turn.now.mono, rank.unwrap_or(line.len())),
+                );
+            }
+        }
+    }
+
+    /// Adds the partition if it is new, and has its tasks look at it unless they are backing off.
+    fn enter(&mut self, turn: &mut Turn<'_>, key: PartitionKey, topic: &Arc<str>, standing: Standing) {
+        let is_new = !self.members.contains_key(&key);
+        if is_new {
+            self.consumer.add(turn, key);
+        }
+        let member = self.members.entry(key).or_default();
+        (member.topic, member.standing) = (Arc::clone(topic), standing);
+        let wakes =
+            member.runs.each_ref().map(|run| is_new || (run.due.is_some() && run.failures_count == 0));
+        for kind in Kind::ALL.into_iter().filter(|kind| wakes[*kind as usize]) {
+            self.schedule(key, kind, turn.now.mono);
+        }
+    }
+}
+
+/// Whether the topic may have remote segments, which after `remote.log.delete.on.disable` are still to be deleted.
+fn is_tiered(node: &Node, key: PartitionKey) -> bool {
+    node.topic(key.topic)
+        .is_some_and(|it| it.config.remote_storage_enable || it.config.remote_log_delete_on_disable)
+}
+
+/// The controller undeletes a topic until one session timeout before its directories are removed.
+fn deleted(node: &Node, now: Mono, rank: usize) -> Standing {
+    let delay_ms: i64 = node.layers.settings.read("log.segment.delete.delay.ms");
+    let margin_ms = i64::from(node.identity.config.fixed.broker_session_timeout_ms) / 2;
+    Standing::Deleted { from: now.after_ms(delay_ms - margin_ms).after_ms(rank as i64 * TAKEOVER_MS) }
+}

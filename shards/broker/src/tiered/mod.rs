@@ -1,0 +1,365 @@
+//! Tiered storage (KIP-405) on one shard: keeps the indexes of its tiered partitions, and runs their copier and expirer.
+//!
+//! `members` says which partitions those are. `consumer`, `cursor` and `decode` read `__remote_log_metadata`, and `topic` writes it.
+//! `copy` and `expiry` decide what happens to segments, as `task`s whose steps this file performs. Reading remote segments and local
+//! retention are in `partitions`, which only looks at the indexes.
+//!
+//! Invariants:
+//! - An index changes only by records that were read from the topic, so all brokers see the same history, this one's writes included.
+//! - A task is either queued or running. At most `remote.log.manager.copier.thread.pool.size` copiers and
+//!   `remote.log.manager.expiration.thread.pool.size` expirers run on a shard.
+//! - No task starts before its index is loaded.
+
+mod consumer;
+mod copy;
+mod cursor;
+mod decode;
+mod expiry;
+mod members;
+mod task;
+mod topic;
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use protocol::{ErrorCode, Map, Mono, Offset, PartitionIndex};
+use storage::remote::records::METADATA_TOPIC;
+use storage::store::{StoreError, StoreResult};
+
+use crate::messages::effect::Effect;
+use crate::messages::ids::{Issuer, PartitionKey, Token};
+use crate::messages::io::io_result;
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::log::Level;
+use crate::messages::partition::{PartitionRequest, ShardResponse};
+use crate::messages::peer::PeerError;
+use crate::messages::tiered::TieredJobResult;
+use crate::messages::timer::Timer;
+use crate::node::Node;
+use crate::partitions::Partitions;
+use crate::report::{PartitionReport, RemoteReport};
+use crate::turn::Turn;
+use consumer::Consumer;
+use members::{Member, Standing};
+use task::{Context, Outcome, Step};
+
+/// Of each kind, at once. More wait for the next millisecond.
+const STARTS_COUNT_MAX: usize = 8;
+/// How soon a task looks again at an index that is not loaded.
+const LOADING_INTERVAL_MS: i64 = 1_000;
+/// How long a higher log start waits for the followers.
+const FOLLOWERS_WAIT_MS: i64 = 5_000;
+
+#[derive(Default)]
+pub struct Tiered {
+    consumer: Consumer,
+    members: Map<PartitionKey, Member>,
+    /// By `Kind`: the tasks that are not running, by when they are due.
+    queues: [BTreeSet<(Mono, PartitionKey)>; 2],
+    /// The requests and jobs of running tasks, each with its index in its step.
+    operations: Map<Token, (PartitionKey, Kind, usize)>,
+    /// Writes that are committed and not read yet: their offset, and until when the task waits.
+    unread: Vec<(PartitionKey, Kind, Offset, Mono)>,
+    /// The earliest timer that is set.
+    wake_at: Option<Mono>,
+    has_metadata: bool,
+    needs_topic: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Copy,
+    Expiry,
+}
+
+/// Where a task stands with the scheduler.
+#[derive(Default)]
+struct Run {
+    /// `None` while it is running.
+    due: Option<Mono>,
+    /// In a row.
+    failures_count: u32,
+    /// Of its requests to the store, and how many of them are still in flight.
+    results: Vec<StoreResult>,
+    pending_count: usize,
+}
+
+impl Kind {
+    const ALL: [Self; 2] = [Self::Copy, Self::Expiry];
+
+    fn running_count_max(self, node: &Node) -> usize {
+        let count: i32 = match self {
+            Self::Copy => node.layers.settings.read("remote.log.manager.copier.thread.pool.size"),
+            Self::Expiry => node.layers.settings.read("remote.log.manager.expiration.thread.pool.size"),
+        };
+        count as usize
+    }
+}
+
+impl Tiered {
+    /// Whether `__remote_log_metadata` is to be created.
+    pub fn take_needs_topic(&mut self) -> bool {
+        std::mem::take(&mut self.needs_topic)
+    }
+
+    pub fn on_timer(&mut self, turn: &mut Turn<'_>) {
+        self.wake_at.take_if(|at| *at <= turn.now.mono);
+        self.advance(turn);
+    }
+
+    pub fn on_watch_fired(&mut self, turn: &mut Turn<'_>, token: Token) {
+        self.consumer.on_watch_fired(token);
+        self.advance(turn);
+    }
+
+    /// From a partition of this broker.
+    pub fn on_response(&mut self, turn: &mut Turn<'_>, token: Token, response: ShardResponse) {
+        match (self.operations.remove(&token), response) {
+            (Some((key, kind, _)), ShardResponse::Produce { error, base_offset, .. }) => {
+                self.on_produced(turn, key, kind, topic::check(error.code()).map(|()| base_offset));
+            }
+            (Some((key, kind, _)), ShardResponse::DeleteRecords { error, .. }) => {
+                self.resume(turn, key, kind, Some(Outcome::LogStartRaised(error)));
+            }
+            (_, response) => self.consumer.on_response(turn, token, response),
+        }
+        self.advance(turn);
+    }
+
+    pub fn on_peer_response(&mut self, turn: &mut Turn<'_>, token: Token, result: Result<Bytes, PeerError>) {
+        match self.operations.remove(&token) {
+            Some((key, kind, _)) => self.on_produced(turn, key, kind, topic::produced(&result)),
+            None => self.consumer.on_peer_response(turn, token, result),
+        }
+        self.advance(turn);
+    }
+
+    pub fn on_job(&mut self, turn: &mut Turn<'_>, token: Token, result: TieredJobResult) {
+        match result {
+            TieredJobResult::Prepared(result) => {
+                if let Some((key, kind, _)) = self.operations.remove(&token) {
+                    self.resume(turn, key, kind, Some(Outcome::Prepared(result)));
+                }
+            }
+            TieredJobResult::Decoded(chunks) => {
+                for (_, record) in chunks.iter().flat_map(|chunk| &chunk.records) {
+                    let key = PartitionKey { topic: record.topic_id, partition: record.partition };
+                    if let Some(member) = self.members.get_mut(&key).filter(|member| member.topic.is_empty())
+                    {
+                        member.topic = (*record.topic).into();
+                    }
+                }
+                self.consumer.on_decoded(turn, token, chunks);
+            }
+        }
+        self.advance(turn);
+    }
+
+    pub fn on_store(&mut self, turn: &mut Turn<'_>, token: Token, result: StoreResult) {
+        let Some((key, kind, index)) = self.operations.remove(&token) else { return };
+        let run = self.run(key, kind);
+        run.results[index] = result;
+        run.pending_count -= 1;
+        if run.pending_count == 0 {
+            let outcome = Outcome::Stored(std::mem::take(&mut run.results));
+            self.resume(turn, key, kind, Some(outcome));
+            self.advance(turn);
+        }
+    }
+
+    /// Adds what the remote tier holds of the partitions that this broker leads.
+    pub fn report(&self, node: &Node, partitions: &Partitions, rows: &mut [PartitionReport]) {
+        for row in rows.iter_mut().filter(|row| row.is_led) {
+            let Some(topic) = node.topic_named(&row.topic) else { continue };
+            let key = PartitionKey { topic: topic.id, partition: PartitionIndex(row.partition) };
+            let (Some(member), Some(index)) = (self.members.get(&key), partitions.remote_logs.get(&key))
+            else {
+                continue;
+            };
+            let (segments, size_bytes) = index.finished_size();
+            row.remote = Some(RemoteReport {
+                is_loaded: index.is_loaded(),
+                segments: segments as u64,
+                size_bytes,
+                copy_lag: member.copier.lag,
+                delete_lag: member.expirer.lag,
+            });
+        }
+    }
+
+    /// Does what is due, and sets the timer for what is next.
+    fn advance(&mut self, turn: &mut Turn<'_>) {
+        if turn.partitions.are_closing() {
+            return;
+        }
+        let now = turn.now.mono;
+        for (key, kind, offset, deadline) in std::mem::take(&mut self.unread) {
+            if self.consumer.has_applied(turn.node, key, offset) {
+                self.resume(turn, key, kind, Some(Outcome::Written(Ok(()))));
+            } else if deadline <= now {
+                self.resume(turn, key, kind, Some(Outcome::Written(Err(ErrorCode::RequestTimedOut))));
+            } else {
+                self.unread.push((key, kind, offset, deadline));
+            }
+        }
+        for kind in Kind::ALL {
+            for _ in 0..STARTS_COUNT_MAX {
+                let Some((_, key)) = self.next_of(turn.node, kind).filter(|(due, _)| *due <= now) else {
+                    break;
+                };
+                self.queues[kind as usize].pop_first();
+                self.run(key, kind).due = None;
+                self.start(turn, key, kind);
+            }
+        }
+        let tasks =
+            Kind::ALL.map(|kind| self.next_of(turn.node, kind).map(|(due, _)| due.max(now.after_ms(1))));
+        let writes = self.unread.iter().map(|(.., deadline)| *deadline).min();
+        let next = tasks.into_iter().chain([writes, self.consumer.advance(turn)]).flatten().min();
+        if let Some(next) = next.filter(|next| self.wake_at.is_none_or(|at| *next < at)) {
+            if let Some(later) = self.wake_at.replace(next) {
+                turn.node.timers.remove(later, &Timer::Tiered);
+            }
+            turn.node.timers.insert(next, Timer::Tiered);
+        }
+    }
+
+    /// The first task of a queue, if there is room for it to run.
+    fn next_of(&self, node: &Node, kind: Kind) -> Option<(Mono, PartitionKey)> {
+        let queue = &self.queues[kind as usize];
+        queue.first().copied().filter(|_| self.members.len() - queue.len() < kind.running_count_max(node))
+    }
+
+    fn start(&mut self, turn: &mut Turn<'_>, key: PartitionKey, kind: Kind) {
+        if kind == Kind::Expiry && self.is_over(turn, key) {
+            if let Some(due) =
+                self.members.remove(&key).and_then(|member| member.runs[Kind::Copy as usize].due)
+            {
+                self.queues[Kind::Copy as usize].remove(&(due, key));
+            }
+            return self.consumer.remove(turn, key);
+        }
+        if turn.partitions.remote_logs[&key].is_loaded() {
+            return self.resume(turn, key, kind, None);
+        }
+        let is_enabled = turn.node.topic(key.topic).is_some_and(|topic| topic.config.remote_storage_enable);
+        self.needs_topic |= is_enabled && turn.node.topic_named(METADATA_TOPIC).is_none();
+        let interval_ms = turn.node.identity.config.fixed.remote_log_manager_task_interval_ms;
+        self.schedule(key, kind, turn.now.mono.after_ms(interval_ms.min(LOADING_INTERVAL_MS)));
+    }
+
+    fn on_produced(
+        &mut self,
+        turn: &mut Turn<'_>,
+        key: PartitionKey,
+        kind: Kind,
+        result: Result<Offset, ErrorCode>,
+    ) {
+        let wait_ms =
+            turn.node.identity.config.remote_log.as_ref().map_or(0, |config| config.topic.consume_wait_ms);
+        match result {
+            Ok(offset) => self.unread.push((key, kind, offset, turn.now.mono.after_ms(wait_ms))),
+            Err(error) => self.resume(turn, key, kind, Some(Outcome::Written(Err(error)))),
+        }
+    }
+
+    /// Starts a task, or gives it an outcome, and performs its next step.
+    fn resume(&mut self, turn: &mut Turn<'_>, key: PartitionKey, kind: Kind, outcome: Option<Outcome>) {
+        let member = self.members.get_mut(&key).expect("a member stays while its tasks run");
+        let deleted_from = if let Standing::Deleted { from } = member.standing { Some(from) } else { None };
+        let cx = &mut Context { turn, key, topic: &member.topic, abandoned: &mut member.abandoned };
+        let step = match (kind, outcome) {
+            (Kind::Copy, None) => member.copier.start(cx),
+            (Kind::Copy, Some(outcome)) => member.copier.on_outcome(cx, outcome),
+            (Kind::Expiry, None) => member.expirer.start(cx, deleted_from),
+            (Kind::Expiry, Some(outcome)) => member.expirer.on_outcome(cx, outcome),
+        };
+        let run = &mut member.runs[kind as usize];
+        match &step {
+            Step::Failed(reason) => {
+                run.failures_count = run.failures_count.saturating_add(1);
+                let message = match kind {
+                    Kind::Copy => "failed to copy a segment to remote storage; retrying",
+                    Kind::Expiry => "failed to delete remote segments; retrying",
+                };
+                if run.failures_count.is_power_of_two() {
+                    cx.log(
+                        Level::Warn,
+                        message,
+                        &[("error", reason.clone()), ("attempts", run.failures_count.to_string())],
+                    );
+                }
+            }
+            Step::Again | Step::Idle | Step::NotBefore(_) => run.failures_count = 0,
+            _ => {}
+        }
+        self.perform(turn, key, kind, step);
+    }
+
+    fn perform(&mut self, turn: &mut Turn<'_>, key: PartitionKey, kind: Kind, step: Step) {
+        let now = turn.now.mono;
+        let token = match step {
+            Step::Prepare(closed, segment) => {
+                let token = turn.node.token(Issuer::Tiered);
+                turn.effects.job(JobQueue::Long, move |disk| {
+                    let prepared = io_result(storage::jobs::copy::prepare(disk, closed, segment));
+                    JobResult::Tiered(token, Box::new(TieredJobResult::Prepared(prepared)))
+                });
+                token
+            }
+            Step::Write(changes) => match topic::produce(turn, &self.members[&key].topic, key, changes) {
+                Ok(token) => token,
+                Err(error) => return self.on_produced(turn, key, kind, Err(error)),
+            },
+            Step::RaiseLogStart(before) => {
+                let request =
+                    PartitionRequest::DeleteRecords { before, deadline: now.after_ms(FOLLOWERS_WAIT_MS) };
+                topic::ask_owner(turn.node, key, request)
+            }
+            Step::Store(requests) => {
+                let run = self.run(key, kind);
+                (run.results, run.pending_count) =
+                    (vec![Err(StoreError::Abandoned); requests.len()], requests.len());
+                for (index, request) in requests.into_iter().enumerate() {
+                    let token = turn.node.token(Issuer::Tiered);
+                    self.operations.insert(token, (key, kind, index));
+                    turn.effects.push(Effect::Store { token, request: Box::new(request) });
+                }
+                return;
+            }
+            Step::Again => return self.schedule(key, kind, now),
+            Step::NotBefore(due) => return self.schedule(key, kind, due),
+            Step::Idle => {
+                let interval_ms = turn.node.identity.config.fixed.remote_log_manager_task_interval_ms;
+                return self.schedule(key, kind, now.after_ms(interval_ms));
+            }
+            Step::Failed(_) => {
+                let backoff_ms = backoff_ms(turn.node, self.run(key, kind).failures_count);
+                return self.schedule(key, kind, now.after_ms(backoff_ms));
+            }
+        };
+        self.operations.insert(token, (key, kind, 0));
+    }
+
+    fn schedule(&mut self, key: PartitionKey, kind: Kind, due: Mono) {
+        if let Some(before) = self.run(key, kind).due.replace(due) {
+            self.queues[kind as usize].remove(&(before, key));
+        }
+        self.queues[kind as usize].insert((due, key));
+    }
+
+    fn run(&mut self, key: PartitionKey, kind: Kind) -> &mut Run {
+        &mut self.members.get_mut(&key).expect("a member stays while its tasks are queued or run").runs
+            [kind as usize]
+    }
+}
+
+fn backoff_ms(node: &mut Node, failures_count: u32) -> i64 {
+    let fixed = &node.identity.config.fixed;
+    let doubled = fixed
+        .remote_log_manager_task_retry_backoff_ms
+        .saturating_mul(1 << failures_count.saturating_sub(1).min(32));
+    let backoff_ms = doubled.min(fixed.remote_log_manager_task_retry_backoff_max_ms);
+    let jitter_ms = (backoff_ms as f64 * fixed.remote_log_manager_task_retry_jitter) as i64;
+    (backoff_ms - jitter_ms).saturating_add(node.rng.below(2 * jitter_ms as u64 + 1) as i64)
+}

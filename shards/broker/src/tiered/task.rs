@@ -1,0 +1,90 @@
+//! What the two tasks of a tiered partition, its copier and its expirer, have in common: each is a state machine that says what
+//! is to be done next and is told the outcome. `Tiered` does it, and decides when a task runs.
+
+use std::sync::Arc;
+
+use protocol::{ErrorCode, Mono, Offset};
+use storage::log::ClosedSegment;
+use storage::names::DirName;
+use storage::remote::RemoteLog;
+use storage::remote::records::Change;
+use storage::store::{SegmentCopy, StoreError, StoreRequest, StoreResult, StoredSegment};
+
+use crate::messages::ids::PartitionKey;
+use crate::messages::io::IoResult;
+use crate::messages::log::Level;
+use crate::metrics::{TopicCounts, TopicPlace};
+use crate::turn::Turn;
+
+pub enum Step {
+    /// Gathers a segment's files in a job.
+    Prepare(ClosedSegment, StoredSegment),
+    /// Produces to `__remote_log_metadata`, and waits until the index has the changes.
+    Write(Vec<Change>),
+    /// Not empty. The outcome comes when all have completed.
+    Store(Vec<StoreRequest>),
+    /// Raises the log start, durably and on the live followers.
+    RaiseLogStart(Offset),
+    /// The task gives its turn to other partitions, and has more to do.
+    Again,
+    /// Nothing to do until the next interval.
+    Idle,
+    NotBefore(Mono),
+    /// Logged, and retried with back-off.
+    Failed(String),
+}
+
+/// Of the step of the same name.
+pub enum Outcome {
+    Prepared(IoResult<SegmentCopy>),
+    Written(Result<(), ErrorCode>),
+    /// In the order of the requests.
+    Stored(Vec<StoreResult>),
+    LogStartRaised(ErrorCode),
+}
+
+/// A tiered partition, for the duration of one step.
+pub struct Context<'a, 't> {
+    pub turn: &'a mut Turn<'t>,
+    pub key: PartitionKey,
+    pub topic: &'a Arc<str>,
+    /// This broker's copies that will never be finished. The copier adds them, and the expirer deletes them.
+    pub abandoned: &'a mut Vec<StoredSegment>,
+}
+
+impl Context<'_, '_> {
+    pub fn index(&self) -> &RemoteLog {
+        &self.turn.partitions.remote_logs[&self.key]
+    }
+
+    pub fn counts(&mut self) -> &mut TopicCounts {
+        let place =
+            self.turn.node.topic(self.key.topic).map_or_else(TopicPlace::default, |topic| topic.place);
+        self.turn.node.metrics.topics.of(place)
+    }
+
+    /// Logs with the partition as the first field. Many partitions may say the same at once.
+    #[track_caller]
+    pub fn log(&mut self, level: Level, message: &'static str, fields: &[(&'static str, String)]) {
+        let partition = ("partition", DirName::current(self.topic, self.key.partition));
+        let fields = || std::iter::once(partition).chain(fields.iter().cloned()).collect();
+        self.turn.node.log_limiter.log(self.turn.now.mono, self.turn.effects, level, message, fields);
+    }
+}
+
+impl Step {
+    pub fn write_failed(error: ErrorCode) -> Self {
+        Self::Failed(format!("cannot write to __remote_log_metadata: {}", error.name()))
+    }
+
+    /// The store has logged the cause.
+    pub fn store_failed(error: StoreError) -> Self {
+        let reason = match error {
+            StoreError::Unavailable | StoreError::Throttled => "the remote store is unavailable",
+            StoreError::NotFound => "the remote store lacks an object",
+            StoreError::Corrupt => "an object is corrupt",
+            StoreError::Abandoned => "the segment was deleted or cannot be read",
+        };
+        Self::Failed(reason.to_owned())
+    }
+}

@@ -1,0 +1,335 @@
+//! Copying to the remote store and deleting from it, on a whole node: lag, failures, retention, disabling, topic deletion.
+
+use ::metadata::controller::undelete::UNDELETE;
+use protocol::client::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};
+use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
+use protocol::client::delete_topics::DeleteTopicsRequest;
+use protocol::client::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
+use protocol::records::Batches;
+use sim::assemble::Shape;
+use sim::rig::Rig;
+use storage::remote::records::{Change, METADATA_TOPIC, SegmentRecord};
+use storage::store::StoreError;
+
+use crate::delete_records;
+use crate::trouble::{fetch_from, offsets_from};
+
+/// Several intervals of both the remote tasks and local retention.
+const ROUNDS_MS: u64 = 4_000;
+/// A record of this size fills a segment, whose size is then `SEGMENT_BYTES`.
+const VALUE_BYTES: usize = 200;
+const SEGMENT_BYTES: usize = 270;
+
+type Configs<'a> = &'a [(&'static str, &'a str)];
+
+fn node(settings: Configs<'_>) -> Rig {
+    let own = [
+        ("remote.log.storage.system.enable", "true"),
+        ("remote.log.manager.task.interval.ms", "1000"),
+        ("remote.log.manager.task.retry.backoff.max.ms", "2000"),
+        ("rlmm.config.remote.log.metadata.topic.num.partitions", "1"),
+        ("rlmm.config.remote.log.metadata.topic.replication.factor", "1"),
+        ("log.retention.check.interval.ms", "1000"),
+        ("log.initial.task.delay.ms", "0"),
+    ];
+    Rig::node(Shape { shards: 2, ..Shape::with(&[&own, settings].concat()) })
+}
+
+fn create(rig: &mut Rig, name: &'static str, num_partitions: i32, configs: Configs<'_>) {
+    let configs = configs
+        .iter()
+        .map(|(key, value)| CreatableTopicConfig { name: (*key).into(), value: Some((*value).into()) });
+    let topic = CreatableTopic {
+        name: name.into(),
+        num_partitions,
+        replication_factor: -1,
+        configs: configs.collect(),
+        ..Default::default()
+    };
+    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, validate_only: false };
+    assert_eq!(rig.ask(7, &request).topics[0].error_code, 0);
+    rig.pass(100);
+}
+
+fn create_tiered(rig: &mut Rig, name: &'static str, configs: Configs<'_>) {
+    let own = [("remote.storage.enable", "true"), ("internal.segment.bytes", "300")];
+    create(rig, name, -1, &[&own, configs].concat());
+}
+
+/// `t` has the records 0 to 4, each in a segment of its own.
+fn tiered(configs: Configs<'_>) -> Rig {
+    let mut rig = node(&[]);
+    create_tiered(&mut rig, "t", configs);
+    produce(&mut rig, "t", 5);
+    rig
+}
+
+fn produce(rig: &mut Rig, topic: &str, count: usize) {
+    (0..count).for_each(|_| rig.produce_sized(topic, 0, VALUE_BYTES));
+    rig.pass(ROUNDS_MS);
+}
+
+fn alter(rig: &mut Rig, configs: Configs<'_>) {
+    let configs = configs.iter().map(|(key, value)| AlterableConfig {
+        name: (*key).into(),
+        config_operation: 0,
+        value: Some((*value).into()),
+    });
+    let resources = vec![AlterConfigsResource {
+        resource_type: 2,
+        resource_name: "t".into(),
+        configs: configs.collect(),
+    }];
+    let response = rig.ask(1, &IncrementalAlterConfigsRequest { resources, validate_only: false });
+    assert_eq!(response.responses[0].error_code, 0, "{response:?}");
+    rig.pass(ROUNDS_MS);
+}
+
+fn delete_topic(rig: &mut Rig) {
+    let request =
+        DeleteTopicsRequest { topic_names: vec!["t".into()], timeout_ms: 1000, ..Default::default() };
+    assert_eq!(rig.ask(5, &request).responses[0].error_code, 0);
+}
+
+/// The base offsets of the segments in the store.
+fn remote(rig: &Rig) -> Vec<i64> {
+    let mut bases = Vec::from_iter(rig.bucket().objects.values().map(|object| object.segment.base.0));
+    bases.sort_unstable();
+    bases
+}
+
+fn local(rig: &Rig) -> Vec<i64> {
+    rig.names("t-0").iter().filter_map(|name| name.strip_suffix(".log")?.parse().ok()).collect()
+}
+
+fn log_start(rig: &mut Rig) -> i64 {
+    delete_records::fetched(rig, 5).1
+}
+
+/// For each segment in `__remote_log_metadata`: its base offset, and the states that it went through.
+fn histories(rig: &mut Rig) -> Vec<String> {
+    let (mut segments, mut next) = (Vec::new(), 0);
+    loop {
+        let mut request = fetch_from(next, 1 << 20);
+        request.topics[0].topic = METADATA_TOPIC.into();
+        let response = rig.ask_and_wait(11, &request);
+        let row = &response.responses[0].partitions[0];
+        if next == row.high_watermark {
+            return segments.into_iter().map(|(_, history)| history).collect();
+        }
+        for batch in Batches::new(row.records.as_deref().unwrap()).map(Result::unwrap) {
+            next = batch.next_offset().0;
+            for record in batch.records().unwrap() {
+                match SegmentRecord::decode(record.unwrap().value.unwrap()).unwrap().unwrap().change {
+                    Change::Add(segment) => segments.push((segment.id, format!("{}: 0", segment.base))),
+                    Change::Update { id, state, .. } => {
+                        segments.iter_mut().find(|it| it.0 == id).unwrap().1 += &(state as i8).to_string();
+                    }
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn closed_segments_are_copied_once_also_over_restarts() {
+    let mut rig = tiered(&[]);
+    assert_eq!(rig.bucket().objects.values().next().map(|object| object.log.len()), Some(SEGMENT_BYTES));
+    for shards in [1, 3] {
+        assert_eq!(histories(&mut rig), ["0: 01", "1: 01", "2: 01", "3: 01"]);
+        rig.restart_with(shards);
+        rig.pass(ROUNDS_MS);
+    }
+    produce(&mut rig, "t", 1);
+    assert_eq!((remote(&rig), local(&rig)), (vec![0, 1, 2, 3, 4], vec![0, 1, 2, 3, 4, 5]));
+}
+
+#[test]
+fn the_metadata_topic_is_created_for_the_first_tiered_topic_and_serves_later_ones() {
+    let mut rig = node(&[]);
+    rig.pass(ROUNDS_MS);
+    assert!(!rig.names("").contains(&format!("{METADATA_TOPIC}-0")));
+    for name in ["t", "u", "v", "w"] {
+        create_tiered(&mut rig, name, &[]);
+        produce(&mut rig, name, 2);
+    }
+    assert!(rig.names("").contains(&format!("{METADATA_TOPIC}-0")));
+    assert_eq!(histories(&mut rig), ["0: 01"; 4]);
+}
+
+#[test]
+fn local_retention_deletes_what_is_copied() {
+    for (key, value, left) in
+        [("local.retention.bytes", "540", vec![3, 4]), ("local.retention.ms", "1", vec![5])]
+    {
+        let mut rig = tiered(&[(key, value)]);
+        rig.pass(ROUNDS_MS);
+        assert_eq!(local(&rig), left, "{key}");
+        assert_eq!(offsets_from(&mut rig, 0), [0, 1, 2, 3, 4]);
+    }
+}
+
+#[test]
+fn a_segment_waits_for_either_copy_lag() {
+    let mut rig = tiered(&[("remote.copy.lag.ms", "20000")]);
+    assert_eq!(remote(&rig), []);
+    alter(&mut rig, &[("remote.copy.lag.bytes", &(3 * SEGMENT_BYTES).to_string())]);
+    assert_eq!(remote(&rig), [0, 1]);
+    rig.pass(20_000);
+    assert_eq!(remote(&rig), [0, 1, 2, 3]);
+}
+
+#[test]
+fn an_outage_is_retried_with_back_off_and_its_failed_copies_are_deleted() {
+    let mut rig = tiered(&[("local.retention.bytes", "1")]);
+    rig.bucket().faults.outage = Some(StoreError::Unavailable);
+    produce(&mut rig, "t", 2);
+    rig.pass(20_000);
+    assert_eq!(local(&rig), [4, 5, 6]);
+    assert!(rig.running().seen.lines.iter().any(|line| line.contains("failed to copy a segment")));
+    rig.bucket().faults.outage = None;
+    rig.pass(2 * ROUNDS_MS);
+    let histories = histories(&mut rig);
+    let failed_count = histories.iter().filter(|history| *history == "4: 023").count();
+    assert!((5..20).contains(&failed_count) && histories.len() == failed_count + 6, "{histories:?}");
+    assert_eq!((remote(&rig), local(&rig)), (vec![0, 1, 2, 3, 4, 5], vec![6]));
+}
+
+#[test]
+fn a_copy_or_a_deletion_that_a_kill_interrupts_is_cleaned_up() {
+    let mut rig = tiered(&[]);
+    rig.bucket().faults.delay_ms = 60_000;
+    produce(&mut rig, "t", 1);
+    rig.ask(2, &delete_records::request("t", &[(0, 1)]));
+    rig.pass(ROUNDS_MS);
+    assert_eq!(histories(&mut rig), ["0: 012", "1: 01", "2: 01", "3: 01", "4: 0"]);
+    rig.bucket().faults.delay_ms = 0;
+    rig.restart();
+    rig.pass(ROUNDS_MS);
+    assert_eq!(histories(&mut rig), ["0: 0123", "1: 01", "2: 01", "3: 01", "4: 023", "4: 01"]);
+    assert_eq!(remote(&rig), [1, 2, 3, 4]);
+}
+
+/// KAFKA-20732: all records are in both tiers, and the leader is new.
+#[test]
+fn retention_by_size_counts_each_record_once() {
+    let mut rig = tiered(&[("retention.bytes", &(5 * SEGMENT_BYTES).to_string())]);
+    rig.restart();
+    rig.pass(ROUNDS_MS);
+    assert_eq!((log_start(&mut rig), remote(&rig)), (0, vec![0, 1, 2, 3]));
+    produce(&mut rig, "t", 2);
+    assert_eq!((log_start(&mut rig), remote(&rig)), (2, vec![2, 3, 4, 5]));
+}
+
+#[test]
+fn retention_by_time_raises_the_log_start_before_it_deletes() {
+    let mut rig = tiered(&[("local.retention.bytes", "1")]);
+    rig.pass(30_000);
+    produce(&mut rig, "t", 2);
+    rig.bucket().faults.outage = Some(StoreError::Unavailable);
+    alter(&mut rig, &[("retention.ms", "30000")]);
+    rig.restart();
+    assert_eq!((log_start(&mut rig), remote(&rig)), (5, vec![0, 1, 2, 3, 4, 5]));
+    rig.bucket().faults.outage = None;
+    rig.pass(ROUNDS_MS);
+    assert_eq!(remote(&rig), [5]);
+}
+
+#[test]
+fn nothing_is_deleted_while_the_metadata_cannot_be_read_to_its_end() {
+    let mut rig = tiered(&[("local.retention.bytes", "1")]);
+    // With another number of partitions, the records of `t` may be anywhere.
+    let count = rig.shape.props.iter().position(|(key, _)| key.ends_with("topic.num.partitions")).unwrap();
+    rig.shape.props[count].1 = "2".to_owned();
+    rig.restart();
+    alter(&mut rig, &[("retention.bytes", "1")]);
+    assert_eq!((log_start(&mut rig), remote(&rig)), (0, vec![0, 1, 2, 3]));
+    rig.shape.props[count].1 = "1".to_owned();
+    rig.restart();
+    rig.pass(ROUNDS_MS);
+    assert_eq!((log_start(&mut rig), remote(&rig)), (4, vec![]));
+}
+
+#[test]
+fn a_foreign_record_in_the_metadata_topic_is_skipped() {
+    let mut rig = tiered(&[]);
+    rig.produce_sized(METADATA_TOPIC, 0, 10);
+    rig.restart();
+    produce(&mut rig, "t", 1);
+    assert_eq!(remote(&rig), [0, 1, 2, 3, 4]);
+}
+
+#[test]
+fn with_copying_disabled_the_remote_segments_stay_readable() {
+    let mut rig = tiered(&[("local.retention.bytes", "1")]);
+    alter(&mut rig, &[("remote.log.copy.disable", "true"), ("local.retention.bytes", "-2")]);
+    produce(&mut rig, "t", 2);
+    assert_eq!(remote(&rig), [0, 1, 2, 3]);
+    assert_eq!(offsets_from(&mut rig, 0), [0, 1, 2, 3, 4, 5, 6]);
+    alter(&mut rig, &[("remote.log.copy.disable", "false")]);
+    assert_eq!(remote(&rig), [0, 1, 2, 3, 4, 5]);
+}
+
+#[test]
+fn disabling_deletes_all_remote_segments_and_enabling_copies_the_local_ones_again() {
+    let mut rig = tiered(&[("local.retention.bytes", &(3 * SEGMENT_BYTES).to_string())]);
+    rig.bucket().faults.outage = Some(StoreError::Unavailable);
+    alter(&mut rig, &[("remote.storage.enable", "false"), ("remote.log.delete.on.disable", "true")]);
+    rig.bucket().faults.outage = None;
+    rig.restart();
+    rig.pass(ROUNDS_MS);
+    assert_eq!((log_start(&mut rig), remote(&rig)), (2, vec![]));
+    alter(&mut rig, &[("remote.storage.enable", "true"), ("local.retention.bytes", "1")]);
+    rig.pass(ROUNDS_MS);
+    assert_eq!((remote(&rig), local(&rig)), (vec![2, 3], vec![4]));
+    assert_eq!(offsets_from(&mut rig, 2), [2, 3, 4]);
+}
+
+#[test]
+fn a_deleted_topic_leaves_no_object_once_it_cannot_be_undeleted() {
+    for restarts in [false, true] {
+        let mut rig = tiered(&[("local.retention.bytes", "1")]);
+        delete_topic(&mut rig);
+        rig.pass(50_000);
+        create(&mut rig, "t", -1, &[(UNDELETE, "")]);
+        rig.pass(20_000);
+        assert_eq!(offsets_from(&mut rig, 0), [0, 1, 2, 3, 4]);
+        delete_topic(&mut rig);
+        rig.pass(1_000);
+        if restarts {
+            rig.restart();
+        }
+        rig.pass(60_000);
+        assert_eq!(remote(&rig), []);
+        assert_eq!(histories(&mut rig), ["0: 0123", "1: 0123", "2: 0123", "3: 0123"]);
+    }
+}
+
+#[test]
+fn a_copy_in_flight_does_not_outlive_its_topic() {
+    let mut rig = node(&[("log.segment.delete.delay.ms", "0")]);
+    create_tiered(&mut rig, "t", &[]);
+    rig.bucket().faults.delay_ms = 10_000;
+    produce(&mut rig, "t", 2);
+    delete_topic(&mut rig);
+    rig.pass(30_000);
+    assert_eq!((remote(&rig), histories(&mut rig)), (vec![], vec!["0: 023".to_owned()]));
+}
+
+#[test]
+fn a_topic_is_tiered_from_when_it_is_enabled_and_so_are_its_new_partitions() {
+    let mut rig = node(&[]);
+    create(&mut rig, "t", 1, &[("internal.segment.bytes", "300")]);
+    produce(&mut rig, "t", 3);
+    assert_eq!(remote(&rig), []);
+    alter(&mut rig, &[("remote.storage.enable", "true")]);
+    assert_eq!(remote(&rig), [0, 1]);
+    let topics = vec![CreatePartitionsTopic { name: "t".into(), count: 2, assignments: None }];
+    rig.ask(3, &CreatePartitionsRequest { topics, timeout_ms: 1000, validate_only: false });
+    rig.pass(100);
+    (0..2).for_each(|_| rig.produce_sized("t", 1, VALUE_BYTES));
+    rig.pass(ROUNDS_MS);
+    assert_eq!(remote(&rig), [0, 0, 1]);
+}

@@ -1,0 +1,123 @@
+//! Remote retention as a leader decides it: where the log start may move, and which remote segments may then be deleted.
+//!
+//! Invariants:
+//! - Only finished segments of the leader's own lineage move the log start, and never beyond the high watermark.
+//! - Each record counts once towards `retention.bytes`, however many copies of it the two tiers hold.
+//! - No call looks at more than [`SLICE_COUNT`] segments.
+
+use protocol::{Offset, Timestamp, Uuid};
+
+use super::{Position, RemoteLog, RemoteSegment, SegmentState};
+use crate::epochs::Epochs;
+
+pub const SLICE_COUNT: usize = 2048;
+
+/// The local log of the leader.
+#[derive(Clone, Copy)]
+pub struct Lineage<'a> {
+    pub epochs: &'a Epochs,
+    pub log_start: Offset,
+    pub high_watermark: Offset,
+    pub end: Offset,
+}
+
+/// A walk from the newest remote segment back to where `retention.bytes` are reached.
+#[derive(Clone, Copy, Debug)]
+pub struct SizeWalk {
+    pub retention_bytes: u64,
+    /// The records from this offset on are counted in `counted_bytes`.
+    counted_from: Offset,
+    counted_bytes: u64,
+    /// Segments from here on have been visited.
+    visited_from: Position,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Walked {
+    /// The log start that the size allows; it may be the present one.
+    Done(Offset),
+    Paused(SizeWalk),
+}
+
+impl Lineage<'_> {
+    fn has(&self, segment: &RemoteSegment) -> bool {
+        segment.is_finished() && segment.last < self.end && segment.belongs_to(self.epochs)
+    }
+
+    /// The log start after the segments whose newest record is older than `limit`.
+    #[must_use]
+    pub fn start_by_time(&self, remote: &RemoteLog, limit: Timestamp) -> Offset {
+        let own = remote.finished_from(self.log_start).take(SLICE_COUNT).filter(|segment| self.has(segment));
+        let expired = own.take_while(|it| it.max_timestamp < limit && it.last < self.high_watermark);
+        expired.fold(self.log_start, |start, segment| start.max(segment.last.plus(1)))
+    }
+
+    /// Starts with the local segments, given as base offset and size, that lie wholly behind the last copied offset.
+    #[must_use]
+    pub fn begin_size_walk(
+        &self,
+        remote: &RemoteLog,
+        local: impl Iterator<Item = (Offset, u32)>,
+        retention_bytes: u64,
+    ) -> SizeWalk {
+        let counted_from = remote.highest_copied(self.epochs).map_or(Offset::ZERO, |last| last.plus(1));
+        let uncopied = local.filter(|(base, _)| *base >= counted_from);
+        let counted_bytes = uncopied.map(|(_, size_bytes)| u64::from(size_bytes)).sum();
+        SizeWalk { retention_bytes, counted_from, counted_bytes, visited_from: (counted_from, Uuid::ZERO) }
+    }
+
+    /// As in Kafka, a segment expires only if the log still has `retention.bytes` without it.
+    #[must_use]
+    pub fn walk(&self, remote: &RemoteLog, mut walk: SizeWalk) -> Walked {
+        if walk.counted_bytes + remote.finished_bytes <= walk.retention_bytes {
+            return Walked::Done(self.log_start);
+        }
+        for (count, (position, entry)) in remote.entries.range(..walk.visited_from).rev().enumerate() {
+            let segment = &entry.segment;
+            if entry.reach < self.log_start {
+                break;
+            }
+            if count == SLICE_COUNT {
+                return Walked::Paused(walk);
+            }
+            walk.visited_from = *position;
+            if !self.has(segment) || segment.base >= walk.counted_from {
+                continue;
+            }
+            let end = segment.last.plus(1);
+            if walk.counted_bytes >= walk.retention_bytes && end <= self.high_watermark {
+                // An overlapping segment stays as long as some of its records do.
+                return Walked::Done(end.min(walk.counted_from).max(self.log_start));
+            }
+            // Sizes of single records are not known, so an overlap counts in proportion to its offsets.
+            let (new, all) = (end.min(walk.counted_from).0 - segment.base.0, end.0 - segment.base.0);
+            walk.counted_bytes += (u128::from(segment.size_bytes) * new as u128 / all.max(1) as u128) as u64;
+            walk.counted_from = segment.base;
+        }
+        Walked::Done(self.log_start)
+    }
+
+    /// The finished segments that no replica will read again, oldest first: those below the log start, and those that an unclean
+    /// election has left with epochs older than the log's first.
+    pub fn expired<'r>(&self, remote: &'r RemoteLog) -> impl Iterator<Item = &'r RemoteSegment> {
+        // Epochs that start above the log start are incomplete, and prove nothing.
+        let first = self.epochs.entries().first().copied().filter(|first| first.start <= self.log_start);
+        let log_start = self.log_start;
+        let is_outdated = move |segment: &RemoteSegment| {
+            first.is_some_and(|first| segment.epochs().all(|it| it.epoch < first.epoch))
+        };
+        remote
+            .finished()
+            .take(SLICE_COUNT)
+            .filter(move |segment| segment.last < log_start || is_outdated(segment))
+    }
+
+    /// The segments whose deletion is to be resumed, and copies that died. Another broker may still finish such a copy, and replicas
+    /// would then rely on it. So it is deleted only when its offsets are no longer needed from it.
+    pub fn unfinished<'r>(&self, remote: &'r RemoteLog) -> impl Iterator<Item = &'r RemoteSegment> {
+        let needed_from = remote.highest_copied(self.epochs).map_or(Offset::ZERO, |last| last.plus(1));
+        let needed_from = needed_from.max(self.log_start);
+        let unfinished = remote.unfinished().take(SLICE_COUNT);
+        unfinished.filter(move |it| it.state == SegmentState::DeleteStarted || it.last < needed_from)
+    }
+}

@@ -1,0 +1,247 @@
+//! The index of remote segments, the records that build it, and remote retention.
+
+use protocol::{LeaderEpoch, Offset, PartitionIndex, Rng, Timestamp, Uuid};
+use storage::epochs::{EpochStart, Epochs};
+use storage::remote::SegmentState::{CopyFinished, DeleteFinished, DeleteStarted};
+use storage::remote::records::{Change, SegmentRecord, metadata_partition};
+use storage::remote::retention::{Lineage, SLICE_COUNT, Walked};
+use storage::remote::{RemoteLog, RemoteSegment, SegmentState};
+
+fn id(number: u128) -> Uuid {
+    Uuid(number.to_be_bytes())
+}
+
+fn epochs(entries: &[(i32, i64)]) -> Epochs {
+    let mut epochs = Epochs::default();
+    for &(epoch, start) in entries {
+        epochs.assign(LeaderEpoch(epoch), Offset(start));
+    }
+    epochs
+}
+
+/// A record takes ten bytes, and has its offset as its timestamp.
+fn segment(number: u128, last: i64, entries: &[(i32, i64)]) -> RemoteSegment {
+    let starts =
+        entries.iter().map(|&(epoch, start)| EpochStart { epoch: LeaderEpoch(epoch), start: Offset(start) });
+    let (base, size_bytes) = (entries[0].1, 10 * (last + 1 - entries[0].1) as u32);
+    RemoteSegment::new(
+        id(number),
+        Offset(base),
+        Offset(last),
+        size_bytes,
+        Timestamp(last),
+        true,
+        starts.collect(),
+    )
+}
+
+fn update(number: u128, state: SegmentState) -> Change {
+    Change::Update { id: id(number), state, custom_metadata: Vec::new() }
+}
+
+/// Finished segments, numbered from 0: the last offset of each, and where its epochs start.
+fn copied(segments: &[(i64, &[(i32, i64)])]) -> RemoteLog {
+    let mut log = RemoteLog::default();
+    for (number, (last, entries)) in (0..).zip(segments) {
+        log.apply(Change::Add(segment(number, *last, entries)));
+        log.apply(update(number, CopyFinished));
+    }
+    log
+}
+
+fn at(log: &RemoteLog, epoch: i32, offset: i64) -> Option<u128> {
+    log.segment_at(LeaderEpoch(epoch), Offset(offset)).map(|segment| u128::from_be_bytes(segment.id.0))
+}
+
+fn numbers<'a>(segments: impl Iterator<Item = &'a RemoteSegment>) -> Vec<u128> {
+    segments.map(|segment| u128::from_be_bytes(segment.id.0)).collect()
+}
+
+fn lineage(epochs: &Epochs, log_start: i64, end: i64) -> Lineage<'_> {
+    Lineage { epochs, log_start: Offset(log_start), high_watermark: Offset(end), end: Offset(end) }
+}
+
+/// `local` has the base offset and size of each local segment. Returns the log start and the number of slices.
+fn start_by_size(
+    lineage: Lineage<'_>,
+    log: &RemoteLog,
+    local: &[(i64, u32)],
+    retention_bytes: u64,
+) -> (i64, usize) {
+    let local = local.iter().map(|&(base, size_bytes)| (Offset(base), size_bytes));
+    let (mut walk, mut slices) = (lineage.begin_size_walk(log, local, retention_bytes), 1);
+    loop {
+        match lineage.walk(log, walk) {
+            Walked::Done(start) => return (start.0, slices),
+            Walked::Paused(paused) => (walk, slices) = (paused, slices + 1),
+        }
+    }
+}
+
+#[test]
+fn a_segment_is_read_only_between_its_copy_and_its_deletion() {
+    let mut log = RemoteLog::default();
+    let add = || Change::Add(segment(7, 9, &[(0, 0)]));
+    for (change, state) in [
+        (update(7, CopyFinished), None),
+        (add(), Some(SegmentState::CopyStarted)),
+        (update(7, DeleteFinished), Some(SegmentState::CopyStarted)),
+        (update(7, CopyFinished), Some(CopyFinished)),
+        (add(), Some(CopyFinished)),
+        (update(7, CopyFinished), Some(CopyFinished)),
+        (update(7, DeleteStarted), Some(DeleteStarted)),
+        (update(7, CopyFinished), Some(DeleteStarted)),
+        (update(7, DeleteFinished), None),
+    ] {
+        log.apply(change);
+        assert_eq!(log.get(id(7)).map(|segment| segment.state), state);
+        let is_finished = state == Some(CopyFinished);
+        assert_eq!(at(&log, 0, 5).is_some(), is_finished);
+        assert_eq!(log.finished_size(), if is_finished { (1, 100) } else { (0, 0) });
+    }
+}
+
+#[test]
+fn of_overlapping_segments_the_later_copy_wins_and_hides_no_offset() {
+    let log = copied(&[(99, &[(0, 0)]), (49, &[(0, 20)]), (149, &[(0, 80), (1, 120)])]);
+    let found = [(0, 10), (0, 30), (0, 60), (0, 90), (0, 120), (1, 119), (1, 149), (1, 150)];
+    assert_eq!(
+        found.map(|(epoch, offset)| at(&log, epoch, offset)),
+        [Some(0), Some(1), Some(0), Some(2), None, None, Some(2), None]
+    );
+    assert_eq!(numbers(log.finished_from(Offset(60))), [0, 2]);
+}
+
+#[test]
+fn look_ups_agree_with_a_scan_under_random_overlaps_and_deletions() {
+    let (mut rng, mut log) = (Rng::new(1), RemoteLog::default());
+    let mut model: Vec<(u128, i64, i64)> = Vec::new();
+    for number in 0..2_000 {
+        let (base, span_max) = (rng.below(500) as i64, if rng.one_in(20) { 300 } else { 10 });
+        let last = base + rng.below(span_max) as i64;
+        log.apply(Change::Add(segment(number, last, &[(0, base)])));
+        log.apply(update(number, CopyFinished));
+        model.push((number, base, last));
+        if model.len() > 40 {
+            let (number, ..) = model.remove(rng.below(40) as usize);
+            log.apply(update(number, DeleteStarted));
+            log.apply(update(number, DeleteFinished));
+        }
+        let offset = rng.below(600) as i64;
+        assert_eq!(
+            at(&log, 0, offset),
+            model.iter().rfind(|it| (it.1..=it.2).contains(&offset)).map(|it| it.0)
+        );
+        assert_eq!(log.highest_copied(&epochs(&[(0, 0)])), model.iter().map(|it| Offset(it.2)).max());
+        assert_eq!(
+            log.finished_from(Offset(offset)).count(),
+            model.iter().filter(|it| it.2 >= offset).count()
+        );
+    }
+}
+
+#[test]
+fn segments_that_an_unclean_election_has_cut_off_are_not_counted() {
+    let log = copied(&[(99, &[(0, 0)]), (199, &[(0, 100), (1, 150)]), (299, &[(1, 200)])]);
+    let highest = |entries| log.highest_copied(&epochs(entries)).map(|offset| offset.0);
+    assert_eq!(highest(&[(0, 0), (1, 150)]), Some(299));
+    assert_eq!(highest(&[(0, 0), (1, 150), (2, 250)]), Some(199));
+    assert_eq!(highest(&[(0, 0), (2, 120)]), Some(99));
+    assert_eq!(highest(&[(1, 260)]), Some(299), "the log starts inside a segment");
+    assert_eq!(highest(&[(1, 300)]), None);
+    let unclean = epochs(&[(0, 0), (2, 120)]);
+    assert_eq!(lineage(&unclean, 0, 400).start_by_time(&log, Timestamp(1_000)), Offset(100));
+    let later = epochs(&[(2, 130)]);
+    assert_eq!(numbers(lineage(&later, 130, 400).expired(&log)), [0, 1, 2]);
+    assert_eq!(numbers(lineage(&later, 0, 400).expired(&log)), [], "lost epochs prove nothing");
+}
+
+#[test]
+fn an_epoch_without_records_does_not_disown_a_segment() {
+    let log = copied(&[(99, &[(0, 0), (1, 50), (2, 50), (3, 100)])]);
+    assert_eq!(log.highest_copied(&epochs(&[(0, 0), (2, 50), (4, 100)])), Some(Offset(99)));
+}
+
+/// KAFKA-20732
+#[test]
+fn a_new_leader_counts_records_in_both_tiers_once() {
+    let log = copied(&[(99, &[(0, 0)]), (199, &[(0, 100)]), (299, &[(0, 200)])]);
+    let (known, local) =
+        (epochs(&[(0, 0), (1, 400)]), [(0, 1_000), (100, 1_000), (200, 1_000), (300, 1_000)]);
+    let start = |retention_bytes| start_by_size(lineage(&known, 0, 400), &log, &local, retention_bytes).0;
+    assert_eq!([4_000, 3_001, 3_000, 2_000, 0].map(start), [0, 0, 100, 200, 300]);
+}
+
+#[test]
+fn overlapping_copies_count_once_towards_the_size() {
+    let log = copied(&[(99, &[(0, 0)]), (199, &[(0, 100)]), (199, &[(0, 100)]), (249, &[(0, 150)])]);
+    let known = epochs(&[(0, 0)]);
+    let start = |retention_bytes| start_by_size(lineage(&known, 0, 250), &log, &[], retention_bytes).0;
+    assert_eq!([1_501, 1_500, 1_000].map(start), [0, 100, 150]);
+}
+
+/// KAFKA-16511
+#[test]
+fn overlapping_segments_are_deleted_once_the_log_start_has_passed_them() {
+    let log = copied(&[(99, &[(0, 0)]), (149, &[(0, 50), (1, 120)]), (199, &[(1, 150)])]);
+    for (limit, start, entries, expired) in
+        [(100, 100, [(0, 100), (1, 120)].as_slice(), vec![0]), (150, 150, &[(1, 150)], vec![0, 1])]
+    {
+        let before = epochs(&[(0, 0), (1, 120)]);
+        assert_eq!(lineage(&before, 0, 300).start_by_time(&log, Timestamp(limit)), Offset(start));
+        assert_eq!(numbers(lineage(&epochs(entries), start, 300).expired(&log)), expired);
+    }
+    let cut = epochs(&[(0, 100), (1, 120)]);
+    assert_eq!(
+        lineage(&cut, 100, 300).start_by_time(&log, Timestamp(150)),
+        Offset(150),
+        "its start is cut off"
+    );
+}
+
+#[test]
+fn retention_stops_at_the_high_watermark() {
+    let (log, known) = (copied(&[(99, &[(0, 0)]), (199, &[(0, 100)])]), epochs(&[(0, 0)]));
+    let lineage = Lineage { high_watermark: Offset(150), ..lineage(&known, 0, 300) };
+    assert_eq!(lineage.start_by_time(&log, Timestamp(1_000)), Offset(100));
+    assert_eq!(start_by_size(lineage, &log, &[], 0).0, 100);
+}
+
+#[test]
+fn a_dead_copy_is_deleted_only_when_another_has_its_offsets() {
+    let (mut log, known) = (RemoteLog::default(), epochs(&[(0, 0)]));
+    log.apply(Change::Add(segment(0, 99, &[(0, 0)])));
+    log.apply(Change::Add(segment(1, 119, &[(0, 0)])));
+    assert_eq!(numbers(lineage(&known, 0, 300).unfinished(&log)), []);
+    log.apply(update(1, CopyFinished));
+    assert_eq!(numbers(lineage(&known, 0, 300).unfinished(&log)), [0]);
+}
+
+#[test]
+fn a_long_log_is_sized_in_slices() {
+    let (mut log, known, count) = (RemoteLog::default(), epochs(&[(0, 0)]), 3 * SLICE_COUNT as i64);
+    for offset in 0..count {
+        log.apply(Change::Add(segment(offset as u128, offset, &[(0, offset)])));
+        log.apply(update(offset as u128, CopyFinished));
+    }
+    assert_eq!(start_by_size(lineage(&known, 0, count), &log, &[], 10 * (count as u64 - 5)), (5, 3));
+}
+
+#[test]
+fn records_go_to_the_partition_that_kafka_chooses() {
+    let topic = Uuid::parse("3PJI0mTYQomlYL6ygXchjg").unwrap();
+    assert_eq!([7, 50].map(|count| metadata_partition(topic, PartitionIndex(0), count).0), [5, 13]);
+}
+
+#[test]
+fn records_round_trip_and_no_prefix_of_one_is_a_record() {
+    let finished = Change::Update { id: id(3), state: CopyFinished, custom_metadata: vec![1, 2] };
+    for (change, type_id) in [(Change::Add(segment(3, 9, &[(0, 0), (2, 5)])), 0), (finished, 1)] {
+        let record =
+            SegmentRecord { topic: "t".into(), topic_id: id(9), partition: PartitionIndex(4), change };
+        let value = record.encode(1, Timestamp(77));
+        assert_eq!(value[..3], [1, type_id, 0]);
+        assert_eq!(SegmentRecord::decode(&value), Ok(Some(record)));
+        assert!((0..value.len()).all(|len| SegmentRecord::decode(&value[..len]).is_err()));
+    }
+}

@@ -1,0 +1,230 @@
+//! A tiered topic of one partition on a folder in the layout of Kafka's `LocalTieredStorage`, and the book of what was written to it.
+//! The brokers may be Kafka's.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use client::{Connection, FetchOptions, ProduceOptions};
+use protocol::client::alter_partition_reassignments::{
+    AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
+};
+use protocol::client::end_txn::EndTxnRequest;
+use protocol::client::find_coordinator::FindCoordinatorRequest;
+use protocol::client::init_producer_id::InitProducerIdRequest;
+use protocol::records::BatchBuilder;
+use protocol::{Offset, ProducerEpoch, ProducerId, Timestamp};
+
+use crate::cluster::{Cluster, Voters, eventually, partitions};
+use crate::folder::Folder;
+
+pub const TOPIC: &str = "tiered";
+pub const METADATA_TOPIC: &str = "__remote_log_metadata";
+pub const EARLIEST: i64 = -2;
+pub const EARLIEST_LOCAL: i64 = -4;
+pub const LATEST_TIERED: i64 = -5;
+
+const SETTINGS: [(&str, &str); 14] = [
+    ("remote.log.storage.system.enable", "true"),
+    (
+        "remote.log.storage.manager.class.name",
+        "org.apache.kafka.server.log.remote.storage.LocalTieredStorage",
+    ),
+    ("remote.log.metadata.manager.listener.name", "PLAINTEXT"),
+    ("remote.log.manager.task.interval.ms", "200"),
+    ("rlmm.config.remote.log.metadata.topic.num.partitions", "1"),
+    ("rlmm.config.remote.log.metadata.topic.replication.factor", "1"),
+    ("rlmm.config.remote.log.metadata.topic.min.isr", "1"),
+    ("log.retention.check.interval.ms", "200"),
+    ("log.initial.task.delay.ms", "100"),
+    ("log.segment.delete.delay.ms", "100"),
+    ("log.cleaner.dedupe.buffer.size", "16777216"),
+    ("transaction.state.log.num.partitions", "1"),
+    ("broker.session.timeout.ms", "6000"),
+    ("broker.heartbeat.interval.ms", "500"),
+];
+/// A transaction spans several segments.
+const BATCHES_COUNT: i32 = 8;
+const VALUE_BYTES: usize = 5_000;
+
+pub struct Tiered {
+    pub cluster: Cluster,
+    store: Folder,
+    /// Every record, and whether it was committed.
+    book: Vec<(Offset, Timestamp, bool)>,
+}
+
+impl Tiered {
+    /// Formats the nodes and starts none.
+    pub fn format(word: &str, roles: &[&'static str], settings: &[(&str, &str)]) -> Self {
+        let store = Folder::new(&format!("{word}-store"));
+        let dir = store.path().display().to_string();
+        let settings = [&SETTINGS[..], &[("rsm.config.dir", &dir)], settings].concat();
+        Self { cluster: Cluster::format(word, roles, Voters::Static, &settings), store, book: Vec::new() }
+    }
+
+    /// Of its closed segments, none stays local.
+    pub fn create_topic(&self) {
+        let configs = [
+            ("remote.storage.enable", "true"),
+            ("internal.segment.bytes", "16384"),
+            ("local.retention.bytes", "1"),
+        ];
+        eventually("the topic is created", || {
+            let created = self.connect(1)?.create_topic(TOPIC, 1, 1, &configs);
+            (created.is_ok() || partitions(self.cluster[1].address(), TOPIC).is_some()).then_some(())
+        });
+        for topic in [TOPIC, METADATA_TOPIC] {
+            self.cluster.wait_for(topic, "it has a leader", |partition| partition.leader > 0);
+        }
+    }
+
+    pub fn configure(&self, configs: &str) {
+        let args = format!("--alter --entity-type topics --entity-name {TOPIC} --add-config {configs}");
+        self.cluster.tool("configs", &args).unwrap_or_else(|said| panic!("{said}"));
+    }
+
+    /// Moves the one replica of a topic. The new one follows the old one first.
+    pub fn reassign(&self, topic: &str, broker: i32) {
+        let partitions = vec![ReassignablePartition { partition_index: 0, replicas: Some(vec![broker]) }];
+        let topics = vec![ReassignableTopic { name: topic.into(), partitions }];
+        let request = AlterPartitionReassignmentsRequest { timeout_ms: 30_000, topics, ..Default::default() };
+        eventually("the reassignment is accepted", || {
+            let mut connection = self.connect(1)?;
+            let response = connection.call(&request, 0).ok()?;
+            (response.responses.first()?.partitions[0].error_code == 0).then_some(())
+        });
+        self.cluster.wait_for(topic, "it has moved", |it| it.leader == broker && it.replicas == [broker]);
+    }
+
+    /// Writes an aborted and a committed transaction, and waits until the first and most of the second are only remote.
+    pub fn write_and_tier(&mut self) {
+        self.transact(false);
+        self.transact(true);
+        let late = self.book[self.book.len() - 4].0;
+        eventually("the records are only remote", || (self.offset(EARLIEST_LOCAL) > late).then_some(()));
+        assert!(self.offset(LATEST_TIERED) >= late);
+    }
+
+    /// The leader serves every record from `start` on, in both isolation levels and by timestamp.
+    pub fn verify(&self, start: Offset) {
+        assert_eq!(self.offset(EARLIEST), start);
+        let kept = || self.book.iter().filter(move |(offset, ..)| *offset >= start);
+        for read_committed in [false, true] {
+            let (options, mut next) = (FetchOptions { read_committed, ..Default::default() }, start);
+            let mut found = Vec::new();
+            while self.book.last().is_some_and(|(last, ..)| next <= *last) {
+                let fetched = eventually("a fetch returns batches", || {
+                    self.leader()?.fetch(TOPIC, 0, next, &options).ok().filter(|it| it.next_offset > next)
+                });
+                next = fetched.next_offset;
+                for record in fetched.records {
+                    assert!(record.value == Some(value(record.timestamp)), "the value at {}", record.offset);
+                    found.push((record.offset, record.timestamp));
+                }
+            }
+            let visible = kept().filter(|(.., is_committed)| *is_committed || !read_committed);
+            assert_eq!(found, Vec::from_iter(visible.map(|(offset, timestamp, _)| (*offset, *timestamp))));
+        }
+        for (offset, timestamp, _) in kept().step_by(5) {
+            assert_eq!(self.offset(timestamp.0), *offset);
+        }
+    }
+
+    /// What ListOffsets gives.
+    pub fn offset(&self, timestamp: i64) -> Offset {
+        eventually("the offset is listed", || self.leader()?.list_offset(TOPIC, 0, Timestamp(timestamp)).ok())
+            .0
+    }
+
+    /// The names of the store's files, which start with the base offset of their segment.
+    pub fn objects(&self) -> Vec<String> {
+        let folders = self.store.join("kafka-tiered-storage").read_dir().into_iter().flatten().flatten();
+        let files = folders.flat_map(|folder| folder.path().read_dir().into_iter().flatten().flatten());
+        files.map(|file| file.file_name().to_string_lossy().into_owned()).collect()
+    }
+
+    /// Lowers `retention.bytes` until the oldest segments are gone from the store. Returns the new log start.
+    pub fn expire_oldest(&self) -> Offset {
+        let (before, bytes) = (self.offset(EARLIEST), 2 * BATCHES_COUNT as usize * VALUE_BYTES);
+        self.configure(&format!("retention.bytes={bytes}"));
+        let start = eventually("remote retention deletes segments", || {
+            let start = Some(self.offset(EARLIEST)).filter(|start| *start > before)?;
+            let bases =
+                self.objects().into_iter().filter_map(|name| name.split('-').next()?.parse::<i64>().ok());
+            let kept_count = self.book.iter().filter(|(offset, ..)| *offset >= start).count();
+            // A segment has at most three records.
+            (bases.min() == Some(start.0) && (kept_count - 4) * VALUE_BYTES < bytes).then_some(start)
+        });
+        assert!(
+            self.book.iter().filter(|(offset, ..)| *offset >= start).count()
+                >= 2 * BATCHES_COUNT as usize - 1
+        );
+        self.configure("retention.bytes=-1");
+        start
+    }
+
+    pub fn delete_topic(&self) {
+        self.connect(1).expect("it runs").delete_topic(TOPIC).expect("the topic exists");
+        eventually("no object is left", || self.objects().is_empty().then_some(()));
+    }
+
+    fn connect(&self, id: i32) -> Option<Connection> {
+        Connection::connect(self.cluster[id].address(), "tiered", Duration::from_secs(40)).ok()
+    }
+
+    fn leader(&self) -> Option<Connection> {
+        let leader = partitions(self.cluster[1].address(), TOPIC)?.first()?.leader;
+        self.connect(Some(leader).filter(|id| *id > 0)?)
+    }
+
+    fn coordinator(&self) -> Option<Connection> {
+        let request = FindCoordinatorRequest {
+            key_type: 1,
+            coordinator_keys: vec![TOPIC.into()],
+            ..Default::default()
+        };
+        let mut connection = self.connect(1)?;
+        let response = connection.call(&request, 4).ok()?;
+        self.connect(response.coordinators.first().filter(|it| it.error_code == 0)?.node_id)
+    }
+
+    fn transact(&mut self, committed: bool) {
+        let request = InitProducerIdRequest {
+            transactional_id: Some(TOPIC.into()),
+            transaction_timeout_ms: 600_000,
+            ..Default::default()
+        };
+        let (producer_id, producer_epoch) = eventually("the producer has an id", || {
+            let mut connection = self.coordinator()?;
+            let response = connection.call(&request, 4).ok()?;
+            (response.error_code == 0).then_some((response.producer_id, response.producer_epoch))
+        });
+        let options = ProduceOptions { transactional_id: Some(TOPIC), ..Default::default() };
+        for sequence in 0..BATCHES_COUNT {
+            // Later than the markers so far, so that a search by timestamp finds the record itself.
+            std::thread::sleep(Duration::from_millis(2));
+            let timestamp = Timestamp(
+                SystemTime::now().duration_since(UNIX_EPOCH).expect("it is later").as_millis() as i64,
+            );
+            let mut batch = BatchBuilder::new(Offset::ZERO)
+                .producer(ProducerId(producer_id), ProducerEpoch(producer_epoch), sequence)
+                .transactional(true);
+            batch.append(timestamp, None, Some(&value(timestamp)), []);
+            let batch = batch.finish();
+            let produced = eventually("the batch is appended", || {
+                self.leader()?.produce(TOPIC, 0, &batch, &options).ok()
+            });
+            self.book.push((produced.base_offset, timestamp, committed));
+        }
+        let request =
+            EndTxnRequest { transactional_id: TOPIC.into(), producer_id, producer_epoch, committed };
+        eventually("the transaction ends", || {
+            (self.coordinator()?.call(&request, 5).ok()?.error_code == 0).then_some(())
+        });
+        let last = self.book[self.book.len() - 1].0;
+        eventually("its marker is written", || (self.offset(-1) > last.plus(1)).then_some(()));
+    }
+}
+
+fn value(timestamp: Timestamp) -> Vec<u8> {
+    timestamp.0.to_be_bytes().repeat(VALUE_BYTES / 8)
+}
