@@ -13,7 +13,7 @@ LONG_ONLY="prometheus quotas suites kafka-tests appliance bench memory year"
 
 long_parts() {
   printf '%s\n' \
-    sim:{node,groups,transactions,crashes,directories,cluster,share,bugs} \
+    sim:{node,groups,transactions,crashes,directories,cluster,share,tiered,bugs} \
     it:{limits,group-crash,faults,kills-1,kills-2,glommio} \
     cases:slow smoke:{all,scram,mtls} transactions:all \
     clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic} \
@@ -128,6 +128,7 @@ long_part() {
       ROUGH_SEEDS=${ROUGH_SEEDS:-1000} CALM_SEEDS=${CALM_SEEDS:-100} TWICE_SEEDS=${TWICE_SEEDS:-200} \
         lives --test cluster -- --skip bugs::;;
     sim:share) SHARE_SEEDS=${SHARE_SEEDS:-1000} lives --test cluster share::;;
+    sim:tiered) TIERED_SEEDS=${TIERED_SEEDS:-1000} lives --test cluster tiered::;;
     sim:bugs) lives --test cluster bugs::;;
     it:limits) LIMITS_FULL=1 it --test hostile_limits;;
     it:group-crash) GROUP_CRASH_SECONDS=600 it --test group_crash;;
@@ -171,7 +172,7 @@ long_part() {
     # A part as it will run in a year. Cargo and the compiler keep the real time, and elapsed time runs as usual.
     year:*)
       need faketime
-      unset SIM_SEEDS GROUPS_SEEDS TRANSACTIONS_SEEDS CRASHES_SEEDS DAMAGES_SEEDS ROUGH_SEEDS CALM_SEEDS TWICE_SEEDS SHARE_SEEDS
+      unset SIM_SEEDS GROUPS_SEEDS TRANSACTIONS_SEEDS CRASHES_SEEDS DAMAGES_SEEDS ROUGH_SEEDS CALM_SEEDS TWICE_SEEDS SHARE_SEEDS TIERED_SEEDS
       FAKETIME_DONT_FAKE_MONOTONIC=1 CARGO_RUNNER="target.'cfg(unix)'.runner = ['faketime', '+1 year']" short_part "$2";;
   esac
 }

@@ -25,6 +25,7 @@ mod placement;
 mod producers;
 mod quiet;
 mod quotas;
+mod remote_reads;
 mod scaling;
 mod settings;
 mod share;

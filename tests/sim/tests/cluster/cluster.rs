@@ -244,6 +244,7 @@ impl Cluster {
         let (run, dice) = (self.runs.len() as u32, Dice::new(Rng::new(self.rng.next_u64())));
         let mut node = RunningNode::new(run, identity, Cast::Whole, host.disk.clone(), dice, &mut self.queue);
         (node.clock, node.outgoing) = (host.clock, Some(Vec::new()));
+        node.remote.store = self.audit.store.clone();
         node.detour_one_in = pick(&mut self.rng, &[0, 30, 3]);
         node.pause_one_in = pick(&mut self.rng, &[0, 0, 0, 20]);
         host.node = Some(node);

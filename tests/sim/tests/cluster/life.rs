@@ -55,6 +55,10 @@ pub fn run(plan: &Plan) -> Report {
         life.outlive_full_disks();
     }
 
+    if plan.tiers.is_some() {
+        life.settle_tiers();
+    }
+
     life.check_idle();
     life.add(async |mut client| {
         client.drain().await;
@@ -119,6 +123,10 @@ impl Life {
         }
     }
 
+    pub fn is_done(&self) -> bool {
+        self.clients.iter().all(Option::is_none)
+    }
+
     fn check_idle(&mut self) {
         let before = self.world.borrow().cluster.turns;
         self.pass(2_000);
@@ -127,7 +135,7 @@ impl Life {
         assert!(turns <= IDLE_TURNS_MAX, "L5 a cluster at rest is busy: {turns} turns of a node in a second");
     }
 
-    fn end(self) -> Report {
+    pub fn end(self) -> Report {
         let World { cluster, notes, book, .. } = &mut *self.world.borrow_mut();
         cluster.audit.check_files(&cluster.hosts);
         let found = history::check(&notes.events);

@@ -18,6 +18,7 @@ mod outages;
 mod plan;
 mod share;
 mod shrink;
+mod tiered;
 mod wires;
 
 use sim::seeds::{self, Outcome};

@@ -14,7 +14,7 @@ use crate::plan::{Fault, Harm, Plan, Reach, Target, Weather, Work};
 const SESSION_MS: u64 = 9_000;
 
 /// The plan of the first seed with so many controllers and nodes, of which the last three or more are brokers; without faults.
-fn plan(controllers_count: usize, nodes_count: usize, is_dynamic: bool) -> Plan {
+pub fn plan(controllers_count: usize, nodes_count: usize, is_dynamic: bool) -> Plan {
     let fits = |plan: &Plan| {
         (plan.voters.len(), plan.nodes.len(), plan.nodes[0].dynamic)
             == (controllers_count, nodes_count, is_dynamic)
@@ -31,7 +31,7 @@ fn plan(controllers_count: usize, nodes_count: usize, is_dynamic: bool) -> Plan 
 }
 
 impl Life {
-    fn with_topics(plan: &Plan) -> Self {
+    pub fn with_topics(plan: &Plan) -> Self {
         let mut life = Self::new(plan);
         life.settle();
         life.add(Client::make_topics);
@@ -39,11 +39,11 @@ impl Life {
         life
     }
 
-    fn on<T>(&self, act: impl FnOnce(&mut Cluster) -> T) -> T {
+    pub fn on<T>(&self, act: impl FnOnce(&mut Cluster) -> T) -> T {
         act(&mut self.world.borrow_mut().cluster)
     }
 
-    fn inflict(&self, number: usize, harm: Harm, for_ms: u64) {
+    pub fn inflict(&self, number: usize, harm: Harm, for_ms: u64) {
         self.on(|cluster| cluster.fault(Fault { at_ms: 0, for_ms, target: Target::Node(number), harm }));
     }
 

@@ -11,6 +11,7 @@ use sim::groups::{HEARTBEAT_MS, SESSION_MS};
 
 use crate::clients::MIN_ISR;
 use crate::share::ShareGroup;
+use crate::tiered::Tiers;
 
 pub const BROKER_PORT: u16 = 9092;
 pub const CONTROLLER_PORT: u16 = 9093;
@@ -156,6 +157,7 @@ pub struct Plan {
     /// After the other faults, some log dirs stay full (`full_disks`).
     pub has_lasting_full_disks: bool,
     pub share_group: Option<ShareGroup>,
+    pub tiers: Option<Tiers>,
 }
 
 /// One of these.
@@ -229,6 +231,7 @@ impl Plan {
             length_ms,
             has_lasting_full_disks: false,
             share_group: None,
+            tiers: None,
         };
         if weather == Weather::Rough && count > 1 {
             plan.maybe_add_opening(rng);

@@ -23,7 +23,7 @@ fn holding(settings: &[(&'static str, &str)], value_size: usize) -> (Rig, Member
     (rig, member)
 }
 
-fn create_topic(rig: &mut Rig) {
+pub fn create_topic(rig: &mut Rig) {
     rig.topic("dlq.g", LETTERS, 1);
     rig.apply(&[config(Resource::topic("dlq.g"), "errors.deadletterqueue.group.enable", "true")]);
 }
@@ -47,7 +47,7 @@ fn letters(bytes: &[u8]) -> Vec<String> {
     letters
 }
 
-fn written(rig: &mut Rig) -> Vec<String> {
+pub fn written(rig: &mut Rig) -> Vec<String> {
     rig.pass(1_000);
     letters(&rig.read("dlq.g-0/00000000000000000000.log").unwrap_or_default())
 }

@@ -5,6 +5,7 @@
 
 mod dead_letters;
 mod delivery;
+mod remote;
 mod sessions;
 mod state;
 mod window;

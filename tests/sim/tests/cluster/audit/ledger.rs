@@ -15,6 +15,7 @@ pub struct Entry {
     pub epoch: i32,
     /// It covers all that the others do not.
     pub crc: u32,
+    pub size: u32,
     /// The id and its epoch.
     pub producer: (i64, i16),
     pub sequence: i32,
@@ -35,6 +36,7 @@ impl Entry {
             end: batch.next_offset().0,
             epoch: batch.leader_epoch().0,
             crc: batch.crc(),
+            size: batch.total_len() as u32,
             producer: (batch.producer_id().0, batch.producer_epoch().0),
             sequence: batch.base_sequence(),
             is_transactional: batch.is_transactional(),
@@ -60,7 +62,10 @@ impl Ledger {
     /// A replica takes a batch for committed. Says whether it is the first to do so, or what the batch contradicts.
     pub fn take(&mut self, entry: Entry, is_compacted: bool) -> Result<bool, Option<Entry>> {
         match self.at(entry.base) {
-            Some(known) if known == entry || (is_compacted && known == Entry { crc: known.crc, ..entry }) => {
+            Some(known)
+                if known == entry
+                    || (is_compacted && known == Entry { crc: known.crc, size: known.size, ..entry }) =>
+            {
                 Ok(false)
             }
             None if entry.base == self.end() && self.last().is_none_or(|last| last.epoch <= entry.epoch) => {

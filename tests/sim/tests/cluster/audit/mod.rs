@@ -6,14 +6,16 @@ mod files;
 mod ledger;
 mod quorum;
 mod replicas;
+mod tiers;
 mod transactions;
 
 use std::sync::Arc;
 
 use broker::messages::ids::PartitionKey;
 use metadata::image::Image;
-use protocol::{BrokerId, Map};
+use protocol::{BrokerId, Map, Set, Uuid};
 use sim::queue::MS;
+use sim::store::SimStore;
 
 use crate::cluster::{Host, Marks};
 use crate::plan::{Cue, Plan};
@@ -31,6 +33,10 @@ pub struct Audit {
     /// Where nodes have just got.
     pub cues: Vec<(Cue, usize)>,
     pub transactions: transactions::Transactions,
+    /// The remote store of all nodes.
+    pub store: SimStore,
+    /// The segments whose copy any broker has seen finished.
+    finished: Set<Uuid>,
     quorum: quorum::Known,
     min_isr: usize,
     partitions: Map<PartitionKey, replicas::Known>,
@@ -42,12 +48,16 @@ pub struct Audit {
 
 impl Audit {
     pub fn new(plan: &Plan) -> Self {
+        let store = SimStore::default();
+        store.bucket().faults = plan.tiers.map(|tiers| tiers.faults).unwrap_or_default();
         Self {
             now: 0,
             image: Arc::new(Image::empty()),
             marks: Marks::new(),
             cues: Vec::new(),
             transactions: transactions::Transactions::default(),
+            store,
+            finished: Set::default(),
             quorum: quorum::Known::new(plan),
             min_isr: plan.min_isr(),
             partitions: Map::default(),

@@ -4,6 +4,7 @@
 //! that allows unclean elections has none: its replicas only have to be equal in the end, but for damage that a leader has kept.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use broker::Shard;
 use broker::coordinators::{SHARE_STATE_TOPIC, TRANSACTION_TOPIC};
@@ -28,6 +29,7 @@ const NODES_MAX: usize = 7;
 struct Replica {
     role: Role,
     start: i64,
+    local_start: i64,
     lso: i64,
     hw: i64,
     leo: i64,
@@ -127,6 +129,7 @@ impl Replica {
         Self {
             role: *role,
             start: start.0,
+            local_start: log.local_start().0,
             lso: lso.0,
             hw: hw.0,
             leo: leo.0,
@@ -242,7 +245,18 @@ impl Audit {
                 Some(before) if now.start > before.leo => {
                     self.mark("a follower begins at the leader's log start")
                 }
+                Some(before) if now.local_start > before.leo => {
+                    self.mark("a follower begins in the remote tier")
+                }
+                Some(before) if now.local_start > before.local_start.max(now.start) => {
+                    self.mark("local segments are deleted");
+                    self.note_finished(shard);
+                }
                 _ => {}
+            }
+            if partition.log.config().tiering.is_some() && &*partition.topic != LOOSE {
+                self.check_retention(partition, at);
+                self.check_offloaded(partition, before.map_or(0, |before| before.local_start), at);
             }
             if &*partition.topic != LOOSE {
                 let has_grown = self.compare(hosts[number].files(), number, partition, at);
@@ -302,7 +316,7 @@ impl Audit {
             *self.marks.entry("share state is pruned").or_default() += 1;
         }
         assert!(now.start <= known.deleted || is_compacted, "S9 records are deleted unasked: {at}");
-        let (mut next, mut has_grown) = (known.compared[number].min(now.hw).max(now.start), false);
+        let (mut next, mut has_grown) = (known.compared[number].min(now.hw).max(now.local_start), false);
         // A follower that knows of a hole fetches it again; the rest is compared then.
         let hole = partition.log.holes().first().filter(|_| matches!(now.role, Role::Follower(..)));
         for entry in files.read(partition, next, hole.map_or(now.hw, |hole| hole.from.0.min(now.hw))) {
@@ -437,18 +451,22 @@ impl Audit {
     }
 
     /// All is at rest: the files of all replicas are read once more, from their starts.
-    pub fn check_files(&self, hosts: &[Host]) {
-        for (topic, partition, state) in self.image.partitions() {
+    pub fn check_files(&mut self, hosts: &[Host]) {
+        let image = Arc::clone(&self.image);
+        for (topic, partition, state) in image.partitions() {
             let key = PartitionKey { topic: topic.id, partition };
-            let mut first = None;
+            let replicas = state.replicas.iter().filter_map(|id| replica_on(&hosts[id.0 as usize], key));
+            let offloaded =
+                replicas.filter(|it| it.log.config().tiering.is_some()).map(|it| it.log.local_start().0);
+            let (offloaded_end, mut first) = (offloaded.max().unwrap_or(0), None);
             for id in &state.replicas {
                 let host = &hosts[id.0 as usize];
                 let Some(replica) = replica_on(host, key) else { continue };
-                let Replica { start, hw, .. } = Replica::of(replica);
+                let Replica { local_start: start, hw, .. } = Replica::of(replica);
                 let at = format_args!("{}-{partition} on node {id}", topic.name);
                 if &*topic.name == LOOSE {
                     let known = &self.partitions[&key];
-                    let (mut entries, mut next) = (Vec::new(), start);
+                    let (mut entries, mut next) = (Vec::new(), start.max(offloaded_end));
                     for &(from, end) in
                         known.holes.iter().filter(|_| known.has_led_with_hole).chain(&[(hw, hw)])
                     {
@@ -460,6 +478,7 @@ impl Audit {
                         "P2 replicas stay apart: {at}"
                     );
                 } else if !is_internal(&topic.name) {
+                    self.check_offloaded(replica, 0, at);
                     let next = |entry: &Entry| self.committed(key, entry.end);
                     let committed = std::iter::successors(self.committed(key, start), next);
                     assert!(

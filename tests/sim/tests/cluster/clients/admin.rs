@@ -15,6 +15,9 @@ use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig, Crea
 use protocol::client::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 use protocol::client::delete_topics::DeleteTopicsRequest;
 use protocol::client::elect_leaders::ElectLeadersRequest;
+use protocol::client::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
 use protocol::client::remove_raft_voter::RemoveRaftVoterRequest;
 use sim::asker::list_offsets;
 use sim::assemble::CLUSTER;
@@ -84,6 +87,11 @@ impl Client {
             LOOSE => configs.push(("unclean.leader.election.enable", "true")),
             _ => configs.extend([("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", "0.01")]),
         }
+        let tiers = self.world().cluster.plan.tiers.filter(|_| [KEPT, TRIMMED, LOOSE].contains(&name));
+        if let Some(tiers) = tiers {
+            configs.retain(|(key, _)| *key != "internal.segment.bytes");
+            configs.extend(tiers.topic_configs(name));
+        }
         let configs = configs
             .into_iter()
             .map(|(key, value)| CreatableTopicConfig { name: key.into(), value: Some(value.into()) });
@@ -129,6 +137,29 @@ impl Client {
         let topics = vec![AlterReplicaLogDirTopic { name: name.into(), partitions: vec![partition] }];
         let dirs = vec![AlterReplicaLogDir { path: pick(&mut self.rng, &["/d0", "/d1"]).into(), topics }];
         self.tell(2, &AlterReplicaLogDirsRequest { dirs }).await;
+    }
+
+    /// Moves a broker's replica of partition 0 to the log dir of that index.
+    pub async fn move_to(mut self, broker: i32, topic: &'static str, dir: u16) {
+        let topics = vec![AlterReplicaLogDirTopic { name: topic.into(), partitions: vec![0] }];
+        let dirs = vec![AlterReplicaLogDir { path: format!("/d{dir}").into(), topics }];
+        self.ask(broker, 2, &AlterReplicaLogDirsRequest { dirs }, |_, _| ()).await;
+    }
+
+    /// Retries until a broker has responded.
+    pub async fn set_config(mut self, topic: &'static str, name: &'static str, value: &'static str) {
+        let configs =
+            vec![AlterableConfig { name: name.into(), config_operation: 0, value: Some(value.into()) }];
+        let resources = vec![AlterConfigsResource { resource_type: 2, resource_name: topic.into(), configs }];
+        let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
+        loop {
+            let broker = self.any_broker();
+            if let Some(code) =
+                self.ask(broker, 1, &request, |_, response| response.responses[0].error_code).await
+            {
+                return assert_eq!(code, 0);
+            }
+        }
     }
 
     async fn delete_records(&mut self) -> Option<()> {

@@ -104,6 +104,7 @@ fn judge(code: i16) -> Verdict {
         | ErrorCode::UnknownLeaderEpoch
         | ErrorCode::UnknownTopicId
         | ErrorCode::OffsetNotAvailable
+        | ErrorCode::ReplicaNotAvailable
         | ErrorCode::UnstableOffsetCommit => Verdict::Again,
         code => notes::judge(code),
     }

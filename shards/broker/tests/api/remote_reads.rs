@@ -1,0 +1,382 @@
+//! The local side of tiered storage: the two start offsets, local retention, and Fetch and ListOffsets below the local start.
+
+use metadata::records::Resource;
+use protocol::client::fetch::{FetchPartition, FetchRequest, FetchResponse};
+use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use protocol::client::write_txn_markers::{
+    WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
+};
+use protocol::records::{BatchBuilder, Batches};
+use protocol::{Offset, ProducerEpoch, ProducerId, Uuid};
+use sim::asker::list_offsets;
+use sim::disk::Crash;
+use sim::queue::WALL_BEGIN;
+use sim::rig::Rig;
+use sim::rig::records::{config, partition_in};
+use storage::store::{IndexKind, StoreError};
+use storage::{Disk, snapshot};
+
+use crate::delete_records;
+use crate::trouble::fetch_from;
+
+pub const SETTINGS: [(&str, &str); 9] = [
+    ("remote.log.storage.system.enable", "true"),
+    (
+        "remote.log.storage.manager.class.name",
+        "org.apache.kafka.server.log.remote.storage.LocalTieredStorage",
+    ),
+    ("rsm.config.dir", "/remote"),
+    ("remote.log.metadata.manager.listener.name", "PLAIN"),
+    ("rlmm.config.remote.log.metadata.topic.num.partitions", "1"),
+    ("remote.log.manager.task.interval.ms", "100"),
+    ("log.retention.check.interval.ms", "100"),
+    ("log.initial.task.delay.ms", "100"),
+    ("transaction.partition.verification.enable", "false"),
+];
+const EPOCHS: &str = "t-0/leader-epoch-checkpoint";
+
+pub fn set(rig: &mut Rig, configs: &[(&str, &str)]) {
+    rig.apply(&Vec::from_iter(configs.iter().map(|(key, value)| config(Resource::topic("t"), key, value))));
+}
+
+/// Tiers `t`, with segments of two small batches, of which it keeps only the active one.
+pub fn tier(rig: &mut Rig) {
+    rig.topic("__remote_log_metadata", 9, 1);
+    set(
+        rig,
+        &[
+            ("internal.segment.bytes", "160"),
+            ("remote.storage.enable", "true"),
+            ("local.retention.bytes", "1"),
+        ],
+    );
+}
+
+fn empty(partitions: i32) -> Rig {
+    let mut rig = Rig::shards(&SETTINGS);
+    rig.restart_with(2);
+    rig.topic("t", 1, partitions);
+    tier(&mut rig);
+    rig
+}
+
+/// Offsets 0 to 6 of each partition, of which only the last is local. Offset `n` has the timestamp `WALL_BEGIN + 10 n`.
+fn offloaded(partitions: i32) -> Rig {
+    let mut rig = empty(partitions);
+    for (offset, partition) in (0..7).flat_map(|offset| (0..partitions).map(move |it| (offset, it))) {
+        rig.produce("t", partition, WALL_BEGIN + 10 * offset);
+    }
+    rig.pass(2_000);
+    assert_eq!(starts(&mut rig), (0, 6));
+    rig
+}
+
+/// Error code and offset.
+fn listed(rig: &mut Rig, timestamp: i64) -> (i16, i64) {
+    let row = rig.ask_and_wait(11, &list_offsets("t", 0, timestamp)).topics[0].partitions[0];
+    (row.error_code, row.offset)
+}
+
+/// The log start offset and the local one.
+pub fn starts(rig: &mut Rig) -> (i64, i64) {
+    (listed(rig, -2).1, listed(rig, -4).1)
+}
+
+/// For each partition its error, or its batches' offsets and its aborted transactions as `producer@first`.
+fn show(response: &FetchResponse<'_>) -> String {
+    let rows = response.responses.iter().flat_map(|topic| &topic.partitions).map(|row| {
+        let batches = Batches::new(row.records.as_deref().unwrap_or_default()).map_while(Result::ok);
+        let aborted = row.aborted_transactions.iter().flatten();
+        let words = (row.error_code != 0).then(|| format!("!{}", row.error_code)).into_iter();
+        let words = words.chain(batches.map(|batch| batch.base_offset().to_string()));
+        Vec::from_iter(words.chain(aborted.map(|it| format!("{}@{}", it.producer_id, it.first_offset))))
+            .join(" ")
+    });
+    Vec::from_iter(rows).join("|")
+}
+
+fn fetch(rig: &mut Rig, offset: i64) -> String {
+    show(&rig.ask_and_wait(11, &fetch_from(offset, 1 << 20)))
+}
+
+fn fetch_committed(rig: &mut Rig, offset: i64) -> String {
+    show(&rig.ask_and_wait(11, &FetchRequest { isolation_level: 1, ..fetch_from(offset, 1 << 20) }))
+}
+
+fn of_partitions(offsets: &[i64], max_bytes: i32) -> FetchRequest<'static> {
+    let mut request = FetchRequest { max_bytes, ..fetch_from(0, 146) };
+    let first = request.topics[0].partitions[0].clone();
+    let row = |(partition, offset): (i32, &i64)| FetchPartition {
+        partition,
+        fetch_offset: *offset,
+        ..first.clone()
+    };
+    request.topics[0].partitions = (0..).zip(offsets).map(row).collect();
+    request
+}
+
+pub fn produce_in_transaction(rig: &mut Rig, producer: i64) {
+    let batch = BatchBuilder::new(Offset(0)).producer(ProducerId(producer), ProducerEpoch(0), 0);
+    let mut batch = batch.transactional(true);
+    batch.append(rig.now().wall, None, Some(b"value"), []);
+    let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.finish().into()) }];
+    let topic_data = vec![TopicProduceData { name: "t".into(), topic_id: Uuid::ZERO, partition_data }];
+    let request =
+        ProduceRequest { transactional_id: Some("x".into()), acks: 1, timeout_ms: 1000, topic_data };
+    assert_eq!(rig.ask_and_wait(9, &request).responses[0].partition_responses[0].error_code, 0);
+}
+
+pub fn end_transaction(rig: &mut Rig, producer_id: i64, transaction_result: bool) {
+    let topics = vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes: vec![0] }];
+    let markers = vec![WritableTxnMarker { producer_id, transaction_result, topics, ..Default::default() }];
+    rig.ask_and_wait(1, &WriteTxnMarkersRequest { markers });
+}
+
+fn produce(rig: &mut Rig, count: usize) {
+    (0..count).for_each(|_| rig.produce("t", 0, WALL_BEGIN));
+}
+
+#[test]
+fn fetch_reads_one_remote_segment_and_names_the_following_ones() {
+    let mut rig = offloaded(1);
+    assert_eq!([0, 1, 2, 5, 6, 8].map(|offset| fetch(&mut rig, offset)), ["0 1", "1", "2 3", "5", "6", "!1"]);
+    assert_eq!(show(&rig.ask_and_wait(11, &fetch_from(0, 1))), "0", "the first batch comes whole");
+    let following = Vec::from_iter(rig.bucket().reads[0].following.iter().map(|segment| segment.base.0));
+    assert_eq!(following, [2, 4]);
+    let response = rig.ask_and_wait(11, &fetch_from(0, 1 << 20));
+    let row = &response.responses[0].partitions[0];
+    assert_eq!((row.log_start_offset, row.high_watermark), (0, 7));
+}
+
+#[test]
+fn fetch_reads_partitions_in_parallel_and_only_those_that_fit_the_response() {
+    let mut rig = offloaded(4);
+    rig.bucket().faults.delay_ms = 200;
+    let sent = rig.send(11, &of_partitions(&[0, 6, 2, 4], 1 << 20));
+    rig.pass(201);
+    assert_eq!(rig.answer(sent).as_ref().map(show).as_deref(), Some("0 1|6|2 3|4 5"));
+    rig.bucket().reads.clear();
+    assert_eq!(show(&rig.ask_and_wait(11, &of_partitions(&[0, 0, 0, 0], 292))), "0 1|0 1||");
+    assert_eq!(rig.bucket().reads.len(), 2);
+}
+
+#[test]
+fn fetch_from_a_slow_store_completes_without_records_after_remote_fetch_max_wait_ms() {
+    let mut rig = offloaded(2);
+    rig.bucket().faults.delay_ms = 5_000;
+    let sent = rig
+        .send(11, &FetchRequest { max_wait_ms: 30_000, min_bytes: 1_000, ..of_partitions(&[0, 6], 1 << 20) });
+    rig.pass(490);
+    assert!(rig.answer(sent).is_none());
+    produce(&mut rig, 1);
+    rig.pass(20);
+    assert_eq!(rig.answer(sent).as_ref().map(show).as_deref(), Some("|6"));
+    // The late result finds nobody, nor does that of a client that has left, and neither holds up a stop.
+    let sent = rig.send(11, &fetch_from(0, 1 << 20));
+    rig.hang_up(sent);
+    rig.pass(6_000);
+    rig.send(11, &fetch_from(0, 1 << 20));
+    rig.stop();
+}
+
+#[test]
+fn errors_of_the_store_reach_the_client_as_errors_and_never_as_records() {
+    let mut rig = offloaded(1);
+    let cases = [
+        (StoreError::Unavailable, "!56"),
+        (StoreError::Corrupt, "!56"),
+        (StoreError::NotFound, "!-1"),
+        (StoreError::Throttled, ""),
+    ];
+    for (error, expected) in cases {
+        rig.bucket().faults.outage = Some(error);
+        assert_eq!(
+            (fetch(&mut rig, 0), fetch(&mut rig, 6)),
+            (expected.to_owned(), "6".to_owned()),
+            "{error:?}"
+        );
+    }
+    assert_eq!(listed(&mut rig, WALL_BEGIN), (7, -1), "a throttled search is retried until its timeout");
+    rig.bucket().faults.outage = None;
+    assert_eq!(fetch(&mut rig, 0), "0 1");
+}
+
+#[test]
+fn read_committed_lists_transactions_aborted_in_later_remote_and_local_segments() {
+    let mut rig = empty(1);
+    set(&mut rig, &[("local.retention.bytes", "-1")]);
+    (1..=3).for_each(|producer| produce_in_transaction(&mut rig, producer));
+    end_transaction(&mut rig, 3, true);
+    end_transaction(&mut rig, 2, false);
+    produce(&mut rig, 1);
+    end_transaction(&mut rig, 1, false);
+    let local = [0, 2, 5].map(|offset| fetch_committed(&mut rig, offset));
+    set(&mut rig, &[("local.retention.bytes", "1")]);
+    rig.pass(2_000);
+    assert_eq!(starts(&mut rig), (0, 6));
+    assert_eq!([0, 2].map(|offset| fetch_committed(&mut rig, offset)), ["0 1 2@1 1@0", "2 3 2@1 1@0"]);
+    assert_eq!(local[..2], ["0 1 2@1 1@0", "2 3 2@1 1@0"]);
+    assert_eq!(fetch(&mut rig, 0), "0 1");
+}
+
+#[test]
+fn the_search_for_aborts_ends_at_a_snapshot_without_open_transactions_and_not_before() {
+    let mut rig = empty(1);
+    (1..=2).for_each(|producer| produce_in_transaction(&mut rig, producer));
+    end_transaction(&mut rig, 1, true);
+    produce(&mut rig, 140);
+    end_transaction(&mut rig, 2, false);
+    produce_in_transaction(&mut rig, 3);
+    end_transaction(&mut rig, 3, true);
+    produce(&mut rig, 141);
+    rig.pass(30_000);
+    assert_eq!(starts(&mut rig), (0, 286));
+    assert_eq!(
+        (fetch_committed(&mut rig, 0), fetch_committed(&mut rig, 144)),
+        ("0 1 2@1".into(), "144 145".into())
+    );
+}
+
+#[test]
+fn list_offsets_describes_both_tiers() {
+    let mut rig = empty(1);
+    assert_eq!([-2, -4, -5, -6].map(|it| listed(&mut rig, it).1), [0, 0, -1, -1], "an empty log");
+    produce(&mut rig, 1);
+    assert_eq!([-5, -6].map(|it| listed(&mut rig, it).1), [-1, 0], "nothing is copied");
+    let mut rig = offloaded(1);
+    assert_eq!([-1, -2, -3, -4, -5, -6].map(|it| listed(&mut rig, it).1), [7, 0, 6, 6, 5, 6]);
+    assert_eq!([0, 1, 30, 51, 61].map(|ms| listed(&mut rig, WALL_BEGIN + ms).1), [0, 1, 3, 6, -1]);
+    rig.bucket().faults.delay_ms = 2_000;
+    assert_eq!(listed(&mut rig, WALL_BEGIN), (7, -1), "the request's timeout is a second");
+    let row = rig.ask_and_wait(9, &list_offsets("t", 0, WALL_BEGIN + 5)).topics[0].partitions[0];
+    assert_eq!((row.offset, row.timestamp, row.leader_epoch), (1, WALL_BEGIN + 10, 5));
+}
+
+#[test]
+fn delete_records_inside_a_remote_segment_moves_only_the_log_start() {
+    let mut rig = offloaded(1);
+    rig.ask_and_wait(2, &delete_records::request("t", &[(0, 3)]));
+    for _ in 0..2 {
+        rig.pass(2_000);
+        assert_eq!((starts(&mut rig), listed(&mut rig, 0).1), ((3, 6), 3));
+        assert_eq!([2, 3].map(|offset| fetch(&mut rig, offset)), ["!1", "3"]);
+        assert_eq!(rig.bucket().objects.len(), 2);
+        rig.restart();
+    }
+}
+
+#[test]
+fn local_retention_deletes_nothing_that_is_not_copied() {
+    let mut rig = empty(1);
+    rig.bucket().faults.outage = Some(StoreError::Unavailable);
+    set(&mut rig, &[("retention.ms", "-1"), ("local.retention.ms", "1")]);
+    produce(&mut rig, 5);
+    rig.pass(5_000);
+    assert_eq!((starts(&mut rig), fetch(&mut rig, 0)), ((0, 0), "0 1".into()));
+    rig.bucket().faults.outage = None;
+    rig.pass(60_000);
+    assert_eq!((starts(&mut rig), fetch(&mut rig, 4)), ((0, 5), "4".into()), "the active segment was rolled");
+}
+
+/// KAFKA-15351.
+#[test]
+fn log_start_and_leader_epochs_describe_the_whole_log_after_every_kind_of_start() {
+    let mut rig = empty(1);
+    produce(&mut rig, 3);
+    rig.apply(&[partition_in(7, 1, 0, &[1], &[1], 1)]);
+    produce(&mut rig, 4);
+    rig.pass(6_000);
+    let lose = |rig: &mut Rig, name: &str| rig.disk().remove_file(&rig.path(name)).expect("it exists");
+    let starts_after: [(&str, &dyn Fn(&mut Rig)); 5] = [
+        ("a clean stop", &Rig::stop),
+        ("a kill", &|_| {}),
+        ("a loss of power", &|rig| rig.restart_after(Crash::Machine)),
+        ("the loss of the epochs", &|rig| lose(rig, EPOCHS)),
+        ("the loss of the checkpoint", &|rig| {
+            ["log-start-offset-checkpoint", "log-start-offset-checkpoint.tmp"]
+                .into_iter()
+                .for_each(|it| lose(rig, it));
+        }),
+    ];
+    for (what, end) in starts_after {
+        end(&mut rig);
+        rig.restart();
+        rig.pass(6_000);
+        assert_eq!((starts(&mut rig), fetch(&mut rig, 2)), ((0, 6), "2 3".into()), "{what}");
+        assert!(rig.text(EPOCHS).contains("\n5 0\n7 3\n"), "{what}: {}", rig.text(EPOCHS));
+        assert!(rig.text("log-start-offset-checkpoint").contains("\nt 0 0\n"), "{what}");
+        assert_eq!(rig.bucket().objects.len(), 3, "{what}");
+    }
+}
+
+#[test]
+fn remote_reads_get_a_retriable_error_until_the_metadata_is_loaded() {
+    let mut rig = offloaded(1);
+    rig.apply(&[partition_in(6, 9, 0, &[1], &[], -1)]);
+    rig.restart();
+    rig.pass(2_000);
+    assert_eq!([0, 6].map(|offset| fetch(&mut rig, offset)), ["!9", "6"]);
+    assert_eq!([WALL_BEGIN, -5, -6, -2].map(|it| listed(&mut rig, it)), [(9, -1), (9, -1), (9, -1), (0, 0)]);
+    rig.apply(&[partition_in(20, 9, 0, &[1], &[1], 1)]);
+    rig.pass(10_000);
+    assert_eq!(fetch(&mut rig, 0), "0 1");
+}
+
+#[test]
+fn a_producer_snapshot_that_is_missing_is_rebuilt_for_the_copy() {
+    let mut rig = empty(1);
+    set(&mut rig, &[("remote.storage.enable", "false")]);
+    (1..=3).for_each(|producer| produce_in_transaction(&mut rig, producer));
+    (1..=3).for_each(|producer| end_transaction(&mut rig, producer, true));
+    produce(&mut rig, 1);
+    let names = [2, 4, 6].map(|offset| format!("t-0/{offset:020}.snapshot"));
+    let written = names.each_ref().map(|name| rig.read(name).expect("a roll writes it"));
+    rig.disk().remove_file(&rig.path(&names[0])).expect("it exists");
+    rig.write(&names[2], b"torn");
+    set(&mut rig, &[("remote.storage.enable", "true")]);
+    rig.pass(2_000);
+    let mut objects = Vec::from_iter(rig.bucket().objects.values().cloned());
+    objects.sort_by_key(|object| object.segment.base);
+    assert_eq!(Vec::from_iter(objects.iter().map(|it| it.index(IndexKind::ProducerSnapshot))), written);
+    assert_eq!(snapshot::decode(&written[0]).map(|producers| producers.len()), Some(2));
+}
+
+#[test]
+fn disabling_remote_storage_raises_the_log_start_to_the_local_one() {
+    let mut rig = offloaded(1);
+    set(&mut rig, &[("remote.log.delete.on.disable", "true"), ("remote.storage.enable", "false")]);
+    assert_eq!((starts(&mut rig), fetch(&mut rig, 0)), ((6, 6), "!1".into()));
+    assert_eq!(rig.text(EPOCHS), "0\n1\n5 6\n");
+    set(&mut rig, &[("remote.storage.enable", "true")]);
+    rig.pass(6_000);
+    rig.restart();
+    assert_eq!(starts(&mut rig), (6, 6));
+}
+
+#[test]
+fn with_copying_disabled_remote_records_stay_readable_until_retention_passes_them() {
+    let mut rig = offloaded(1);
+    set(&mut rig, &[("remote.log.copy.disable", "true"), ("local.retention.bytes", "-2")]);
+    produce(&mut rig, 4);
+    rig.pass(2_000);
+    assert_eq!((starts(&mut rig), fetch(&mut rig, 0)), ((0, 6), "0 1".into()));
+    set(&mut rig, &[("retention.bytes", "1")]);
+    rig.pass(2_000);
+    assert_eq!(starts(&mut rig), (10, 10));
+}
+
+#[test]
+fn a_corrupt_local_batch_is_served_from_its_remote_copy() {
+    let mut rig = empty(1);
+    set(&mut rig, &[("local.retention.bytes", "-1")]);
+    produce(&mut rig, 5);
+    rig.pass(2_000);
+    rig.stop();
+    let name = "t-0/00000000000000000002.log";
+    let mut bytes = rig.read(name).expect("it exists");
+    bytes[70] ^= 1;
+    rig.write(name, &bytes);
+    rig.restart();
+    rig.pass(2_000);
+    assert_eq!((starts(&mut rig), fetch(&mut rig, 2)), ((0, 0), "2 3".into()));
+}

@@ -1,0 +1,119 @@
+//! The invariants of tiered partitions (O): the remote store is held against the ledger, and against the metadata.
+
+use std::collections::BTreeSet;
+
+use broker::Shard;
+use broker::messages::ids::PartitionKey;
+use broker::partitions::partition::Partition;
+use protocol::{Offset, Uuid};
+use storage::remote::RemoteLog;
+
+use super::{Audit, Entry, replica_on};
+use crate::clients::LOOSE;
+use crate::cluster::Host;
+
+/// A leader also counts the batches that it has not committed yet, and estimates the overlap of two segments.
+const RETENTION_SLACK_BYTES: i64 = 3_000;
+
+impl Audit {
+    /// A replica's log start has moved: all that `retention.bytes` keeps is still after it.
+    pub(super) fn check_retention(&mut self, partition: &Partition, at: std::fmt::Arguments<'_>) {
+        let (key, start, limit) =
+            (partition.key, partition.log.log_start().0, partition.log.config().retention_bytes);
+        if limit >= 0 && start > self.deletes(key, 0) {
+            let kept: i64 = self.entries_from(key, start).map(|entry| i64::from(entry.size)).sum();
+            assert!(
+                kept + RETENTION_SLACK_BYTES >= limit,
+                "O3 records within retention are deleted: {kept} bytes stay, {at}"
+            );
+            self.deletes(key, start);
+            self.mark("remote retention raises a log start");
+        }
+    }
+
+    /// The store has every committed batch from `from` to a replica's local start, and the replica knows their epochs.
+    pub(super) fn check_offloaded(&mut self, partition: &Partition, from: i64, at: std::fmt::Arguments<'_>) {
+        let (key, log) = (partition.key, &partition.log);
+        let from = from.max(log.log_start().0).max(self.deletes(key, 0));
+        let end = log.local_start().0;
+        if from >= end {
+            return;
+        }
+        let bucket = self.store.bucket();
+        let objects = bucket.objects.values().filter(|object| {
+            let segment = &object.segment;
+            (segment.topic_id, segment.partition) == (key.topic, key.partition)
+                && (segment.last.0 >= from && segment.base.0 < end && object.indexes.is_some())
+        });
+        let batches =
+            objects.flat_map(|object| object.batches()).filter(|(header, batch)| header.crc_fits(batch));
+        let stored: BTreeSet<_> = batches.map(|(header, _)| (header.base.0, header.epoch.0)).collect();
+        for entry in self.entries_from(key, from).take_while(|entry| entry.base < end) {
+            assert!(
+                stored.contains(&(entry.base, entry.epoch)),
+                "O1 a batch is in neither tier: {entry:?}, {at}"
+            );
+            let epoch = log.epochs().epoch_for(Offset(entry.end - 1)).map(|epoch| epoch.0);
+            assert_eq!(
+                epoch,
+                Some(entry.epoch),
+                "O2 the epochs do not cover the remote tier: {entry:?}, {at}"
+            );
+        }
+    }
+
+    /// Notes the copies that a shard knows to be finished.
+    pub(super) fn note_finished(&mut self, shard: &Shard) {
+        let finished = shard.partitions().remote_logs.values().flat_map(RemoteLog::finished);
+        self.finished.extend(finished.map(|segment| segment.id));
+    }
+
+    /// What keeps the tiered partitions from being at rest.
+    pub fn unrest_of_tiers(&self, hosts: &[Host]) -> Option<String> {
+        let (bucket, mut listed) = (self.store.bucket(), BTreeSet::<Uuid>::new());
+        for (topic, index, state) in self.image.partitions() {
+            let key = PartitionKey { topic: topic.id, partition: index };
+            for id in &state.replicas {
+                let host = &hosts[id.0 as usize];
+                let Some(Partition { log, .. }) = replica_on(host, key) else { continue };
+                if log.config().tiering.is_none() {
+                    continue;
+                }
+                let at = format_args!("{}-{index} on node {id}", topic.name);
+                let Some(remote) = remote_log_on(host, key) else {
+                    return Some(format!("O5 the remote metadata is not loaded: {at}"));
+                };
+                // After an unclean election a replica may have deleted what its leader must copy again, or keep what only it has.
+                if log.local_start() < log.end() && &*topic.name != LOOSE {
+                    return Some(format!(
+                        "O5 local segments stay: from {} to {}, {at}",
+                        log.local_start(),
+                        log.end()
+                    ));
+                }
+                for segment in remote.segments().filter(|_| *id == state.leader) {
+                    if segment.last < log.log_start() {
+                        return Some(format!("O5 a segment below the log start stays: {segment:?}, {at}"));
+                    }
+                    if segment.is_finished() && !bucket.objects.contains_key(&segment.id) {
+                        return Some(format!("O1 a finished segment has no object: {segment:?}, {at}"));
+                    }
+                    listed.insert(segment.id);
+                }
+            }
+        }
+        let is_leaked = |id: &Uuid| self.finished.contains(id) && !listed.contains(id);
+        let leaked = bucket.objects.values().find(|object| is_leaked(&object.segment.id))?;
+        Some(format!("O5 the object of a finished copy leaks: {:?}", leaked.segment))
+    }
+
+    fn entries_from(&self, key: PartitionKey, from: i64) -> impl Iterator<Item = Entry> {
+        std::iter::successors(self.committed(key, from), move |entry| self.committed(key, entry.end))
+    }
+}
+
+fn remote_log_on(host: &Host, key: PartitionKey) -> Option<&RemoteLog> {
+    let node = host.node.as_ref()?;
+    let remote = node.shard(node.identity.owner(key).0)?.partitions().remote_logs.get(&key)?;
+    remote.is_loaded().then_some(remote)
+}

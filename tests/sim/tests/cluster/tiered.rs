@@ -1,0 +1,219 @@
+//! Clusters whose topics are tiered: rough lives with a faulty remote store, and scripts for followers and for bugs that Kafka had.
+
+use broker::messages::ids::PartitionKey;
+use broker::partitions::partition::Partition;
+use protocol::{PartitionIndex, Rng};
+use sim::disk::Crash;
+use sim::seeds;
+use sim::store::StoreFaults;
+use storage::store::StoreError;
+
+use crate::audit::replica_on;
+use crate::clients::{KEPT, LOOSE, TRIMMED};
+use crate::life::Life;
+use crate::plan::{Harm, Plan, Weather, Work, pick};
+use crate::{live_by, outages, sum_up};
+
+/// How the three topics of the clients are tiered.
+#[derive(Clone, Copy, Debug)]
+pub struct Tiers {
+    pub faults: StoreFaults,
+    pub local_retention_ms: &'static str,
+    pub local_retention_bytes: &'static str,
+}
+
+impl Tiers {
+    pub fn topic_configs(self, topic: &str) -> Vec<(&'static str, &'static str)> {
+        let mut configs = vec![
+            ("remote.storage.enable", "true"),
+            ("internal.segment.bytes", "1000"),
+            ("local.retention.ms", self.local_retention_ms),
+            ("local.retention.bytes", self.local_retention_bytes),
+        ];
+        configs.extend((topic == TRIMMED).then_some(("retention.bytes", "6000")));
+        configs
+    }
+}
+
+impl Plan {
+    fn with_tiers(mut self, tiers: Tiers, starts_at_last_tiered: bool) -> Self {
+        let class = "org.apache.kafka.server.log.remote.storage.LocalTieredStorage";
+        let settings = [
+            ("remote.log.storage.system.enable", "true".to_owned()),
+            ("remote.log.storage.manager.class.name", class.to_owned()),
+            ("rsm.config.dir", "/remote".to_owned()),
+            ("remote.log.metadata.manager.listener.name", "PLAIN".to_owned()),
+            ("remote.log.manager.task.interval.ms", "1000".to_owned()),
+            ("log.retention.check.interval.ms", "700".to_owned()),
+            ("follower.fetch.last.tiered.offset.enable", starts_at_last_tiered.to_string()),
+            ("rlmm.config.remote.log.metadata.topic.num.partitions", "2".to_owned()),
+            (
+                "rlmm.config.remote.log.metadata.topic.replication.factor",
+                self.replication_factor().to_string(),
+            ),
+            ("rlmm.config.remote.log.metadata.topic.min.isr", self.min_isr().to_string()),
+        ];
+        self.nodes.iter_mut().for_each(|node| node.props.extend(settings.clone()));
+        (self.tiers, self.has_lasting_full_disks) = (Some(tiers), false);
+        self
+    }
+}
+
+impl Life {
+    /// With a healthy store everything is copied, deleted locally, and cleaned up.
+    pub fn settle_tiers(&mut self) {
+        self.on(|cluster| cluster.audit.store.bucket().faults = StoreFaults::default());
+        for waited_s in 0.. {
+            let Some(unrest) = self.on(|cluster| cluster.audit.unrest_of_tiers(&cluster.hosts)) else {
+                break;
+            };
+            assert!(waited_s < 300, "{unrest}");
+            self.pass(1_000);
+        }
+        self.settle();
+    }
+
+    /// Three brokers with tiered topics and a healthy store.
+    fn tiered(local_retention_bytes: &'static str, starts_at_last_tiered: bool) -> Self {
+        let tiers = Tiers { faults: StoreFaults::default(), local_retention_ms: "-2", local_retention_bytes };
+        let mut plan = outages::plan(1, 4, false).with_tiers(tiers, starts_at_last_tiered);
+        for node in &mut plan.nodes {
+            node.dirs = vec![0, 1];
+            node.props.push(("replica.lag.time.max.ms", "3000".to_owned()));
+        }
+        Self::with_topics(&plan)
+    }
+
+    /// Appends so many batches to partition 0 of [`KEPT`], and lets them be copied and deleted.
+    fn produce(&mut self, count: usize) {
+        self.add(async move |mut client| {
+            for _ in 0..count {
+                client.produce_once(KEPT, 0).await;
+            }
+        });
+        while !self.is_done() {
+            self.pass(100);
+        }
+        self.pass(4_000);
+    }
+
+    fn replica<T>(&self, number: usize, look: impl FnOnce(&Partition) -> T) -> T {
+        self.on(|cluster| {
+            let topic = cluster.audit.image.topic_named(KEPT).expect("it was created").id;
+            let key = PartitionKey { topic, partition: PartitionIndex(0) };
+            look(replica_on(&cluster.hosts[number], key).expect("it is open"))
+        })
+    }
+
+    /// The leader of that partition, and a follower.
+    fn roles(&self) -> (usize, usize) {
+        let leader = self.on(|cluster| cluster.audit.leader_of(KEPT)).expect("it has one");
+        (leader, 1 + leader % 3)
+    }
+
+    /// A consumer gets every record, and no replica has more than one segment beyond its local retention.
+    fn check_all_served_and_offloaded(mut self, local_bytes_max: u64) {
+        self.settle();
+        self.add(async |mut client| client.drain().await);
+        self.settle();
+        for number in 1..=3 {
+            let (start, size) = self.replica(number, |it| (it.log.log_start().0, it.log.size_bytes()));
+            assert!(start == 0 && size <= local_bytes_max, "node {number}: start {start}, {size} bytes");
+        }
+        self.end();
+    }
+}
+
+fn rough_plan(seed: u64) -> Plan {
+    let rng = &mut Rng::new(seed ^ 0x7157);
+    let faults = StoreFaults {
+        jitter_ms_max: pick(rng, &[50, 1_000, 5_000]),
+        fail_one_in: pick(rng, &[0, 20, 4]),
+        ..StoreFaults::default()
+    };
+    let (local_retention_ms, local_retention_bytes) =
+        pick(rng, &[("1500", "-2"), ("8000", "1"), ("8000", "2000")]);
+    let tiers = Tiers { faults, local_retention_ms, local_retention_bytes };
+    let mut plan = Plan::new(seed, Weather::Rough).with_tiers(tiers, rng.one_in(2));
+    plan.clients.retain(|work| !matches!(work, Work::Member | Work::Zombie));
+    plan.clients.extend([Work::Produce(TRIMMED), Work::Produce(TRIMMED), Work::Read(KEPT)]);
+    plan.clients.extend(rng.one_in(2).then_some(Work::Produce(LOOSE)));
+    plan
+}
+
+#[test]
+fn tiered_lives_lose_no_record_and_leak_no_object() {
+    let marks = sum_up(seeds::live("TIERED", 2, |seed| live_by(rough_plan(seed))));
+    assert!(marks.contains_key("local segments are deleted"));
+}
+
+#[test]
+fn a_new_replica_is_in_sync_after_copying_only_the_local_tail() {
+    for starts_at_last_tiered in [false, true] {
+        let mut life = Life::tiered("3000", starts_at_last_tiered);
+        life.produce(50);
+        let (leader, follower) = life.roles();
+        life.inflict(follower, Harm::Wipe, 100);
+        life.pass(1_000);
+        life.settle();
+        let (local_start, active_base) =
+            life.replica(leader, |it| (it.log.local_start(), it.log.active_base()));
+        assert!(0 < local_start.0 && local_start < active_base);
+        let expected = if starts_at_last_tiered { active_base } else { local_start };
+        assert_eq!(life.replica(follower, |it| (it.log.log_start().0, it.log.local_start())), (0, expected));
+        let state = |it: &Partition| (it.log.epochs().entries()[0], it.log.producers().count(), it.log.end());
+        assert_eq!(life.replica(follower, state), life.replica(leader, state));
+        life.check_all_served_and_offloaded(4_000);
+    }
+}
+
+/// KAFKA-15168 and KAFKA-17020: overlapping segments hid one another, and a follower kept its local segments for ever.
+#[test]
+fn replicas_that_roll_at_different_offsets_serve_and_offload_everything() {
+    let mut life = Life::tiered("1", false);
+    // A follower that is away while `segment.bytes` changes rolls the same batches by the new value.
+    life.produce(4);
+    let (leader, follower) = life.roles();
+    life.inflict(follower, Harm::Stop, 9_000);
+    life.pass(1_000);
+    life.on(|cluster| cluster.audit.store.bucket().faults.outage = Some(StoreError::Unavailable));
+    life.produce(20);
+    life.add(|client| client.set_config(KEPT, "internal.segment.bytes", "650"));
+    life.settle();
+    life.on(|cluster| cluster.audit.store.bucket().faults.outage = None);
+    life.pass(30_000);
+    let bases = |number| life.replica(number, |it| Vec::from_iter(it.log.segments().map(|(base, ..)| base)));
+    assert_ne!(bases(leader), bases(follower));
+    // Each broker leads once.
+    for _ in 0..3 {
+        life.inflict(life.roles().0, Harm::Crash(Crash::Process, 0), 3_000);
+        life.pass(500);
+        life.produce(8);
+        life.settle();
+    }
+    let has_overlap = life.on(|cluster| {
+        let bucket = cluster.audit.store.bucket();
+        let ranges = Vec::from_iter(bucket.objects.values().map(|it| it.segment.base..=it.segment.last));
+        ranges.iter().any(|one| ranges.iter().any(|other| one != other && one.contains(other.start())))
+    });
+    assert!(has_overlap);
+    life.check_all_served_and_offloaded(1_000);
+}
+
+/// KAFKA-16711: the copier's state was stale after the move, and nothing more was deleted.
+#[test]
+fn copying_and_local_retention_go_on_after_a_move_to_another_log_dir() {
+    let mut life = Life::tiered("1", false);
+    life.produce(20);
+    for number in 1..=3 {
+        let to = 1 - life.replica(number, |it| it.dir);
+        life.add(move |client| client.move_to(number as i32, KEPT, to));
+        life.pass(3_000);
+        assert_eq!(life.replica(number, |it| it.dir), to);
+    }
+    life.produce(20);
+    let (leader, _) = life.roles();
+    life.inflict(leader, Harm::Crash(Crash::Process, 0), 100);
+    life.pass(1_000);
+    life.check_all_served_and_offloaded(1_000);
+}
