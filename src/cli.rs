@@ -2,6 +2,7 @@
 //!
 //! Invariant: nothing is read or written here; a wrong command line is a text to print, with exit code 1.
 
+use crate::inspect::remote::RemoteOptions;
 use crate::log::{Format, Level};
 use crate::{cluster, help};
 
@@ -29,6 +30,8 @@ pub enum Command {
         dirs: Vec<String>,
         takes_over: bool,
     },
+    /// Compare the remote store with its metadata.
+    InspectRemote(RemoteOptions),
     Cluster(cluster::Command),
     /// `corelog bench`, with its own arguments.
     Bench(Vec<String>),
@@ -310,6 +313,9 @@ fn check_config(mut args: Args) -> Result<Command, String> {
 }
 
 fn inspect(args: Args) -> Result<Command, String> {
+    if args.as_slice().iter().any(|arg| arg.split('=').next() == Some("--remote")) {
+        return inspect_remote(args);
+    }
     let (mut dirs, mut takes_over) = (Vec::new(), false);
     for arg in args {
         match arg.as_str() {
@@ -323,6 +329,29 @@ fn inspect(args: Args) -> Result<Command, String> {
         0 => Err(help::usage_error("inspect", "DIR is missing")),
         2.. if !takes_over => Err(help::usage_error("inspect", "several directories need --takeover")),
         _ => Ok(Command::Inspect { dirs, takes_over }),
+    }
+}
+
+fn inspect_remote(mut args: Args) -> Result<Command, String> {
+    let (mut file, mut bootstrap_server, mut command_config) = (None, None, None);
+    while let Some(arg) = args.next() {
+        let (option, attached) =
+            arg.split_once('=').map_or((&*arg, None), |(option, value)| (option, Some(value)));
+        let slot = match option {
+            "--remote" => &mut file,
+            "--bootstrap-server" => &mut bootstrap_server,
+            "--command-config" => &mut command_config,
+            "--help" | "-h" => return Ok(Command::Help(help::INSPECT.into())),
+            _ => return Err(help::unexpected("inspect", &arg)),
+        };
+        let value = attached.map(str::to_owned).or_else(|| args.next());
+        *slot = Some(value.ok_or_else(|| format!("corelog: {option} needs a value"))?);
+    }
+    match file.zip(bootstrap_server) {
+        Some((file, bootstrap_server)) => {
+            Ok(Command::InspectRemote(RemoteOptions { file, bootstrap_server, command_config }))
+        }
+        None => Err(help::usage_error("inspect", "--remote needs --bootstrap-server")),
     }
 }
 
@@ -589,7 +618,7 @@ mod tests {
             ("kafka-server-stop.sh --help", "Stop only the node with this node.id"),
             ("kafka-server-start.sh --help", "USAGE: kafka-server-start.sh"),
             ("corelog config --help", "every key is known"),
-            ("corelog inspect --help", "what that would change"),
+            ("corelog inspect --help", "orphaned objects"),
             ("corelog storage --help", "random-uuid"),
             ("corelog storage format --help", "a quorum of this node alone"),
             ("kafka-storage.sh info -h", "log directories are formatted"),

@@ -29,12 +29,25 @@ const PRESETS: [(&str, &str); 12] = [
     ("group.initial.rebalance.delay.ms", "0"),
 ];
 
+/// Added if this key names a folder, so that one setting turns tiered storage on.
+const REMOTE_DIR: &str = "rsm.config.dir";
+const TIERED_PRESETS: [(&str, &str); 6] = [
+    ("remote.log.storage.system.enable", "true"),
+    ("remote.log.storage.manager.class.name", objects::LOCAL_CLASS),
+    ("remote.log.manager.task.interval.ms", "1000"),
+    ("rlmm.config.remote.log.metadata.topic.num.partitions", "1"),
+    ("rlmm.config.remote.log.metadata.topic.replication.factor", "1"),
+    ("rlmm.config.remote.log.metadata.topic.min.isr", "1"),
+];
+
 /// What people may do where a directory cannot be had.
 const ELSEWHERE: &str = "Start in another folder, or name another place: corelog --override log.dirs=PATH";
 
 /// Settings of development mode in a folder, which is not touched.
 pub fn settings(overrides: &[(String, String)], folder: &Path) -> Result<Settings, String> {
-    let mut props: Props = PRESETS.iter().map(|(k, v)| (k.to_string(), v.to_string())).collect();
+    let tiered = TIERED_PRESETS.iter().filter(|_| overrides.iter().any(|(key, _)| key == REMOTE_DIR));
+    let mut props: Props =
+        PRESETS.iter().chain(tiered).map(|(k, v)| (k.to_string(), v.to_string())).collect();
     let check = |props: Props| {
         let mut settings = settings::from_props(props, overrides, None)
             .map_err(|e| settings::located("development mode", &[], &[], overrides, &e))?;

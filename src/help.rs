@@ -11,7 +11,8 @@ Usage: corelog start [-daemon] FILE [OPTIONS]
        corelog start --from-env [FILE] [--save PATH] [OPTIONS]
 
 The log directories must be formatted; see `corelog storage format`. Without a command, `corelog [OPTIONS]`
-starts in development mode: one node on 127.0.0.1:9092 that formats and uses ./data.
+starts in development mode: one node on 127.0.0.1:9092 that formats and uses ./data. There,
+--override rsm.config.dir=FOLDER turns tiered storage on, with FOLDER as the remote store.
 
 Options:
   -daemon               Run in the background, with the output in $LOG_DIR/kafkaServer.out (default: ./logs)
@@ -53,20 +54,25 @@ Exit code: 0 if a node would start and every key is known, 1 if it would not sta
 ";
 
 pub const INSPECT: &str = "\
-Verify the log directories of a stopped node, Corelog's or Kafka's
+Verify the log directories or the remote store of Corelog or Kafka
 
 Usage: corelog inspect DIR
        corelog inspect --takeover DIR...
+       corelog inspect --remote FILE --bootstrap-server HOST:PORT [--command-config FILE]
 
-Reads every batch in DIR, a log directory or one partition's directory, and reports offsets and corruption.
-Nothing is modified.
+Reads every batch in DIR, a stopped node's log directory or one partition's directory, and reports offsets
+and corruption. Nothing is modified.
 
 Options:
-  --takeover  Report whether a node would start on these directories, and what that would change.
-              Pass every directory of log.dirs and metadata.log.dir
+  --takeover                    Report whether a node would start on these directories, and what that would
+                                change. Pass every directory of log.dirs and metadata.log.dir
+  --remote FILE                 List missing and orphaned objects in the remote store that FILE, a broker's
+                                server.properties, describes
+  --bootstrap-server HOST:PORT  The running cluster from which --remote reads __remote_log_metadata
+  --command-config FILE         Client properties for TLS and SASL
 
-Exit code: 0 on success, 1 if DIR is unreadable or a node would not start, 2 if something is corrupt (only
-without --takeover).
+Exit code: 0 on success, 1 if DIR or the store is unreadable or a node would not start, 2 if something is
+corrupt, missing or orphaned (only without --takeover).
 ";
 
 pub const STORAGE: &str = "\

@@ -67,6 +67,7 @@ fn main() -> ExitCode {
         Command::StartFromEnv(args) => container::run(args, start),
         Command::CheckConfig { file, overrides } => config_check::run(&file, &overrides),
         Command::Inspect { dirs, takes_over } => inspect::run(&dirs, takes_over),
+        Command::InspectRemote(options) => inspect::remote::run(&options),
         Command::Cluster(command) => cluster::run(&command),
         Command::Bench(args) => bench::main(&args),
         Command::Stop(wanted) => stop::run(&wanted),

@@ -187,7 +187,7 @@ impl Settings {
         }
     }
 
-    /// The config with its JAAS file, once its SASL settings and TLS stores have proved usable. Formatting needs neither.
+    /// The config with its JAAS file, once its SASL settings, TLS stores and remote store have proved usable. Formatting needs none.
     pub fn secured(&self) -> Result<StaticConfig, String> {
         let mut config = self.config.clone();
         let node = &self.config.node;
@@ -198,6 +198,7 @@ impl Settings {
         config.jaas = jaas?.map(Into::into);
         crate::sasl::check(&config)?;
         shards::Stores::check(&config, self.admin_tls.as_deref())?;
+        objects::Config::read(&config)?;
         Ok(config)
     }
 

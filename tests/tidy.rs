@@ -30,11 +30,12 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("protocol-codegen", &[]),
     ("bodies", &["protocol", "protocol-codegen"]),
     ("storage", &["protocol"]),
+    ("objects", &["protocol", "storage", "metadata"]),
     ("raft", &["protocol"]),
     ("metadata", &["protocol", "security", "raft"]),
     ("coordinator", &["protocol"]),
     ("broker", &["protocol", "security", "storage", "raft", "metadata", "coordinator"]),
-    ("shards", &["protocol", "security", "tls", "storage", "raft", "metadata", "broker"]),
+    ("shards", &["protocol", "security", "tls", "storage", "objects", "raft", "metadata", "broker"]),
     ("tools", &["protocol", "security", "tls", "protocol-codegen", "client", "storage", "metadata"]),
     (
         "corelog",
@@ -45,6 +46,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "mechanisms",
             "client",
             "storage",
+            "objects",
             "raft",
             "metadata",
             "shards",
@@ -114,6 +116,7 @@ const PURE: &[&str] = &[
 const EDGE: &[&str] = &[
     "shards/src",
     "shards/tests",
+    "storage/objects",
     "src",
     "tools",
     "protocol/client",
@@ -462,10 +465,10 @@ fn files_are_touched_only_at_the_edge_and_in_storage_jobs() {
 }
 
 #[test]
-fn async_code_stays_in_the_admin_plane_and_the_glommio_backend() {
+fn async_code_stays_in_the_admin_plane_the_remote_store_and_the_glommio_backend() {
     let mut found = Vec::new();
     for (name, text) in files(".rs") {
-        if under(&name, &["src", "tests", "perf"])
+        if under(&name, &["src", "tests", "perf", "storage/objects"])
             || (name.starts_with("shards/src/") && name.contains("glommio"))
         {
             continue;
@@ -478,7 +481,7 @@ fn async_code_stays_in_the_admin_plane_and_the_glommio_backend() {
             }
         }
     }
-    report("async outside its two places", found);
+    report("async outside its three places", found);
 }
 
 #[test]

@@ -28,6 +28,7 @@ use crate::event_loop::Notify;
 use crate::net::{limits, listeners};
 use crate::node::{Running, run};
 use crate::observer::Observer;
+use crate::remote_store;
 use crate::setup::{Runtime, Seat, Setup, StartError};
 use crate::sys;
 
@@ -70,6 +71,8 @@ pub enum AssembleError {
     Tiered(Vec<String>),
     /// A key store or trust store cannot be used.
     Tls(String),
+    /// The remote store cannot be used.
+    RemoteStore(String),
     /// The machinery does not start.
     Start(StartError),
 }
@@ -84,7 +87,7 @@ impl std::fmt::Display for AssembleError {
                  cluster-wide. To keep them, set remote.log.storage.system.enable=true. Nothing was changed. The topics are {}",
                 topics.join(", ")
             ),
-            Self::Tls(cause) => f.write_str(cause),
+            Self::Tls(cause) | Self::RemoteStore(cause) => f.write_str(cause),
             Self::Start(error) => write!(f, "{error}"),
         }
     }
@@ -164,6 +167,8 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     let shards = layout.shards;
     (setup.shards, setup.pinned, setup.others) = (shards, layout.pinned, layout.others);
     refuse_tiered(&*disk, &parts.config)?;
+    setup.remote_store = remote_store::start(&parts.config, &setup).map_err(AssembleError::RemoteStore)?;
+    let store_metrics = setup.remote_store.as_ref().map(|store| store.metrics());
     let origin = Origin {
         config: parts.config,
         cluster: parts.cluster,
@@ -189,7 +194,7 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
         }
     };
     let running = run(setup, machine).map_err(AssembleError::Start)?;
-    let observer = running.observer(identity, tls);
+    let observer = running.observer(identity, tls, store_metrics);
     Ok((running, observer))
 }
 

@@ -76,6 +76,7 @@ pub struct Parts<M, B> {
     /// Commands of other threads.
     pub inbox: Arc<Inbox>,
     pub tls: Arc<crate::net::stores::Stores>,
+    pub remote_store: Option<Arc<objects::Store>>,
     /// Where the counters are published.
     pub stats: Arc<Stats>,
     /// Who is told of logs and of the node's life.
@@ -95,6 +96,7 @@ pub struct Loop<M, B> {
     pub(crate) channels: Channels,
     pub(crate) jobs: Jobs,
     pub(crate) dialer: Dialer,
+    pub(crate) remote_store: Option<Arc<objects::Store>>,
     pub(crate) notify: Notify,
     pub(crate) quorum: Option<CoreId>,
     pub(crate) events: Vec<Event>,
@@ -102,7 +104,7 @@ pub struct Loop<M, B> {
     pub(crate) now: Now,
     /// Set by the machine's `Stopped`.
     pub(crate) stopped: bool,
-    inbox: Arc<Inbox>,
+    pub(crate) inbox: Arc<Inbox>,
     commands: Vec<Command>,
     ready: Vec<Ready>,
     stats: Arc<Stats>,
@@ -126,6 +128,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             channels: parts.channels,
             jobs: parts.jobs,
             dialer: Dialer::new(Arc::clone(&parts.inbox), parts.tls),
+            remote_store: parts.remote_store,
             notify: parts.notify,
             quorum: parts.quorum,
             events: Vec::new(),
@@ -251,6 +254,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                     self.jobs.came_back();
                     events.extend(done.map(Event::Job));
                 }
+                Command::StoreDone { token, result } => events.push(Event::Store { token, result }),
                 // Nobody may wait for it any more.
                 Command::Pulse(answer) => drop(answer.send(())),
                 Command::Look(look) => {

@@ -10,6 +10,7 @@ use broker::JobResult;
 use broker::messages::ids::{ListenerId, Token};
 use broker::messages::peer::DialError;
 use broker::messages::security::SecurityUpdate;
+use storage::store::StoreResult;
 
 use crate::backend::Bell;
 use crate::net::transport::Transport;
@@ -31,6 +32,8 @@ pub enum Command {
     Evict { spared: Option<ListenerId> },
     /// A job ended, or was cancelled.
     JobDone(Option<JobResult>),
+    /// The remote store has completed a request.
+    StoreDone { token: Token, result: StoreResult },
     /// Say that you turn.
     Pulse(mpsc::Sender<()>),
     /// Tell whoever looks at the node.

@@ -400,6 +400,7 @@ impl<M: Machine, F: Fn(Seat) -> M> Shared<F> {
             channels: post.channels,
             jobs,
             tls: setup.tls.clone(),
+            remote_store: setup.remote_store.clone(),
             inbox: post.inbox,
             stats: post.stats,
             notify: self.notify(),

@@ -28,6 +28,7 @@ mod perform;
 mod quotas;
 mod rates;
 mod reads;
+mod remote_store;
 mod setup;
 mod sockets;
 mod spsc;

@@ -116,9 +116,14 @@ impl Running {
     }
 
     /// Somebody who looks at this node from outside of its cores.
-    pub(crate) fn observer(&self, identity: Arc<Identity>, tls: Arc<Stores>) -> Observer {
+    pub(crate) fn observer(
+        &self,
+        identity: Arc<Identity>,
+        tls: Arc<Stores>,
+        remote_store: Option<Arc<objects::Metrics>>,
+    ) -> Observer {
         let Stopper { inboxes, controls, .. } = self.stopper();
-        Observer { inboxes, controls, stats: self.stats.clone(), identity, tls }
+        Observer { inboxes, controls, stats: self.stats.clone(), identity, tls, remote_store }
     }
 
     /// Takes over new limits of the node's connections.

@@ -42,6 +42,7 @@ pub struct Observer {
     pub(crate) stats: Vec<Arc<Stats>>,
     pub(crate) identity: Arc<Identity>,
     pub(crate) tls: Arc<crate::net::stores::Stores>,
+    pub(crate) remote_store: Option<Arc<objects::Metrics>>,
 }
 
 impl Observer {
@@ -95,6 +96,12 @@ impl Observer {
     #[must_use]
     pub fn admin_tls(&self) -> Option<Arc<crate::ListenerTls>> {
         self.tls.admin()
+    }
+
+    /// `None` if tiered storage is off.
+    #[must_use]
+    pub fn remote_store(&self) -> Option<Arc<objects::Metrics>> {
+        self.remote_store.clone()
     }
 
     /// What each core has published.

@@ -3,6 +3,7 @@
 //! Everything a reply depends on has happened when the machine emits it, so nothing here waits for anything else. What
 //! follows at once from an effect (a written append, an answer from nobody) becomes an event of the next pass.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use broker::machine::Machine;
@@ -11,10 +12,12 @@ use broker::messages::event::Event;
 use broker::messages::ids::{CoreId, Token};
 use broker::messages::log::LogLine;
 use broker::messages::peer::{Peer, PeerError, PeerRequest};
+use storage::store::StoreError;
 
 use crate::backend::Backend;
 use crate::channels::Parcel;
 use crate::event_loop::Loop;
+use crate::inbox::Command;
 use crate::net::{limits, listeners};
 use crate::setup::{Configured, Notice};
 
@@ -81,10 +84,13 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.events.push(Event::CacheChecked { token, cached: cached.collect() });
             }
             Effect::Job { queue: lane, job } => self.jobs.run(lane, job),
-            Effect::Store { token, .. } => {
-                self.events
-                    .push(Event::Store { token, result: Err(storage::store::StoreError::Unavailable) });
-            }
+            Effect::Store { token, request } => match &self.remote_store {
+                Some(store) => {
+                    let inbox = Arc::clone(&self.inbox);
+                    store.submit(*request, move |result| inbox.put(Command::StoreDone { token, result }));
+                }
+                None => self.events.push(Event::Store { token, result: Err(StoreError::Unavailable) }),
+            },
             Effect::Mesh { to, message } if to == self.channels.me() => {
                 self.events.push(Event::Mesh { from: to, message });
             }
@@ -102,6 +108,9 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             Effect::Log(line) => self.tell(Notice::Log(line)),
             Effect::Reconfigure(layers, rates, peers) => {
                 self.dialer.tls.reconfigure(&layers);
+                if let Some(store) = &self.remote_store {
+                    store.set_limits(objects::Limits::read(&layers.settings));
+                }
                 let listeners = Some(listeners::of(&layers.node, &layers.listeners));
                 let configured = Configured { limits: limits::of(&layers, rates, peers), listeners };
                 self.tell(Notice::Configured(Box::new(configured)));

@@ -124,6 +124,8 @@ pub struct Setup {
     pub others: Vec<usize>,
     /// The disk for jobs and for opening files.
     pub disk: Arc<dyn Disk>,
+    /// `None` if tiered storage is off.
+    pub remote_store: Option<Arc<objects::Store>>,
     /// The devices of the log dirs, each of which gets its own file threads.
     pub devices: Vec<u64>,
     /// Who is told of logs and of the node's life. Called on the cores: it must be quick.
@@ -153,6 +155,7 @@ impl Setup {
             pinned: Vec::new(),
             others: Vec::new(),
             disk,
+            remote_store: None,
             devices: Vec::new(),
             notify,
             tuning: Tuning::default(),

@@ -143,6 +143,7 @@ mod tests {
         let (traffic, loop_) = (Vec::new(), shards::Snapshot::default());
         View {
             tls: Vec::new(),
+            remote_store: None,
             facts: Arc::clone(facts),
             listeners: Default::default(),
             state: State::Ready,

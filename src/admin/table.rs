@@ -6,12 +6,14 @@
 //! Each row has one line of doc comment, which is its `# HELP` text and its description in `docs/reference/metrics.md`. Where rows
 //! share a Prometheus name, the first row's text must fit them all.
 
+mod remote_store;
 mod values;
 
 use crate::admin::metric::{
     CORE_TIME, MICROSECONDS, Metric, Value, attribute, gauge, histogram, meter, ratio, timer, total,
 };
 use crate::settings::KAFKA_VERSION;
+use remote_store::{of_store, store_operations};
 use shards::metrics::Histogram;
 use values::{
     all, authentications, authorizer, calls, camel_case, checks, cores, count, delayed, each, errors, groups,
@@ -667,4 +669,32 @@ pub static TABLE: &[Metric] = table! {
     meter("corelog.log:type=Log,name=RepairsPerSec", "logs", |v, out| one(out, sum(v, |core| core.report.faults.repairs)));
     /// Corrupt ranges in this broker's logs that cannot be read.
     gauge("corelog.log:type=Log,name=DamagedRanges", |v, out| one(out, v.partitions.iter().map(|p| p.holes).sum::<u64>())).of_partitions();
+
+    // The remote store.
+    /// Requests to the bucket or folder of tiered storage; every attempt counts.
+    total("corelog.remote:type=Store,operation=*", "requests-total", |v, out| store_operations(v, out, |m| &m.requests));
+    /// Attempts that failed because the store was down, too slow, throttling or denying access.
+    total("corelog.remote:type=Store,operation=*", "errors-total", |v, out| store_operations(v, out, |m| &m.errors));
+    /// Microseconds that these requests took.
+    total("corelog.remote:type=Store,operation=*", "time-us-total", |v, out| store_operations(v, out, |m| &m.time_us));
+    /// Bytes read from and written to the store.
+    total("corelog.remote:type=Store,operation=*", "bytes-total", |v, out| store_operations(v, out, |m| &m.bytes));
+    /// Remote reads that failed because an object is missing or corrupt.
+    total("corelog.remote:type=Store", "bad-objects-total", |v, out| of_store(v, out, |m| &m.bad_objects));
+    /// Remote reads, copies and deletions that were rejected because too many were pending.
+    total("corelog.remote:type=Store", "rejected-total", |v, out| of_store(v, out, |m| &m.rejected));
+    /// Remote reads that are pending.
+    attribute("corelog.remote:type=Store", "pending-reads", |v, out| of_store(v, out, |m| &m.pending_reads));
+    /// Copies and deletions that are pending.
+    attribute("corelog.remote:type=Store", "pending-writes", |v, out| of_store(v, out, |m| &m.pending_writes));
+    /// Remote reads that were served from memory.
+    total("corelog.remote:type=Store", "cache-hits-total", |v, out| of_store(v, out, |m| &m.cache_hits));
+    /// Remote reads that waited for the store.
+    total("corelog.remote:type=Store", "cache-misses-total", |v, out| of_store(v, out, |m| &m.cache_misses));
+    /// Memory of cached remote data, and of downloads and uploads in flight.
+    attribute("corelog.remote:type=Store", "cache-bytes", |v, out| of_store(v, out, |m| &m.cache_bytes));
+    /// Remote reads that got no records because the fetch quota was used up.
+    total("corelog.remote:type=Store", "throttled-reads-total", |v, out| of_store(v, out, |m| &m.throttled_reads));
+    /// Milliseconds that copies waited for the copy quota.
+    total("corelog.remote:type=Store", "copy-throttle-ms-total", |v, out| of_store(v, out, |m| &m.copy_throttle_ms));
 };

@@ -114,6 +114,8 @@ pub struct View {
     pub listeners: Vec<String>,
     /// For each listener with TLS: its name, its failed handshakes, and the days until its certificate expires.
     pub tls: Vec<(String, u64, Option<f64>)>,
+    /// `None` if tiered storage is off.
+    pub remote_store: Option<Arc<objects::Metrics>>,
     pub process: Process,
     /// What was dropped beside the cores: what, why, and how many.
     pub drops: Vec<(&'static str, &'static str, u64)>,
@@ -170,6 +172,7 @@ impl View {
         let mut view = View {
             facts: Arc::clone(facts),
             listeners: observer.listeners(),
+            remote_store: observer.remote_store(),
             tls: observer
                 .tls()
                 .into_iter()

@@ -1,11 +1,12 @@
 //! `corelog inspect DIR`: what lies in a log dir or in a partition's directory, Kafka's or ours, read whole and without changing anything.
 //!
 //! The code that opens logs at a start does it, on a disk that keeps its changes for itself (`overlay`). `takeover` says
-//! of log dirs what a start would do to them.
+//! of log dirs what a start would do to them, and `remote` checks the store of tiered storage.
 //!
 //! Exit code: 0 where all is well, 1 where nothing can be read or a node would not start, 2 where something is damaged.
 
 mod overlay;
+pub mod remote;
 mod takeover;
 
 use crate::log_dirs::LogDirs;

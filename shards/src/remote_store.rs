@@ -1,0 +1,38 @@
+//! Starts the remote store of tiered storage beside the shards: at a low priority, and off their CPUs if there are others.
+
+use std::sync::Arc;
+
+use broker::messages::ids::CoreId;
+use broker::messages::log::{Level, LogLine};
+use metadata::config::static_config::StaticConfig;
+use objects::{Config, Host, Severity, Store};
+
+use crate::setup::Setup;
+use crate::sys;
+
+/// `None` if tiered storage is off.
+pub fn start(config: &StaticConfig, setup: &Setup) -> Result<Option<Arc<Store>>, String> {
+    let Some(config) = Config::read(config)? else { return Ok(None) };
+    let (notify, cpus) = (Arc::clone(&setup.notify), setup.others.clone());
+    let host = Host {
+        disk: Arc::clone(&setup.disk),
+        log: Arc::new(move |severity, message, fields| {
+            let level = match severity {
+                Severity::Error => Level::Error,
+                Severity::Warn => Level::Warn,
+                Severity::Info => Level::Info,
+            };
+            notify(CoreId(0), LogLine::new(level, message, fields).into());
+        }),
+        memory_bytes: crate::memory::available(),
+        cpus_count: if cpus.is_empty() { sys::thread::cpu_count() } else { cpus.len() },
+        on_thread_start: Arc::new(move || {
+            sys::thread::run_in_background();
+            if !cpus.is_empty() {
+                // A CPU that was taken away meanwhile is not worth failing for.
+                let _ = sys::thread::keep_on(&cpus);
+            }
+        }),
+    };
+    Store::start(config, host).map(|store| Some(Arc::new(store)))
+}

@@ -1,0 +1,133 @@
+//! One attempt of each request to a bucket, through `object_store`, and what its errors mean.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::StreamExt;
+use object_store::multipart::{MultipartStore, PartId};
+use object_store::path::Path;
+use object_store::{Attribute, Attributes, Error, GetOptions, ObjectStore, ObjectStoreExt, PutPayload};
+
+use super::{Extent, not_found, too_short};
+use crate::audit::Listing;
+use crate::buffer::Buffer;
+use crate::failure::{Failure, Outcome};
+
+const LIST_PAGE_TIMEOUT: Duration = Duration::from_secs(60);
+
+trait Client: ObjectStore + MultipartStore {}
+
+impl<T: ObjectStore + MultipartStore> Client for T {}
+
+pub struct Bucket {
+    client: Box<dyn Client>,
+    attributes: Attributes,
+}
+
+impl Bucket {
+    pub(super) fn new(client: impl ObjectStore + MultipartStore, storage_class: Option<&str>) -> Self {
+        let attributes = storage_class.map(|class| (Attribute::StorageClass, class.to_owned()));
+        Self { client: Box::new(client), attributes: attributes.into_iter().collect() }
+    }
+
+    pub(super) async fn get(&self, key: &Path, extent: &Extent) -> Outcome<Buffer> {
+        let range = if let Extent::Range(range) = extent { Some(range.clone()) } else { None };
+        let response = self.client.get_opts(key, GetOptions::new().with_range(range)).await;
+        let response = response.map_err(|error| failure(key, &error))?;
+        let range = extent.within(key, response.meta.size)?;
+        let wrong_length = || Failure::unavailable("the response does not have the requested length");
+        if response.range != range {
+            return Err(wrong_length());
+        }
+        let (mut buffer, mut filled) = (Buffer::new((range.end - range.start) as usize), 0);
+        let mut body = response.into_stream();
+        while let Some(piece) = body.next().await {
+            let piece = piece.map_err(|error| failure(key, &error))?;
+            buffer.get_mut(filled..filled + piece.len()).ok_or_else(wrong_length)?.copy_from_slice(&piece);
+            filled += piece.len();
+        }
+        if filled == buffer.len() { Ok(buffer) } else { Err(wrong_length()) }
+    }
+
+    pub(super) async fn size(&self, key: &Path) -> Outcome<u64> {
+        self.client.head(key).await.map(|meta| meta.size).map_err(|error| failure(key, &error))
+    }
+
+    pub(super) async fn put(&self, key: &Path, pieces: &[Bytes]) -> Outcome<()> {
+        let put = self.client.put_opts(key, payload(pieces), self.attributes.clone().into()).await;
+        put.map(drop).map_err(|error| failure(key, &error))
+    }
+
+    pub(super) async fn begin_upload(&self, key: &Path) -> Outcome<String> {
+        let upload = self.client.create_multipart_opts(key, self.attributes.clone().into()).await;
+        upload.map_err(|error| failure(key, &error))
+    }
+
+    pub(super) async fn put_part(
+        &self,
+        key: &Path,
+        upload: &str,
+        number: usize,
+        pieces: &[Bytes],
+    ) -> Outcome<String> {
+        let part = self.client.put_part(key, &upload.to_owned(), number, payload(pieces)).await;
+        part.map(|part| part.content_id).map_err(|error| failure(key, &error))
+    }
+
+    pub(super) async fn complete_upload(&self, key: &Path, upload: &str, tags: &[String]) -> Outcome<()> {
+        let parts = tags.iter().map(|tag| PartId { content_id: tag.clone() }).collect();
+        let completed = self.client.complete_multipart(key, &upload.to_owned(), parts).await;
+        completed.map(drop).map_err(|error| failure(key, &error))
+    }
+
+    pub(super) async fn abort_upload(&self, key: &Path, upload: &str) -> Outcome<()> {
+        self.client.abort_multipart(key, &upload.to_owned()).await.map_err(|error| failure(key, &error))
+    }
+
+    pub(super) async fn delete(&self, key: &Path) -> Outcome<()> {
+        self.client.delete(key).await.map_err(|error| failure(key, &error))
+    }
+
+    pub(super) async fn list(&self, below: &Path) -> Outcome<Listing> {
+        let (mut objects, mut listing) = (self.client.list(Some(below)), Listing::new());
+        loop {
+            let next = tokio::time::timeout(LIST_PAGE_TIMEOUT, objects.next()).await;
+            let Some(object) = next.map_err(|_| Failure::unavailable("no response"))? else {
+                return Ok(listing);
+            };
+            let object = object.map_err(|error| Failure::unavailable(cause(&error)))?;
+            listing.insert(object.location.into(), object.size);
+        }
+    }
+}
+
+fn payload(pieces: &[Bytes]) -> PutPayload {
+    pieces.iter().filter(|piece| !piece.is_empty()).cloned().collect()
+}
+
+fn failure(key: &Path, error: &Error) -> Failure {
+    let cause = cause(error);
+    match error {
+        // A wrong bucket name must not look like lost objects, or like a deletion that succeeded.
+        Error::NotFound { .. }
+            if !["NoSuchBucket", "ContainerNotFound"].iter().any(|it| cause.contains(it)) =>
+        {
+            not_found(key)
+        }
+        _ if cause.contains("416 Range Not Satisfiable") => too_short(key),
+        _ => Failure::unavailable(cause),
+    }
+}
+
+/// The innermost cause. The outer ones have the URL, which may hold a signature.
+pub(super) fn cause(error: &Error) -> String {
+    let mut innermost: &dyn std::error::Error = error;
+    while let Some(source) = innermost.source() {
+        innermost = source;
+    }
+    let text = innermost.to_string();
+    format!(
+        "{:.300}",
+        text.trim_start_matches("Server returned non-2xx status code: ").trim_end_matches(": ")
+    )
+}

@@ -1,0 +1,170 @@
+//! A folder as a store: a key is a path below it.
+//!
+//! Files are written in place, since only the metadata says that a copy is complete.
+//!
+//! Invariants:
+//! - A write returns when the file and its name are durable.
+//! - While the root is missing, as when a volume is not mounted, every request fails as unavailable: none reports a missing object
+//!   or a deletion.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::FileExt;
+use std::path::{Path as FilePath, PathBuf};
+
+use bytes::Bytes;
+use object_store::path::Path;
+
+use super::{Extent, not_found};
+use crate::audit::Listing;
+use crate::buffer::Buffer;
+use crate::failure::{Failure, Outcome, blocking};
+
+#[derive(Clone)]
+pub struct Folder {
+    root: PathBuf,
+    /// As `LocalTieredStorage` does, the start makes the root and empty folders stay. Aiven's plugin does the opposite.
+    keeps_folders: bool,
+}
+
+impl Folder {
+    pub fn shared_with_kafka(root: PathBuf) -> Self {
+        Self { root, keeps_folders: true }
+    }
+
+    pub fn existing(root: PathBuf) -> Self {
+        Self { root, keeps_folders: false }
+    }
+
+    pub fn prepare(&self) -> Result<(), String> {
+        let made = if self.keeps_folders { make_folder(&self.root) } else { Ok(()) };
+        let listed = made.and_then(|()| fs::read_dir(&self.root));
+        listed
+            .map(drop)
+            .map_err(|error| format!("the remote store's folder {}: {error}", self.root.display()))
+    }
+
+    pub(super) async fn get(&self, key: &Path, extent: &Extent) -> Outcome<Buffer> {
+        let (name, extent) = (key.clone(), extent.clone());
+        self.run(key, move |_, path| {
+            let file = File::open(path)?;
+            let range = match extent.within(&name, file.metadata()?.len()) {
+                Ok(range) => range,
+                Err(failure) => return Ok(Err(failure)),
+            };
+            let mut buffer = Buffer::new((range.end - range.start) as usize);
+            file.read_exact_at(&mut buffer, range.start)?;
+            Ok(Ok(buffer))
+        })
+        .await?
+    }
+
+    pub(super) async fn size(&self, key: &Path) -> Outcome<u64> {
+        self.run(key, |_, path| Ok(fs::metadata(path)?.len())).await
+    }
+
+    pub(super) async fn put(&self, key: &Path, pieces: &[Bytes]) -> Outcome<()> {
+        let pieces = pieces.to_vec();
+        self.run(key, move |folder, path| {
+            // Not `NotFound`, which is not retried: a deletion may have removed the empty folder just now.
+            let create = || {
+                fs::metadata(&folder.root)?;
+                make_folder(parent(path))?;
+                write(&File::create(path)?, 0, &pieces)?;
+                File::open(parent(path))?.sync_all()
+            };
+            create().map_err(io::Error::other)
+        })
+        .await
+    }
+
+    pub(super) async fn begin_upload(&self, key: &Path) -> Outcome<String> {
+        self.put(key, &[]).await.map(|()| String::new())
+    }
+
+    pub(super) async fn put_part(&self, key: &Path, position: u64, pieces: &[Bytes]) -> Outcome<()> {
+        let pieces = pieces.to_vec();
+        self.run(key, move |_, path| write(&File::options().write(true).open(path)?, position, &pieces)).await
+    }
+
+    pub(super) async fn delete(&self, key: &Path) -> Outcome<()> {
+        self.run(key, |folder, path| {
+            fs::remove_file(path)?;
+            File::open(parent(path))?.sync_all()?;
+            let mut above =
+                path.ancestors().skip(1).take_while(|it| !folder.keeps_folders && *it != folder.root);
+            // Stops at the first that is not empty.
+            let _ = above.try_for_each(fs::remove_dir);
+            Ok(())
+        })
+        .await
+    }
+
+    pub(super) async fn list(&self, below: &Path) -> Outcome<Listing> {
+        self.run(below, |folder, path| {
+            fs::metadata(&folder.root)?;
+            let (mut listing, mut folders) = (Listing::new(), vec![path.to_owned()]);
+            while let Some(next) = folders.pop() {
+                for entry in unless_gone(fs::read_dir(next))?.into_iter().flatten() {
+                    let entry = entry?;
+                    let (Some(found), path) = (unless_gone(entry.metadata())?, entry.path()) else {
+                        continue;
+                    };
+                    if found.is_dir() {
+                        folders.push(path);
+                    } else if let Ok(key) = path.strip_prefix(&folder.root) {
+                        listing.insert(key.to_string_lossy().into_owned(), found.len());
+                    }
+                }
+            }
+            Ok(listing)
+        })
+        .await
+    }
+
+    async fn run<T: Send + 'static>(
+        &self,
+        key: &Path,
+        work: impl FnOnce(&Self, &FilePath) -> io::Result<T> + Send + 'static,
+    ) -> Outcome<T> {
+        let (folder, key) = (self.clone(), key.clone());
+        blocking(move || {
+            work(&folder, &folder.root.join(key.as_ref())).map_err(|error| match error.kind() {
+                ErrorKind::NotFound if folder.root.is_dir() => not_found(&key),
+                _ => Failure::unavailable(format_args!("{}: {error}", folder.root.display())),
+            })
+        })
+        .await
+    }
+}
+
+fn write(file: &File, mut position: u64, pieces: &[Bytes]) -> io::Result<()> {
+    for piece in pieces {
+        file.write_all_at(piece, position)?;
+        position += piece.len() as u64;
+    }
+    file.sync_data()
+}
+
+/// With the folders above it, durably.
+fn make_folder(path: &FilePath) -> io::Result<()> {
+    if path.is_dir() || parent(path) == path {
+        return Ok(());
+    }
+    make_folder(parent(path))?;
+    match fs::create_dir(path) {
+        Err(error) if !path.is_dir() => Err(error),
+        _ => File::open(parent(path))?.sync_all(),
+    }
+}
+
+fn parent(path: &FilePath) -> &FilePath {
+    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(FilePath::new("."))
+}
+
+fn unless_gone<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}

@@ -1,0 +1,261 @@
+//! Objects by key, in a bucket or a folder. Every request is counted, and retried with back-off until its time is up.
+//!
+//! Knows nothing of segments. A store that denies access is retried like one that is down, since credentials are rotated.
+
+mod bucket;
+pub mod clients;
+mod credentials;
+mod folder;
+mod http;
+
+use std::ops::Range;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use object_store::path::Path;
+use storage::store::StoreError;
+use tokio::time::{sleep, timeout};
+
+use crate::audit::Listing;
+use crate::buffer::Buffer;
+use crate::failure::{Failure, Outcome};
+use crate::monitor::{Monitor, Operation, Severity, add};
+use crate::transform::random;
+use bucket::Bucket;
+pub use folder::Folder;
+
+/// No attempt starts later than this after the first.
+const RETRY_TIME_DEFAULT: Duration = Duration::from_secs(30);
+const BACKOFF_MIN: Duration = Duration::from_millis(50);
+const BACKOFF_MAX: Duration = Duration::from_secs(5);
+/// An attempt may take this long, and the time that its bytes need at the lowest rate.
+const ATTEMPT_TIME_DEFAULT: Duration = Duration::from_secs(15);
+const BYTES_PER_SECOND_MIN: u64 = 256 << 10;
+const SLOW: Duration = Duration::from_secs(5);
+
+pub enum Target {
+    Bucket(Bucket),
+    Folder(Folder),
+}
+
+#[derive(Clone, Copy, Default)]
+pub struct Timeouts {
+    /// For a request with all its retries.
+    pub call: Option<Duration>,
+    pub attempt: Option<Duration>,
+}
+
+#[derive(Clone)]
+pub enum Extent {
+    Range(Range<u64>),
+    Whole { len_max: u64 },
+}
+
+impl Extent {
+    /// The bytes to be read of an object of this size.
+    fn within(&self, key: &Path, size: u64) -> Outcome<Range<u64>> {
+        match self {
+            Self::Range(range) if range.end <= size => Ok(range.clone()),
+            Self::Range(_) => Err(too_short(key)),
+            Self::Whole { len_max } if size <= *len_max => Ok(0..size),
+            Self::Whole { .. } => Err(Failure::corrupt(format_args!("{key} is too large"))),
+        }
+    }
+}
+
+fn too_short(key: &Path) -> Failure {
+    Failure::corrupt(format_args!("{key} is shorter than its manifest or metadata says"))
+}
+
+fn not_found(key: &Path) -> Failure {
+    Failure::new(StoreError::NotFound, format_args!("{key} does not exist"))
+}
+
+pub struct Backend {
+    target: Target,
+    timeouts: Timeouts,
+    monitor: Arc<Monitor>,
+    /// For each operation, whether its last attempt failed.
+    is_failing: [AtomicBool; 3],
+}
+
+/// Calls the method of that name on either target.
+macro_rules! on_target {
+    ($backend:expr, $method:ident($($argument:expr),*)) => {
+        async move {
+            match &$backend.target {
+                Target::Bucket(bucket) => bucket.$method($($argument),*).await,
+                Target::Folder(folder) => folder.$method($($argument),*).await,
+            }
+        }
+    };
+}
+
+impl Backend {
+    pub fn new(target: Target, timeouts: Timeouts, monitor: Arc<Monitor>) -> Self {
+        Self { target, timeouts, monitor, is_failing: Default::default() }
+    }
+
+    pub fn is_folder(&self) -> bool {
+        matches!(self.target, Target::Folder(_))
+    }
+
+    pub async fn get(&self, key: &Path, extent: Extent) -> Outcome<Buffer> {
+        let len = match &extent {
+            Extent::Range(range) if range.is_empty() => return Ok(Buffer::new(0)),
+            Extent::Range(range) => range.end - range.start,
+            Extent::Whole { .. } => 0,
+        };
+        let extent = &extent;
+        let buffer = self.call(Operation::Get, key, len, || on_target!(self, get(key, extent))).await?;
+        add(&self.monitor.metrics.of(Operation::Get).bytes, buffer.len() as u64);
+        Ok(buffer)
+    }
+
+    /// `None` if there is no such object.
+    pub async fn size(&self, key: &Path) -> Outcome<Option<u64>> {
+        match self.call(Operation::Get, key, 0, || on_target!(self, size(key))).await {
+            Err(failure) if failure.error == StoreError::NotFound => Ok(None),
+            size => size.map(Some),
+        }
+    }
+
+    pub async fn put(&self, key: &Path, pieces: &[Bytes]) -> Outcome<()> {
+        self.write(key, pieces, || on_target!(self, put(key, pieces))).await
+    }
+
+    /// Returns the id of a multipart upload.
+    pub async fn begin_upload(&self, key: &Path) -> Outcome<String> {
+        self.write(key, &[], || on_target!(self, begin_upload(key))).await
+    }
+
+    /// `number` counts from 0. Returns the part's tag.
+    pub async fn put_part(
+        &self,
+        key: &Path,
+        upload: &str,
+        number: usize,
+        position: u64,
+        pieces: &[Bytes],
+    ) -> Outcome<String> {
+        let attempt = || async move {
+            match &self.target {
+                Target::Bucket(bucket) => bucket.put_part(key, upload, number, pieces).await,
+                Target::Folder(folder) => {
+                    folder.put_part(key, position, pieces).await.map(|()| String::new())
+                }
+            }
+        };
+        self.write(key, pieces, attempt).await
+    }
+
+    pub async fn complete_upload(&self, key: &Path, upload: &str, tags: &[String]) -> Outcome<()> {
+        let Target::Bucket(bucket) = &self.target else { return Ok(()) };
+        // A store may take long to join the parts, so the attempt gets the time of one more.
+        let joined =
+            self.call(Operation::Put, key, 16 << 20, || bucket.complete_upload(key, upload, tags)).await;
+        joined.map_err(|failure| Failure::unavailable(failure.cause))
+    }
+
+    pub async fn abort_upload(&self, key: &Path, upload: &str) -> Outcome<()> {
+        match &self.target {
+            Target::Bucket(bucket) => {
+                self.call(Operation::Delete, key, 0, || bucket.abort_upload(key, upload)).await
+            }
+            Target::Folder(_) => self.delete(key).await,
+        }
+    }
+
+    /// Succeeds if there is no such object.
+    pub async fn delete(&self, key: &Path) -> Outcome<()> {
+        match self.call(Operation::Delete, key, 0, || on_target!(self, delete(key))).await {
+            Err(failure) if failure.error == StoreError::NotFound => Ok(()),
+            deleted => deleted,
+        }
+    }
+
+    /// Not retried: only a tool lists.
+    pub async fn list(&self, prefix: &str) -> Outcome<Listing> {
+        let folder = prefix.rsplit_once('/').map_or("", |(folder, _)| folder);
+        let folder = &Path::parse(folder).map_err(|_| Failure::unavailable("the prefix is invalid"))?;
+        let mut listing = on_target!(self, list(folder)).await?;
+        listing.retain(|key, _| key.starts_with(prefix));
+        Ok(listing)
+    }
+
+    async fn write<T, F>(&self, key: &Path, pieces: &[Bytes], attempt: impl Fn() -> F) -> Outcome<T>
+    where
+        F: Future<Output = Outcome<T>>,
+    {
+        let len = pieces.iter().map(Bytes::len).sum::<usize>() as u64;
+        // What a write does not find is its bucket or its upload.
+        let written = self
+            .call(Operation::Put, key, len, attempt)
+            .await
+            .map_err(|it| Failure::unavailable(it.cause))?;
+        add(&self.monitor.metrics.of(Operation::Put).bytes, len);
+        Ok(written)
+    }
+
+    async fn call<T, F>(
+        &self,
+        operation: Operation,
+        key: &Path,
+        len: u64,
+        attempt: impl Fn() -> F,
+    ) -> Outcome<T>
+    where
+        F: Future<Output = Outcome<T>>,
+    {
+        let (metrics, is_failing) =
+            (self.monitor.metrics.of(operation), &self.is_failing[operation as usize]);
+        let fields = || vec![("operation", operation.name().to_owned()), ("key", key.to_string())];
+        let (began, mut backoff) = (Instant::now(), BACKOFF_MIN);
+        loop {
+            let (attempt_began, limit) = (Instant::now(), self.attempt_time(began, len));
+            let mut pending = pin!(attempt());
+            let mut outcome = timeout(limit.min(SLOW), &mut pending).await;
+            if outcome.is_err() && limit > SLOW {
+                self.monitor.log(Severity::Warn, "remote store is slow", fields());
+                outcome = timeout(limit - SLOW, &mut pending).await;
+            }
+            add(&metrics.requests, 1);
+            add(&metrics.time_us, attempt_began.elapsed().as_micros() as u64);
+            let failure = match outcome {
+                Err(_) => Failure::unavailable(format_args!("no response within {} ms", limit.as_millis())),
+                Ok(Err(failure)) if failure.error == StoreError::Unavailable => failure,
+                Ok(outcome) => {
+                    if is_failing.swap(false, Ordering::Relaxed) {
+                        self.monitor.log(Severity::Info, "remote store responds again", fields());
+                    }
+                    return outcome;
+                }
+            };
+            add(&metrics.errors, 1);
+            is_failing.store(true, Ordering::Relaxed);
+            let [jitter] = random::<1>()?;
+            let delay = backoff / 2 + backoff * u32::from(jitter) / 512;
+            if began.elapsed() + delay >= self.timeouts.call.unwrap_or(RETRY_TIME_DEFAULT) {
+                return Err(failure);
+            }
+            let mut fields = fields();
+            fields.push(("error", failure.cause.to_string()));
+            self.monitor.log(Severity::Warn, "remote store request failed; retrying", fields);
+            sleep(delay).await;
+            backoff = (backoff * 2).min(BACKOFF_MAX);
+        }
+    }
+
+    fn attempt_time(&self, began: Instant, len: u64) -> Duration {
+        // A file operation cannot be cancelled, and a second one would only block another thread.
+        if self.is_folder() {
+            return Duration::MAX;
+        }
+        let default = ATTEMPT_TIME_DEFAULT + Duration::from_secs(len / BYTES_PER_SECOND_MIN);
+        let left = self.timeouts.call.map_or(Duration::MAX, |call| call.saturating_sub(began.elapsed()));
+        self.timeouts.attempt.unwrap_or(default).min(left)
+    }
+}

@@ -1,0 +1,181 @@
+//! Loads the parts of a remote segment through the cache: its format, its indexes, and its log in blocks.
+//!
+//! A block is the unit of a request to the store: some megabytes of the log as it was on the broker, and a whole number of chunks
+//! if those are compressed or encrypted. Knows nothing of batches.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use storage::names;
+use storage::store::{IndexKind, StoreError, StoredSegment};
+use storage::txn_index::{self, AbortedTxn};
+
+use crate::backend::{Backend, Extent};
+use crate::buffer::Buffer;
+use crate::cache::{Cache, Entry, Part};
+use crate::failure::{Failure, Outcome, blocking};
+use crate::layout::{INDEXES, Layout, MANIFEST, local_suffix};
+use crate::manifest::{MANIFEST_BYTES_MAX, Manifest};
+use crate::transform::{Cipher, Transform};
+
+/// Kafka's default is 10 MiB; a producer snapshot of five million producers fits.
+pub const INDEX_BYTES_MAX: u64 = 256 << 20;
+/// What is reserved for an object of unknown size.
+const SMALL_OBJECT_BYTES: usize = 64 << 10;
+
+/// How one segment is stored.
+pub struct Format {
+    manifest: Manifest,
+    transform: Transform,
+    pub block_size: u32,
+}
+
+impl Format {
+    fn new(manifest: Manifest, transform: Transform, block_size: u32) -> Self {
+        let unit = if transform.is_identity() { 1 } else { manifest.chunk_size };
+        Self { manifest, transform, block_size: unit * (block_size / unit).max(1) }
+    }
+
+    /// The memory that the load of a block needs.
+    pub fn load_bytes(&self, block: u32) -> usize {
+        self.block_len(block) as usize * if self.transform.is_identity() { 1 } else { 2 }
+    }
+
+    fn block_len(&self, block: u32) -> u32 {
+        self.block_size.min(self.manifest.file_size - block * self.block_size)
+    }
+}
+
+pub struct Loader {
+    pub layout: Layout,
+    pub backend: Backend,
+    pub cache: Arc<Cache>,
+    pub block_size: u32,
+}
+
+impl Loader {
+    pub fn format(self: &Arc<Self>, segment: &StoredSegment) -> Entry<Format> {
+        if let Layout::Local = self.layout {
+            let manifest = Manifest::plain(segment.size_bytes);
+            return Entry::Ready(Arc::new(Format::new(manifest, Transform::default(), self.block_size)));
+        }
+        let load = || Arc::clone(self).load_format(segment.clone());
+        self.cache.get((segment.id, Part::Format), SMALL_OBJECT_BYTES, load)
+    }
+
+    /// `block` must start within the segment.
+    pub fn block(
+        self: &Arc<Self>,
+        segment: &StoredSegment,
+        format: &Arc<Format>,
+        block: u32,
+    ) -> Entry<Bytes> {
+        let load = || Arc::clone(self).load_block(segment.clone(), Arc::clone(format), block);
+        self.cache.get((segment.id, Part::Block(block)), format.load_bytes(block), load)
+    }
+
+    pub async fn index(self: &Arc<Self>, segment: &StoredSegment, kind: IndexKind) -> Outcome<Bytes> {
+        let format = self.format(segment).value().await?;
+        let bytes = self.index_bytes(segment, &format, kind);
+        let entry = self.cache.get((segment.id, Part::Index(kind)), bytes, || {
+            let (loader, segment) = (Arc::clone(self), segment.clone());
+            async move {
+                let index = loader.load_index(&segment, &format, kind).await?;
+                let len = index.len();
+                Ok((index, len))
+            }
+        });
+        Ok(Bytes::clone(&*entry.value().await?))
+    }
+
+    pub async fn aborted(self: &Arc<Self>, segment: &StoredSegment) -> Outcome<Arc<[AbortedTxn]>> {
+        let format = self.format(segment).value().await?;
+        let bytes = 2 * self.index_bytes(segment, &format, IndexKind::Transactions);
+        let entry = self.cache.get((segment.id, Part::Aborted), bytes, || {
+            let (loader, segment) = (Arc::clone(self), segment.clone());
+            async move {
+                let index = loader.load_index(&segment, &format, IndexKind::Transactions).await?;
+                let aborted = txn_index::decode(&index, segment.base, segment.last.plus(1))
+                    .ok_or_else(|| Failure::corrupt("the transaction index is invalid"))?;
+                Ok((Arc::<[AbortedTxn]>::from(aborted), index.len()))
+            }
+        });
+        Ok(Arc::clone(&*entry.value().await?))
+    }
+
+    async fn load_format(self: Arc<Self>, segment: StoredSegment) -> Outcome<(Format, usize)> {
+        let key = self.layout.key(&segment, MANIFEST)?;
+        let text = self.backend.get(&key, Extent::Whole { len_max: MANIFEST_BYTES_MAX }).await?;
+        blocking(move || {
+            let manifest = Manifest::parse(&text, segment.size_bytes)?;
+            let cipher = match (&manifest.encryption, &self.layout) {
+                (Some(encryption), Layout::Aiven(aiven)) => Some(Cipher::recover(&aiven.keys, encryption)?),
+                _ => None,
+            };
+            let transform = Transform { is_compressed: manifest.is_compressed, cipher };
+            let bytes = manifest.memory_bytes();
+            Ok((Format::new(manifest, transform, self.block_size), bytes))
+        })
+        .await
+    }
+
+    async fn load_block(
+        self: Arc<Self>,
+        segment: StoredSegment,
+        format: Arc<Format>,
+        block: u32,
+    ) -> Outcome<(Bytes, usize)> {
+        let key = self.layout.key(&segment, names::LOG)?;
+        let (start, len) = (block * format.block_size, format.block_len(block));
+        if format.transform.is_identity() {
+            let range = u64::from(start)..u64::from(start + len);
+            return Ok((self.backend.get(&key, Extent::Range(range)).await?.freeze(), len as usize));
+        }
+        let chunk_size = format.manifest.chunk_size;
+        let (first, end) = (start / chunk_size, (start + len).div_ceil(chunk_size));
+        let origin = format.manifest.stored_position(first);
+        let mut stored =
+            self.backend.get(&key, Extent::Range(origin..format.manifest.stored_position(end))).await?;
+        blocking(move || {
+            let mut out = Buffer::new(len as usize);
+            let at = |chunk| (format.manifest.stored_position(chunk) - origin) as usize;
+            for (chunk, out) in (first..end).zip(out.chunks_mut(chunk_size as usize)) {
+                format.transform.decode(&mut stored[at(chunk)..at(chunk + 1)], out)?;
+            }
+            Ok((out.freeze(), len as usize))
+        })
+        .await
+    }
+
+    /// An estimate, where no manifest gives the size.
+    fn index_bytes(&self, segment: &StoredSegment, format: &Format, kind: IndexKind) -> usize {
+        let range = &format.manifest.indexes[kind as usize];
+        match self.layout {
+            Layout::Local => segment.size_bytes as usize / 256,
+            Layout::Aiven(_) => (range.end - range.start).min(INDEX_BYTES_MAX) as usize,
+        }
+    }
+
+    async fn load_index(&self, segment: &StoredSegment, format: &Format, kind: IndexKind) -> Outcome<Bytes> {
+        if let Layout::Local = self.layout {
+            let key = self.layout.key(segment, local_suffix(kind))?;
+            return match self.backend.get(&key, Extent::Whole { len_max: INDEX_BYTES_MAX }).await {
+                // It is optional, but a segment that is gone must not pass for one without aborted transactions.
+                Err(failure) if failure.error == StoreError::NotFound && kind == IndexKind::Transactions => {
+                    self.backend.get(&self.layout.key(segment, names::LOG)?, Extent::Range(0..1)).await?;
+                    Ok(Bytes::new())
+                }
+                index => Ok(index?.freeze()),
+            };
+        }
+        let range = format.manifest.indexes[kind as usize].clone();
+        if range.end - range.start > INDEX_BYTES_MAX {
+            return Err(Failure::corrupt("the manifest has an invalid index size"));
+        }
+        let mut stored = self.backend.get(&self.layout.key(segment, INDEXES)?, Extent::Range(range)).await?;
+        match &format.transform.cipher {
+            Some(cipher) if !stored.is_empty() => Ok(Bytes::copy_from_slice(cipher.open(&mut stored)?)),
+            _ => Ok(stored.freeze()),
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! What operators see of the store: its metrics, and log messages of which each is written once in ten seconds at most.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use crate::lock;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Severity {
+    Error,
+    Warn,
+    Info,
+}
+
+/// Writes a constant message with its fields.
+pub type Log = Arc<dyn Fn(Severity, &'static str, Vec<(&'static str, String)>) + Send + Sync>;
+
+/// A kind of request to the bucket or folder.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Operation {
+    Get,
+    Put,
+    Delete,
+}
+
+impl Operation {
+    pub const ALL: [Self; 3] = [Self::Get, Self::Put, Self::Delete];
+
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Get => "get",
+            Self::Put => "put",
+            Self::Delete => "delete",
+        }
+    }
+}
+
+#[derive(Default, Debug)]
+pub struct OperationMetrics {
+    /// Every attempt counts.
+    pub requests: AtomicU64,
+    /// Attempts that failed in a way that is retried.
+    pub errors: AtomicU64,
+    pub time_us: AtomicU64,
+    pub bytes: AtomicU64,
+}
+
+#[derive(Default, Debug)]
+pub struct Metrics {
+    operations: [OperationMetrics; 3],
+    /// Requests that failed for a missing or corrupt object.
+    pub bad_objects: AtomicU64,
+    /// Requests that were rejected because too many were pending.
+    pub rejected: AtomicU64,
+    pub pending_reads: AtomicU64,
+    /// Copies and deletions.
+    pub pending_writes: AtomicU64,
+    /// Reads that did not wait for the store.
+    pub cache_hits: AtomicU64,
+    pub cache_misses: AtomicU64,
+    pub cache_bytes: AtomicU64,
+    /// Reads that were rejected by the fetch quota.
+    pub throttled_reads: AtomicU64,
+    pub copy_throttle_ms: AtomicU64,
+}
+
+impl Metrics {
+    #[must_use]
+    pub fn of(&self, operation: Operation) -> &OperationMetrics {
+        &self.operations[operation as usize]
+    }
+}
+
+pub fn add(counter: &AtomicU64, count: u64) {
+    counter.fetch_add(count, Ordering::Relaxed);
+}
+
+pub struct Monitor {
+    pub metrics: Arc<Metrics>,
+    log: Log,
+    /// `key.prefix`, if `key.prefix.mask` is set.
+    masked_prefix: Option<String>,
+    /// When each message was last written, and how often it was suppressed since.
+    written: Mutex<BTreeMap<&'static str, (Option<Instant>, u64)>>,
+}
+
+const REPEAT_INTERVAL: Duration = Duration::from_secs(10);
+
+impl Monitor {
+    pub fn new(log: Log, masked_prefix: Option<String>) -> Self {
+        Self { metrics: Arc::default(), log, masked_prefix, written: Mutex::default() }
+    }
+
+    pub fn log(&self, severity: Severity, message: &'static str, mut fields: Vec<(&'static str, String)>) {
+        let suppressed = {
+            let mut written = lock(&self.written);
+            let (at, suppressed) = written.entry(message).or_default();
+            if at.is_some_and(|at| at.elapsed() < REPEAT_INTERVAL) {
+                *suppressed += 1;
+                return;
+            }
+            *at = Some(Instant::now());
+            std::mem::take(suppressed)
+        };
+        if let Some(prefix) = &self.masked_prefix {
+            for (_, value) in fields.iter_mut().filter(|(name, _)| matches!(*name, "key" | "error")) {
+                *value = value.replace(prefix, "<prefix>/");
+            }
+        }
+        if suppressed > 0 {
+            fields.push(("suppressed", suppressed.to_string()));
+        }
+        (self.log)(severity, message, fields);
+    }
+}

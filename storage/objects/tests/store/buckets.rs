@@ -1,0 +1,77 @@
+//! The clients of the three clouds against the mock: their settings, credentials and multipart uploads.
+
+use std::fs;
+
+use storage::store::StoreRequest;
+
+use crate::mock::{Fault, Mock};
+use crate::rig::{MIB, Rig, SECRET, Scratch, Segment, aiven, s3, wait_until};
+
+#[test]
+fn google_and_azure_round_trip() {
+    let (small, large) = (Segment::new(0, 1000, 100), Segment::new(0, 9 * MIB, 100_000));
+    let google = aiven("gcs.GcsStorage") + ".storage.gcs.bucket.name=bucket\n.storage.gcs.endpoint.url=URL\n";
+    let azure = aiven("azure.AzureBlobStorage") + ".storage.azure.container.name=bucket\n";
+    let account = r#"{"private_key":"","private_key_id":"","client_email":"","disable_oauth":true}"#;
+    for (settings, segment, expected) in [
+        (format!("{google}.storage.gcs.credentials.default=false"), &large, "partNumber=2"),
+        (format!("{google}.storage.gcs.credentials.json={account}"), &small, "PUT /bucket/"),
+        (
+            format!(
+                "{azure}.storage.azure.connection.string=AccountName=me;AccountKey=a2V5cw==;BlobEndpoint=URL/me;"
+            ),
+            &large,
+            "authorization: SharedKey me:",
+        ),
+        (
+            format!("{azure}.storage.azure.endpoint.url=URL\n.storage.azure.sas.token=sv=1&sig={SECRET}"),
+            &small,
+            SECRET,
+        ),
+    ] {
+        let mock = Mock::start();
+        let rig = Rig::new(
+            &(settings.replace("URL", &format!("http://127.0.0.1:{}", mock.port)) + "\n.key.prefix=a/b"),
+        );
+        mock.state().faults =
+            [Some(Fault::Status(403, "AuthenticationFailed")), Some(Fault::LoseResponse)].into();
+        rig.round_trip(segment);
+        assert!(mock.count(&[expected]) > 0 && !rig.log().contains(SECRET), "{settings}");
+    }
+}
+
+#[test]
+fn s3_uploads_have_the_storage_class_and_rotated_credentials() {
+    let (mock, folder, segment) = (Mock::start(), Scratch::new(), Segment::new(0, 1000, 100));
+    let file = folder.0.join("credentials");
+    fs::write(&file, "aws.access.key.id=first\naws.secret.access.key=1\n").unwrap();
+    let rig = Rig::new(&format!(
+        "{}.storage.aws.access.key.id=\n.storage.aws.secret.access.key=\n.storage.aws.credentials.file={}\n\
+         .storage.s3.storage.class=STANDARD_IA",
+        s3(mock.port),
+        file.display()
+    ));
+    rig.copy(&segment);
+    assert_eq!(
+        mock.count(&["PUT /bucket/orders-", "Credential=first/", "x-amz-storage-class: STANDARD_IA"]),
+        3
+    );
+    let rotated = ["access.key.id=second", "secret.access.key=2", "session.token=token"];
+    fs::write(&file, rotated.map(|line| format!("rsm.config.storage.aws.{line}\n")).concat()).unwrap();
+    wait_until("the new keys are used", || {
+        std::thread::sleep(std::time::Duration::from_millis(100));
+        rig.call(StoreRequest::Delete(segment.stored.clone())).unwrap();
+        mock.count(&["Credential=second/", "x-amz-security-token: token"]) > 0
+    });
+}
+
+#[test]
+fn unknown_certificate_is_rejected_unless_the_check_is_off() {
+    let (mock, segment) = (Mock::with_tls(), Segment::new(0, 100_000, 1000));
+    let settings = s3(mock.port).replace("http://", "https://");
+    let rig = Rig::new(&settings);
+    let _copy = rig.submit(segment.copy());
+    wait_until("the handshake fails", || rig.log().contains("UnknownIssuer"));
+    assert_eq!(mock.count(&[]), 0);
+    Rig::new(&(settings + ".storage.aws.certificate.check.enabled=false")).round_trip(&segment);
+}

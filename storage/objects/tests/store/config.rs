@@ -1,0 +1,62 @@
+//! Settings that stop the start. No request is sent.
+
+use storage::store::{StoreError, StoreRequest, StoreResponse};
+
+use crate::rig::{Rig, SECRET, Scratch, Segment, aiven, aiven_folder, config, data, encrypted, read, s3};
+
+#[test]
+fn setting_that_cannot_be_honoured_is_named() {
+    let swapped =
+        format!("{}.encryption.key.pairs.k1.private.key.file={}", encrypted(), data("public.pem").display());
+    let azure = aiven("azure.AzureBlobStorage")
+        + ".storage.azure.container.name=c\n.storage.azure.endpoint.url=http://127.0.0.1:1\n";
+    let google = aiven("gcs.GcsStorage")
+        + ".storage.gcs.bucket.name=b\n.storage.gcs.endpoint.url=http://127.0.0.1:1\n";
+    for (change, expected) in [
+        (
+            "remote.log.storage.manager.class.name=com.example.Hdfs",
+            "class.name: com.example.Hdfs cannot be loaded",
+        ),
+        ("remote.log.storage.manager.impl.prefix=other.", "other.chunk.size: must be set"),
+        (".storage.backend.class=com.example.Tape", "backend.class: com.example.Tape cannot be loaded"),
+        (".segment.format=iceberg", "rsm.config.segment.format"),
+        (".storage.proxy.host=localhost", "rsm.config.storage.proxy.host"),
+        (".chunk.size=0", "rsm.config.chunk.size: must be a number from 1"),
+        (".key.prefix=a//b", "rsm.config.key.prefix"),
+        (".compression.enabled=yes", "must be true or false"),
+        (".compression.heuristic.enabled=true", "needs compression.enabled"),
+        (".custom.metadata.fields.include=SIZE", "may list REMOTE_SIZE"),
+        (".encryption.enabled=true\n.encryption.key.pair.id=k", "must be one of encryption.key.pairs"),
+        (&swapped, "k1.private.key.file: must hold an RSA key"),
+        (".storage.s3.bucket.name=a b", "rsm.config.storage.s3.bucket.name"),
+        (".storage.s3.endpoint.url=127.0.0.1:1", "must be a URL"),
+        (".storage.s3.endpoint.url=http://127.0.0.1:99999", "must be a URL"),
+        (&format!(".storage.s3.endpoint.url=http://me:{SECRET}@127.0.0.1:1"), "must be a URL"),
+        (".storage.s3.multipart.upload.part.size=1000", "must be a number from 5242880"),
+        (".storage.aws.access.key.id=", "must be set together"),
+        (&format!(".storage.aws.session.token={SECRET} ä"), "session.token: must be printable ASCII"),
+        (".storage.aws.credentials.provider.class=com.example.Vault", "set only one of"),
+        (&format!("{azure}.storage.azure.account.key={SECRET}"), "the account key"),
+        (&format!("{azure}.storage.azure.connection.string=AccountKey={SECRET}"), "AccountName: must be set"),
+        (&format!("{google}.storage.gcs.credentials.json=\"{SECRET}\""), "are not Google's JSON"),
+        (&google, "set exactly one of"),
+    ] {
+        let error = config(&(s3(1) + change)).err().unwrap_or_else(|| panic!("{change} is accepted"));
+        assert!(error.contains(expected) && !error.contains(SECRET), "{change}: {error}");
+    }
+}
+
+#[test]
+fn folder_of_the_plugin_must_exist() {
+    let settings = aiven_folder(&Scratch::new());
+    assert!(Rig::start(&settings).is_err_and(|error| error.contains("No such file or directory")));
+}
+
+#[test]
+fn no_op_class_stores_nothing() {
+    let class = "org.apache.kafka.server.log.remote.storage.NoOpRemoteStorageManager";
+    let rig = Rig::new(&format!("remote.log.storage.manager.class.name={class}"));
+    let stored = rig.copy(&Segment::new(0, 1, 1));
+    assert_eq!(rig.records(read(&stored, stored.base, 1)), Err(StoreError::NotFound));
+    assert_eq!(rig.call(StoreRequest::Delete(stored)), Ok(StoreResponse::Deleted));
+}

@@ -1,0 +1,127 @@
+//! The cache, read-ahead and the fetch quota.
+
+use std::sync::atomic::Ordering::Relaxed;
+
+use bytes::Bytes;
+use objects::Limits;
+use protocol::Offset;
+use storage::store::{SegmentRead, StoreError, StoreRequest, StoreResponse};
+
+use crate::mock::Mock;
+use crate::rig::{DEADLINE, MIB, Rig, Scratch, Segment, local, read, s3, wait_until};
+
+#[test]
+fn concurrent_reads_share_a_request_which_finishes_into_the_cache() {
+    let (mock, segment) = (Mock::start(), Segment::new(0, 100_000, 1000));
+    let rig = Rig::new(&s3(mock.port));
+    let stored = rig.copy(&segment);
+    mock.state().is_paused = true;
+    // The fetches of these have timed out.
+    for offset in 0..20 {
+        drop(rig.submit(StoreRequest::Read(read(&stored, Offset(offset), 1))));
+    }
+    wait_until("a request arrives", || mock.count(&["GET "]) > 0);
+    mock.state().is_paused = false;
+    wait_until("all reads end", || rig.store.metrics().pending_reads.load(Relaxed) == 0);
+    assert!(rig.log_of(&stored) == segment.log);
+    assert_eq!([".rsm-manifest", ".log", ".indexes"].map(|suffix| mock.count(&["GET ", suffix])), [1, 1, 0]);
+}
+
+#[test]
+fn partitions_are_read_in_parallel_and_pending_reads_are_bounded() {
+    let mock = Mock::start();
+    let rig = Rig::new(&s3(mock.port));
+    let stored = [0, 1, 2, 3].map(|partition| {
+        let mut segment = Segment::new(0, 100, 10);
+        segment.stored.partition.0 = partition;
+        rig.copy(&segment)
+    });
+    mock.state().is_paused = true;
+    let submit = |segment| rig.submit(StoreRequest::Read(read(segment, Offset(0), 1)));
+    let pending: Vec<_> = stored.iter().cycle().take(1024).map(submit).collect();
+    wait_until("all four are requested", || mock.count(&["GET "]) == 4);
+    assert_eq!(submit(&stored[0]).try_recv(), Ok(Err(StoreError::Throttled)));
+    mock.state().is_paused = false;
+    assert!(pending.iter().all(|result| result.recv_timeout(DEADLINE).unwrap().is_ok()));
+}
+
+#[test]
+fn sequential_reader_gets_read_ahead_into_the_next_segment() {
+    let mock = Mock::start();
+    let rig = Rig::new(&s3(mock.port));
+    let first = Segment::new(0, 5 * MIB / 2, 20_000);
+    let second = Segment::new(first.stored.last.0 + 1, MIB / 2, 20_000);
+    let (stored, following) = (rig.copy(&first), vec![rig.copy(&second)]);
+    let read_at =
+        |offset| rig.records(SegmentRead { following: following.clone(), ..read(&stored, offset, 100_000) });
+    let (_, next) = read_at(Offset(0)).unwrap();
+    assert_eq!(mock.count(&["GET ", ".log"]), 1, "one read alone gets none");
+    let (_, mut next) = read_at(next).unwrap();
+    wait_until("all blocks are requested", || mock.count(&["GET ", ".log"]) == 4);
+    while next <= stored.last {
+        next = read_at(next).unwrap().1;
+    }
+    assert!(rig.log_of(&following[0]) == second.log);
+    assert_eq!([".rsm-manifest", ".log", ".indexes"].map(|suffix| mock.count(&["GET ", suffix])), [2, 4, 0]);
+    assert!(
+        rig.store.metrics().cache_bytes.load(Relaxed) < MIB as u64,
+        "blocks behind the reader are evicted"
+    );
+}
+
+#[test]
+fn many_readers_stay_within_the_cache() {
+    let (folder, segment) = (Scratch::new(), Segment::new(0, 12 * MIB, 100_000));
+    let rig = Rig::new(&(local(&folder) + ".fetch.chunk.cache.size=8388608"));
+    let (stored, metrics) = (rig.copy(&segment), rig.store.metrics());
+    std::thread::scope(|scope| {
+        for start in (0..stored.last.0).step_by(10) {
+            let (rig, segment, stored, metrics) = (&rig, &segment, &stored, &metrics);
+            scope.spawn(move || {
+                let mut offset = Offset(start);
+                while offset <= stored.last {
+                    let (batches, next) = rig.records(read(stored, offset, MIB)).unwrap();
+                    assert!(batches == segment.log[segment.position_of(offset)..segment.position_of(next)]);
+                    assert!(metrics.cache_bytes.load(Relaxed) <= 8 << 20);
+                    offset = next;
+                }
+            });
+        }
+    });
+}
+
+#[test]
+fn read_stops_at_its_end_offset_and_crosses_gaps() {
+    let (folder, whole) = (Scratch::new(), Segment::new(100, 400, 8));
+    let rig = Rig::new(&local(&folder));
+    // Compaction has left 102-103 and 106-107 of 100-109.
+    let kept = [102, 106].map(|offset| whole.batch_of(Offset(offset)).0);
+    let mut stored = whole.stored.clone();
+    stored.size_bytes = kept.concat().len() as u32;
+    let stored = rig.copy(&Segment::of(stored, kept.concat().into(), whole.indexes.clone()));
+    let check = |offset, end, batches: &[Bytes], next| {
+        let result = rig.records(SegmentRead { end: Offset(end), ..read(&stored, Offset(offset), MIB) });
+        assert_eq!(result, Ok((batches.concat().into(), Offset(next))), "{offset} to {end}");
+    };
+    check(100, 200, &kept, 108);
+    check(104, 200, &kept[1..], 108);
+    check(108, 200, &[], 110);
+    check(100, 107, &kept[..1], 104);
+    check(102, 103, &[], 102);
+}
+
+#[test]
+fn fetch_quota_rejects_reads_until_it_is_raised() {
+    let (folder, segment) = (Scratch::new(), Segment::new(0, 100_000, 1000));
+    let rig = Rig::new(&(local(&folder) + "remote.log.manager.fetch.max.bytes.per.second=1"));
+    let stored = rig.copy(&segment);
+    let fetch = || rig.records(read(&stored, Offset(0), MIB)).map(|(batches, _)| batches.len());
+    assert_eq!([fetch(), fetch()], [Ok(segment.log.len()), Err(StoreError::Throttled)]);
+    assert!(matches!(rig.call(StoreRequest::Aborted(stored.clone())), Ok(StoreResponse::Aborted(_))));
+    rig.store.set_limits(Limits {
+        copy_bytes_per_second: 1,
+        fetch_bytes_per_second: 1 << 30,
+        copies_count: 1,
+    });
+    wait_until("the new quota holds", || fetch().is_ok());
+}
