@@ -34,5 +34,6 @@ pub mod share;
 pub mod side_by_side;
 pub mod sys;
 pub mod template;
+pub mod tiered;
 pub mod transactions;
 pub mod work;

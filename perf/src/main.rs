@@ -18,7 +18,7 @@ use perf::servers::{self, Server};
 use perf::sys::Cpus;
 use perf::transactions;
 use perf::work::{self, Shape, Work};
-use perf::{growth, idle, recovery, runtimes, scrape, security, share};
+use perf::{growth, idle, recovery, runtimes, scrape, security, share, tiered};
 
 const HELP: &str = "\
 perf headline [--quick] [--only ROW,...] [--render] [--servers bare,corelog,kafka] [--rounds N] [--seconds S]
@@ -56,6 +56,10 @@ perf share [--quick] [--servers corelog,kafka] [--rounds N] [--seconds S] [--war
                   [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
         share groups: records acknowledged a second by 1 and by 100 consumers of one partition, the time from produce to
         delivery, and the memory of an idle share-partition; --quick is a trial
+perf tiered [--quick] [--servers corelog,kafka] [--rounds N] [--seconds S] [--warm-seconds S] [--no-tuning]
+                  [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
+        tiered storage: a catch-up from the remote tier, with and without latency of the store; small produces beside
+        copies and remote reads; memory; a new replica; --quick is a trial
 perf compaction [--quick] [--servers corelog,kafka] [--mib N] [--seconds S] [--binary FILE] [--dir DIR] [--no-preheat]
                   [--warm-seconds S] [--no-tuning] [--no-save] [--note TEXT]
         what a core compacts in a second, and what small produces feel meanwhile
@@ -118,6 +122,7 @@ fn main() -> ExitCode {
             "transactions" => small_transactions(&options),
             "groups" => groups(&options),
             "share" => share(&options),
+            "tiered" => tiered(&options),
             "compaction" => compaction(&options),
             "bare" => bare(&options),
             _ => load(&options),
@@ -373,6 +378,20 @@ fn groups(options: &Options<'_>) -> io::Result<()> {
         starts: if is_quick { 1 } else { 3 },
     };
     options.conclude(&run.setup, groups::compare(&run))
+}
+
+fn tiered(options: &Options<'_>) -> io::Result<()> {
+    let is_quick = options.has("--quick");
+    let run = tiered::Run {
+        setup: options.setup()?,
+        baseline: options.baseline(if is_quick { 1.0 } else { 50.0 })?,
+        rounds: options.positive("--rounds", if is_quick { 1 } else { 3 })?,
+        seconds: options.positive("--seconds", if is_quick { 0.5 } else { 1.5 })?,
+        segment_size: if is_quick { 4 << 20 } else { 32 << 20 },
+        segments_count: if is_quick { 3 } else { 8 },
+        metadata_segments_count: if is_quick { 20_000 } else { 1_000_000 },
+    };
+    options.conclude(&run.setup, tiered::compare(&run))
 }
 
 fn share(options: &Options<'_>) -> io::Result<()> {

@@ -143,7 +143,7 @@ impl Drop for Cluster {
 }
 
 /// Who leads each partition, if a broker says that all have a leader and at least so many replicas in sync.
-fn leaders(at: SocketAddr, topic: &Topic, isr_min: usize) -> Option<Vec<usize>> {
+pub(crate) fn leaders(at: SocketAddr, topic: &Topic, isr_min: usize) -> Option<Vec<usize>> {
     let mut connection = connect(at).ok()?;
     let metadata = connection.metadata(Some(&[&topic.name])).ok()?;
     let rows = &metadata.topics.first()?.partitions;
@@ -156,7 +156,7 @@ fn leaders(at: SocketAddr, topic: &Topic, isr_min: usize) -> Option<Vec<usize>> 
 }
 
 /// Tries something again and again.
-fn until<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> io::Result<T> {
+pub(crate) fn until<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> io::Result<T> {
     let deadline = clock::now() + PATIENCE;
     while clock::now() < deadline {
         if let Some(found) = attempt() {

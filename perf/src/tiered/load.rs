@@ -1,0 +1,243 @@
+//! Tiered topics, a consumer that catches up on one, and small produces beside that.
+
+use std::fs::File;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use protocol::Timestamp;
+use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use storage::batch::Place;
+
+use super::Run;
+use crate::clock::{self, SECOND};
+use crate::cluster::until;
+use crate::outcome::Outcome;
+use crate::produce::{self, Producing, Until};
+use crate::servers::Running;
+use crate::sys;
+use crate::template::{Batch, FETCH_VERSION, Topic};
+use crate::work::{self, TOPIC, connect};
+
+pub const PARTITIONS_COUNT: i32 = 4;
+pub const BATCH_SIZE: usize = 16 << 10;
+/// The defaults of Kafka's consumer.
+const PARTITION_FETCH_BYTES: i32 = 1 << 20;
+const FETCH_BYTES: i32 = 50 << 20;
+pub const PRODUCES_PER_SECOND: f64 = 1000.0;
+/// Of the reader beside small produces, so that both brokers do the same work.
+pub const READ_BYTES_PER_SECOND: f64 = 100e6;
+/// Segments for each partition that are copied beside small produces.
+const BACKLOG_SEGMENTS_COUNT: usize = 2;
+const STALL_MAX: u64 = 30 * SECOND;
+
+pub const EARLIEST_LOCAL: Timestamp = Timestamp(-4);
+pub const LATEST_TIERED: Timestamp = Timestamp(-5);
+
+/// A topic whose partitions have their records below `remote_end` in the remote tier alone.
+pub struct Tiered {
+    pub topic: Topic,
+    pub remote_end: i64,
+}
+
+/// Small produces on a quiet broker, and beside copies and a remote reader.
+pub struct Beside {
+    pub quiet: Outcome,
+    pub busy: Outcome,
+    pub read_bytes_per_second: f64,
+    pub copied_bytes: f64,
+}
+
+fn batch() -> Batch {
+    Batch::of_size(BATCH_SIZE)
+}
+
+pub fn create_topic(at: SocketAddr, partitions: i32, configs: &[(&str, &str)]) -> io::Result<Topic> {
+    let (mut connection, name) = (connect(at)?, format!("tiered-{}", clock::now()));
+    let id = connection.create_topic(&name, partitions, 1, configs).map_err(io::Error::other)?;
+    Ok(Topic { name, id, partitions })
+}
+
+/// Produces this many batches to each partition. Returns the end offset.
+pub fn fill(at: SocketAddr, topic: &Topic, batch: Batch, count: usize) -> io::Result<i64> {
+    work::wait_for_end(&mut connect(at)?, topic, 0)?;
+    let end = count as i64 * i64::from(batch.record_count());
+    produce::run(&Producing {
+        at: at.into(),
+        topic: topic.clone(),
+        batch,
+        connections: topic.partitions as usize,
+        in_flight: 4,
+        producers: Vec::new(),
+        rate: None,
+        until: Until::Count(count as u64),
+    })?;
+    work::wait_for_end(&mut connect(at)?, topic, end).map(|()| end)
+}
+
+/// The result of ListOffsets for each partition.
+pub fn offsets(at: SocketAddr, topic: &Topic, timestamp: Timestamp) -> Option<Vec<i64>> {
+    let mut connection = connect(at).ok()?;
+    (0..topic.partitions)
+        .map(|partition| Some(connection.list_offset(&topic.name, partition, timestamp).ok()?.0.0))
+        .collect()
+}
+
+/// Waits until ListOffsets gives at least `offset` for all partitions.
+pub fn wait_for(at: SocketAddr, topic: &Topic, timestamp: Timestamp, offset: i64) -> io::Result<()> {
+    until(&format!("ListOffsets {} of {} reaches {offset}", timestamp.0, topic.name), || {
+        std::thread::sleep(Duration::from_millis(20));
+        offsets(at, topic, timestamp)?.iter().all(|found| *found >= offset).then_some(())
+    })
+}
+
+impl Tiered {
+    /// A topic that keeps less than a segment on the broker.
+    pub fn create(run: &Run, at: SocketAddr, partitions: i32) -> io::Result<Topic> {
+        let (segment_size, local_size) = (run.segment_size.to_string(), (run.segment_size / 2).to_string());
+        let configs = [
+            ("remote.storage.enable", "true"),
+            ("segment.bytes", segment_size.as_str()),
+            ("local.retention.bytes", local_size.as_str()),
+        ];
+        create_topic(at, partitions, &configs)
+    }
+
+    /// Writes this many segments and three quarters of one more to each partition, and waits until only those are local.
+    pub fn fill(run: &Run, at: SocketAddr, topic: Topic, segments_count: usize) -> io::Result<Self> {
+        let per_segment = run.segment_size / BATCH_SIZE;
+        fill(at, &topic, batch(), segments_count * per_segment + per_segment * 3 / 4)?;
+        let remote_end = (segments_count * per_segment) as i64 * i64::from(batch().record_count());
+        wait_for(at, &topic, EARLIEST_LOCAL, remote_end)?;
+        Ok(Self { topic, remote_end })
+    }
+
+    /// Reads all that is remote as one consumer does, one Fetch at a time, and checks that no offset is left out. `pace` gets the
+    /// bytes so far after each response, and returns whether to go on.
+    pub fn catch_up(&self, at: SocketAddr, mut pace: impl FnMut(u64) -> bool) -> io::Result<Outcome> {
+        let mut connection = connect(at)?;
+        let mut next = vec![0_i64; self.topic.partitions as usize];
+        let (mut outcome, began) = (Outcome::default(), clock::now());
+        let mut progressed_at = began;
+        while next.iter().any(|offset| *offset < self.remote_end) && pace(outcome.bytes) {
+            let behind = (0..).zip(&next).filter(|(_, offset)| **offset < self.remote_end);
+            let partitions = behind.map(|(partition, &fetch_offset)| FetchPartition {
+                partition,
+                fetch_offset,
+                partition_max_bytes: PARTITION_FETCH_BYTES,
+                ..FetchPartition::default()
+            });
+            let request = FetchRequest {
+                max_wait_ms: 500,
+                min_bytes: 1,
+                max_bytes: FETCH_BYTES,
+                session_epoch: -1,
+                topics: vec![FetchTopic {
+                    topic_id: self.topic.id,
+                    partitions: partitions.collect(),
+                    ..Default::default()
+                }],
+                ..FetchRequest::default()
+            };
+            let (sent_at, mut bytes) = (clock::now(), 0);
+            let response = connection.call(&request, FETCH_VERSION).map_err(io::Error::other)?;
+            for row in response.responses.iter().flat_map(|topic| &topic.partitions) {
+                if row.error_code != 0 {
+                    return Err(io::Error::other(format!(
+                        "a remote fetch failed with error {}",
+                        row.error_code
+                    )));
+                }
+                let (next, mut records) =
+                    (&mut next[row.partition_index as usize], row.records.as_deref().unwrap_or_default());
+                while let Ok(place) = Place::parse(records)
+                    && let Some(rest) = records.get(place.size as usize..)
+                {
+                    if place.base.0 != *next {
+                        return Err(io::Error::other(format!(
+                            "got offset {} in place of {next}",
+                            place.base
+                        )));
+                    }
+                    (*next, records, bytes) = (place.last.0 + 1, rest, bytes + u64::from(place.size));
+                }
+            }
+            let now = clock::now();
+            outcome.count(0, bytes, now - sent_at);
+            if bytes > 0 {
+                progressed_at = now;
+            } else if now - progressed_at > STALL_MAX {
+                return Err(io::Error::other("remote fetches return no records"));
+            }
+        }
+        outcome.elapsed = clock::now() - began;
+        Ok(outcome)
+    }
+
+    /// Catches up again and again at a fixed rate. Returns the rate that it got.
+    fn read_until(&self, at: SocketAddr, is_over: &AtomicBool) -> io::Result<f64> {
+        sys::never_preempt()?;
+        let (began, mut total) = (clock::now(), 0_u64);
+        while !is_over.load(Ordering::Relaxed) {
+            let pace = |bytes: u64| {
+                let ahead = (total + bytes) as f64 / READ_BYTES_PER_SECOND - clock::seconds_since(began);
+                std::thread::sleep(Duration::from_secs_f64(ahead.max(0.0)));
+                !is_over.load(Ordering::Relaxed)
+            };
+            total += self.catch_up(at, pace)?.bytes;
+        }
+        Ok(total as f64 / clock::seconds_since(began))
+    }
+
+    pub fn beside(&self, run: &Run, broker: &Running, seconds: f64) -> io::Result<Beside> {
+        let at = broker.at;
+        let backlog = backlog(run, at)?;
+        sys::sync_filesystem(&File::open(broker.data())?)?;
+        let counted = (seconds * SECOND as f64) as u64;
+        let mut connection = connect(at)?;
+        let mut small = Producing {
+            at: at.into(),
+            topic: work::create_topic(&mut connection, "small", PARTITIONS_COUNT)?,
+            batch: Batch::new(1, 100),
+            connections: PARTITIONS_COUNT as usize,
+            in_flight: 5,
+            producers: Vec::new(),
+            rate: Some(PRODUCES_PER_SECOND),
+            until: Until::Time { warm: counted / 8, counted },
+        };
+        let quiet = produce::run(&small)?;
+        small.until = Until::Time { warm: counted / 30, counted };
+        start_copying(at, &backlog)?;
+        let is_over = AtomicBool::new(false);
+        let (busy, read) = std::thread::scope(|scope| {
+            let reader = scope.spawn(|| self.read_until(at, &is_over));
+            let busy = produce::run(&small);
+            is_over.store(true, Ordering::Relaxed);
+            (busy, reader.join().expect("the reader does not panic"))
+        });
+        let copied: i64 =
+            offsets(at, &backlog, LATEST_TIERED).unwrap_or_default().iter().map(|last| last + 1).sum();
+        let copied_bytes = copied as f64 / f64::from(batch().record_count()) * BATCH_SIZE as f64;
+        wait_until_copied(run, at, &backlog)?;
+        for topic in [&backlog, &small.topic] {
+            connection.delete_topic(&topic.name).map_err(io::Error::other)?;
+        }
+        Ok(Beside { quiet, busy: busy?, read_bytes_per_second: read?, copied_bytes })
+    }
+}
+
+/// A topic with closed segments that is not tiered yet.
+pub fn backlog(run: &Run, at: SocketAddr) -> io::Result<Topic> {
+    let topic = create_topic(at, PARTITIONS_COUNT, &[("segment.bytes", &run.segment_size.to_string())])?;
+    fill(at, &topic, batch(), BACKLOG_SEGMENTS_COUNT * run.segment_size / BATCH_SIZE + 1).map(|_| topic)
+}
+
+pub fn start_copying(at: SocketAddr, backlog: &Topic) -> io::Result<()> {
+    work::set_config(&mut connect(at)?, (TOPIC, &backlog.name), "remote.storage.enable", "true")
+}
+
+pub fn wait_until_copied(run: &Run, at: SocketAddr, backlog: &Topic) -> io::Result<()> {
+    let batches_count = BACKLOG_SEGMENTS_COUNT * run.segment_size / BATCH_SIZE;
+    wait_for(at, backlog, LATEST_TIERED, batches_count as i64 * i64::from(batch().record_count()) - 1)
+}
