@@ -7,7 +7,7 @@
 //! - A copy is finished only by the leader, in the epoch in which it started it.
 //! - A copy is abandoned only if it can no longer become finished.
 
-use protocol::{LeaderEpoch, Offset, Timestamp, Uuid};
+use protocol::{LeaderEpoch, Offset, Rng, Timestamp, Uuid};
 use storage::log::ClosedSegment;
 use storage::remote::records::Change;
 use storage::remote::{RemoteSegment, SegmentState};
@@ -15,6 +15,7 @@ use storage::store::{SegmentCopy, StoreError, StoreRequest, StoreResponse, Store
 
 use super::task::{Context, Outcome, Step};
 use crate::messages::log::Level;
+use crate::node::Node;
 use crate::partitions::partition::{Partition, Role};
 use crate::report::Backlog;
 
@@ -113,7 +114,7 @@ impl Copier {
             return Step::Failed("too many failed copies are waiting to be deleted".to_owned());
         }
         let segment = RemoteSegment::new(
-            Uuid::random(&mut turn.node.rng),
+            segment_id(turn.node),
             closed.base,
             closed.end.plus(-1),
             closed.size_bytes,
@@ -190,6 +191,12 @@ impl Copier {
         let leader = cx.turn.partitions.leader(cx.turn.node, cx.key);
         leader.is_ok_and(|(partition, _)| copying_epoch(partition) == Some(self.epoch))
     }
+}
+
+/// A repeated id would overwrite a finished copy, so it depends on this run's id as well as on the shard's generator.
+fn segment_id(node: &mut Node) -> Uuid {
+    let run = u128::from_be_bytes(node.identity.incarnation.0);
+    Uuid::random(&mut Rng::new(node.rng.next_u64() ^ run as u64 ^ (run >> 64) as u64))
 }
 
 fn abandon(cx: &mut Context<'_, '_>, segment: StoredSegment) -> Step {

@@ -105,7 +105,8 @@ fn local(rig: &Rig) -> Vec<i64> {
 }
 
 fn log_start(rig: &mut Rig) -> i64 {
-    delete_records::fetched(rig, 5).1
+    let active = local(rig).into_iter().max().unwrap();
+    delete_records::fetched(rig, active).1
 }
 
 /// For each segment in `__remote_log_metadata`: its base offset, and the states that it went through.
@@ -174,7 +175,7 @@ fn local_retention_deletes_what_is_copied() {
 #[test]
 fn a_segment_waits_for_either_copy_lag() {
     let mut rig = tiered(&[("remote.copy.lag.ms", "20000")]);
-    assert_eq!(remote(&rig), []);
+    assert_eq!(remote(&rig), [0_i64; 0]);
     alter(&mut rig, &[("remote.copy.lag.bytes", &(3 * SEGMENT_BYTES).to_string())]);
     assert_eq!(remote(&rig), [0, 1]);
     rig.pass(20_000);
@@ -302,7 +303,7 @@ fn a_deleted_topic_leaves_no_object_once_it_cannot_be_undeleted() {
             rig.restart();
         }
         rig.pass(60_000);
-        assert_eq!(remote(&rig), []);
+        assert_eq!(remote(&rig), [0_i64; 0]);
         assert_eq!(histories(&mut rig), ["0: 0123", "1: 0123", "2: 0123", "3: 0123"]);
     }
 }
@@ -323,7 +324,7 @@ fn a_topic_is_tiered_from_when_it_is_enabled_and_so_are_its_new_partitions() {
     let mut rig = node(&[]);
     create(&mut rig, "t", 1, &[("internal.segment.bytes", "300")]);
     produce(&mut rig, "t", 3);
-    assert_eq!(remote(&rig), []);
+    assert_eq!(remote(&rig), [0_i64; 0]);
     alter(&mut rig, &[("remote.storage.enable", "true")]);
     assert_eq!(remote(&rig), [0, 1]);
     let topics = vec![CreatePartitionsTopic { name: "t".into(), count: 2, assignments: None }];
