@@ -3,7 +3,7 @@
 //! The binary knows configuration and directories, the machines know their identity (`broker::node::identity`); this is the step
 //! between.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,6 +28,7 @@ use crate::event_loop::Notify;
 use crate::net::{limits, listeners};
 use crate::node::{Running, run};
 use crate::observer::Observer;
+use crate::remote_store;
 use crate::setup::{Runtime, Seat, Setup, StartError};
 use crate::sys;
 
@@ -70,6 +71,8 @@ pub enum AssembleError {
     Tiered(Vec<String>),
     /// A key store or trust store cannot be used.
     Tls(String),
+    /// The remote store cannot be used.
+    RemoteStore(String),
     /// The machinery does not start.
     Start(StartError),
 }
@@ -81,10 +84,10 @@ impl std::fmt::Display for AssembleError {
             Self::Tiered(topics) => write!(
                 f,
                 "You have to delete all topics with the property remote.storage.enable=true before disabling tiered storage \
-                 cluster-wide, and it is not built here yet. Nothing was changed. The topics are {}",
+                 cluster-wide. To keep them, set remote.log.storage.system.enable=true. Nothing was changed. The topics are {}",
                 topics.join(", ")
             ),
-            Self::Tls(cause) => f.write_str(cause),
+            Self::Tls(cause) | Self::RemoteStore(cause) => f.write_str(cause),
             Self::Start(error) => write!(f, "{error}"),
         }
     }
@@ -163,7 +166,9 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     setup.tls = Arc::clone(&tls);
     let shards = layout.shards;
     (setup.shards, setup.pinned, setup.others) = (shards, layout.pinned, layout.others);
-    refuse_tiered(&*disk, &metadata_log(&parts.config))?;
+    refuse_tiered(&*disk, &parts.config)?;
+    setup.remote_store = remote_store::start(&parts.config, &setup).map_err(AssembleError::RemoteStore)?;
+    let store_metrics = setup.remote_store.as_ref().map(|store| store.metrics());
     let origin = Origin {
         config: parts.config,
         cluster: parts.cluster,
@@ -189,22 +194,27 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
         }
     };
     let running = run(setup, machine).map_err(AssembleError::Start)?;
-    let observer = running.observer(identity, tls);
+    let observer = running.observer(identity, tls, store_metrics);
     Ok((running, observer))
 }
 
 pub(crate) const METADATA_DIR: &str = "__cluster_metadata-0";
 
 /// Where the metadata log lies.
-pub(crate) fn metadata_log(config: &StaticConfig) -> PathBuf {
+fn metadata_log(config: &StaticConfig) -> PathBuf {
     PathBuf::from(&config.node.metadata_log_dir).join(METADATA_DIR)
 }
 
-pub(crate) fn refuse_tiered(disk: &dyn Disk, metadata_log: &Path) -> Result<(), AssembleError> {
-    match tiered::topics(disk, metadata_log) {
+/// A broker without tiered storage must not open the logs of tiered topics.
+pub(crate) fn refuse_tiered(disk: &dyn Disk, config: &StaticConfig) -> Result<(), AssembleError> {
+    if !config.node.is_broker || metadata::config::remote_log::is_enabled(config.settings()) {
+        return Ok(());
+    }
+    let metadata_log = metadata_log(config);
+    match tiered::topics(disk, &metadata_log) {
         Ok(topics) if topics.is_empty() => Ok(()),
         Ok(topics) => Err(AssembleError::Tiered(topics)),
-        Err(error) => Err(AssembleError::Dirs(Refusal::Unreadable(metadata_log.to_path_buf(), error))),
+        Err(error) => Err(AssembleError::Dirs(Refusal::Unreadable(metadata_log, error))),
     }
 }
 

@@ -59,6 +59,12 @@ const SECTIONS: [(&str, &[Limit]); 6] = [
     ("Node and storage", &[
         ("Shards", "shards/src/cpus.rs", "SHARDS_MAX"),
         ("A decompressed batch that can be compacted", "storage/src/jobs/clean/filter.rs", "UNPACKED_BYTES_MAX"),
+        ("Records from remote storage in one Fetch response", "shards/broker/src/api/fetch/remote.rs", "RESPONSE_BYTES_MAX"),
+        ("Pending remote reads; more get no records", "storage/objects/src/store.rs", "PENDING_READS_MAX"),
+        ("Pending copies and deletions of remote segments", "storage/objects/src/store.rs", "PENDING_WRITES_MAX"),
+        ("One partition's remote records in a Fetch response", "storage/objects/src/read.rs", "READ_BYTES_MAX"),
+        ("An index or producer snapshot of a remote segment", "storage/objects/src/load.rs", "INDEX_BYTES_MAX"),
+        ("Chunks of a compressed remote segment", "storage/objects/src/manifest.rs", "CHUNKS_COUNT_MAX"),
         ("Log messages waiting for a slow reader", "src/log/writer.rs", "QUEUE_BYTES_MAX"),
         ("`server.log`, before it is rolled", "src/start_script.rs", "SERVER_LOG_BYTES_MAX"),
         ("Nodes of `corelog cluster start`", "src/cluster/local.rs", "NODES_MAX"),

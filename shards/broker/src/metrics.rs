@@ -251,12 +251,25 @@ pub struct TopicCounts {
     pub failed_produces: u64,
     /// Looks that failed, but for such reasons.
     pub failed_fetches: u64,
+    /// Bytes of segments whose copy to remote storage has finished.
+    pub remote_copy_bytes: u64,
+    pub remote_copies: u64,
+    pub failed_remote_copies: u64,
+    pub remote_deletes: u64,
+    pub failed_remote_deletes: u64,
     /// ShareFetch responses with records or an error for the topic.
     pub share_fetches: u64,
     pub failed_share_fetches: u64,
     /// Requests with acknowledgements for the topic.
     pub share_acknowledgements: u64,
     pub failed_share_acknowledgements: u64,
+    /// Reads of records from remote storage.
+    pub remote_fetches: u64,
+    pub failed_remote_fetches: u64,
+    pub remote_fetch_bytes: u64,
+    /// Restarts of a follower's log after a remote segment.
+    pub remote_rebuilds: u64,
+    pub failed_remote_rebuilds: u64,
 }
 
 /// The place of a topic among a core's counts, for as long as the topic is there.
@@ -571,10 +584,20 @@ impl TopicCounts {
         self.fetches += other.fetches;
         self.failed_produces += other.failed_produces;
         self.failed_fetches += other.failed_fetches;
+        self.remote_copy_bytes += other.remote_copy_bytes;
+        self.remote_copies += other.remote_copies;
+        self.failed_remote_copies += other.failed_remote_copies;
+        self.remote_deletes += other.remote_deletes;
+        self.failed_remote_deletes += other.failed_remote_deletes;
         self.share_fetches += other.share_fetches;
         self.failed_share_fetches += other.failed_share_fetches;
         self.share_acknowledgements += other.share_acknowledgements;
         self.failed_share_acknowledgements += other.failed_share_acknowledgements;
+        self.remote_fetches += other.remote_fetches;
+        self.failed_remote_fetches += other.failed_remote_fetches;
+        self.remote_fetch_bytes += other.remote_fetch_bytes;
+        self.remote_rebuilds += other.remote_rebuilds;
+        self.failed_remote_rebuilds += other.failed_remote_rebuilds;
     }
 }
 

@@ -17,7 +17,6 @@ use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProdu
 use protocol::compress::{Scratch, decompress};
 use protocol::records::{self, BatchBuilder, Header, MixedBatch, MixedBatches, Records, ValidateRules};
 use protocol::{BrokerId, ErrorCode, Mono, Offset, PartitionIndex};
-use storage::ReadRange;
 use storage::batch::BatchInfo;
 use storage::file::read_full;
 
@@ -101,14 +100,22 @@ impl SharePartition {
                 && attempt.letters.first().is_some_and(|letter| letter.offset >= result.hw)
         });
         if is_early {
-            self.on_obstacle(turn, Obstacle::Transient("the records are above the high watermark"));
-        } else {
-            self.build_dead_letters(turn, result.plan);
+            return self.on_obstacle(turn, Obstacle::Transient("the records are above the high watermark"));
         }
+        let first = self.dead_letters.as_ref().and_then(|it| it.letters.first()).map(|letter| letter.offset);
+        let log = turn.partitions.leader(turn.node, self.origin.key).map(|(partition, _)| &partition.log);
+        let is_remote =
+            first.zip(log.ok()).is_some_and(|(first, log)| first.max(log.log_start()) < log.local_start());
+        let is_missing = result.plan.is_none() && result.remote_records().is_none();
+        if is_remote && is_missing && (result.error == ErrorCode::None || result.error.retriable()) {
+            return self
+                .on_obstacle(turn, Obstacle::Transient("the records cannot be read from remote storage"));
+        }
+        self.build_dead_letters(turn, Some(result));
     }
 
-    /// Has a job build the batch from the records in `source`.
-    fn build_dead_letters(&mut self, turn: &mut Turn<'_>, source: Option<ReadRange>) {
+    /// Has a job build the batch, with the keys and values that it finds in `source`.
+    fn build_dead_letters(&mut self, turn: &mut Turn<'_>, source: Option<FetchResult>) {
         let Some(DeadLetters { letters, topic: Some(topic), .. }) = self.dead_letters.as_deref() else {
             return;
         };
@@ -125,15 +132,17 @@ impl SharePartition {
             partition: key.partition.to_string(),
             rules: ValidateRules { now: turn.now.wall, ..topic.rules },
         };
+        let remote = source.as_ref().and_then(FetchResult::remote_records).cloned();
+        let source = source.and_then(|result| result.plan);
         let queue = if source.is_some() { JobQueue::File } else { JobQueue::Compute };
         turn.effects.job(queue, move |disk| {
-            let read = |range: ReadRange| {
+            let read = |range: storage::ReadRange| {
                 let mut bytes = vec![0; range.len as usize];
                 let len = read_full(range.file.get(disk).ok()?, &mut bytes, range.position).ok()?;
                 bytes.truncate(len);
-                Some(bytes)
+                Some(Bytes::from(bytes))
             };
-            let batch = writer.finish(&source.and_then(read).unwrap_or_default());
+            let batch = writer.finish(&source.and_then(read).or(remote).unwrap_or_default());
             JobResult::Share(token, Box::new(ShareJobResult::DeadLetters(batch)))
         });
     }

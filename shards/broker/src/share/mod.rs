@@ -132,8 +132,9 @@ impl Shares {
             }
             ShardResponse::ListOffset { error, offset, .. } => partition.on_start(turn, error, offset),
             ShardResponse::Fetch(result) if row == Purpose::Plan as u32 => {
-                if let Err(error) = partition.source.on_plan(turn, partition.origin, result) {
-                    self.fail_fetches(turn, token, error);
+                match partition.source.on_plan(turn, partition.origin, result) {
+                    Ok(()) => partition.wake_at(turn, partition.source.deadline()),
+                    Err(error) => self.fail_fetches(turn, token, error),
                 }
                 Ok(())
             }
