@@ -8,7 +8,7 @@ use protocol::client::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
 use protocol::records::BatchBuilder;
-use protocol::{BrokerId, LeaderEpoch, Offset, PartitionIndex, Rng, Timestamp, Uuid};
+use protocol::{LeaderEpoch, Offset, PartitionIndex, Rng, Timestamp, Uuid};
 use storage::epochs::EpochStart;
 use storage::names;
 use storage::remote::records::{Change, METADATA_TOPIC, SegmentRecord};
@@ -141,7 +141,7 @@ pub fn bytes_per_segment(run: &Run) -> io::Result<f64> {
             for change in [started, finished] {
                 let (name, partition) = (topic.name.as_str().into(), PartitionIndex(0));
                 let record = SegmentRecord { topic: name, topic_id: topic.id, partition, change };
-                batch.append(now, None, Some(&record.encode(BrokerId(1), now)), []);
+                batch.append(now, None, Some(&record.encode(1, now)), []);
             }
         }
         connection
