@@ -7,12 +7,14 @@ use super::{code_lines, files, has_word, is_test_module, report, under};
 use metadata::config::key::{Class, Key};
 use metadata::config::keys;
 
-/// They look keys up under a listener's prefix, so a key that is named there is read.
-const SECURITY: [&str; 4] = [
+/// These look keys up under a prefix or through a constant, so a key that is named there is read.
+const READERS: [&str; 6] = [
     "protocol/security/src/sasl/classes.rs",
     "protocol/security/src/sasl/settings.rs",
     "protocol/tls/src/settings.rs",
+    "raft/metadata/src/config/remote_log.rs",
     "raft/metadata/src/config/sasl.rs",
+    "storage/objects/src/config.rs",
 ];
 
 /// Where values are checked and described; what happens there alone has no effect on a node.
@@ -87,8 +89,8 @@ const TOGETHER: &[(&str, &str)] = &[
 struct Code {
     /// Lines outside of the registry.
     outside: String,
-    /// The text of the `SECURITY` files.
-    security: String,
+    /// The text of the `READERS` files.
+    readers: String,
     /// `field: type = "key"` of the registry.
     fields: Vec<(String, String)>,
     /// Fields that the registry's own methods use.
@@ -99,13 +101,13 @@ impl Code {
     fn read() -> Code {
         let mut code = Code {
             outside: String::new(),
-            security: String::new(),
+            readers: String::new(),
             fields: Vec::new(),
             methods: String::new(),
         };
         for (name, text) in files(".rs") {
-            if SECURITY.contains(&name.as_str()) {
-                code.security += &text;
+            if READERS.contains(&name.as_str()) {
+                code.readers += &text;
             }
             if is_test_module(&name) || !under(&name, &["src", "shards", "raft/metadata/src"]) {
                 continue;
@@ -130,7 +132,7 @@ impl Code {
         let mut fields = self.fields.iter().filter(|(_, key)| key == name).map(|(field, _)| field);
         let together = TOGETHER.iter().find(|(key, _)| *key == name);
         self.outside.contains(&format!("(\"{name}\")"))
-            || self.security.contains(&format!("\"{name}\""))
+            || self.readers.contains(&format!("\"{name}\""))
             || fields.any(|field| uses(&self.outside, field) || uses(&self.methods, field))
             || together.is_some_and(|(_, field)| has_word(&self.outside, field))
     }
