@@ -37,6 +37,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("broker", &["protocol", "security", "storage", "raft", "metadata", "coordinator"]),
     ("shards", &["protocol", "security", "tls", "storage", "objects", "raft", "metadata", "broker"]),
     ("tools", &["protocol", "security", "tls", "protocol-codegen", "client", "storage", "metadata"]),
+    ("console", &["protocol", "security", "client", "metadata", "tools"]),
     (
         "corelog",
         &[
@@ -51,6 +52,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "metadata",
             "shards",
             "tools",
+            "console",
             "bench",
         ],
     ),

@@ -1,0 +1,128 @@
+//! A user's connections to the cluster, which are lent to one call at a time.
+//!
+//! Invariants:
+//! - a connection is authenticated with the user's own credentials, or with none;
+//! - no connection is used for longer than `CONNECTION_AGE_MAX`, so a deleted user or a changed password takes effect.
+
+use crate::call::Failure;
+use crate::kafka::State;
+use metadata::config::Props;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+use tools::cluster::Cluster;
+
+const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
+/// For one request with all its retries.
+const API_TIMEOUT: Duration = Duration::from_secs(4);
+const CLIENT_CONFIGS: [(&str, &str); 2] = [("client.id", "corelog-console"), ("request.timeout.ms", "3000")];
+
+/// The node that serves the console.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Home {
+    pub node_id: i32,
+    /// `host:port` of the listener that the console uses.
+    pub bootstrap: String,
+    pub data_dir: PathBuf,
+}
+
+/// A signed-in user, or everybody on a cluster without sign-in.
+#[derive(Debug)]
+pub(crate) struct User {
+    pub name: Option<String>,
+    home: Home,
+    /// It has the credentials, and never connects.
+    template: Mutex<Cluster>,
+    /// With the time when each was created. There are no more of them than calls run at once.
+    idle: Mutex<Vec<(Instant, Cluster)>>,
+    state: Mutex<Arc<State>>,
+}
+
+/// One call's access to the cluster.
+#[derive(Debug)]
+pub struct Access {
+    pub(crate) user: Arc<User>,
+    lent: Option<(Instant, Cluster)>,
+}
+
+impl User {
+    /// `props` are the client's security settings. It reads trust stores and resolves the host, but does not connect.
+    pub fn new(name: Option<String>, home: &Home, mut props: Props) -> Result<Self, Failure> {
+        let bootstrap = &home.bootstrap;
+        props.extend(CLIENT_CONFIGS.map(|(key, value)| (key.to_owned(), value.to_owned())));
+        let template = Cluster::new(bootstrap, false, props).map_err(|exception| {
+            let cause = exception.cause.as_deref().unwrap_or(&exception).message();
+            Failure::unavailable(format!("The console cannot connect to {bootstrap}: {cause}"))
+        })?;
+        Ok(Self {
+            name,
+            home: home.clone(),
+            template: Mutex::new(template),
+            idle: Mutex::default(),
+            state: Mutex::default(),
+        })
+    }
+}
+
+impl Access {
+    pub(crate) fn new(user: Arc<User>) -> Self {
+        Self { user, lent: None }
+    }
+
+    /// To a cluster without TLS and SASL, for tests.
+    pub fn plaintext(bootstrap: &str) -> Result<Self, Failure> {
+        let home = Home { node_id: -1, bootstrap: bootstrap.to_owned(), data_dir: std::env::temp_dir() };
+        Ok(Self::new(Arc::new(User::new(None, &home, Props::new())?)))
+    }
+
+    /// No other call uses it meanwhile. A changed timeout ends with the call.
+    pub fn cluster(&mut self) -> &mut Cluster {
+        let (_, cluster) = self.lent.get_or_insert_with(|| {
+            let mut idle = lock(&self.user.idle);
+            idle.retain(|(created, _)| created.elapsed() < CONNECTION_AGE_MAX);
+            let mut lent =
+                idle.pop().unwrap_or_else(|| (Instant::now(), lock(&self.user.template).beside(&[])));
+            lent.1.set_timeout(API_TIMEOUT);
+            lent
+        });
+        cluster
+    }
+
+    #[must_use]
+    pub fn state(&self) -> Arc<State> {
+        Arc::clone(&lock(&self.user.state))
+    }
+
+    /// `host:port` of this node's listener that the console uses.
+    #[must_use]
+    pub fn bootstrap(&self) -> &str {
+        &self.user.home.bootstrap
+    }
+
+    #[must_use]
+    pub fn node_id(&self) -> i32 {
+        self.user.home.node_id
+    }
+
+    /// The first of `log.dirs`.
+    #[must_use]
+    pub fn data_dir(&self) -> &Path {
+        &self.user.home.data_dir
+    }
+
+    /// `None` on a cluster without sign-in.
+    #[must_use]
+    pub fn user(&self) -> Option<&str> {
+        self.user.name.as_deref()
+    }
+}
+
+impl Drop for Access {
+    fn drop(&mut self) {
+        lock(&self.user.idle).extend(self.lent.take());
+    }
+}
+
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,218 @@
+//! One call of the console's JSON API, and its result. It knows nothing of HTTP beyond methods and status codes.
+
+use serde_json::{Value, json};
+use std::str::FromStr;
+use tools::failure::Exception;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Method {
+    Get,
+    Post,
+    Put,
+    Delete,
+}
+
+#[derive(Clone, Debug)]
+pub struct Call {
+    pub method: Method,
+    /// The decoded segments after `/console/api/`.
+    pub path: Vec<String>,
+    /// Decoded, in order, with repeated names.
+    pub query: Vec<(String, String)>,
+    /// `Null` without a body.
+    pub body: Value,
+}
+
+#[derive(Debug)]
+pub enum Reply {
+    Json(Value),
+    /// An attachment. Characters of the name other than `A-Za-z0-9._-` are replaced.
+    Download {
+        content_type: &'static str,
+        file_name: String,
+        body: Vec<u8>,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Failure {
+    pub kind: Kind,
+    /// For the user.
+    pub message: String,
+    /// Kafka's exception, without its package.
+    pub kafka: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    Invalid,
+    /// It ends the user's session.
+    Unauthenticated,
+    /// By the cluster's ACLs.
+    Denied,
+    ReadOnly,
+    /// By a guard of the console.
+    Forbidden,
+    NotFound,
+    Conflict,
+    Busy,
+    Unavailable,
+}
+
+impl Call {
+    #[must_use]
+    pub fn segments(&self) -> Vec<&str> {
+        self.path.iter().map(String::as_str).collect()
+    }
+
+    /// The first query parameter of this name.
+    #[must_use]
+    pub fn param(&self, name: &str) -> Option<&str> {
+        self.query.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
+    }
+
+    pub fn required(&self, name: &str) -> Result<&str, Failure> {
+        self.param(name).ok_or_else(|| Failure::invalid(format!("The parameter {name} is missing.")))
+    }
+
+    pub fn parsed<T: FromStr>(&self, name: &str) -> Result<Option<T>, Failure> {
+        let invalid = |text: &str| Failure::invalid(format!("\"{text:.100}\" is not a valid {name}."));
+        self.param(name).map(|text| text.parse().map_err(|_| invalid(text))).transpose()
+    }
+}
+
+impl Failure {
+    pub fn new(kind: Kind, message: impl Into<String>) -> Self {
+        Self { kind, message: message.into(), kafka: None }
+    }
+
+    pub fn invalid(message: impl Into<String>) -> Self {
+        Self::new(Kind::Invalid, message)
+    }
+
+    pub fn denied(message: impl Into<String>) -> Self {
+        Self::new(Kind::Denied, message)
+    }
+
+    pub fn not_found(message: impl Into<String>) -> Self {
+        Self::new(Kind::NotFound, message)
+    }
+
+    pub fn conflict(message: impl Into<String>) -> Self {
+        Self::new(Kind::Conflict, message)
+    }
+
+    pub fn unavailable(message: impl Into<String>) -> Self {
+        Self::new(Kind::Unavailable, message)
+    }
+
+    /// From the error code and message of a Kafka response.
+    #[must_use]
+    pub fn of_code(code: i16, message: Option<&str>) -> Self {
+        Exception::of_code(code, message).into()
+    }
+
+    /// The `ApiError` of `web/types/node.d.ts`.
+    #[must_use]
+    pub fn to_json(&self) -> Value {
+        let mut error = json!({"code": self.kind.code(), "message": self.message});
+        if let Some(class) = &self.kafka {
+            error["kafka"] = json!(class);
+        }
+        error
+    }
+}
+
+impl From<Exception> for Failure {
+    fn from(mut exception: Exception) -> Self {
+        // The tools wrap exceptions as Java's futures do.
+        let is_wrapper =
+            |class: &str| class.ends_with(".ExecutionException") || class.ends_with(".RuntimeException");
+        while let Some(cause) = exception.cause.take_if(|_| is_wrapper(&exception.class)) {
+            exception = *cause;
+        }
+        let class = exception.class.rsplit('.').next().unwrap_or_default();
+        let kind = Kind::of_exception(class.trim_end_matches("Exception"));
+        let message = match &exception.cause {
+            Some(cause) if exception.is("Timeout") => {
+                format!("The cluster did not respond in time. The last error was: {}", cause.message())
+            }
+            None if exception.message().starts_with("Timed out waiting for a node assignment") => {
+                "No connection to the broker could be established. It may be down.".to_owned()
+            }
+            _ => exception.message().to_owned(),
+        };
+        Self { kind, message, kafka: exception.class.contains(".kafka.common.").then(|| class.to_owned()) }
+    }
+}
+
+impl Kind {
+    #[must_use]
+    pub fn status(self) -> u16 {
+        match self {
+            Self::Invalid => 400,
+            Self::Unauthenticated => 401,
+            Self::Denied | Self::ReadOnly | Self::Forbidden => 403,
+            Self::NotFound => 404,
+            Self::Conflict => 409,
+            Self::Busy => 429,
+            Self::Unavailable => 503,
+        }
+    }
+
+    #[must_use]
+    pub fn code(self) -> &'static str {
+        match self {
+            Self::Invalid => "invalid",
+            Self::Unauthenticated => "unauthenticated",
+            Self::Denied => "denied",
+            Self::ReadOnly => "read_only",
+            Self::Forbidden => "forbidden",
+            Self::NotFound => "not_found",
+            Self::Conflict => "conflict",
+            Self::Busy => "busy",
+            Self::Unavailable => "unavailable",
+        }
+    }
+
+    /// `name` is the class without its package and without `Exception`.
+    fn of_exception(name: &str) -> Self {
+        match name {
+            "SaslAuthentication" => Self::Unauthenticated,
+            "UnknownTopicOrPartition" | "UnknownTopicId" => Self::NotFound,
+            "TopicExists" | "GroupNotEmpty" | "GroupSubscribedToTopic" | "UnknownMemberId" => Self::Conflict,
+            "ReassignmentInProgress" | "RebalanceInProgress" | "TopicDeletionDisabled" => Self::Conflict,
+            "ThrottlingQuotaExceeded" => Self::Busy,
+            "IllegalArgument" | "NumberFormat" | "Terse" | "Config" | "PolicyViolation" => Self::Invalid,
+            "RecordTooLarge" | "RecordBatchTooLarge" | "OffsetOutOfRange" => Self::Invalid,
+            _ if name.ends_with("Authorization") => Self::Denied,
+            _ if name.ends_with("NotFound") => Self::NotFound,
+            _ if name.starts_with("Invalid") => Self::Invalid,
+            _ => Self::Unavailable,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use protocol::ErrorCode;
+
+    #[test]
+    fn a_kafka_error_decides_the_status() {
+        for (code, status) in [
+            (ErrorCode::TopicAuthorizationFailed, 403),
+            (ErrorCode::TransactionalIdAuthorizationFailed, 403),
+            (ErrorCode::SaslAuthenticationFailed, 401),
+            (ErrorCode::UnknownTopicOrPartition, 404),
+            (ErrorCode::GroupIdNotFound, 404),
+            (ErrorCode::TopicAlreadyExists, 409),
+            (ErrorCode::NonEmptyGroup, 409),
+            (ErrorCode::InvalidReplicationFactor, 400),
+            (ErrorCode::LeaderNotAvailable, 503),
+        ] {
+            let failure = Failure::from(Exception::of_code(code.code(), Some("why")).wrapped());
+            assert_eq!((failure.kind.status(), &*failure.message), (status, "why"), "{code:?}");
+        }
+    }
+}
