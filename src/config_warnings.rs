@@ -34,6 +34,7 @@ pub fn find(settings: &Settings) -> Vec<Warning> {
         let reasons = [
             is_known.then(|| misread(key, value.trim())).flatten().map(str::to_owned),
             inactive(settings, key, value).map(str::to_owned),
+            exposed(settings, key).map(str::to_owned),
             repeated(&settings.entries, key),
         ];
         warnings.extend(reasons.into_iter().flatten().map(|reason| Warning { key: key.clone(), reason }));
@@ -62,6 +63,19 @@ fn misread(key: &str, value: &str) -> Option<&'static str> {
         Some("~ is not expanded; give the full path")
     } else if is_path(key) && any_item(|item| [";", ":/", " /"].iter().any(|gap| item.contains(gap))) {
         Some("only a comma separates directories; other characters are part of the path")
+    } else {
+        None
+    }
+}
+
+/// A console that other hosts reach without a password, or send passwords to in the clear.
+fn exposed(settings: &Settings, key: &str) -> Option<&'static str> {
+    let console =
+        settings.console.as_ref().filter(|it| key == console::config::REMOTE && it.allows_remote)?;
+    if matches!(console.mode, console::config::Mode::Open(_)) && settings.admin_users.is_empty() {
+        Some("everybody who reaches the admin listener can read records; set corelog.admin.users")
+    } else if console.has_sign_in() && settings.admin_tls.is_none() {
+        Some("passwords reach the console unencrypted, unless a proxy adds TLS; set corelog.admin.tls")
     } else {
         None
     }

@@ -14,7 +14,7 @@ use protocol::Uuid;
 use std::path::Path;
 
 /// What is set; everything else is Kafka's default.
-const PRESETS: [(&str, &str); 12] = [
+const PRESETS: [(&str, &str); 13] = [
     ("process.roles", "broker,controller"),
     ("node.id", "1"),
     ("controller.listener.names", "CONTROLLER"),
@@ -27,6 +27,7 @@ const PRESETS: [(&str, &str); 12] = [
     ("share.coordinator.state.topic.replication.factor", "1"),
     ("share.coordinator.state.topic.min.isr", "1"),
     ("group.initial.rebalance.delay.ms", "0"),
+    (::console::config::CHANGES, "true"),
 ];
 
 /// Added if this key names a folder, so that one setting turns tiered storage on.
@@ -139,7 +140,11 @@ pub fn holds_only_bootstrap(folder: &Path) -> bool {
 /// What a ready node of development mode says: where it listens, what it uses, what to try; nothing of other nodes.
 ///
 /// `uses` is what the edge found out about the machine: shards, backend, cores.
-pub fn welcome(settings: &Settings, uses: &str) -> Option<String> {
+pub fn welcome(
+    settings: &Settings,
+    uses: &str,
+    console_url: impl FnOnce() -> Option<String>,
+) -> Option<String> {
     if settings.file.is_some() {
         return None;
     }
@@ -156,10 +161,11 @@ pub fn welcome(settings: &Settings, uses: &str) -> Option<String> {
     // What listens on every address is to be tried at one that can be connected to.
     let near = addresses(false, "127.0.0.1").into_iter().next().unwrap_or_default();
     let corelog = console::program();
+    let web = console_url().map(|url| format!("console      {url}\n  ")).unwrap_or_default();
     Some(format!(
         "\nCorelog {} is ready, as Apache Kafka {}.\n\n  \
          listens on   {}   (controller: {})\n  \
-         data         {}\n  \
+         {web}data         {}\n  \
          uses         {uses}\n\n\
          Try:\n  \
          {corelog} topics --bootstrap-server {near} --create --if-not-exists --topic greetings\n  \

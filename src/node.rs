@@ -59,11 +59,11 @@ fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
         notify: Arc::new(move |core, notice| on_notice(&events, core.0, notice)),
     };
     let (mut running, observer) = assemble::start(parts).map_err(|e| e.to_string())?;
-    let life = admin::start(settings, &dirs.cluster_id, observer);
+    let (life, console_url) = admin::start(settings, &dirs.cluster_id, observer);
     if let Some(why) = running.fallback() {
         log::warn("io_uring is refused; falling back to epoll", &[("why", &why)]);
     }
-    let result = serve(settings, &mut running, &seen, &life, is_script);
+    let result = serve(settings, &mut running, &seen, &life, &console_url, is_script);
     drop(running);
     if result.is_ok() {
         dirs.release(if node.is_broker { &node.log_dirs } else { &[] });
@@ -84,13 +84,14 @@ fn serve(
     running: &mut Running,
     seen: &Receiver<Seen>,
     life: &Life,
+    console_url: &Receiver<String>,
     is_script: bool,
 ) -> Result<(), String> {
     loop {
         match seen.recv() {
             Ok(Seen::Ready) => {
                 life.ready();
-                greet(settings, running);
+                greet(settings, running, console_url);
                 if is_script || settings.container_notes.is_some() {
                     start_script::announce(settings);
                 }
@@ -113,7 +114,7 @@ fn serve(
     }
 }
 
-fn greet(settings: &Settings, running: &Running) {
+fn greet(settings: &Settings, running: &Running, console_url: &Receiver<String>) {
     let count = running.stats().len().saturating_sub(1);
     let uses = format!("{count} shard{}, {}", if count == 1 { "" } else { "s" }, running.runtime().name());
     let cpus = match running.pinned() {
@@ -122,7 +123,9 @@ fn greet(settings: &Settings, running: &Running) {
     };
     log::info("ready", &[("shards", &count), ("cpus", &cpus), ("runtime", &running.runtime().name())]);
     systemd::ready(running.pulse());
-    if let Some(text) = development::welcome(settings, &uses) {
+    // The admin listener opens on its own thread, and its port may be taken.
+    let console_url = || console_url.recv_timeout(Duration::from_secs(2)).ok();
+    if let Some(text) = development::welcome(settings, &uses, console_url) {
         console::print_in_background(text + "\n");
     }
 }

@@ -6,6 +6,7 @@
 
 use crate::admin::Users;
 use crate::{config_check, console};
+use ::console::config as web;
 use metadata::config::Props;
 use metadata::config::error::ConfigError;
 use metadata::config::keys;
@@ -38,6 +39,8 @@ pub struct Settings {
     pub admin_tls: Option<String>,
     /// `corelog.admin.users`; empty without authentication.
     pub admin_users: Users,
+    /// `corelog.console.*`; `None` if the web console is off, or the admin listener is.
+    pub console: Option<web::Config>,
     /// Where they come from; `None` in development mode.
     pub file: Option<String>,
     /// The file's assignments, before overrides and providers.
@@ -77,7 +80,7 @@ pub struct OwnKey {
     pub doc: [&'static str; 2],
 }
 
-pub const OWN_KEYS: [OwnKey; 8] = [
+pub const OWN_KEYS: [OwnKey; 13] = [
     OwnKey {
         name: RUNTIME,
         doc: ["`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"],
@@ -86,7 +89,10 @@ pub const OWN_KEYS: [OwnKey; 8] = [
     OwnKey { name: CPUS, doc: ["All that the process may use", "The CPUs to run on, such as `0-3,8`"] },
     OwnKey {
         name: ADMIN,
-        doc: ["`localhost:9404`", "`HOST:PORT` for metrics and health checks; empty turns them off"],
+        doc: [
+            "`localhost:9404`",
+            "`HOST:PORT` for metrics, health checks and the web console; empty turns them off",
+        ],
     },
     OwnKey {
         name: ADMIN_TLS,
@@ -95,6 +101,35 @@ pub const OWN_KEYS: [OwnKey; 8] = [
     OwnKey {
         name: ADMIN_USERS,
         doc: ["No authentication", "`NAME:PASSWORD,...` for HTTP Basic authentication on the admin listener"],
+    },
+    OwnKey { name: web::ENABLE, doc: ["`true`", "Whether the admin listener serves the web console"] },
+    OwnKey {
+        name: web::CHANGES,
+        doc: [
+            "`false`",
+            "Whether the console may change the cluster. Development mode and `cluster start` set it",
+        ],
+    },
+    OwnKey {
+        name: web::REMOTE,
+        doc: [
+            "`false`",
+            "Whether the console serves other hosts and proxies, not only `127.0.0.1` and `::1`",
+        ],
+    },
+    OwnKey {
+        name: web::HOSTS,
+        doc: [
+            "None",
+            "Host names under which the console is served, beside `localhost`, IP addresses and the node's own",
+        ],
+    },
+    OwnKey {
+        name: web::LISTENER,
+        doc: [
+            "One with SASL, if there is one",
+            "The broker listener through which the console reaches the cluster",
+        ],
     },
     OwnKey {
         name: TELEMETRY,
@@ -262,6 +297,8 @@ pub fn from_props(
     let admin_users = Users::parse(props.get(ADMIN_USERS).map_or("", String::as_str))
         .map_err(|why| ConfigError::invalid_value(ADMIN_USERS, "[hidden]", why))?;
     let (config, notices) = StaticConfig::load(props)?;
+    let admin_host = admin.as_deref().and_then(|address| address.rsplit_once(':')).map(|(host, _)| host);
+    let console = web::Config::read(&config, admin_host.unwrap_or_default())?.filter(|_| admin.is_some());
     Ok(Settings {
         config,
         notices,
@@ -271,6 +308,7 @@ pub fn from_props(
         admin,
         admin_tls,
         admin_users,
+        console,
         file: file.map(str::to_string),
         entries: Vec::new(),
         container_notes: None,

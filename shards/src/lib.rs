@@ -53,4 +53,5 @@ pub use setup::{Configured, ListenerSetup, Notice, Runtime, Seat, Setup, StartEr
 pub use sockets::Traffic;
 pub use stalls::Slowness;
 pub use stats::Snapshot;
+pub use sys::file::room as disk_space;
 pub use sys::thread::{is_pod_without_cpu_limit, run_in_background};

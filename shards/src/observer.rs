@@ -98,6 +98,12 @@ impl Observer {
         self.tls.admin()
     }
 
+    /// The stores of a Kafka listener, if it has TLS.
+    #[must_use]
+    pub fn listener_tls(&self, name: &str) -> Option<Arc<crate::ListenerTls>> {
+        self.tls.all().into_iter().find(|tls| tls.name == name)
+    }
+
     /// `None` if tiered storage is off.
     #[must_use]
     pub fn remote_store(&self) -> Option<Arc<objects::Metrics>> {

@@ -12,6 +12,8 @@ use security::secret::Secret;
 pub enum Access {
     Probe,
     Monitoring,
+    /// The console, where its users sign in with Kafka credentials.
+    SignIn,
 }
 
 #[derive(PartialEq, Debug)]
@@ -37,8 +39,9 @@ impl Access {
     pub fn check(self, users: &Users, lacks_tls: bool, authorization: Option<&[u8]>) -> Result<(), Denial> {
         match self {
             Self::Probe => Ok(()),
-            Self::Monitoring if lacks_tls => Err(Denial::NeedsTls),
-            Self::Monitoring if users.0.is_empty() => Ok(()),
+            Self::Monitoring | Self::SignIn if lacks_tls => Err(Denial::NeedsTls),
+            Self::SignIn => Ok(()),
+            Self::Monitoring if users.is_empty() => Ok(()),
             Self::Monitoring => {
                 let header = authorization.ok_or(Denial::NoCredentials)?;
                 if users.has(header) { Ok(()) } else { Err(Denial::WrongCredentials) }
@@ -63,6 +66,10 @@ impl Users {
             _ => Err("Must be NAME:PASSWORD pairs, separated by commas"),
         });
         users.collect::<Result<_, _>>().map(Self)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     /// Takes the same time whichever user matches.

@@ -176,6 +176,8 @@ mod tests {
     #[test]
     fn what_partitions_have_dropped_before_is_no_part_of_a_rate() {
         let facts = Facts {
+            node_id: 1,
+            is_broker: true,
             cluster: String::new(),
             is_controller: true,
             log_dirs: Vec::new(),

@@ -2,7 +2,7 @@
 //!
 //! `GET /metrics` for Prometheus, `/live` and `/ready` for whoever restarts nodes or sends clients to them, and Jolokia's protocol under
 //! `/jolokia/` for those who speak JMX. What it says comes from a [`view::View`] of the node; which metrics there are, and their names,
-//! stands in `table.rs` alone.
+//! stands in `table.rs` alone. `console/` serves the web console.
 //!
 //! It asks cores and waits for none: a node serves its clients whether this plane is there or not. A port that is in use is logged.
 //!
@@ -11,6 +11,7 @@
 mod access;
 mod bean;
 mod clients;
+mod console;
 mod history;
 mod jolokia;
 mod metric;
@@ -25,6 +26,7 @@ mod table;
 mod view;
 
 pub use access::Users;
+pub use console::url as console_url;
 
 use crate::log;
 use crate::settings::Settings;
@@ -34,6 +36,7 @@ use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::mpsc::{Receiver, channel};
 use std::time::Instant;
 use view::{Facts, State};
 
@@ -61,19 +64,35 @@ impl Life {
     }
 }
 
-/// Starts the plane, if there is to be one. It ends with the process.
-pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> Life {
-    let life = Life::starting();
-    let Some(address) = &settings.admin else { return life };
+/// Starts the plane, if there is to be one. It ends with the process. The channel gets the console's URL once it is served.
+pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Life, Receiver<String>) {
+    let (life, (url_sender, console_url)) = (Life::starting(), channel());
+    let Some(address) = &settings.admin else { return (life, console_url) };
     let node = &settings.config.node;
-    let facts = Facts {
+    let facts = Arc::new(Facts {
         cluster: cluster.to_owned(),
+        node_id: node.id,
+        is_broker: node.is_broker,
         is_controller: node.is_controller,
         log_dirs: node.log_dirs.iter().map(|dir| shards::report::log_dir_name(dir.as_ref())).collect(),
         started: Instant::now(),
         started_ms: crate::settings::wall_clock().0,
+    });
+    let (at, users, config, own_life) =
+        (address.clone(), settings.admin_users.clone(), settings.console.clone(), life.clone());
+    let serve = move || {
+        let listener = listen(&at)?;
+        let new = |config| console::Service::new(config, observer.clone(), facts.clone(), own_life.clone());
+        let console = config.map(new).transpose()?;
+        if console.is_some() {
+            let url = console::url(listener.local_addr()?, observer.admin_tls().is_some());
+            log::info("serving the web console", &[("url", &url)]);
+            let _ = url_sender.send(url);
+        }
+        drop(url_sender);
+        shards::run_in_background();
+        Plane::new(observer, facts, own_life, users, console).run(listener)
     };
-    let plane = Plane::new(observer, facts, life.clone(), settings.admin_users.clone());
     // Several nodes of one host compete for the default port, which is no fault of their configs.
     let is_configured = settings.config.originals().contains_key("corelog.admin.listener");
     let log = if is_configured { log::error } else { log::warn };
@@ -83,20 +102,19 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> Life {
     };
     let at = address.clone();
     // A name may take long to be resolved, and whoever has called hears signals.
-    let work = move || serve(plane, &at).unwrap_or_else(|error| failed(&at, error));
+    let work = move || serve().unwrap_or_else(|error| failed(&at, error));
     if let Err(error) = std::thread::Builder::new().name("admin".into()).spawn(work) {
         failed(address, error);
     }
-    life
+    (life, console_url)
 }
 
-fn serve(plane: Plane, address: &str) -> std::io::Result<()> {
+fn listen(address: &str) -> std::io::Result<TcpListener> {
     // A name may have addresses of both kinds; where one is taken, the other would be a surprise.
     let first = address.to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6).ok_or(ErrorKind::NotFound)?;
     let listener = TcpListener::from(shards::listen(first, BACKLOG, None)?);
     log::info("serving metrics and health checks", &[("at", &listener.local_addr()?)]);
-    shards::run_in_background();
-    plane.run(listener)
+    Ok(listener)
 }
 
 const BACKLOG: i32 = 128;

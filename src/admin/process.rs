@@ -29,27 +29,33 @@ const QUORUM: &str = "quorum";
 impl Process {
     /// Asks.
     pub fn read() -> Process {
-        let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-        let bytes_of = |what: &str| {
-            let line = status.lines().find_map(|line| line.strip_prefix(what)).unwrap_or_default();
-            line.trim().trim_end_matches(" kB").parse::<u64>().unwrap_or(0) * 1024
-        };
         let limits = fs::read_to_string("/proc/self/limits").unwrap_or_default();
         let limit = limits.lines().find_map(|line| line.strip_prefix("Max open files"));
         let limit = limit.and_then(|rest| rest.split_whitespace().next()?.parse().ok());
         let io = fs::read_to_string("/proc/self/io").unwrap_or_default();
         let io = io.lines().filter_map(|line| line.split_once(": "));
-        let threads: Vec<(String, Duration)> =
-            fs::read_dir("/proc/self/task").into_iter().flatten().filter_map(thread).collect();
+        Process {
+            open_files: fs::read_dir("/proc/self/fd").map_or(0, |all| all.count() as u64),
+            open_files_max: limit.unwrap_or(0),
+            io: io.filter_map(|(name, count)| Some((name.to_owned(), count.parse().ok()?))).collect(),
+            ..Process::read_usage()
+        }
+    }
+
+    /// Only memory and processor time, which cost the same however many files are open.
+    pub fn read_usage() -> Process {
+        let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+        let bytes_of = |what: &str| {
+            let line = status.lines().find_map(|line| line.strip_prefix(what)).unwrap_or_default();
+            line.trim().trim_end_matches(" kB").parse::<u64>().unwrap_or(0) * 1024
+        };
         Process {
             anonymous_bytes: bytes_of("RssAnon:"),
             mapped_bytes: bytes_of("RssFile:"),
             virtual_bytes: bytes_of("VmSize:"),
-            open_files: fs::read_dir("/proc/self/fd").map_or(0, |all| all.count() as u64),
-            open_files_max: limit.unwrap_or(0),
             cpu: os::processor_time(),
-            io: io.filter_map(|(name, count)| Some((name.to_owned(), count.parse().ok()?))).collect(),
-            threads,
+            threads: fs::read_dir("/proc/self/task").into_iter().flatten().filter_map(thread).collect(),
+            ..Process::default()
         }
     }
 

@@ -1,11 +1,13 @@
 //! HTTP for the admin plane: which path is answered by what.
 
 use crate::admin::access::{Access, Denial, Users};
+use crate::admin::console::Service;
 use crate::admin::history::History;
 use crate::admin::socket::Socket;
 use crate::admin::view::{Facts, Parts, Silent, State, View, all_answer};
 use crate::admin::{Life, jolokia, prometheus};
 use crate::log;
+use console::{Console, Peer};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
@@ -24,7 +26,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinHandle;
 
-const CONNECTIONS_MAX: usize = 64;
+pub const CONNECTIONS_MAX: usize = 64;
 /// Answers that may be as large as the node has partitions, while their readers take them. Whoever comes then waits.
 const LARGE_ANSWERS_MAX: usize = 8;
 const BODY_SIZE_MAX: usize = 1 << 20;
@@ -51,6 +53,8 @@ pub struct Plane {
     life: Life,
     tls: Option<Arc<ListenerTls>>,
     users: Users,
+    /// `None` if the console is off.
+    console: Option<Service>,
     failure_logged_at: Cell<Option<Instant>>,
     /// Held while the node is looked at, so that its cores are asked one thing at a time.
     history: Mutex<History>,
@@ -73,13 +77,20 @@ impl AsRef<[u8]> for Large {
 }
 
 impl Plane {
-    pub fn new(observer: Observer, facts: Facts, life: Life, users: Users) -> Plane {
+    pub fn new(
+        observer: Observer,
+        facts: Arc<Facts>,
+        life: Life,
+        users: Users,
+        console: Option<Service>,
+    ) -> Plane {
         Plane {
             tls: observer.admin_tls(),
             users,
+            console,
             failure_logged_at: Cell::new(None),
             observer,
-            facts: Arc::new(facts),
+            facts,
             life,
             history: Mutex::default(),
             was_replicated: Cell::new(false),
@@ -124,16 +135,20 @@ impl Plane {
 
     async fn serve(&self, stream: tokio::net::TcpStream, client: SocketAddr, has_asked: &Cell<bool>) {
         let Ok(socket) = Socket::accept(stream, self.tls.as_deref()).await else { return };
-        let lacks_tls = self.tls.is_some() && !socket.has_tls();
+        let peer = Peer { address: client, has_tls: socket.has_tls() };
+        let lacks_tls = self.tls.is_some() && !peer.has_tls;
         let service = service_fn(|request: Request<Incoming>| async move {
             has_asked.set(true);
+            let path = request.uri().path();
+            let console = self.console.as_ref().filter(|_| Console::serves(path));
+            let access =
+                if console.is_some_and(Service::has_sign_in) { Access::SignIn } else { Access::of(path) };
             let authorization = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes);
-            Ok::<_, Infallible>(
-                match Access::of(request.uri().path()).check(&self.users, lacks_tls, authorization) {
-                    Ok(()) => self.answer(request).await,
-                    Err(denial) => self.deny(&denial, client),
-                },
-            )
+            Ok::<_, Infallible>(match (access.check(&self.users, lacks_tls, authorization), console) {
+                (Ok(()), Some(console)) => console.serve(request, peer).await.map(Full::new),
+                (Ok(()), None) => self.answer(request).await,
+                (Err(denial), _) => self.deny(&denial, client),
+            })
         });
         let mut http = http1::Builder::new();
         // One request each, so that none is cut off for what came before it.

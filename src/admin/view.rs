@@ -22,6 +22,8 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// What does not change while the node runs.
 pub struct Facts {
     pub cluster: String,
+    pub node_id: i32,
+    pub is_broker: bool,
     pub is_controller: bool,
     pub log_dirs: Vec<String>,
     pub started: Instant,
@@ -243,7 +245,7 @@ impl View {
     /// Takes a slice in; the question after the next one.
     fn add(&mut self, report: Report) -> Option<Question> {
         match report {
-            Report::Alive | Report::Core(_) => None,
+            Report::Alive | Report::Core(_) | Report::GroupEvents(_) => None,
             Report::Topics { rows, next } => {
                 for (name, counts) in rows {
                     self.all_topics.add(&counts);

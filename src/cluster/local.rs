@@ -7,11 +7,11 @@
 use super::secure::{self, CLIENT_FILE, Secrets};
 use crate::cli::FormatArgs;
 use crate::format::Plan;
-use crate::{console, os, settings, signal};
+use crate::{admin, console, os, settings, signal};
 use client::{Connection, Security};
 use protocol::Uuid;
 use std::fmt::Write as _;
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, ToSocketAddrs};
 use std::os::unix::fs::DirBuilderExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -38,6 +38,7 @@ pub struct Shape {
 struct Node {
     folder: PathBuf,
     address: String,
+    console_url: Option<String>,
     /// Starts it again from a shell.
     command: String,
     process: Child,
@@ -163,6 +164,7 @@ fn properties(id: u16, count: u16, first_port: u16, folder: &Path, protocol: &st
          share.coordinator.state.topic.min.isr={min_isr}\n\
          group.initial.rebalance.delay.ms=0\n\
          corelog.admin.listener={}\n\
+         corelog.console.changes=true\n\
          corelog.shards=1\n",
         voters.join(","),
         address(id, 0),
@@ -185,6 +187,9 @@ impl Node {
         let listener =
             settings.config.node.advertised_broker.first().ok_or("a node has no listener for clients")?;
         let address = format!("{}:{}", listener.host.as_deref().unwrap_or("127.0.0.1"), listener.port);
+        let admin = settings.admin.as_ref().filter(|_| settings.console.is_some());
+        let admin = admin.and_then(|address| address.to_socket_addrs().ok()?.min_by_key(SocketAddr::is_ipv6));
+        let console_url = admin.map(|address| admin::console_url(address, settings.admin_tls.is_some()));
         let spawn = || {
             let log = std::fs::File::options().create(true).append(true).open(folder.join(LOG))?;
             let mut command = Command::new(std::env::current_exe()?);
@@ -200,7 +205,7 @@ impl Node {
         for (key, value) in &shape.overrides {
             let _ = write!(command, " --override {}", console::shell_word(&format!("{key}={value}")));
         }
-        Ok(Self { folder, address, command, process })
+        Ok(Self { folder, address, console_url, command, process })
     }
 
     /// Says so if it has ended.
@@ -230,6 +235,9 @@ fn welcome(nodes: &[Node], client_file: Option<&Path>) -> String {
     let mut text = format!("A cluster of {} node{plural} is ready.\n\n", nodes.len());
     for node in nodes {
         let _ = writeln!(text, "  {}   pid {}   {}", node.address, node.process.id(), node.folder.display());
+    }
+    if let Some(url) = &nodes[0].console_url {
+        let _ = writeln!(text, "\nThe web console is at {url}");
     }
     let (corelog, mut near) = (console::program(), nodes[0].address.clone());
     if let Some(file) = client_file.map(|file| console::shell_word(&file.to_string_lossy()).to_string()) {

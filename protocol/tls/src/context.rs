@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use rustls::SupportedProtocolVersion;
 use rustls::client::{ResolvesClientCert, Resumption};
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
@@ -25,6 +27,7 @@ pub struct Context {
     client: Arc<ClientConfig>,
     /// `None` without a key store.
     server: Option<Arc<ServerConfig>>,
+    keys: Arc<Keys>,
     rules: MappingRules,
     verifier: Arc<Verifier>,
     settings: Settings,
@@ -86,6 +89,7 @@ impl Context {
         Ok(Self {
             server: (!keys.0.is_empty()).then(|| Arc::new(server)),
             client: Arc::new(client),
+            keys,
             rules: rules.map_err(|cause| format!("ssl.principal.mapping.rules: {cause}"))?,
             verifier,
             settings: settings.clone(),
@@ -123,6 +127,17 @@ impl Context {
     #[must_use]
     pub fn settings(&self) -> &Settings {
         &self.settings
+    }
+
+    /// The trust store and the key store's own chains, in PEM. A client that trusts them accepts this server, also where the
+    /// trust store has only the clients' CA.
+    #[must_use]
+    pub fn server_trust_pem(&self) -> String {
+        let own = self.keys.0.iter().flat_map(|certified| &certified.cert);
+        let block = |der| {
+            format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", STANDARD.encode(der))
+        };
+        own.chain(self.verifier.trusted()).map(block).collect()
     }
 
     /// The user name of an accepted session's client; `None` if it has sent no certificate.

@@ -69,6 +69,10 @@ impl Verifier {
         }
     }
 
+    pub fn trusted(&self) -> &[Certificate] {
+        &self.trusted
+    }
+
     pub fn without_host_name_check(&self) -> Self {
         Self { checks_host_name: false, ..self.clone() }
     }

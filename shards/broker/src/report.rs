@@ -18,6 +18,7 @@ use crate::metrics::{
     ApiCounts, FaultCounts, Histogram, LoadTimes, Metrics, RefusedCounts, ReplicationCounts, ShareCounts,
     TopicCounts,
 };
+pub use crate::node::group_events::GroupEvent;
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
 use crate::share::Shares;
@@ -40,6 +41,8 @@ pub enum Question {
     Groups(GroupsFrom),
     /// What clients have told of themselves, behind that connection.
     Clients(Option<ConnId>),
+    /// The recent log events of this group.
+    GroupEvents(Arc<str>),
 }
 
 /// Behind which group the next are counted: the partition of `__consumer_offsets`, and its name.
@@ -59,6 +62,8 @@ pub enum Report {
     Groups { rows: Vec<GroupCount>, offsets: u64, next: GroupsFrom },
     /// To `Clients`; without `next` there are no more.
     Clients { rows: Vec<ClientReport>, next: Option<ConnId> },
+    /// To `GroupEvents`, from the oldest on.
+    GroupEvents(Vec<GroupEvent>),
 }
 
 /// A core's counts, and how it stands.
@@ -347,6 +352,7 @@ impl Report {
             Question::Partitions(keys) => Self::Partitions(partitions.report(keys)),
             Question::Groups(from) => coordinators.count_groups(from),
             Question::Clients(behind) => requests.clients(*behind),
+            Question::GroupEvents(group) => Self::GroupEvents(node.group_events.of(group)),
         }
     }
 

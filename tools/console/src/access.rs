@@ -6,6 +6,7 @@
 
 use crate::call::Failure;
 use crate::kafka::State;
+use crate::permissions::Grants;
 use metadata::config::Props;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -36,6 +37,7 @@ pub(crate) struct User {
     /// With the time when each was created. There are no more of them than calls run at once.
     idle: Mutex<Vec<(Instant, Cluster)>>,
     state: Mutex<Arc<State>>,
+    pub grants: Mutex<Grants>,
 }
 
 /// One call's access to the cluster.
@@ -60,7 +62,15 @@ impl User {
             template: Mutex::new(template),
             idle: Mutex::default(),
             state: Mutex::default(),
+            grants: Mutex::default(),
         })
+    }
+
+    /// Closes the idle connections and forgets what was cached.
+    pub fn release(&self) {
+        lock(&self.idle).clear();
+        *lock(&self.state) = Arc::default();
+        *lock(&self.grants) = Grants::default();
     }
 }
 

@@ -1,8 +1,25 @@
 //! The web console, which the admin listener serves under `/console/`.
 //!
 //! It reads and changes the cluster through the Kafka protocol as the signed-in user, so that ACLs hold and the whole
-//! cluster is visible.
+//! cluster is visible. It has no socket, thread or timer of its own: the caller passes each request to
+//! [`Console::route`], runs what blocks on a thread that may wait, and supplies the node's own figures as a [`Node`].
+//!
+//! Invariants:
+//! - the console never authenticates with the node's own credentials or certificate;
+//! - every request passes `guard.rs` first, and every response has the headers of `response.rs`.
 
 pub mod access;
+mod assets;
 pub mod call;
+pub mod config;
+mod guard;
 pub mod kafka;
+mod login;
+pub mod permissions;
+mod response;
+mod server;
+mod sessions;
+
+pub use guard::Peer;
+pub use response::{Response, failure};
+pub use server::{Console, Job, Node, Route};

@@ -276,7 +276,10 @@ impl Served {
                     self.defer(turn, Deferred::ShareState(number, request))
                 }
                 (Output::Prune(offset), None) => self.defer(turn, Deferred::Prune(offset)),
-                (Output::Log(event), None) => self.event_log.write(turn.now.mono, event, turn.effects),
+                (Output::Log(event), None) => {
+                    turn.node.group_events.record(turn.now.wall, &event);
+                    self.event_log.write(turn.now.mono, event, turn.effects);
+                }
                 (Output::Mark(_) | Output::ShareState(..) | Output::Prune(_) | Output::Log(_), Some(_)) => {}
                 (Output::Compute(work), _) => {
                     turn.node.metrics.deferred.assignments +=

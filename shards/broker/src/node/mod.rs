@@ -8,6 +8,7 @@ pub mod authentication;
 pub mod bucket;
 pub mod edge;
 pub mod found;
+pub mod group_events;
 pub mod identity;
 pub mod log_dirs;
 pub mod log_limiter;
@@ -309,6 +310,7 @@ pub struct Node {
     /// The last listener that the I/O layer has begun to open.
     opening: Option<Endpoint>,
     pub log_limiter: log_limiter::LogLimiter,
+    pub group_events: group_events::GroupEvents,
     /// By number: those of the file, and what was opened since.
     listeners: Vec<Arc<Listener>>,
     /// What clients may use, and have used.
@@ -364,6 +366,7 @@ impl Node {
             validator: None,
             opening: None,
             log_limiter: log_limiter::LogLimiter::default(),
+            group_events: group_events::GroupEvents::default(),
             outbox: VecDeque::new(),
             pending_moves: Vec::new(),
             by_name: Map::default(),

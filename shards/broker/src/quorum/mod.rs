@@ -631,7 +631,7 @@ impl Machine for Quorum {
             Question::Alive => Some(Report::Alive),
             Question::Core => Some(Report::Core(self.report())),
             Question::Topics(_) | Question::Partitions(_) => None,
-            Question::Groups(_) | Question::Clients(_) => None,
+            Question::Groups(_) | Question::Clients(_) | Question::GroupEvents(_) => None,
         }
     }
 

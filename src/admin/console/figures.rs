@@ -1,0 +1,269 @@
+//! The console's routes under `node/`: what only this node can show. `tools/console/web/types/node.d.ts` has their shapes.
+//!
+//! Invariant: a topic or group is named only to a user who may describe it.
+
+use super::readings::{Counters, Interval, Replica, Replicas, ShardCounters, query, round};
+use crate::admin::Life;
+use crate::admin::view::{Facts, State};
+use crate::log;
+use console::call::{Call, Failure};
+use console::permissions::Permissions;
+use serde_json::{Map, Value, json};
+use shards::Observer;
+use shards::metrics::{Histogram, TIME_NS};
+use shards::report::{GroupEvent, Question, Report};
+use std::cmp::Reverse;
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+const HISTORY_MS: i64 = 600_000;
+/// Holds `HISTORY_MS` at the shortest interval, and bounds the history when the clock is set back.
+const SAMPLES_COUNT_MAX: usize = 700;
+const PARTITIONS_COUNT_DEFAULT: usize = 50;
+const PARTITIONS_COUNT_MAX: usize = 1000;
+
+pub struct Figures {
+    observer: Observer,
+    facts: Arc<Facts>,
+    life: Life,
+    readings: Mutex<Readings>,
+}
+
+#[derive(Default)]
+struct Readings {
+    counters: Option<Interval<Counters>>,
+    replicas: Option<Interval<Replicas>>,
+    /// With their times, oldest first.
+    samples: VecDeque<(i64, Value)>,
+}
+
+impl console::Node for Figures {
+    fn figures(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {
+        match call.segments()[..] {
+            ["node", "overview"] => self.overview(call, permissions),
+            ["node", "cores"] => self.cores(call, permissions),
+            ["node", "topics"] => self.topics(call, permissions),
+            ["node", "rebalances"] => self.rebalances(call, permissions),
+            _ => Err(Failure::not_found("There is no such route.")),
+        }
+    }
+
+    fn release(&self) {
+        *self.readings() = Readings::default();
+    }
+
+    fn trusted_certificates(&self, listener: &str) -> Option<String> {
+        self.observer.listener_tls(listener).map(|tls| tls.context().server_trust_pem())
+    }
+
+    fn log(&self, message: &str, fields: &[log::Field]) {
+        log::info(message, fields);
+    }
+}
+
+impl Figures {
+    pub fn new(observer: Observer, facts: Arc<Facts>, life: Life) -> Self {
+        Self { observer, facts, life, readings: Mutex::default() }
+    }
+
+    fn overview(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {
+        let since = call.parsed("since")?.unwrap_or(i64::MIN);
+        permissions.check_cluster()?;
+        let Readings { counters, samples, .. } = &mut *self.readings();
+        let now = &self.sample(counters, samples)?.after;
+        let disks = self.facts.log_dirs.iter().zip(0..).map(|(path, dir)| {
+            let is_offline = now.failed_dirs.contains(&dir);
+            let state = if now.cordoned_dirs.contains(&dir) { "cordoned" } else { "online" };
+            let space = (!is_offline).then(|| shards::disk_space(path.as_ref()).ok()).flatten();
+            json!({
+                "path": path,
+                "state": if is_offline { "offline" } else { state },
+                "totalBytes": space.as_ref().map(|space| space.total_bytes),
+                "usableBytes": space.as_ref().map(|space| space.free_bytes),
+            })
+        });
+        let roles = [("broker", self.facts.is_broker), ("controller", self.facts.is_controller)];
+        let state = match self.life.state() {
+            State::Starting => "starting",
+            State::Ready => "ready",
+            State::Stopping => "stopping",
+        };
+        Ok(json!({
+            "nodeId": self.facts.node_id,
+            "state": state,
+            "roles": roles.iter().filter(|(_, has)| *has).map(|(role, _)| *role).collect::<Value>(),
+            "startedAt": self.facts.started_ms,
+            "memoryBytes": now.memory_bytes,
+            "connections": now.shards.iter().map(|shard| shard.connections).sum::<u64>(),
+            "disks": disks.collect::<Value>(),
+            "samples": samples.iter().filter(|(time, _)| *time > since).map(|(_, it)| it.clone()).collect::<Value>(),
+        }))
+    }
+
+    fn cores(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {
+        let limit = call.parsed("limit")?.unwrap_or(PARTITIONS_COUNT_DEFAULT).min(PARTITIONS_COUNT_MAX);
+        let only_shard: Option<usize> = call.parsed("shard")?;
+        permissions.check_cluster()?;
+        let visible = permissions.topics()?;
+        let Readings { counters, replicas, samples } = &mut *self.readings();
+        let counters = self.sample(counters, samples)?;
+        let replicas = Interval::refresh(replicas, || Replicas::read(&self.observer))?;
+        let shards = shards_of(counters).enumerate().map(|(id, (before, after))| {
+            let own = || replicas.after.0.iter().filter(|replica| replica.shard == id);
+            json!({
+                "id": id,
+                "load": counters.load(before.busy, after.busy),
+                "connections": after.connections,
+                "partitions": own().count(),
+                "leaders": own().filter(|replica| replica.report.is_led).count(),
+                "received": counters.per_second(after.received_bytes.saturating_sub(before.received_bytes)),
+                "sent": counters.per_second(after.sent_bytes.saturating_sub(before.sent_bytes)),
+                "requests": counters.per_second(after.requests.saturating_sub(before.requests)),
+                "produce": latency(&after.produce_times.since(&before.produce_times)),
+            })
+        });
+        let is_shown =
+            |it: &&Replica| only_shard.is_none_or(|id| id == it.shard) && visible.contains(&it.report.topic);
+        let mut hottest: Vec<&Replica> = replicas.after.0.iter().filter(is_shown).collect();
+        hottest.sort_by_cached_key(|it| Reverse((replicas.before.growth(it).1, it.report.size_bytes)));
+        Ok(json!({
+            "nodeId": self.facts.node_id,
+            "time": counters.time_ms,
+            "shards": shards.collect::<Value>(),
+            "quorumLoad": counters.load(counters.before.quorum_busy, counters.after.quorum_busy),
+            "partitions": hottest.iter().take(limit).map(|it| partition(replicas, it)).collect::<Value>(),
+            "partitionsCount": hottest.len(),
+        }))
+    }
+
+    fn topics(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {
+        let (only, visible) = (call.param("topic"), permissions.topics()?);
+        let Readings { counters, replicas, samples } = &mut *self.readings();
+        let counters = self.sample(counters, samples)?;
+        let replicas = Interval::refresh(replicas, || Replicas::read(&self.observer))?;
+        let (mut topics, mut partitions) = (Vec::new(), Vec::new());
+        for own in replicas.after.0.chunk_by(|one, other| one.report.topic == other.report.topic) {
+            let name = &*own[0].report.topic;
+            if only.is_some_and(|only| only != name) || !visible.contains(name) {
+                continue;
+            }
+            let [before, after] = [&counters.before, &counters.after]
+                .map(|it| it.topics.get(name).copied().unwrap_or_default());
+            let (new, led) = (after.since(before), || own.iter().map(|it| &it.report).filter(|it| it.is_led));
+            topics.push(json!({
+                "name": name,
+                "bytesIn": counters.per_second(new.bytes_in),
+                "bytesOut": counters.per_second(new.bytes_out),
+                "recordsIn": counters.per_second(new.records_in),
+                "leaders": led().count(),
+                "localBytes": led().map(|it| it.size_bytes).sum::<u64>(),
+                "remoteBytes": led().filter_map(|it| Some(it.remote?.size_bytes)).reduce(|sum, size| sum + size),
+            }));
+            if only.is_some() {
+                partitions.extend(own.iter().map(|replica| partition(replicas, replica)));
+            }
+        }
+        let mut reply = json!({"nodeId": self.facts.node_id, "time": counters.time_ms});
+        // `json!` would copy them.
+        (reply["topics"], reply["partitions"]) = (topics.into(), partitions.into());
+        Ok(reply)
+    }
+
+    fn rebalances(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {
+        let group = call.required("group")?;
+        let coordinator = permissions.coordinator(group)?;
+        let mut events = Vec::new();
+        for shard in 0..self.observer.cores_count() - 1 {
+            let question = Question::GroupEvents(group.into());
+            if let Report::GroupEvents(of_shard) = query(&self.observer, shard, question)?.report {
+                events.extend(of_shard);
+            }
+        }
+        let notice = (coordinator != self.facts.node_id).then(|| {
+            format!("Broker {coordinator} coordinates this group. Its console shows the recent rebalances.")
+        });
+        Ok(json!({
+            "nodeId": self.facts.node_id,
+            "coordinator": coordinator,
+            "notice": notice,
+            "events": events.iter().rev().map(group_event).collect::<Value>(),
+        }))
+    }
+
+    /// Refreshes the counters, and adds a new interval to the history.
+    fn sample<'a>(
+        &self,
+        slot: &'a mut Option<Interval<Counters>>,
+        samples: &mut VecDeque<(i64, Value)>,
+    ) -> Result<&'a Interval<Counters>, Failure> {
+        let interval = Interval::refresh(slot, || Counters::read(&self.observer))?;
+        if samples.back().is_none_or(|(time, _)| *time != interval.time_ms) {
+            samples.retain(|(time, _)| *time > interval.time_ms - HISTORY_MS);
+            samples.drain(..(samples.len() + 1).saturating_sub(SAMPLES_COUNT_MAX));
+            samples.push_back((interval.time_ms, sample(interval)));
+        }
+        Ok(interval)
+    }
+
+    fn readings(&self) -> MutexGuard<'_, Readings> {
+        self.readings.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn shards_of(interval: &Interval<Counters>) -> impl Iterator<Item = (&ShardCounters, &ShardCounters)> {
+    interval.before.shards.iter().zip(&interval.after.shards)
+}
+
+fn sample(interval: &Interval<Counters>) -> Value {
+    let (mut produces, mut fetches) = (Histogram::default(), Histogram::default());
+    for (before, after) in shards_of(interval) {
+        produces.add(&after.produce_times.since(&before.produce_times));
+        fetches.add(&after.fetch_times.since(&before.fetch_times));
+    }
+    let new = interval.after.total().since(interval.before.total());
+    json!({
+        "time": interval.time_ms,
+        "intervalMs": interval.length.as_millis() as u64,
+        "bytesIn": interval.per_second(new.bytes_in),
+        "bytesOut": interval.per_second(new.bytes_out),
+        "recordsIn": interval.per_second(new.records_in),
+        "produces": interval.per_second(produces.count()),
+        "fetches": interval.per_second(fetches.count()),
+        "produce": latency(&produces),
+        "fetch": latency(&fetches),
+        "shardLoads": shards_of(interval).map(|(before, after)| interval.load(before.busy, after.busy)).collect::<Value>(),
+    })
+}
+
+fn latency(times: &Histogram) -> Value {
+    let ms = |part| (times.count() > 0).then(|| round(times.quantile(part) * TIME_NS as f64 / 1e6, 3));
+    json!({"p50": ms(0.5), "p99": ms(0.99), "p999": ms(0.999)})
+}
+
+fn partition(interval: &Interval<Replicas>, replica: &Replica) -> Value {
+    let (report, (records, bytes)) = (&replica.report, interval.before.growth(replica));
+    json!({
+        "topic": &*report.topic,
+        "partition": report.partition,
+        "shard": replica.shard,
+        "isLeader": report.is_led,
+        "isOffline": report.is_offline,
+        "recordsIn": interval.per_second(records),
+        "bytesIn": interval.per_second(bytes),
+        "sizeBytes": report.size_bytes,
+        "remoteBytes": report.remote.map(|remote| remote.size_bytes),
+        "logEndOffset": report.log_end.0.to_string(),
+    })
+}
+
+fn group_event(event: &GroupEvent) -> Value {
+    let kind = match event.message {
+        "group rebalance started" => "rebalance_started",
+        "group rebalance completed" => "rebalance_completed",
+        _ => "other",
+    };
+    let mut fields: Map<_, _> =
+        event.fields.iter().map(|(name, value)| ((*name).to_owned(), json!(value))).collect();
+    let reason = fields.remove("reason");
+    json!({"time": event.at.0, "kind": kind, "message": event.message, "reason": reason, "fields": fields})
+}

@@ -1,0 +1,134 @@
+//! Serves the web console on the admin listener. The crate `console` decides; this module bounds what that may cost.
+//!
+//! Invariants:
+//! - the admin thread never waits for the console, and half of its connections stay free for probes and scrapers;
+//! - while no console is open, there is no thread, timer or sample.
+
+mod figures;
+mod readings;
+
+use crate::admin::Life;
+use crate::admin::view::Facts;
+use console::call::{Failure, Kind};
+use console::config::Config;
+use console::{Console, Job, Peer, Response, Route};
+use figures::Figures;
+use http_body_util::{BodyExt, Limited};
+use hyper::Request;
+use hyper::body::{Bytes, Incoming};
+use shards::Observer;
+use std::cell::Cell;
+use std::net::SocketAddr;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::{spawn_blocking, spawn_local};
+use tokio::time::{sleep, timeout};
+
+/// From the request's head until the response is sent. More are rejected.
+const REQUESTS_COUNT_MAX: usize = super::server::CONNECTIONS_MAX / 2;
+/// Threads that wait for brokers. They inherit the admin thread's background priority.
+const CLUSTER_THREADS_COUNT_MAX: usize = 8;
+const NODE_THREADS_COUNT_MAX: usize = 2;
+const BODY_SIZE_MAX: usize = 2 << 20;
+/// For the body, and again for a free thread.
+const WAIT_MAX: Duration = Duration::from_secs(10);
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
+
+pub struct Service {
+    console: Arc<Console>,
+    requests: Arc<Semaphore>,
+    cluster_threads: Arc<Semaphore>,
+    node_threads: Arc<Semaphore>,
+    is_expiry_scheduled: Rc<Cell<bool>>,
+}
+
+/// A body that counts as a request until it is sent.
+struct Counted {
+    body: Bytes,
+    _permit: OwnedSemaphorePermit,
+}
+
+impl AsRef<[u8]> for Counted {
+    fn as_ref(&self) -> &[u8] {
+        &self.body
+    }
+}
+
+impl Service {
+    pub fn new(config: Config, observer: Observer, facts: Arc<Facts>, life: Life) -> std::io::Result<Self> {
+        let cluster_id = facts.cluster.clone();
+        Ok(Self {
+            console: Arc::new(Console::new(
+                config,
+                &cluster_id,
+                Box::new(Figures::new(observer, facts, life)),
+            )?),
+            requests: Arc::new(Semaphore::new(REQUESTS_COUNT_MAX)),
+            cluster_threads: Arc::new(Semaphore::new(CLUSTER_THREADS_COUNT_MAX)),
+            node_threads: Arc::new(Semaphore::new(NODE_THREADS_COUNT_MAX)),
+            is_expiry_scheduled: Rc::default(),
+        })
+    }
+
+    pub fn has_sign_in(&self) -> bool {
+        self.console.config().has_sign_in()
+    }
+
+    pub async fn serve(&self, request: Request<Incoming>, peer: Peer) -> Response {
+        let (head, body) = request.into_parts();
+        let route = self.console.route(&head, peer);
+        let Ok(permit) = Arc::clone(&self.requests).try_acquire_owned() else {
+            return console::failure(&busy());
+        };
+        let response = match route {
+            Route::Done(response) => response,
+            Route::Job(job) => self.run(job, body).await.unwrap_or_else(|failure| console::failure(&failure)),
+        };
+        response.map(|body| Bytes::from_owner(Counted { body, _permit: permit }))
+    }
+
+    async fn run(&self, job: Job, body: Incoming) -> Result<Response, Failure> {
+        let Ok(Ok(body)) = timeout(WAIT_MAX, Limited::new(body, BODY_SIZE_MAX).collect()).await else {
+            return Err(Failure::invalid("The request's body is incomplete or larger than 2 MiB."));
+        };
+        let threads = if job.is_for_node() { &self.node_threads } else { &self.cluster_threads };
+        let Ok(Ok(permit)) = timeout(WAIT_MAX, Arc::clone(threads).acquire_owned()).await else {
+            return Err(busy());
+        };
+        self.maybe_schedule_expiry();
+        let console = Arc::clone(&self.console);
+        // The job keeps its permit when the client disconnects, since it cannot be cancelled.
+        let done = spawn_blocking(move || (console.run(job, &body.to_bytes()), permit)).await;
+        done.map(|(response, _)| response).map_err(|_| busy())
+    }
+
+    fn maybe_schedule_expiry(&self) {
+        if self.is_expiry_scheduled.replace(true) {
+            return;
+        }
+        let (console, is_scheduled) = (Arc::clone(&self.console), Rc::clone(&self.is_expiry_scheduled));
+        spawn_local(async move {
+            loop {
+                sleep(EXPIRY_INTERVAL).await;
+                let console = Arc::clone(&console);
+                if !spawn_blocking(move || console.expire()).await.unwrap_or(false) {
+                    return is_scheduled.set(false);
+                }
+            }
+        });
+    }
+}
+
+/// The address to open on the node's own host.
+pub fn url(mut address: SocketAddr, has_tls: bool) -> String {
+    if address.ip().is_unspecified() {
+        address.set_ip(std::net::Ipv4Addr::LOCALHOST.into());
+    }
+    format!("{}://{address}/console/", if has_tls { "https" } else { "http" })
+}
+
+fn busy() -> Failure {
+    Failure::new(Kind::Busy, "The console is serving too many requests. Try again.")
+}

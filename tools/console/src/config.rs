@@ -1,0 +1,223 @@
+//! The `corelog.console.*` settings, and the choice of the listener through which the console reaches the cluster.
+//!
+//! Invariant: where any broker listener authenticates its clients, the console uses a listener without authentication only
+//! if `corelog.console.listener.name` names it. A plaintext inter-broker listener often makes `User:ANONYMOUS` a super user.
+
+use crate::access::Home;
+use metadata::config::error::ConfigError;
+use metadata::config::listener::{Endpoint, SecurityProtocol};
+use metadata::config::static_config::StaticConfig;
+use security::sasl::Mechanism;
+
+pub const ENABLE: &str = "corelog.console.enable";
+pub const CHANGES: &str = "corelog.console.changes";
+pub const REMOTE: &str = "corelog.console.remote";
+pub const HOSTS: &str = "corelog.console.hosts";
+pub const LISTENER: &str = "corelog.console.listener.name";
+
+#[derive(Clone, Debug, Default)]
+pub struct Config {
+    pub allows_changes: bool,
+    pub allows_remote: bool,
+    pub mode: Mode,
+    /// The configured host names, and those that the node advertises.
+    pub(crate) hosts: Vec<String>,
+    pub(crate) has_authorizer: bool,
+    pub(crate) home: Home,
+}
+
+/// As whom the console reaches the cluster.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub enum Mode {
+    /// As `User:ANONYMOUS`, like any client of the listener.
+    Open(Listener),
+    /// As the user who signs in with one of these mechanisms.
+    SignIn(Listener, Vec<Mechanism>),
+    /// Not at all, for this reason.
+    Unsupported(String),
+    /// The node has no broker listener.
+    #[default]
+    Controller,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Listener {
+    pub name: String,
+    pub protocol: SecurityProtocol,
+    /// The listener's `ssl.endpoint.identification.algorithm`, which also holds for the node's own connections to it.
+    pub(crate) identification: Option<String>,
+}
+
+impl Config {
+    /// `None` if the console is off. `admin_host` is the host of `corelog.admin.listener`.
+    pub fn read(config: &StaticConfig, admin_host: &str) -> Result<Option<Self>, ConfigError> {
+        let get = |key: &str| config.originals().get(key).map(|text| text.trim());
+        let flag = |key: &str, default: bool| {
+            let invalid = |text| ConfigError::invalid_value(key, text, "Must be true or false");
+            get(key).map_or(Ok(default), |text| text.to_ascii_lowercase().parse().map_err(|_| invalid(text)))
+        };
+        let listed = get(HOSTS).unwrap_or_default();
+        if !listed.chars().all(|c| c.is_ascii_alphanumeric() || "-._, ".contains(c)) {
+            let why = "Must be host names without a scheme, a port or a wildcard, separated by commas";
+            return Err(ConfigError::invalid_value(HOSTS, listed, why));
+        }
+        let node = &config.node;
+        let advertised = node.advertised_broker.iter().chain(&node.advertised_controller);
+        let hosts = listed
+            .split([',', ' '])
+            .chain(advertised.filter_map(|it| it.host.as_deref()))
+            .chain([admin_host]);
+        let (mode, bootstrap) = choose(config, get(LISTENER).filter(|name| !name.is_empty()))?;
+        let data_dir = node.log_dirs.first().map(Into::into).unwrap_or_default();
+        let console = Self {
+            allows_changes: flag(CHANGES, false)?,
+            allows_remote: flag(REMOTE, false)?,
+            mode,
+            hosts: hosts.filter(|host| !host.is_empty()).map(str::to_owned).collect(),
+            has_authorizer: config.authorizer.is_some(),
+            home: Home { node_id: node.id, bootstrap, data_dir },
+        };
+        Ok(flag(ENABLE, true)?.then_some(console))
+    }
+
+    /// Whether users sign in with Kafka credentials.
+    #[must_use]
+    pub fn has_sign_in(&self) -> bool {
+        matches!(self.mode, Mode::SignIn(..))
+    }
+
+    pub(crate) fn has_host(&self, host: &str) -> bool {
+        self.hosts.iter().any(|known| known.eq_ignore_ascii_case(host))
+    }
+}
+
+/// The mode, and the address to connect to.
+fn choose(config: &StaticConfig, named: Option<&str>) -> Result<(Mode, String), ConfigError> {
+    let node = &config.node;
+    if !node.is_broker {
+        return Ok((Mode::Controller, String::new()));
+    }
+    let is_named = |it: &Endpoint| named.is_none_or(|name| name.eq_ignore_ascii_case(&it.name));
+    let listeners = node.listeners.iter().filter(|it| !node.is_controller_listener(&it.name) && is_named(it));
+    let preference = |(mode, endpoint): &(Mode, &Endpoint)| {
+        let is_inter_broker = endpoint.name == node.inter_broker_listener;
+        match mode {
+            // The inter-broker listener may know only the brokers' passwords.
+            Mode::SignIn(..) => (0, is_inter_broker),
+            Mode::Unsupported(_) | Mode::Controller => (1, is_inter_broker),
+            // Its advertised addresses are certain to be reachable from here, also in a container.
+            Mode::Open(_) => (2, !is_inter_broker),
+        }
+    };
+    let chosen = listeners.map(|endpoint| (mode_of(config, endpoint), endpoint)).min_by_key(preference);
+    let unknown = || {
+        ConfigError::invalid_value(
+            LISTENER,
+            named.unwrap_or_default(),
+            "Must name a broker listener in listeners",
+        )
+    };
+    chosen.map(|(mode, endpoint)| (mode, address_of(config, endpoint))).ok_or_else(unknown)
+}
+
+fn mode_of(config: &StaticConfig, endpoint: &Endpoint) -> Mode {
+    let (name, protocol) = (&endpoint.name, endpoint.protocol);
+    let get = |key: &str| config.originals().get(key).map(|text| text.trim());
+    let prefixed = |key: &str| get(&format!("listener.name.{}.{key}", name.to_lowercase()));
+    let setting = |key: &str| prefixed(key).or(get(key));
+    // With SASL only the listener's own key counts (KIP-684).
+    let client_auth =
+        if protocol.has_sasl() { prefixed("ssl.client.auth") } else { setting("ssl.client.auth") };
+    let client_auth = client_auth.filter(|_| protocol.has_tls()).unwrap_or("none").to_ascii_lowercase();
+    let identification = setting("ssl.endpoint.identification.algorithm").map(str::to_owned);
+    let listener = Listener { name: name.clone(), protocol, identification };
+    let unsupported = |what: &str| {
+        Mode::Unsupported(format!(
+            "Listener {name} needs {what}, which the console cannot present for a user. Add a listener with PLAIN, SCRAM \
+             or OAUTHBEARER, or name another listener in {LISTENER}."
+        ))
+    };
+    if client_auth == "required" || (client_auth != "none" && !protocol.has_sasl()) {
+        return unsupported("a client certificate");
+    }
+    if !protocol.has_sasl() {
+        return Mode::Open(listener);
+    }
+    let enabled = setting("sasl.enabled.mechanisms").unwrap_or_default().split(',').map(str::trim);
+    let mechanisms: Vec<_> =
+        enabled.filter_map(Mechanism::by_name).filter(|it| *it != Mechanism::Gssapi).collect();
+    if mechanisms.is_empty() { unsupported("a Kerberos ticket") } else { Mode::SignIn(listener, mechanisms) }
+}
+
+/// The address that the listener is bound to; with TLS the advertised one, which its certificate is for.
+fn address_of(config: &StaticConfig, bound: &Endpoint) -> String {
+    let mut advertised = config.node.advertised_broker.iter().filter(|it| it.host.is_some());
+    let endpoint = advertised.find(|it| it.name == bound.name && it.protocol.has_tls()).unwrap_or(bound);
+    match endpoint.host.as_deref() {
+        None | Some("" | "0.0.0.0") => format!("127.0.0.1:{}", endpoint.port),
+        Some("::") => format!("[::1]:{}", endpoint.port),
+        Some(host) if host.contains(':') => format!("[{host}]:{}", endpoint.port),
+        Some(host) => format!("{host}:{}", endpoint.port),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A broker with the listeners INTERNAL, for brokers, and CLIENT.
+    fn read([internal, client]: [&str; 2], more: &str) -> Result<Option<Config>, ConfigError> {
+        let text = format!(
+            "node.id=1 process.roles=broker controller.quorum.voters=2@controller:9093 controller.listener.names=CONTROLLER \
+             listeners=CLIENT://:9092,INTERNAL://:9091 advertised.listeners=CLIENT://outer:19092,INTERNAL://inner:9091 \
+             listener.security.protocol.map=INTERNAL:{internal},CLIENT:{client},CONTROLLER:PLAINTEXT \
+             inter.broker.listener.name=INTERNAL {more}"
+        );
+        let pairs = text.split_whitespace().filter_map(|pair| pair.split_once('='));
+        let props = pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+        Config::read(&StaticConfig::load(props).unwrap().0, "localhost")
+    }
+
+    #[test]
+    fn a_listener_without_authentication_is_used_only_if_all_are_so_or_it_is_named() {
+        let scram = "sasl.enabled.mechanisms=GSSAPI,SCRAM-SHA-512";
+        for (protocols, more, expected) in [
+            (["PLAINTEXT", "PLAINTEXT"], "ssl.client.auth=required", "open 127.0.0.1:9091"),
+            (["SSL", "SSL"], "", "open inner:9091"),
+            (["PLAINTEXT", "SASL_PLAINTEXT"], scram, "[Scram(Sha512)] 127.0.0.1:9092"),
+            (["SASL_SSL", "SASL_SSL"], scram, "[Scram(Sha512)] outer:19092"),
+            (
+                ["SSL", "SASL_SSL"],
+                "sasl.enabled.mechanisms=PLAIN ssl.client.auth=required",
+                "[Plain] outer:19092",
+            ),
+            (["PLAINTEXT", "SASL_PLAINTEXT"], "", "Listener CLIENT needs a Kerberos ticket"),
+            (["PLAINTEXT", "SSL"], "ssl.client.auth=required", "Listener CLIENT needs a client certificate"),
+            (["PLAINTEXT", "SSL"], "ssl.client.auth=requested", "Listener CLIENT needs a client certificate"),
+            (["PLAINTEXT", "SASL_SSL"], "corelog.console.listener.name=internal", "open 127.0.0.1:9091"),
+        ] {
+            let config = read(protocols, more).unwrap().unwrap();
+            let found = match config.mode {
+                Mode::Open(_) => format!("open {}", config.home.bootstrap),
+                Mode::SignIn(_, mechanisms) => format!("{mechanisms:?} {}", config.home.bootstrap),
+                Mode::Unsupported(why) => why,
+                Mode::Controller => unreachable!(),
+            };
+            assert!(found.starts_with(expected), "{protocols:?} {more}: {found}");
+        }
+    }
+
+    #[test]
+    fn the_defaults_allow_neither_changes_nor_remote_clients() {
+        let config = read(["PLAINTEXT"; 2], "").unwrap().unwrap();
+        assert!(!config.allows_changes && !config.allows_remote && config.has_host("outer"));
+        assert!(read(["PLAINTEXT"; 2], "corelog.console.enable=FALSE").unwrap().is_none());
+    }
+
+    #[test]
+    fn a_malformed_setting_is_rejected() {
+        for setting in ["remote=yes", "changes=", "hosts=*", "hosts=https://a", "listener.name=CONTROLLER"] {
+            assert!(read(["PLAINTEXT"; 2], &format!("corelog.console.{setting}")).is_err(), "{setting}");
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! Turns a sign-in form into the properties of a Kafka client.
+//!
+//! Invariant: the client gets no key store, no JAAS file and no config provider, so only the form decides who it is.
+
+use crate::call::Failure;
+use crate::config::Listener;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use metadata::config::Props;
+use security::sasl::Mechanism;
+use security::sasl::classes::STRIMZI_LOGIN;
+use serde_json::Value;
+
+const FIELD_SIZE_MAX: usize = 16 << 10;
+const PACKAGE: &str = "org.apache.kafka.common.security";
+
+/// The properties to connect to the listener, without credentials. `trusted` are certificates in PEM.
+pub fn transport(listener: &Listener, trusted: Option<String>) -> Props {
+    let has_tls = listener.protocol.has_tls();
+    let props = [
+        ("security.protocol", Some(listener.protocol.name().to_owned())),
+        ("ssl.truststore.certificates", trusted.filter(|_| has_tls)),
+        ("ssl.endpoint.identification.algorithm", listener.identification.clone().filter(|_| has_tls)),
+    ];
+    props.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect()
+}
+
+/// The name to show, and the SASL properties. `form` is the `SignIn` of `web/types/node.d.ts`.
+pub fn credentials(form: &Value, offered: &[Mechanism]) -> Result<(String, Props), Failure> {
+    let field = |name: &str| {
+        let text = form[name].as_str().filter(|text| !text.trim().is_empty() && text.len() <= FIELD_SIZE_MAX);
+        let text = text.filter(|text| !text.contains(['\0', '\n', '\r']));
+        text.ok_or_else(|| {
+            Failure::invalid(format!("The {name} must be one line of text, of at most 16 KiB."))
+        })
+    };
+    let mechanism = Mechanism::by_name(field("mechanism")?).filter(|it| offered.contains(it));
+    let mechanism =
+        mechanism.ok_or_else(|| Failure::invalid("The listener does not offer this mechanism."))?;
+    let mut props = Props::from([("sasl.mechanism".to_owned(), mechanism.name().to_owned())]);
+    let (name, entry) = if mechanism == Mechanism::OAuthBearer {
+        if has_token_in_environment() {
+            let why = "Tokens cannot be used here, because the node's environment sets oauth.access.token.";
+            return Err(Failure::unavailable(why));
+        }
+        let token = field("token")?.trim();
+        props.insert("sasl.login.callback.handler.class".to_owned(), STRIMZI_LOGIN.to_owned());
+        let entry =
+            format!("oauthbearer.OAuthBearerLoginModule required oauth.access.token={}", quoted(token));
+        (subject_of(token).unwrap_or_else(|| "token".to_owned()), entry)
+    } else {
+        let module =
+            if mechanism == Mechanism::Plain { "plain.PlainLoginModule" } else { "scram.ScramLoginModule" };
+        let (name, password) = (field("username")?, field("password")?);
+        (
+            name.to_owned(),
+            format!("{module} required username={} password={}", quoted(name), quoted(password)),
+        )
+    };
+    props.insert("sasl.jaas.config".to_owned(), format!("{PACKAGE}.{entry};"));
+    Ok((name, props))
+}
+
+fn quoted(text: &str) -> String {
+    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
+}
+
+/// Strimzi's login lets a variable or a system property override the JAAS option. That token would be the node's.
+fn has_token_in_environment() -> bool {
+    std::env::vars_os().any(|(name, value)| {
+        let text = if name == "KAFKA_OPTS" { value } else { name };
+        let text = text.to_string_lossy().to_ascii_lowercase().replace('_', ".") + "=";
+        ["oauth.access.token=", "oauth.access.token.location="].iter().any(|key| text.contains(key))
+    })
+}
+
+/// For display only: the broker validates the token and derives the principal.
+fn subject_of(token: &str) -> Option<String> {
+    let claims: Value =
+        serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?).ok()?;
+    claims["sub"].as_str().map(str::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use security::jaas::Entry;
+    use serde_json::json;
+
+    #[test]
+    fn a_password_cannot_add_jaas_options() {
+        let password = r#"a\" tokenauth="true"; ${env:HOME} \"#;
+        let form = json!({"mechanism": "PLAIN", "username": "b'\"", "password": password});
+        let (_, props) = credentials(&form, &[Mechanism::Plain]).unwrap();
+        let options = Entry::parse(&props["sasl.jaas.config"]).unwrap().options;
+        let options: Vec<_> = options.iter().map(|(key, value)| (key.as_str(), value.expose())).collect();
+        assert_eq!(options, [("password", password.as_bytes()), ("username", b"b'\"")]);
+    }
+
+    #[test]
+    fn an_incomplete_form_is_rejected() {
+        for form in [
+            json!(7),
+            json!({"mechanism": "SCRAM-SHA-256", "username": "a", "password": "b"}),
+            json!({"mechanism": "PLAIN", "username": "a"}),
+            json!({"mechanism": "PLAIN", "username": "a\0b", "password": "c"}),
+            json!({"mechanism": "OAUTHBEARER", "token": " "}),
+        ] {
+            assert!(credentials(&form, &[Mechanism::Plain, Mechanism::OAuthBearer]).is_err(), "{form}");
+        }
+    }
+}

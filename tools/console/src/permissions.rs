@@ -1,0 +1,86 @@
+//! Which of the node's own figures a user may see. The node knows all topics and groups, so the cluster is asked, as the
+//! user, what the ACLs allow.
+
+use crate::access::{Access, lock};
+use crate::call::Failure;
+use protocol::client::describe_cluster::DescribeClusterRequest;
+use protocol::client::find_coordinator::FindCoordinatorRequest;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tools::cluster::{At, checked};
+
+/// A changed ACL takes effect after this time.
+const GRANT_AGE_MAX: Duration = Duration::from_secs(10);
+/// The bit of `AclOperation.DESCRIBE` in authorized operations (KIP-430).
+const DESCRIBE: i32 = 1 << 8;
+
+/// Of one call.
+pub struct Permissions<'a> {
+    /// `None` on a controller-only node, whose figures name no topic or group.
+    pub(crate) access: Option<&'a mut Access>,
+    pub(crate) has_authorizer: bool,
+}
+
+/// The topics that a user may describe.
+pub struct Topics(Option<Arc<BTreeSet<String>>>);
+
+/// What the cluster has responded, and when.
+#[derive(Debug, Default)]
+pub(crate) struct Grants {
+    cluster: Option<Instant>,
+    topics: Option<(Instant, Arc<BTreeSet<String>>)>,
+}
+
+impl Permissions<'_> {
+    /// Fails without Describe on the cluster.
+    pub fn check_cluster(&mut self) -> Result<(), Failure> {
+        let Some(access) = self.access.as_mut().filter(|_| self.has_authorizer) else { return Ok(()) };
+        if lock(&access.user.grants).cluster.is_some_and(|at| at.elapsed() < GRANT_AGE_MAX) {
+            return Ok(());
+        }
+        let request =
+            DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
+        let operations = access.cluster().ask("describeCluster", At::Any, |connection| {
+            let response = connection.call_highest(&request)?;
+            checked(response.error_code, None).map(|()| response.cluster_authorized_operations)
+        })?;
+        if operations & DESCRIBE == 0 {
+            return Err(Failure::denied("The node's figures need the Describe permission on the cluster."));
+        }
+        lock(&access.user.grants).cluster = Some(Instant::now());
+        Ok(())
+    }
+
+    pub fn topics(&mut self) -> Result<Topics, Failure> {
+        let Some(access) = self.access.as_mut().filter(|_| self.has_authorizer) else {
+            return Ok(Topics(None));
+        };
+        let cached = lock(&access.user.grants).topics.clone();
+        if let Some((_, names)) = cached.filter(|(at, _)| at.elapsed() < GRANT_AGE_MAX) {
+            return Ok(Topics(Some(names)));
+        }
+        let names = Arc::new(access.cluster().topics(None)?.into_iter().map(|topic| topic.name).collect());
+        lock(&access.user.grants).topics = Some((Instant::now(), Arc::clone(&names)));
+        Ok(Topics(Some(names)))
+    }
+
+    /// The broker that coordinates the group now. Fails without Describe on the group.
+    pub fn coordinator(&mut self, group: &str) -> Result<i32, Failure> {
+        let access =
+            self.access.as_mut().ok_or_else(|| Failure::unavailable("A controller has no groups."))?;
+        let request = FindCoordinatorRequest { coordinator_keys: vec![group.into()], ..Default::default() };
+        Ok(access.cluster().ask("findCoordinator", At::Any, |connection| {
+            let response = connection.call_highest(&request)?;
+            let found = response.coordinators.first().ok_or(client::Error::Missing("coordinator"))?;
+            checked(found.error_code, found.error_message.as_deref()).map(|()| found.node_id)
+        })?)
+    }
+}
+
+impl Topics {
+    #[must_use]
+    pub fn contains(&self, topic: &str) -> bool {
+        self.0.as_ref().is_none_or(|names| names.contains(topic))
+    }
+}

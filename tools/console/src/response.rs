@@ -1,0 +1,84 @@
+//! Builds the console's HTTP responses, each with the headers that keep a browser from running or leaking its content.
+
+use crate::call::{Failure, Reply};
+use bytes::Bytes;
+use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, LOCATION};
+use http::{HeaderName, HeaderValue, StatusCode};
+use serde_json::{Value, json};
+
+pub type Response = http::Response<Bytes>;
+
+const TEXT: &str = "text/plain; charset=utf-8";
+const JSON: &str = "application/json; charset=utf-8";
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
+                      base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+const HEADERS: [(&str, &str); 6] = [
+    ("content-security-policy", POLICY),
+    ("x-content-type-options", "nosniff"),
+    ("x-frame-options", "DENY"),
+    ("referrer-policy", "same-origin"),
+    ("cross-origin-resource-policy", "same-origin"),
+    ("cache-control", "no-store"),
+];
+
+pub fn new(status: StatusCode, content_type: &'static str, body: Bytes) -> Response {
+    let mut response = Response::new(body);
+    *response.status_mut() = status;
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+    headers.extend(
+        HEADERS.map(|(name, value)| (HeaderName::from_static(name), HeaderValue::from_static(value))),
+    );
+    response
+}
+
+pub fn json(value: &Value) -> Response {
+    new(StatusCode::OK, JSON, value.to_string().into())
+}
+
+/// For the page's script.
+#[must_use]
+pub fn failure(failure: &Failure) -> Response {
+    new(status_of(failure), JSON, json!({"error": failure.to_json()}).to_string().into())
+}
+
+/// For a person, where the page itself is not served.
+pub fn failure_as_text(failure: &Failure) -> Response {
+    new(status_of(failure), TEXT, format!("{}\n", failure.message).into())
+}
+
+pub fn redirect(location: &'static str) -> Response {
+    let mut response = new(StatusCode::FOUND, TEXT, Bytes::new());
+    response.headers_mut().insert(LOCATION, HeaderValue::from_static(location));
+    response
+}
+
+pub fn reply(reply: Reply) -> Response {
+    match reply {
+        Reply::Json(value) => json(&value),
+        Reply::Download { content_type, file_name, body } => {
+            let plain = |c: char| if c.is_ascii_alphanumeric() || "._-".contains(c) { c } else { '_' };
+            let name: String = file_name.chars().map(plain).collect();
+            let disposition = HeaderValue::try_from(format!("attachment; filename=\"{name}\""));
+            let mut response = new(StatusCode::OK, content_type, body.into());
+            response.headers_mut().insert(CONTENT_DISPOSITION, disposition.expect("the name is plain ASCII"));
+            response
+        }
+    }
+}
+
+fn status_of(failure: &Failure) -> StatusCode {
+    StatusCode::from_u16(failure.kind.status()).expect("every kind has a status of three digits")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_name_cannot_leave_its_header() {
+        let file_name = "a\"\r\nx: y/\u{e9}.csv".to_owned();
+        let response = reply(Reply::Download { content_type: "text/csv", file_name, body: Vec::new() });
+        assert_eq!(response.headers()[CONTENT_DISPOSITION], "attachment; filename=\"a___x__y__.csv\"");
+    }
+}

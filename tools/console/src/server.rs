@@ -1,0 +1,326 @@
+//! Routes the console's requests: assets, the session, the node's figures and the cluster.
+//!
+//! [`Console::route`] never blocks, and rejects all that it can before a body is read. The rest is a [`Job`].
+//!
+//! Invariant: a request other than GET needs the CSRF token and, unless it signs in or out, `corelog.console.changes`.
+
+use crate::access::{Access, User, lock};
+use crate::call::{Call, Failure, Kind, Method, Reply};
+use crate::config::{CHANGES, Config, Listener, Mode};
+use crate::guard::{self, Peer, forbidden};
+use crate::permissions::Permissions;
+use crate::response::{self, Response};
+use crate::sessions::{Attempts, RELEASE_AFTER, Session, Sessions};
+use crate::{assets, kafka, login};
+use http::header::{COOKIE, SET_COOKIE};
+use http::request::Parts;
+use http::{HeaderMap, HeaderValue};
+use metadata::config::Props;
+use percent_encoding::percent_decode_str;
+use security::secret::{Secret, SecretRng};
+use serde_json::{Value, json};
+use std::fmt::Display;
+use std::sync::{Arc, Mutex};
+use std::time::Instant;
+
+const CONTROLLER_NOTICE: &str =
+    "This node is only a controller. Topics, groups and the other nodes are in the console of any broker.";
+
+/// What the console needs of the node that serves it.
+pub trait Node: Send + Sync {
+    /// Serves a GET under `node/`. It may block.
+    fn figures(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure>;
+    /// Frees what is kept for `figures`.
+    fn release(&self);
+    /// The certificates, in PEM, by which a client recognises the brokers on a listener with TLS.
+    fn trusted_certificates(&self, listener: &str) -> Option<String>;
+    fn log(&self, message: &str, fields: &[(&str, &dyn Display)]);
+}
+
+pub struct Console {
+    config: Config,
+    cluster_id: String,
+    node: Box<dyn Node>,
+    /// Browsers share cookies among all ports of a host, so each node has a name of its own.
+    cookie_name: String,
+    /// For requests without a session.
+    csrf_token: String,
+    rng: Mutex<SecretRng>,
+    sessions: Mutex<Sessions>,
+    attempts: Mutex<Attempts>,
+    /// In [`Mode::Open`]. Only jobs lock it.
+    anonymous: Mutex<Option<Arc<User>>>,
+    last_job_at: Mutex<Option<Instant>>,
+}
+
+pub enum Route {
+    Done(Response),
+    /// Read the body, and call [`Console::run`] on a thread that may block.
+    Job(Job),
+}
+
+pub struct Job {
+    call: Call,
+    peer: Peer,
+    session: Option<Session>,
+}
+
+impl Job {
+    /// Such a job waits for no broker that is down, so it deserves a queue of its own.
+    #[must_use]
+    pub fn is_for_node(&self) -> bool {
+        self.call.path.first().is_some_and(|first| first == "node")
+    }
+}
+
+impl Console {
+    pub fn new(config: Config, cluster_id: &str, node: Box<dyn Node>) -> std::io::Result<Self> {
+        let mut rng = SecretRng::new(&client::random_secret()?, 0);
+        let cluster: String = cluster_id.chars().filter(char::is_ascii_alphanumeric).take(8).collect();
+        Ok(Self {
+            cookie_name: format!("corelog-{cluster}-{}", config.home.node_id),
+            config,
+            cluster_id: cluster_id.to_owned(),
+            node,
+            csrf_token: rng.nonce(),
+            rng: Mutex::new(rng),
+            sessions: Mutex::default(),
+            attempts: Mutex::default(),
+            anonymous: Mutex::default(),
+            last_job_at: Mutex::default(),
+        })
+    }
+
+    #[must_use]
+    pub fn config(&self) -> &Config {
+        &self.config
+    }
+
+    /// Whether a path of the admin listener is the console's.
+    #[must_use]
+    pub fn serves(path: &str) -> bool {
+        matches!(path, "/" | "/console") || path.starts_with("/console/")
+    }
+
+    #[must_use]
+    pub fn route(&self, request: &Parts, peer: Peer) -> Route {
+        let admitted = guard::check_client(&self.config, peer, &request.headers);
+        let path = request.uri.path().strip_prefix("/console/");
+        if let Some(path) = path.and_then(|path| path.strip_prefix("api/")) {
+            let route = admitted.and_then(|()| self.route_call(request, path, peer));
+            return route.unwrap_or_else(|failure| Route::Done(response::failure(&failure)));
+        }
+        let page = admitted.and_then(|()| {
+            let found = match path {
+                _ if !matches!(request.method, http::Method::GET | http::Method::HEAD) => None,
+                // Relative, so that it also holds behind a proxy that adds a prefix.
+                None => Some(response::redirect("console/")),
+                Some(path) => assets::get(path, &request.headers),
+            };
+            found.ok_or_else(|| Failure::not_found("There is no such page. The console is at /console/."))
+        });
+        Route::Done(page.unwrap_or_else(|failure| response::failure_as_text(&failure)))
+    }
+
+    /// Blocks for up to several request timeouts.
+    #[must_use]
+    pub fn run(&self, mut job: Job, body: &[u8]) -> Response {
+        *lock(&self.last_job_at) = Some(Instant::now());
+        if !body.is_empty() {
+            // The parser's message has a position and quotes nothing, so no password.
+            match serde_json::from_slice(body) {
+                Ok(value) => job.call.body = value,
+                Err(error) => {
+                    return response::failure(&Failure::invalid(format!("The body is not JSON: {error}.")));
+                }
+            }
+        }
+        let result = if job.call.segments() == ["session"] { self.sign_in(&job) } else { self.call(&job) };
+        result.unwrap_or_else(|failure| response::failure(&failure))
+    }
+
+    /// Ends expired sessions and frees what idle users hold. Returns whether it has to be called again. It may block.
+    pub fn expire(&self) -> bool {
+        let now = Instant::now();
+        let has_sessions = lock(&self.sessions).expire(now);
+        let is_in_use = lock(&self.last_job_at).is_some_and(|at| now - at < RELEASE_AFTER);
+        if !is_in_use {
+            *lock(&self.anonymous) = None;
+            self.node.release();
+        }
+        has_sessions || is_in_use
+    }
+
+    fn route_call(&self, request: &Parts, path: &str, peer: Peer) -> Result<Route, Failure> {
+        guard::check_origin(&self.config, &request.headers)?;
+        let call = parse(request, path)?;
+        let (session, is_get) = (self.session_of(&request.headers), call.method == Method::Get);
+        let is_for_session = call.segments() == ["session"];
+        if self.config.has_sign_in() && session.is_none() && !is_for_session {
+            return Err(Failure::new(Kind::Unauthenticated, "Sign in first. Your session may have ended."));
+        }
+        let token = Secret::new(guard::text(&request.headers, "x-csrf-token").unwrap_or_default());
+        if !is_get && token != Secret::new(self.csrf_token_of(session.as_ref())) {
+            return Err(forbidden("The CSRF token is missing or out of date. Reload the page."));
+        }
+        match call.method {
+            Method::Get if is_for_session => Ok(Route::Done(self.describe(session.as_ref()))),
+            Method::Delete if is_for_session => {
+                if let Some(session) = session {
+                    lock(&self.sessions).remove(&session.id);
+                }
+                Ok(Route::Done(self.with_cookie(self.describe(None), "; Max-Age=0", peer)))
+            }
+            _ if !is_get && !is_for_session && !self.config.allows_changes => Err(Failure::new(
+                Kind::ReadOnly,
+                format!("Changes are off. Set {CHANGES}=true to allow them."),
+            )),
+            _ => Ok(Route::Job(Job { call, peer, session })),
+        }
+    }
+
+    fn call(&self, job: &Job) -> Result<Response, Failure> {
+        let mut access = match (&self.config.mode, &job.session) {
+            (Mode::Unsupported(why), _) => return Err(Failure::unavailable(why)),
+            (Mode::Open(listener), _) => Some(Access::new(self.anonymous(listener)?)),
+            (_, session) => session.as_ref().map(|session| Access::new(Arc::clone(&session.user))),
+        };
+        let result = match access.as_mut() {
+            access if job.is_for_node() && job.call.method == Method::Get => {
+                let mut permissions = Permissions { access, has_authorizer: self.config.has_authorizer };
+                self.node.figures(&job.call, &mut permissions).map(Reply::Json)
+            }
+            Some(access) => kafka::handle(&job.call, access),
+            None => Err(Failure::unavailable(CONTROLLER_NOTICE)),
+        };
+        if job.call.method != Method::Get {
+            self.log_change(job, result.as_ref().err());
+        }
+        match (&result, &job.session) {
+            (Err(failure), Some(session)) if failure.kind == Kind::Unauthenticated => {
+                lock(&self.sessions).remove(&session.id);
+            }
+            // The listener's certificate may have been renewed.
+            (Err(Failure { kafka: Some(class), .. }), None) if class == "SslAuthenticationException" => {
+                *lock(&self.anonymous) = None;
+            }
+            _ => {}
+        }
+        result.map(response::reply)
+    }
+
+    fn sign_in(&self, job: &Job) -> Result<Response, Failure> {
+        let Mode::SignIn(listener, mechanisms) = &self.config.mode else {
+            return Err(Failure::invalid("This console has no sign-in."));
+        };
+        let (name, credentials) = login::credentials(&job.call.body, mechanisms)?;
+        let client = job.peer.address;
+        if !lock(&self.attempts).begin(Instant::now(), client.ip()) {
+            return Err(Failure::new(Kind::Busy, "Too many failed sign-ins. Try again in a minute."));
+        }
+        let user = self.user(Some(name.clone()), listener, credentials)?;
+        if let Err(exception) = Access::new(Arc::clone(&user)).cluster().id() {
+            // The name is left out: it may be a password that was typed into the wrong field.
+            let failure = Failure::from(exception);
+            self.node.log("console sign-in failed", &[("client", &client), ("reason", &failure.message)]);
+            return Err(failure);
+        }
+        lock(&self.attempts).succeed(client.ip());
+        self.node.log("console sign-in", &[("user", &format!("{name:.200}")), ("client", &client)]);
+        let [id, csrf_token] = [(); 2].map(|()| lock(&self.rng).nonce());
+        let session = Session::new(Instant::now(), Secret::new(id.as_str()), csrf_token, user);
+        let response = self.with_cookie(self.describe(Some(&session)), &id, job.peer);
+        let mut sessions = lock(&self.sessions);
+        if let Some(previous) = &job.session {
+            sessions.remove(&previous.id);
+        }
+        sessions.insert(session);
+        Ok(response)
+    }
+
+    fn anonymous(&self, listener: &Listener) -> Result<Arc<User>, Failure> {
+        match &mut *lock(&self.anonymous) {
+            Some(user) => Ok(Arc::clone(user)),
+            none => Ok(Arc::clone(none.insert(self.user(None, listener, Props::new())?))),
+        }
+    }
+
+    fn user(
+        &self,
+        name: Option<String>,
+        listener: &Listener,
+        mut props: Props,
+    ) -> Result<Arc<User>, Failure> {
+        props.extend(login::transport(listener, self.node.trusted_certificates(&listener.name)));
+        User::new(name, &self.config.home, props).map(Arc::new)
+    }
+
+    fn session_of(&self, headers: &HeaderMap) -> Option<Session> {
+        // Other programs on this host may have set cookies that are not ASCII.
+        let mut cookies =
+            headers.get_all(COOKIE).iter().flat_map(|header| header.as_bytes().split(|byte| *byte == b';'));
+        let prefix = format!("{}=", self.cookie_name);
+        let id = cookies.find_map(|cookie| cookie.trim_ascii().strip_prefix(prefix.as_bytes()))?;
+        lock(&self.sessions).touch(Instant::now(), &Secret::new(id))
+    }
+
+    fn csrf_token_of<'a>(&'a self, session: Option<&'a Session>) -> &'a str {
+        session.map_or(&self.csrf_token, |session| &session.csrf_token)
+    }
+
+    /// Without a `Path`, a browser sends the cookie only to the folder of the API, also behind a proxy that adds a prefix.
+    fn with_cookie(&self, mut response: Response, value: &str, peer: Peer) -> Response {
+        let secure = if peer.has_tls { "; Secure" } else { "" };
+        let cookie = format!("{}={value}; HttpOnly; SameSite=Strict{secure}", self.cookie_name);
+        response.headers_mut().insert(SET_COOKIE, HeaderValue::try_from(cookie).expect("it is plain ASCII"));
+        response
+    }
+
+    /// The `Session` of `web/types/node.d.ts`.
+    fn describe(&self, session: Option<&Session>) -> Response {
+        let (state, notice, mechanisms) = match &self.config.mode {
+            Mode::Open(_) => ("open", None, &[][..]),
+            Mode::SignIn(_, offered) if session.is_some() => ("signed_in", None, &offered[..]),
+            Mode::SignIn(_, offered) => ("signed_out", None, &offered[..]),
+            Mode::Unsupported(why) => ("unsupported", Some(why.as_str()), &[][..]),
+            Mode::Controller => ("controller", Some(CONTROLLER_NOTICE), &[][..]),
+        };
+        response::json(&json!({
+            "state": state,
+            "notice": notice,
+            "user": session.and_then(|session| session.user.name.as_deref()),
+            "mechanisms": mechanisms.iter().map(|mechanism| mechanism.name()).collect::<Vec<_>>(),
+            "csrfToken": self.csrf_token_of(session),
+            "changesAllowed": self.config.allows_changes,
+            "nodeId": self.config.home.node_id,
+            "clusterId": self.cluster_id,
+            "version": env!("CARGO_PKG_VERSION"),
+        }))
+    }
+
+    /// The broker's own log names this host as the client. The body is left out, since it may hold a record or a secret.
+    fn log_change(&self, job: &Job, failure: Option<&Failure>) {
+        let user = job.session.as_ref().and_then(|it| it.user.name.as_deref()).unwrap_or("ANONYMOUS");
+        let request = format!("{:?}", job.call.method).to_uppercase() + " " + &job.call.path.join("/");
+        let result = failure.map_or("ok", |failure| failure.kind.code());
+        let (user, request) = (format!("{user:.200}"), format!("{request:.300}"));
+        let client = &job.peer.address;
+        self.node.log(
+            "console change",
+            &[("user", &user), ("client", client), ("request", &request), ("result", &result)],
+        );
+    }
+}
+
+fn parse(request: &Parts, path: &str) -> Result<Call, Failure> {
+    let method = match request.method {
+        http::Method::GET => Method::Get,
+        http::Method::POST => Method::Post,
+        http::Method::PUT => Method::Put,
+        http::Method::DELETE => Method::Delete,
+        _ => return Err(Failure::invalid("The methods are GET, POST, PUT and DELETE.")),
+    };
+    let path = path.split('/').map(|segment| percent_decode_str(segment).decode_utf8_lossy().into_owned());
+    let query = form_urlencoded::parse(request.uri.query().unwrap_or_default().as_bytes());
+    Ok(Call { method, path: path.collect(), query: query.into_owned().collect(), body: Value::Null })
+}
