@@ -72,22 +72,22 @@ pub static TOOL: Tool = Tool {
 };
 
 /// A resource pattern, or a filter of patterns.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Pattern {
-    resource: ResourceType,
-    name: String,
-    kind: PatternType,
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Pattern {
+    pub resource: ResourceType,
+    pub name: String,
+    pub kind: PatternType,
 }
 
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Entry {
-    principal: String,
-    host: String,
-    operation: AclOperation,
-    permission: AclPermissionType,
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Entry {
+    pub principal: String,
+    pub host: String,
+    pub operation: AclOperation,
+    pub permission: AclPermissionType,
 }
 
-type Acls = BTreeMap<Pattern, BTreeSet<Entry>>;
+pub type Acls = BTreeMap<Pattern, BTreeSet<Entry>>;
 
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     check(options)?;
@@ -383,7 +383,7 @@ fn list(
 }
 
 /// The ACLs that match a filter, or all.
-fn describe(cluster: &mut Cluster, filter: Option<&Pattern>) -> Result<Acls, Exception> {
+pub fn describe(cluster: &mut Cluster, filter: Option<&Pattern>) -> Result<Acls, Exception> {
     let request = DescribeAclsRequest {
         resource_type_filter: filter.map_or(ResourceType::Any, |filter| filter.resource).code(),
         resource_name_filter: filter.map(|filter| filter.name.as_str().into()),

@@ -3,7 +3,9 @@
 pub mod configs;
 pub mod groups;
 pub mod offsets;
+pub mod quotas;
 pub mod share_groups;
+pub mod streams_groups;
 pub mod topics;
 
 use crate::cluster::checked;

@@ -94,6 +94,7 @@ pub struct Cluster {
     connections: BTreeMap<i32, Connection>,
     /// Servers that were said to be unreachable.
     unreachable: Vec<String>,
+    is_quiet: bool,
 }
 
 const BOOTSTRAP: i32 = -1;
@@ -134,6 +135,7 @@ impl Cluster {
             coordinators: BTreeMap::new(),
             connections: BTreeMap::new(),
             unreachable: Vec::new(),
+            is_quiet: false,
         })
     }
 
@@ -176,6 +178,11 @@ impl Cluster {
     /// How long a question may take with all its tries.
     pub fn set_timeout(&mut self, timeout: Duration) {
         self.api_timeout = timeout;
+    }
+
+    /// Stops the warnings about unreachable brokers, for a process whose standard error is its log.
+    pub fn set_quiet(&mut self) {
+        self.is_quiet = true;
     }
 
     /// How long a request may take with all its retries.
@@ -415,7 +422,7 @@ impl Cluster {
             if connection.is_none() && error.is_authentication() {
                 return Err(exception_of(&error));
             }
-            if !self.unreachable.contains(&server) {
+            if !self.is_quiet && !self.unreachable.contains(&server) {
                 let id = &self.client_id;
                 let text = format!(
                     "[AdminClient clientId={id}] Connection to node {node} ({server}) could not be established. Node may not \

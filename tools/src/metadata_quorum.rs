@@ -122,22 +122,25 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 }
 
 fn quorum(cluster: &mut Cluster) -> Result<DescribeQuorumResponse<'static>, Exception> {
+    cluster.ask("describeMetadataQuorum", At::Any, describe).map_err(Exception::executed)
+}
+
+/// Describes the quorum. The response has a first topic with a first partition.
+pub fn describe(
+    connection: &mut client::Connection,
+) -> Result<DescribeQuorumResponse<'static>, client::Error> {
     let request = DescribeQuorumRequest {
         topics: vec![RequestTopicData {
             topic_name: "__cluster_metadata".into(),
             partitions: vec![RequestPartitionData { partition_index: 0 }],
         }],
     };
-    cluster
-        .ask("describeMetadataQuorum", At::Any, |connection| {
-            let answer = connection.call_highest(&request)?;
-            checked(answer.error_code, answer.error_message.as_deref())?;
-            let partition = answer.topics.first().and_then(|topic| topic.partitions.first());
-            let partition = partition.ok_or(client::Error::Missing("partition"))?;
-            checked(partition.error_code, partition.error_message.as_deref())?;
-            Ok(answer.into_owned())
-        })
-        .map_err(Exception::executed)
+    let answer = connection.call_highest(&request)?;
+    checked(answer.error_code, answer.error_message.as_deref())?;
+    let partition = answer.topics.first().and_then(|topic| topic.partitions.first());
+    let partition = partition.ok_or(client::Error::Missing("partition"))?;
+    checked(partition.error_code, partition.error_message.as_deref())?;
+    Ok(answer.into_owned())
 }
 
 fn absent() -> Exception {

@@ -241,7 +241,7 @@ fn create(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -
 }
 
 /// How many partitions the topic has got, or why the controller refuses it.
-pub(crate) fn ask_to_create(
+pub fn ask_to_create(
     cluster: &mut Cluster,
     topic: CreatableTopic<'_>,
 ) -> Result<Result<i32, Exception>, Exception> {
@@ -358,8 +358,16 @@ fn alter(options: &Options, cluster: &mut Cluster) -> Result<(), Refusal> {
         };
         rows.push(CreatePartitionsTopic { name: name.as_str().into(), count, assignments: new });
     }
-    let request = CreatePartitionsRequest { topics: rows, timeout_ms: 30_000, validate_only: false };
-    let done = cluster.ask("createPartitions", At::Controller, |connection| {
+    Ok(add_partitions(cluster, rows)?)
+}
+
+/// Raises the partition counts of topics. Returns the first error.
+pub fn add_partitions(
+    cluster: &mut Cluster,
+    topics: Vec<CreatePartitionsTopic<'_>>,
+) -> Result<(), Exception> {
+    let request = CreatePartitionsRequest { topics, timeout_ms: 30_000, validate_only: false };
+    cluster.ask("createPartitions", At::Controller, |connection| {
         let answer = connection.call_highest(&request)?;
         for result in &answer.results {
             if let Err(exception) = row(result.error_code, result.error_message.as_deref())? {
@@ -367,8 +375,7 @@ fn alter(options: &Options, cluster: &mut Cluster) -> Result<(), Refusal> {
             }
         }
         Ok(Ok(()))
-    })?;
-    Ok(done?)
+    })?
 }
 
 const PARTITIONS_PER_ANSWER: i32 = 2000;

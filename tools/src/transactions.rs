@@ -2,7 +2,7 @@
 //!
 //! `hanging.rs` looks for partitions that wait for an end of a transaction that nobody will write.
 
-mod hanging;
+pub mod hanging;
 
 use crate::admin::offsets::{PartitionName, shown};
 use crate::admin::row;

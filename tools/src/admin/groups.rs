@@ -4,10 +4,11 @@ use super::offsets::PartitionName;
 use super::row;
 use crate::cluster::{At, Cluster, checked};
 use crate::failure::Exception;
-use protocol::client::consumer_group_describe::{Assignment, ConsumerGroupDescribeRequest};
+use client::{Connection, Error};
+use protocol::client::consumer_group_describe::{self, Assignment, ConsumerGroupDescribeRequest};
 use protocol::client::consumer_protocol_assignment::ConsumerProtocolAssignment;
 use protocol::client::delete_groups::DeleteGroupsRequest;
-use protocol::client::describe_groups::DescribeGroupsRequest;
+use protocol::client::describe_groups::{self, DescribeGroupsRequest};
 use protocol::client::leave_group::{LeaveGroupRequest, MemberIdentity};
 use protocol::client::list_groups::ListGroupsRequest;
 use protocol::client::offset_commit::{
@@ -65,6 +66,59 @@ pub struct Committed {
     pub leader_epoch: Option<i32>,
 }
 
+/// The offsets that a group has committed.
+pub type Commits = BTreeMap<PartitionName, Committed>;
+
+impl Described {
+    #[must_use]
+    pub fn of_consumer(group: &consumer_group_describe::DescribedGroup<'_>, coordinator: i32) -> Self {
+        let members = group.members.iter().map(|member| Member {
+            id: member.member_id.to_string(),
+            instance_id: member.instance_id.as_deref().map(str::to_owned),
+            client_id: member.client_id.to_string(),
+            host: member.client_host.to_string(),
+            epoch: Some(member.member_epoch),
+            is_upgraded: (member.member_type >= 0).then_some(member.member_type == 1),
+            assignment: partitions(&member.assignment),
+            target: partitions(&member.target_assignment),
+        });
+        Self {
+            id: group.group_id.to_string(),
+            state: group.group_state.to_string(),
+            assignor: group.assignor_name.to_string(),
+            coordinator,
+            epochs: Some((group.group_epoch, group.assignment_epoch)),
+            members: members.collect(),
+            is_classic: false,
+        }
+    }
+
+    #[must_use]
+    pub fn of_classic(group: &describe_groups::DescribedGroup<'_>, coordinator: i32) -> Self {
+        // Other protocols, such as Connect's, have assignments of their own format.
+        let has_consumers = matches!(&*group.protocol_type, "" | "consumer");
+        let members = group.members.iter().map(|member| Member {
+            id: member.member_id.to_string(),
+            instance_id: member.group_instance_id.as_deref().map(str::to_owned),
+            client_id: member.client_id.to_string(),
+            host: member.client_host.to_string(),
+            epoch: None,
+            is_upgraded: None,
+            assignment: if has_consumers { assigned(&member.member_assignment) } else { Vec::new() },
+            target: Vec::new(),
+        });
+        Self {
+            id: group.group_id.to_string(),
+            state: group.group_state.to_string(),
+            assignor: group.protocol_data.to_string(),
+            coordinator,
+            epochs: None,
+            members: members.collect(),
+            is_classic: true,
+        }
+    }
+}
+
 impl Cluster {
     /// The groups that all brokers have, of these types (all if none is given) and in these states, in the order of Kafka's client.
     pub fn list_groups(&mut self, kinds: &[&str], states: &[&str]) -> Result<Vec<Listed>, Exception> {
@@ -77,17 +131,7 @@ impl Cluster {
             Exception::new("org.apache.kafka.common.KafkaException", why).because(cause)
         })?;
         for node in nodes {
-            let groups: Vec<Listed> = self.ask("listGroups", At::Broker(node.id), |connection| {
-                let answer = connection.call_highest(&ListGroupsRequest::default())?;
-                checked(answer.error_code, None)?;
-                let groups = answer.groups.iter().map(|group| Listed {
-                    id: group.group_id.to_string(),
-                    kind: capitalised(&group.group_type),
-                    protocol: group.protocol_type.to_string(),
-                    state: group.group_state.to_string(),
-                });
-                Ok(groups.collect())
-            })?;
+            let groups = self.ask("listGroups", At::Broker(node.id), list)?;
             out.extend(
                 groups
                     .into_iter()
@@ -106,11 +150,11 @@ impl Cluster {
         let coordinator = self.coordinator(At::Group(id))?;
         let newer = self.ask("describeConsumerGroups", At::Group(id), |connection| {
             match connection.version(ApiKey::ConsumerGroupDescribe, i16::MAX) {
-                Err(client::Error::NoVersion(_)) => return Ok(Ok(None)),
+                Err(Error::NoVersion(_)) => return Ok(Ok(None)),
                 known => known.map(drop)?,
             }
             let answer = connection.call_highest(&request)?;
-            let group = answer.groups.first().ok_or(client::Error::Missing("group"))?;
+            let group = answer.groups.first().ok_or(Error::Missing("group"))?;
             // No group of the newer kind: it may be one of the older.
             if matches!(group.error_code, GROUP_ID_NOT_FOUND | UNSUPPORTED_VERSION) {
                 return Ok(Ok(None));
@@ -118,25 +162,7 @@ impl Cluster {
             if let Err(exception) = row(group.error_code, group.error_message.as_deref())? {
                 return Ok(Err(exception));
             }
-            let members = group.members.iter().map(|member| Member {
-                id: member.member_id.to_string(),
-                instance_id: member.instance_id.as_deref().map(str::to_owned),
-                client_id: member.client_id.to_string(),
-                host: member.client_host.to_string(),
-                epoch: Some(member.member_epoch),
-                is_upgraded: (member.member_type >= 0).then_some(member.member_type == 1),
-                assignment: partitions(&member.assignment),
-                target: partitions(&member.target_assignment),
-            });
-            Ok(Ok(Some(Described {
-                id: id.to_owned(),
-                state: group.group_state.to_string(),
-                assignor: group.assignor_name.to_string(),
-                coordinator,
-                epochs: Some((group.group_epoch, group.assignment_epoch)),
-                members: members.collect(),
-                is_classic: false,
-            })))
+            Ok(Ok(Some(Described::of_consumer(group, coordinator))))
         })??;
         match newer {
             Some(group) => Ok(group),
@@ -148,7 +174,7 @@ impl Cluster {
         let request = DescribeGroupsRequest { groups: vec![id.into()], include_authorized_operations: false };
         self.ask("describeConsumerGroups", At::Group(id), |connection| {
             let answer = connection.call_highest(&request)?;
-            let group = answer.groups.first().ok_or(client::Error::Missing("group"))?;
+            let group = answer.groups.first().ok_or(Error::Missing("group"))?;
             if let Err(exception) = row(group.error_code, group.error_message.as_deref())? {
                 return Ok(Err(exception));
             }
@@ -156,70 +182,15 @@ impl Cluster {
                 let why = format!("GroupId {id} is not a consumer group ({}).", group.protocol_type);
                 return Ok(Err(Exception::argument(why)));
             }
-            let members = group.members.iter().map(|member| Member {
-                id: member.member_id.to_string(),
-                instance_id: member.group_instance_id.as_deref().map(str::to_owned),
-                client_id: member.client_id.to_string(),
-                host: member.client_host.to_string(),
-                epoch: None,
-                is_upgraded: None,
-                assignment: assigned(&member.member_assignment),
-                target: Vec::new(),
-            });
-            Ok(Ok(Described {
-                id: id.to_owned(),
-                state: group.group_state.to_string(),
-                assignor: group.protocol_data.to_string(),
-                coordinator,
-                epochs: None,
-                members: members.collect(),
-                is_classic: true,
-            }))
+            Ok(Ok(Described::of_classic(group, coordinator)))
         })?
     }
 
     /// All that a group has committed.
-    pub fn committed(&mut self, group: &str) -> Result<BTreeMap<PartitionName, Committed>, Exception> {
+    pub fn committed(&mut self, group: &str) -> Result<Commits, Exception> {
         self.ask("listConsumerGroupOffsets", At::Group(group), |connection| {
-            let version = connection.version(ApiKey::OffsetFetch, OFFSETS_BY_NAME_MAX)?;
-            let is_batched = version >= 8;
-            let of_one = OffsetFetchRequestGroup {
-                group_id: group.into(),
-                member_epoch: -1,
-                topics: None,
-                ..Default::default()
-            };
-            let request = OffsetFetchRequest {
-                group_id: if is_batched { "".into() } else { group.into() },
-                // All of them; where groups are asked for in a batch it has to be empty.
-                topics: is_batched.then(Vec::new),
-                groups: if is_batched { vec![of_one] } else { Vec::new() },
-                require_stable: false,
-            };
-            let answer = connection.call(&request, version)?;
-            let mut out = BTreeMap::new();
-            let mut put = |topic: &str, index: i32, offset: i64, epoch: i32| {
-                if offset >= 0 {
-                    let leader_epoch = (epoch >= 0).then_some(epoch);
-                    out.insert((topic.to_owned(), index), Committed { offset, leader_epoch });
-                }
-            };
-            let answered = answer.groups.first();
-            let code = answered.map_or(answer.error_code, |group| group.error_code);
-            if let Err(exception) = row(code, None)? {
-                return Ok(Err(exception));
-            }
-            for topic in answered.iter().flat_map(|group| &group.topics) {
-                for row in &topic.partitions {
-                    put(&topic.name, row.partition_index, row.committed_offset, row.committed_leader_epoch);
-                }
-            }
-            for topic in &answer.topics {
-                for row in &topic.partitions {
-                    put(&topic.name, row.partition_index, row.committed_offset, row.committed_leader_epoch);
-                }
-            }
-            Ok(Ok(out))
+            let (_, code, commits) = commits(connection, &[group])?.pop().ok_or(Error::Missing("group"))?;
+            Ok(row(code, None)?.map(|()| commits))
         })?
     }
 
@@ -324,10 +295,64 @@ impl Cluster {
         let request = DeleteGroupsRequest { groups_names: vec![group.into()] };
         self.ask("deleteConsumerGroups", At::Group(group), |connection| {
             let answer = connection.call_highest(&request)?;
-            let result = answer.results.first().ok_or(client::Error::Missing("group"))?;
+            let result = answer.results.first().ok_or(Error::Missing("group"))?;
             row(result.error_code, result.error_message.as_deref())
         })?
     }
+}
+
+/// The groups that one broker coordinates.
+pub fn list(connection: &mut Connection) -> Result<Vec<Listed>, Error> {
+    let response = connection.call_highest(&ListGroupsRequest::default())?;
+    checked(response.error_code, None)?;
+    let groups = response.groups.iter().map(|group| Listed {
+        id: group.group_id.to_string(),
+        kind: capitalised(&group.group_type),
+        protocol: group.protocol_type.to_string(),
+        state: group.group_state.to_string(),
+    });
+    Ok(groups.collect())
+}
+
+/// Fetches the offsets of groups from their coordinator: the id, the error code and the offsets of each.
+pub fn commits(connection: &mut Connection, groups: &[&str]) -> Result<Vec<(String, i16, Commits)>, Error> {
+    const BATCHED_MIN: i16 = 8;
+    let entry = |topic: &str, index: i32, offset: i64, epoch: i32| {
+        let leader_epoch = (epoch >= 0).then_some(epoch);
+        (offset >= 0).then(|| ((topic.to_owned(), index), Committed { offset, leader_epoch }))
+    };
+    let version = connection.version(ApiKey::OffsetFetch, OFFSETS_BY_NAME_MAX)?;
+    let mut out = Vec::new();
+    if version < BATCHED_MIN {
+        for &group in groups {
+            let request = OffsetFetchRequest { group_id: group.into(), topics: None, ..Default::default() };
+            let response = connection.call(&request, version)?;
+            let commits = response.topics.iter().flat_map(|topic| {
+                topic.partitions.iter().filter_map(|row| {
+                    entry(&topic.name, row.partition_index, row.committed_offset, row.committed_leader_epoch)
+                })
+            });
+            out.push((group.to_owned(), response.error_code, commits.collect()));
+        }
+        return Ok(out);
+    }
+    let groups = groups.iter().map(|&group| OffsetFetchRequestGroup {
+        group_id: group.into(),
+        member_epoch: -1,
+        topics: None,
+        ..Default::default()
+    });
+    let request =
+        OffsetFetchRequest { topics: Some(Vec::new()), groups: groups.collect(), ..Default::default() };
+    for group in &connection.call(&request, version)?.groups {
+        let commits = group.topics.iter().flat_map(|topic| {
+            topic.partitions.iter().filter_map(|row| {
+                entry(&topic.name, row.partition_index, row.committed_offset, row.committed_leader_epoch)
+            })
+        });
+        out.push((group.group_id.to_string(), group.error_code, commits.collect()));
+    }
+    Ok(out)
 }
 
 const GROUP_ID_NOT_FOUND: i16 = 69;

@@ -2,9 +2,11 @@
 
 use crate::cluster::{At, Cluster};
 use crate::failure::Exception;
+use client::{Connection, Error};
 use protocol::ErrorCode;
 use protocol::client::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use protocol::enums::IsolationLevel;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -24,6 +26,7 @@ pub fn shown((topic, index): &PartitionName) -> String {
 pub const LATEST: i64 = -1;
 pub const EARLIEST: i64 = -2;
 pub const MAX_TIMESTAMP: i64 = -3;
+pub const EARLIEST_LOCAL: i64 = -4;
 
 /// How long a partition may be missing from the metadata of a broker that lags behind the controller.
 const PROPAGATION: Duration = Duration::from_secs(3);
@@ -52,30 +55,8 @@ impl Cluster {
         retry: Retry,
     ) -> Result<Offsets, Exception> {
         self.of_leaders(partitions, retry, |cluster, leader, part| {
-            let topics = by_topic(part).into_iter().map(|(name, rows)| ListOffsetsTopic {
-                name: name.into(),
-                partitions: rows
-                    .into_iter()
-                    .map(|(partition_index, timestamp)| ListOffsetsPartition {
-                        partition_index,
-                        timestamp,
-                        ..Default::default()
-                    })
-                    .collect(),
-            });
-            let request = ListOffsetsRequest {
-                replica_id: -1,
-                topics: topics.collect(),
-                ..ListOffsetsRequest::default()
-            };
             cluster.ask("listOffsets", At::Live(leader), |connection| {
-                let answer = connection.call_highest(&request)?;
-                let rows = answer.topics.iter().flat_map(|topic| {
-                    topic.partitions.iter().map(|row| {
-                        ((topic.name.to_string(), row.partition_index), row.error_code, row.offset)
-                    })
-                });
-                Ok(rows.collect())
+                list(connection, part, IsolationLevel::ReadUncommitted)
             })
         })
     }
@@ -148,8 +129,10 @@ impl Cluster {
                     }
                     rows => rows?,
                 };
+                let values: BTreeMap<&PartitionName, i64> =
+                    part.iter().map(|(name, value)| (name, *value)).collect();
                 for (name, code, found) in rows {
-                    let Some((_, value)) = part.iter().find(|(known, _)| *known == name) else { continue };
+                    let Some(value) = values.get(&name) else { continue };
                     match ErrorCode::try_from(code) {
                         Ok(ErrorCode::None) => drop(out.insert(name, Ok(found))),
                         Ok(known) if known.retriable() => later.push((name, *value, code)),
@@ -176,6 +159,39 @@ impl Cluster {
             }
         }
     }
+}
+
+/// Sends one ListOffsets request to the leader of these partitions. Returns the error code and the offset of each.
+pub fn list(
+    connection: &mut Connection,
+    partitions: &[(PartitionName, i64)],
+    isolation: IsolationLevel,
+) -> Result<Vec<(PartitionName, i16, i64)>, Error> {
+    let topics = by_topic(partitions).into_iter().map(|(name, rows)| ListOffsetsTopic {
+        name: name.into(),
+        partitions: rows
+            .into_iter()
+            .map(|(partition_index, timestamp)| ListOffsetsPartition {
+                partition_index,
+                timestamp,
+                ..Default::default()
+            })
+            .collect(),
+    });
+    let request = ListOffsetsRequest {
+        replica_id: -1,
+        isolation_level: isolation.code(),
+        topics: topics.collect(),
+        ..ListOffsetsRequest::default()
+    };
+    let response = connection.call_highest(&request)?;
+    let rows = response.topics.iter().flat_map(|topic| {
+        topic
+            .partitions
+            .iter()
+            .map(|row| ((topic.name.to_string(), row.partition_index), row.error_code, row.offset))
+    });
+    Ok(rows.collect())
 }
 
 const UNKNOWN: i16 = 3;

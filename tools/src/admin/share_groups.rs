@@ -13,6 +13,7 @@ use protocol::client::delete_share_group_offsets::{
 };
 use protocol::client::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
+    DescribeShareGroupOffsetsResponsePartition,
 };
 use protocol::client::share_group_describe::{DescribedGroup, ShareGroupDescribeRequest};
 use std::collections::BTreeMap;
@@ -23,6 +24,18 @@ pub struct ShareOffset {
     pub start: Option<i64>,
     pub leader_epoch: Option<i32>,
     pub lag: Option<i64>,
+}
+
+impl ShareOffset {
+    #[must_use]
+    pub fn of(entry: &DescribeShareGroupOffsetsResponsePartition<'_>) -> Self {
+        let start = Some(entry.start_offset).filter(|offset| *offset >= 0);
+        Self {
+            start,
+            leader_epoch: start.map(|_| entry.leader_epoch).filter(|epoch| *epoch >= 0),
+            lag: start.map(|_| entry.lag).filter(|lag| *lag >= 0),
+        }
+    }
 }
 
 impl Cluster {
@@ -51,13 +64,10 @@ impl Cluster {
                     if row(entry.error_code, entry.error_message.as_deref())?.is_err() {
                         continue;
                     }
-                    let start = Some(entry.start_offset).filter(|offset| *offset >= 0);
-                    let offset = ShareOffset {
-                        start,
-                        leader_epoch: start.map(|_| entry.leader_epoch).filter(|epoch| *epoch >= 0),
-                        lag: start.map(|_| entry.lag).filter(|lag| *lag >= 0),
-                    };
-                    offsets.insert((topic.topic_name.to_string(), entry.partition_index), offset);
+                    offsets.insert(
+                        (topic.topic_name.to_string(), entry.partition_index),
+                        ShareOffset::of(entry),
+                    );
                 }
             }
             Ok(Ok(offsets))

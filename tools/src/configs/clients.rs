@@ -2,6 +2,7 @@
 
 use super::Entities;
 use super::scram::{ITERATIONS_MIN, MECHANISMS, salted};
+use crate::admin::quotas::Quotas;
 use crate::admin::row;
 use crate::cluster::{At, Cluster, checked};
 use crate::failure::{Exception, Refusal};
@@ -23,20 +24,12 @@ fn on_the_wire(kind: &str) -> &'static str {
     NAMES.iter().find(|(known, ..)| *known == kind).map_or("ip", |(_, wire, _)| wire)
 }
 
-/// Quotas of one entity: parts of its name, none where the default is meant, and values.
-struct Quotas {
-    entity: Vec<(String, Option<String>)>,
-    values: Vec<(String, f64)>,
-}
-
-impl Quotas {
-    /// Java's hash of the map that an entity is there.
-    fn hash(&self) -> i32 {
-        let part = |(kind, name): &(String, Option<String>)| {
-            hashed::text(kind) ^ name.as_deref().map_or(0, hashed::text)
-        };
-        self.entity.iter().map(part).fold(31, i32::wrapping_add)
-    }
+/// Java's hash of the map that an entity is there.
+fn hash(quotas: &Quotas) -> i32 {
+    let part = |(kind, name): &(String, Option<String>)| {
+        hashed::text(kind) ^ name.as_deref().map_or(0, hashed::text)
+    };
+    quotas.entity.iter().map(part).fold(31, i32::wrapping_add)
 }
 
 fn quotas(cluster: &mut Cluster, entities: &Entities<'_>) -> Result<Vec<Quotas>, Exception> {
@@ -54,25 +47,9 @@ fn quotas(cluster: &mut Cluster, entities: &Entities<'_>) -> Result<Vec<Quotas>,
     };
     let components = types.iter().enumerate().map(component).collect();
     let request = DescribeClientQuotasRequest { components, strict: true };
-    let mut found: Vec<Quotas> = cluster
-        .ask("describeClientQuotas", At::Any, |connection| {
-            let answer = connection.call_highest(&request)?;
-            checked(answer.error_code, answer.error_message.as_deref())?;
-            let entries = answer.entries.iter().flatten().map(|entry| Quotas {
-                entity: entry
-                    .entity
-                    .iter()
-                    .map(|part| {
-                        (part.entity_type.to_string(), part.entity_name.as_deref().map(str::to_owned))
-                    })
-                    .collect(),
-                values: entry.values.iter().map(|value| (value.key.to_string(), value.value)).collect(),
-            });
-            Ok(entries.collect())
-        })
-        .map_err(Exception::executed)?;
+    let mut found = cluster.describe_quotas(&request).map_err(Exception::executed)?;
     let buckets = hashed::buckets_made_for(found.len());
-    hashed::sort(&mut found, buckets, Quotas::hash);
+    hashed::sort(&mut found, buckets, hash);
     for quotas in &mut found {
         let buckets = hashed::buckets_made_for(quotas.values.len());
         hashed::sort(&mut quotas.values, buckets, |(key, _)| hashed::text(key));

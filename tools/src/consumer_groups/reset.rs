@@ -66,6 +66,18 @@ pub(crate) const SHIFT_BY: Opt = Opt::number(
 /// New offsets, in the order in which they are printed.
 pub type Plan = Vec<(PartitionName, i64)>;
 
+/// Where a reset moves offsets to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Target {
+    Offset(i64),
+    Earliest,
+    Latest,
+    /// Added to the current offset.
+    Shift(i64),
+    /// The first record at or after this time, in milliseconds.
+    Time(i64),
+}
+
 /// `topic:0,1`.
 pub fn partitions_of(text: &str) -> Result<Vec<PartitionName>, Exception> {
     let parts: Vec<&str> = text.split(':').collect();
@@ -155,39 +167,9 @@ pub(crate) fn targets(
     streams: &mut Streams<'_>,
 ) -> Result<Plan, Refusal> {
     check(cluster, partitions)?;
-    let all = |offset: i64| partitions.iter().map(|name| (name.clone(), offset)).collect::<Plan>();
-    let mut plan = match () {
-        () if options.has("to-offset") => {
-            let offset = options.number("to-offset")?.unwrap_or(0);
-            within(cluster, all(offset), streams)?
-        }
-        () if options.has("to-earliest") => found(cluster, all(EARLIEST))?,
-        () if options.has("to-latest") => found(cluster, all(LATEST))?,
-        () if options.has_if_known("shift-by") => {
-            let by: i64 = options.number("shift-by")?.unwrap_or(0);
-            let committed = current(cluster)?;
-            let mut wanted = Plan::new();
-            for name in partitions {
-                let at = committed.get(name).ok_or_else(|| {
-                    let name = shown(name);
-                    Exception::argument(format!(
-                        "Cannot shift offset for partition {name} since there is no current committed offset"
-                    ))
-                })?;
-                wanted.push((name.clone(), at.saturating_add(by)));
-            }
-            within(cluster, wanted, streams)?
-        }
-        () if options.has("to-datetime") => {
-            let time = options.value("to-datetime").unwrap_or_default();
-            let time = calendar::date_time(time).map_err(Exception::caused)?;
-            from_time(cluster, all(time), streams)?
-        }
-        () if options.has_if_known("by-duration") => {
-            let duration = calendar::duration(options.value("by-duration").unwrap_or_default())?;
-            from_time(cluster, all(calendar::ago(duration)), streams)?
-        }
-        () if options.has("from-file") => match from_file {
+    let mut plan = match target(options)? {
+        Some(target) => resolve(cluster, partitions, target, current, streams)?,
+        None if options.has("from-file") => match from_file {
             Some(wanted) => {
                 let names: Vec<PartitionName> = wanted.iter().map(|(name, _)| name.clone()).collect();
                 check(cluster, &names)?;
@@ -198,7 +180,7 @@ pub(crate) fn targets(
                 Plan::new()
             }
         },
-        () if options.has("to-current") => {
+        None if options.has("to-current") => {
             let committed = current(cluster)?;
             let (known, new): (Vec<PartitionName>, Vec<PartitionName>) =
                 partitions.iter().cloned().partition(|name| committed.contains_key(name));
@@ -207,7 +189,7 @@ pub(crate) fn targets(
             plan.extend(found(cluster, new.into_iter().map(|name| (name, LATEST)).collect())?);
             plan
         }
-        () => {
+        None => {
             let all: Vec<String> = SCENARIOS.iter().map(|name| format!("[{name}]")).collect();
             return Err(Refusal::Usage(format!(
                 "Option '[reset-offsets]' requires one of the following scenarios: [{}]",
@@ -220,6 +202,55 @@ pub(crate) fn targets(
     Ok(plan)
 }
 
+fn target(options: &Options) -> Result<Option<Target>, Refusal> {
+    Ok(Some(match () {
+        () if options.has("to-offset") => Target::Offset(options.number("to-offset")?.unwrap_or(0)),
+        () if options.has("to-earliest") => Target::Earliest,
+        () if options.has("to-latest") => Target::Latest,
+        () if options.has_if_known("shift-by") => Target::Shift(options.number("shift-by")?.unwrap_or(0)),
+        () if options.has("to-datetime") => {
+            let time = options.value("to-datetime").unwrap_or_default();
+            Target::Time(calendar::date_time(time).map_err(Exception::caused)?)
+        }
+        () if options.has_if_known("by-duration") => {
+            let duration = calendar::duration(options.value("by-duration").unwrap_or_default())?;
+            Target::Time(calendar::ago(duration))
+        }
+        () => return Ok(None),
+    }))
+}
+
+/// The offset that a target means in each partition. `streams` gets a warning for each that had to be adjusted.
+pub fn resolve(
+    cluster: &mut Cluster,
+    partitions: &[PartitionName],
+    target: Target,
+    current: impl FnOnce(&mut Cluster) -> Result<BTreeMap<PartitionName, i64>, Exception>,
+    streams: &mut Streams<'_>,
+) -> Result<Plan, Refusal> {
+    let all = |offset: i64| partitions.iter().map(|name| (name.clone(), offset)).collect::<Plan>();
+    match target {
+        Target::Offset(offset) => within(cluster, all(offset), streams),
+        Target::Earliest => Ok(found(cluster, all(EARLIEST))?),
+        Target::Latest => Ok(found(cluster, all(LATEST))?),
+        Target::Time(time) => from_time(cluster, all(time), streams),
+        Target::Shift(by) => {
+            let committed = current(cluster)?;
+            let mut wanted = Plan::new();
+            for name in partitions {
+                let at = committed.get(name).ok_or_else(|| {
+                    let name = shown(name);
+                    Exception::argument(format!(
+                        "Cannot shift offset for partition {name} since there is no current committed offset"
+                    ))
+                })?;
+                wanted.push((name.clone(), at.saturating_add(by)));
+            }
+            within(cluster, wanted, streams)
+        }
+    }
+}
+
 /// The exception itself where a task's failure wraps one of Kafka's.
 pub(crate) fn unwrapped(exception: Exception) -> Exception {
     match exception.cause {
@@ -229,15 +260,16 @@ pub(crate) fn unwrapped(exception: Exception) -> Exception {
 }
 
 /// That all partitions are there and have a leader.
-pub(crate) fn check(cluster: &mut Cluster, partitions: &[PartitionName]) -> Result<(), Exception> {
+pub fn check(cluster: &mut Cluster, partitions: &[PartitionName]) -> Result<(), Exception> {
     let mut names: Vec<String> = partitions.iter().map(|(topic, _)| topic.clone()).collect();
     names.sort();
     names.dedup();
     let topics = cluster.describe_topics(&names, 2000).map_err(Exception::wrapped)?;
-    let leader = |(topic, index): &PartitionName| {
-        let topic = topics.iter().find(|known| known.name == *topic)?;
-        topic.partitions.iter().find(|row| row.index == *index).map(|row| row.leader)
-    };
+    let leaders: BTreeMap<(&str, i32), i32> = topics
+        .iter()
+        .flat_map(|topic| topic.partitions.iter().map(|row| ((topic.name.as_str(), row.index), row.leader)))
+        .collect();
+    let leader = |(topic, index): &PartitionName| leaders.get(&(topic.as_str(), *index)).copied();
     let named = |is_wrong: &dyn Fn(Option<i32>) -> bool| {
         let wrong = partitions.iter().filter(|name| is_wrong(leader(name))).map(shown);
         wrong.collect::<Vec<_>>().join(",")
@@ -256,7 +288,7 @@ pub(crate) fn check(cluster: &mut Cluster, partitions: &[PartitionName]) -> Resu
 }
 
 /// What ListOffsets finds for each; all have to be found.
-pub(crate) fn found(cluster: &mut Cluster, wanted: Plan) -> Result<Plan, Exception> {
+pub fn found(cluster: &mut Cluster, wanted: Plan) -> Result<Plan, Exception> {
     let mut out = Plan::new();
     for (name, offset) in cluster.offsets(&wanted).map_err(Exception::wrapped)? {
         out.push((name, offset.map_err(Exception::wrapped)?));

@@ -41,7 +41,7 @@ pub static DRAIN: Tool = tool(
      saved for `corelog cluster restore`. The exit code is 1 if the broker still leads a partition.",
     &["--bootstrap-server localhost:9092 --broker 2"],
     OPTIONS,
-    drain,
+    run_drain,
 );
 pub static RESTORE: Tool = tool(
     "cluster restore",
@@ -49,20 +49,52 @@ pub static RESTORE: Tool = tool(
      Waits for the broker to rejoin each ISR, then deletes the file that `corelog cluster drain` saved.",
     &["--bootstrap-server localhost:9092 --broker 2"],
     OPTIONS,
-    restore,
+    run_restore,
 );
 
 /// Partitions in one request; a controller refuses more than 10,000 changes at once.
 const PARTITIONS_MAX: usize = 2_000;
 const PREFERRED: i8 = 0;
 
-fn drain(options: &Options, streams: &mut Streams<'_>) -> Outcome {
+/// How a drain or a restore ended.
+#[derive(Debug)]
+pub struct Report {
+    /// The partitions that did not move.
+    pub remaining_count: usize,
+    pub lines: Vec<String>,
+}
+
+impl Report {
+    fn print(&self, streams: &mut Streams<'_>) -> Outcome {
+        self.lines.iter().try_for_each(|line| writeln!(streams.out, "{line}"))?;
+        Ok(u8::from(self.remaining_count > 0))
+    }
+}
+
+fn run_drain(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let (mut cluster, broker) = cluster_and_broker(options)?;
-    let (file, end) = (file(options, broker), deadline(options)?);
-    let mut before = if Path::new(&file).exists() { read(&file)? } else { Assignment::new() };
+    drain(&mut cluster, broker, &file(options, broker), deadline(options)?, &mut drop)?.print(streams)
+}
+
+fn run_restore(options: &Options, streams: &mut Streams<'_>) -> Outcome {
+    // The broker may still be starting.
+    options.require(&["bootstrap-server", "broker"])?;
+    let (mut cluster, broker) = (Cluster::of(options)?, options.number("broker")?.unwrap_or(-1));
+    restore(&mut cluster, broker, &file(options, broker), deadline(options)?, &mut drop)?.print(streams)
+}
+
+/// Moves leadership off a broker until `end`. `progress` gets the number of partitions left before each step.
+pub fn drain(
+    cluster: &mut Cluster,
+    broker: i32,
+    file: &str,
+    end: Instant,
+    progress: &mut dyn FnMut(usize),
+) -> Result<Report, Exception> {
+    let mut before = if Path::new(file).exists() { read(file)? } else { Assignment::new() };
     let led = loop {
         let moving = cluster.reassignments(None)?;
-        let mut led = partitions(&mut cluster)?;
+        let mut led = partitions(cluster)?;
         let mut wanted = Assignment::new();
         for (name, partition) in led.iter().filter(|(name, _)| !moving.contains_key(name)) {
             // Where it only follows it goes to the end as well, or it would lead when the next broker stops.
@@ -76,63 +108,68 @@ fn drain(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         }
         led.retain(|_, partition| partition.leader == broker || partition.replicas.first() == Some(&broker));
         let text = plan::write(&before, &Dirs::new());
-        let written = StdDisk.write_atomic(&Path::new(".").join(&file), text.as_bytes());
+        let written = StdDisk.write_atomic(&Path::new(".").join(file), text.as_bytes());
         written.map_err(|error| Exception::terse(format!("{file}: {error}")))?;
         let is_done = wanted.is_empty() && led.values().all(|partition| partition.replicas.len() == 1);
         if is_done || Instant::now() > end {
             break led;
         }
-        reorder(&mut cluster, &wanted)?;
+        progress(wanted.len());
+        reorder(cluster, &wanted)?;
     };
-    writeln!(streams.out, "{} partitions are noted in {file}, for corelog cluster restore.", before.len())?;
+    let mut lines =
+        vec![format!("{} partitions are noted in {file}, for corelog cluster restore.", before.len())];
     for (name, partition) in &led {
         let why = match (partition.replicas.len(), drained(partition, broker)) {
             (1, _) => "it has no other replica",
             (_, None) => "no other replica is in sync",
             _ => "it is being reassigned, or the time was too short",
         };
-        writeln!(streams.out, "{} stays with broker {broker}: {why}.", shown(name))?;
+        lines.push(format!("{} stays with broker {broker}: {why}.", shown(name)));
     }
     if led.is_empty() {
-        writeln!(streams.out, "Broker {broker} leads nothing.")?;
+        lines.push(format!("Broker {broker} leads nothing."));
     }
-    Ok(u8::from(!led.is_empty()))
+    Ok(Report { remaining_count: led.len(), lines })
 }
 
-fn restore(options: &Options, streams: &mut Streams<'_>) -> Outcome {
-    // The broker may still be starting.
-    options.require(&["bootstrap-server", "broker"])?;
-    let (mut cluster, broker) = (Cluster::of(options)?, options.number("broker")?.unwrap_or(-1));
-    let (file, end) = (file(options, broker), deadline(options)?);
-    let before = read(&file)?;
+/// Restores the replica order that `file` holds, and deletes it when that is done.
+pub fn restore(
+    cluster: &mut Cluster,
+    broker: i32,
+    file: &str,
+    end: Instant,
+    progress: &mut dyn FnMut(usize),
+) -> Result<Report, Exception> {
+    let before = read(file)?;
     if !before.is_empty() && !before.values().any(|replicas| replicas.contains(&broker)) {
-        return Err(
-            Exception::terse(format!("{file} names no replica on broker {broker}. Check --broker.")).into()
-        );
+        return Err(Exception::terse(format!("{file} names no replica on broker {broker}. Check --broker.")));
     }
     loop {
-        let (moving, now) = (cluster.reassignments(None)?, partitions(&mut cluster)?);
+        let (moving, now) = (cluster.reassignments(None)?, partitions(cluster)?);
         let mut wanted = before.clone();
         wanted.retain(|name, replicas| {
             now.get(name).is_some_and(|now| !moving.contains_key(name) && is_owed(now, replicas, broker))
         });
         if wanted.is_empty() {
+            let mut lines = Vec::new();
             for (name, replicas) in &before {
                 if now.get(name).is_some_and(|now| now.replicas != *replicas) {
-                    writeln!(streams.out, "{} was reassigned meanwhile, and stays as it is.", shown(name))?;
+                    lines.push(format!("{} was reassigned meanwhile, and stays as it is.", shown(name)));
                 }
             }
-            std::fs::remove_file(&file).map_err(|error| Exception::terse(format!("{file}: {error}")))?;
+            std::fs::remove_file(file).map_err(|error| Exception::terse(format!("{file}: {error}")))?;
             let count = now.values().filter(|partition| partition.leader == broker).count();
-            writeln!(streams.out, "Broker {broker} leads {count} partitions.")?;
-            return Ok(0);
+            lines.push(format!("Broker {broker} leads {count} partitions."));
+            return Ok(Report { remaining_count: 0, lines });
         }
         if Instant::now() > end {
             let names = wanted.keys().map(shown).collect::<Vec<_>>().join(", ");
-            writeln!(streams.out, "Broker {broker} has not caught up with {names}. Run this again later.")?;
-            return Ok(1);
+            let line = format!("Broker {broker} has not caught up with {names}. Run this again later.");
+            return Ok(Report { remaining_count: wanted.len(), lines: vec![line] });
         }
-        reorder(&mut cluster, &wanted)?;
+        progress(wanted.len());
+        reorder(cluster, &wanted)?;
     }
 }
 
@@ -168,7 +205,12 @@ fn reorder(cluster: &mut Cluster, wanted: &Assignment) -> Result<(), Exception> 
 }
 
 fn file(options: &Options, broker: i32) -> String {
-    options.value("file").map_or_else(|| format!("drained-{broker}.json"), str::to_owned)
+    options.value("file").map_or_else(|| file_name(broker), str::to_owned)
+}
+
+#[must_use]
+pub fn file_name(broker: i32) -> String {
+    format!("drained-{broker}.json")
 }
 
 fn read(file: &str) -> Result<Assignment, Exception> {

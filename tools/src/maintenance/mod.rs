@@ -2,7 +2,7 @@
 //! cluster of Kafka's nodes too.
 
 mod downgrade;
-mod drain;
+pub mod drain;
 mod fill;
 
 use crate::admin::offsets::PartitionName;

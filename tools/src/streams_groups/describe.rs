@@ -1,7 +1,8 @@
 //! The four views of `streams-groups --describe`, in the columns of Kafka's tool.
 
-use super::{Group, KIND, describe_group, subtopologies};
+use super::{Group, KIND, describe_group};
 use crate::admin::offsets::{EARLIEST, LATEST, PartitionName};
+use crate::admin::streams_groups::active_partitions;
 use crate::cluster::Cluster;
 use crate::consumer_groups::print::or_dash;
 use crate::consumer_groups::{complain, reset};
@@ -120,16 +121,8 @@ fn tasks(assignment: &Assignment<'_>, prefix: &str) -> String {
 
 /// A row for each partition that an active task reads.
 fn offsets(cluster: &mut Cluster, group: &Group, is_verbose: bool) -> Result<String, Exception> {
-    let mut partitions = BTreeSet::new();
-    for task in group.members.iter().flat_map(|member| &member.assignment.active_tasks) {
-        for subtopology in subtopologies(group).filter(|it| it.subtopology_id == task.subtopology_id) {
-            let repartitioned = subtopology.repartition_source_topics.iter().map(|topic| &topic.name);
-            for topic in subtopology.source_topics.iter().chain(repartitioned) {
-                partitions.extend(task.partitions.iter().map(|index| (topic.to_string(), *index)));
-            }
-        }
-    }
-    // A subtopology has as many tasks as its widest source has partitions.
+    let mut partitions: BTreeSet<_> =
+        group.members.iter().flat_map(|member| active_partitions(group, member)).collect();
     let names: BTreeSet<&str> = partitions.iter().map(|(topic, _): &PartitionName| topic.as_str()).collect();
     let topics = cluster.topics(Some(&names.into_iter().collect::<Vec<_>>()))?;
     partitions.retain(|(name, index)| {

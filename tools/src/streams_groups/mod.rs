@@ -7,6 +7,7 @@ mod describe;
 
 use crate::admin::offsets::PartitionName;
 use crate::admin::row;
+use crate::admin::streams_groups::subtopologies;
 use crate::cluster::{At, Cluster};
 use crate::consumer_groups::{self, complain, reset};
 use crate::failure::{Exception, Outcome, Refusal};
@@ -14,7 +15,7 @@ use crate::group_tools::{self, Kind, columns, usage};
 use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::streams_application_reset::is_of_streams;
 use crate::{Grammar, Streams, Tool, Uncaught, hashed};
-use protocol::client::streams_group_describe::{DescribedGroup, StreamsGroupDescribeRequest, Subtopology};
+use protocol::client::streams_group_describe::{DescribedGroup, StreamsGroupDescribeRequest};
 
 pub static TOOL: Tool = Tool {
     name: "streams-groups",
@@ -169,10 +170,6 @@ fn describe_group(cluster: &mut Cluster, id: &str, with_graph: bool) -> Result<G
         let group = connection.call_highest(&request)?.groups.pop().ok_or(client::Error::Missing("group"))?;
         Ok(row(group.error_code, group.error_message.as_deref())?.map(|()| group.into_owned()))
     })?
-}
-
-fn subtopologies(group: &Group) -> impl Iterator<Item = &Subtopology<'static>> {
-    group.topology.iter().flat_map(|topology| topology.subtopologies.iter().flatten())
 }
 
 fn is_source(group: &Group, topic: &str) -> bool {

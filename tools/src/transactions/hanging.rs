@@ -14,6 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// How many partitions are asked about at once.
 const BATCH_MAX: usize = 500;
 const MINUTE_MS: i64 = 60_000;
+/// The default of `transaction.max.timeout.ms`.
+pub const TIMEOUT_MS_MAX: i64 = 15 * MINUTE_MS;
 
 pub(super) fn find(
     options: &Options,
@@ -31,7 +33,8 @@ pub(super) fn find(
     if partition.is_some() && topic.is_none() {
         return Err(stop("The --partition argument requires --topic to be provided"));
     }
-    let timeout_ms = options.number("max-transaction-timeout")?.unwrap_or(15) * MINUTE_MS;
+    let timeout_ms =
+        options.number("max-transaction-timeout")?.map_or(TIMEOUT_MS_MAX, |minutes: i64| minutes * MINUTE_MS);
     let partitions = match (topic, partition) {
         (Some(topic), Some(index)) => vec![(topic.to_owned(), index)],
         _ => all(cluster, topic, broker)?,
@@ -42,10 +45,8 @@ pub(super) fn find(
         let what = format!("Failed to describe producers for {} partitions on broker {on}", batch.len());
         for (name, states) in producers(cluster, batch, broker).map_err(failure(what))? {
             let now = calendar::now();
-            let is_old = |state: &ProducerState| {
-                state.current_txn_start_offset >= 0 && now - state.last_timestamp > timeout_ms
-            };
-            open.extend(states.into_iter().filter(is_old).map(|state| (name.clone(), state)));
+            let old = states.into_iter().filter(|state| is_overdue(state, now, timeout_ms));
+            open.extend(old.map(|state| (name.clone(), state)));
         }
     }
     let hanging = hanging(cluster, open)?;
@@ -78,6 +79,12 @@ pub(super) fn find(
     table::print(&head, &rows, streams)
 }
 
+/// Whether a producer has an open transaction, and has not written for longer than a transaction may last.
+#[must_use]
+pub fn is_overdue(state: &ProducerState, now: i64, timeout_ms: i64) -> bool {
+    state.current_txn_start_offset >= 0 && now.saturating_sub(state.last_timestamp) > timeout_ms
+}
+
 /// The partitions of a topic or of all, those with a replica on a broker where one is given.
 fn all(
     cluster: &mut Cluster,
@@ -101,7 +108,7 @@ fn all(
 }
 
 /// Those of the open transactions that their coordinator will not end: it knows nothing of them, or not of the partition.
-fn hanging(
+pub fn hanging(
     cluster: &mut Cluster,
     open: Vec<(PartitionName, ProducerState)>,
 ) -> Result<Vec<(PartitionName, ProducerState)>, Refusal> {

@@ -1,0 +1,35 @@
+//! Client quotas.
+
+use crate::cluster::{At, Cluster, checked};
+use crate::failure::Exception;
+use protocol::client::describe_client_quotas::DescribeClientQuotasRequest;
+
+/// Quotas of one entity: parts of its name, none where the default is meant, and values.
+#[derive(Clone, Debug)]
+pub struct Quotas {
+    pub entity: Vec<(String, Option<String>)>,
+    pub values: Vec<(String, f64)>,
+}
+
+impl Cluster {
+    pub fn describe_quotas(
+        &mut self,
+        request: &DescribeClientQuotasRequest<'_>,
+    ) -> Result<Vec<Quotas>, Exception> {
+        self.ask("describeClientQuotas", At::Any, |connection| {
+            let answer = connection.call_highest(request)?;
+            checked(answer.error_code, answer.error_message.as_deref())?;
+            let entries = answer.entries.iter().flatten().map(|entry| Quotas {
+                entity: entry
+                    .entity
+                    .iter()
+                    .map(|part| {
+                        (part.entity_type.to_string(), part.entity_name.as_deref().map(str::to_owned))
+                    })
+                    .collect(),
+                values: entry.values.iter().map(|value| (value.key.to_string(), value.value)).collect(),
+            });
+            Ok(entries.collect())
+        })
+    }
+}
