@@ -1,13 +1,74 @@
-//! The routes that read or change the cluster through the Kafka protocol.
+//! The routes that read and change the cluster through the Kafka protocol, as the signed-in user.
+//!
+//! `web/types/cluster.d.ts` has the routes and their JSON. They use only Kafka's own APIs, so any node may be Kafka's.
+//!
+//! Invariants:
+//! - what one user has read is never shown to another: every cache is in that user's `State`;
+//! - a broker that fails costs a read only its own part of the response.
+
+mod brokers;
+mod cache;
+mod changes;
+mod context;
+mod groups;
+mod log_dirs;
+mod offsets;
+mod overview;
+mod page;
+mod principals;
+mod problems;
+mod records;
+mod topics;
+mod transactions;
+mod warnings;
 
 use crate::access::Access;
-use crate::call::{Call, Failure, Reply};
+use crate::call::{Call, Failure, Method, Reply};
+use context::Context;
+pub use context::State;
+use serde_json::Value;
 
-/// What is kept for one user between calls.
-#[derive(Debug, Default)]
-pub struct State {}
+type Route = fn(&Call, &mut Context<'_>) -> Result<Value, Failure>;
 
-/// Blocks until the cluster has responded.
-pub fn handle(call: &Call, _access: &mut Access) -> Result<Reply, Failure> {
-    Err(Failure::not_found(format!("There is no route {}.", call.path.join("/"))))
+/// Blocks until the response is complete.
+pub fn handle(call: &Call, access: &mut Access) -> Result<Reply, Failure> {
+    let mut context = Context::new(access);
+    let context = &mut context;
+    let response = match (call.method, call.segments().as_slice()) {
+        (Method::Get, ["overview"]) => cached(overview::get, call, context),
+        (Method::Get, ["topics"]) => cached(topics::list, call, context),
+        (Method::Get, ["topic"]) => cached(topics::get, call, context),
+        (Method::Get, ["groups"]) => cached(groups::list, call, context),
+        (Method::Get, ["group"]) => cached(groups::get, call, context),
+        (Method::Get, ["transactions"]) => cached(transactions::get, call, context),
+        (Method::Get, ["access"]) => cached(principals::get, call, context),
+        (Method::Get, ["records"]) => records::get(call, context),
+        (Method::Get, ["groups", "reset", "preview"]) => changes::reset::preview(call, context),
+        (Method::Get, ["maintenance"]) => changes::maintenance::list(context),
+        (Method::Post, ["topics", "create"]) => change(changes::topics::create, call, context),
+        (Method::Post, ["topics", "configure"]) => change(changes::topics::configure, call, context),
+        (Method::Post, ["topics", "delete"]) => change(changes::topics::delete, call, context),
+        (Method::Post, ["records", "produce"]) => change(changes::produce::post, call, context),
+        (Method::Post, ["groups", "reset"]) => change(changes::reset::apply, call, context),
+        (Method::Post, ["brokers", "drain"]) => change(changes::maintenance::drain, call, context),
+        (Method::Post, ["brokers", "restore"]) => change(changes::maintenance::restore, call, context),
+        _ => Err(Failure::not_found("The console has no such route.")),
+    };
+    response.map(Reply::Json)
+}
+
+fn cached(route: Route, call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    if let Some(response) = context.state.responses.get(call) {
+        return Ok(response);
+    }
+    let response = route(call, context)?;
+    context.state.responses.insert(call, response.clone(), context.state.cache_time());
+    Ok(response)
+}
+
+fn change(route: Route, call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let response = route(call, context);
+    // A change that failed may have been applied in part.
+    context.state.clear_caches();
+    response
 }

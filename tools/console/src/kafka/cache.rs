@@ -1,0 +1,73 @@
+//! Short-lived caches, which keep open pages from loading the brokers.
+
+use crate::access::lock;
+use crate::call::{Call, Failure};
+use serde_json::Value;
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+/// One value. Concurrent calls wait for one load instead of repeating it.
+#[derive(Debug)]
+pub struct Cached<T>(Mutex<Option<(Instant, Arc<T>)>>);
+
+impl<T> Default for Cached<T> {
+    fn default() -> Self {
+        Self(Mutex::new(None))
+    }
+}
+
+impl<T> Cached<T> {
+    pub fn get(
+        &self,
+        age_max: Duration,
+        load: impl FnOnce() -> Result<T, Failure>,
+    ) -> Result<Arc<T>, Failure> {
+        let mut entry = lock(&self.0);
+        if let Some((_, value)) = entry.as_ref().filter(|(loaded, _)| loaded.elapsed() < age_max) {
+            return Ok(Arc::clone(value));
+        }
+        let value = Arc::new(load()?);
+        *entry = Some((Instant::now(), Arc::clone(&value)));
+        Ok(value)
+    }
+
+    pub fn clear(&self) {
+        *lock(&self.0) = None;
+    }
+}
+
+/// The latest responses, by route and query.
+#[derive(Debug, Default)]
+pub struct Responses(Mutex<VecDeque<Response>>);
+
+#[derive(Debug)]
+struct Response {
+    path: Vec<String>,
+    query: Vec<(String, String)>,
+    expires: Instant,
+    body: Value,
+}
+
+const RESPONSES_COUNT_MAX: usize = 8;
+
+impl Responses {
+    pub fn get(&self, call: &Call) -> Option<Value> {
+        let (mut responses, now) = (lock(&self.0), Instant::now());
+        responses.retain(|response| response.expires > now);
+        let found =
+            responses.iter().find(|response| response.path == call.path && response.query == call.query);
+        found.map(|response| response.body.clone())
+    }
+
+    pub fn insert(&self, call: &Call, body: Value, age_max: Duration) {
+        let mut responses = lock(&self.0);
+        responses.truncate(RESPONSES_COUNT_MAX - 1);
+        let (path, query) = (call.path.clone(), call.query.clone());
+        responses.push_front(Response { path, query, expires: Instant::now() + age_max, body });
+    }
+
+    pub fn clear(&self) {
+        lock(&self.0).clear();
+    }
+}

@@ -1,0 +1,161 @@
+//! Drains and restores a broker in the background, as `corelog cluster drain` and `restore` do.
+//!
+//! The original replica order is saved in this node's log directory, in the file that those commands use, so it outlasts a restart.
+//!
+//! Invariant: the node runs one drain or restore at a time, whoever started it.
+
+use super::{confirm, integer, required};
+use crate::access::lock;
+use crate::call::{Call, Failure};
+use crate::kafka::brokers::Registry;
+use crate::kafka::context::Context;
+use protocol::enums::AclOperation;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+use tools::maintenance::drain::{self, Report, file_name};
+
+const TIME_MAX: Duration = Duration::from_secs(60);
+const MESSAGES_COUNT_MAX: usize = 50;
+
+/// The last task of each broker.
+static TASKS: Mutex<BTreeMap<i32, Task>> = Mutex::new(BTreeMap::new());
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Action {
+    #[default]
+    Drain,
+    Restore,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Stage {
+    Running,
+    #[default]
+    Done,
+    Failed,
+}
+
+/// The default stands for a drain from before the node's start.
+#[derive(Debug, Default)]
+struct Task {
+    action: Action,
+    stage: Stage,
+    total: usize,
+    remaining: usize,
+    messages: Vec<String>,
+}
+
+pub fn list(context: &mut Context<'_>) -> Result<Value, Failure> {
+    let registry = context.brokers()?.registry;
+    authorize(&registry, AclOperation::Describe)?;
+    let (dir, tasks) = (context.access.data_dir(), lock(&TASKS));
+    let rows = registry.brokers.keys().filter_map(|&broker| match tasks.get(&broker) {
+        Some(task) => Some(task.to_json(broker, dir)),
+        None => dir.join(file_name(broker)).exists().then(|| Task::default().to_json(broker, dir)),
+    });
+    Ok(json!({"brokers": rows.collect::<Value>()}))
+}
+
+pub fn drain(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let (broker, registry) = broker(call, context)?;
+    confirm(&call.body, "broker's id", &broker.to_string())?;
+    if !registry.is_unfenced(broker) {
+        return Err(Failure::not_found(format!("No broker {broker} is running in this cluster.")));
+    }
+    start(context, broker, Action::Drain)
+}
+
+pub fn restore(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let (broker, _) = broker(call, context)?;
+    if !context.access.data_dir().join(file_name(broker)).exists() {
+        return Err(Failure::conflict(format!(
+            "Broker {broker} was not drained from this node. Restore it where it was drained."
+        )));
+    }
+    start(context, broker, Action::Restore)
+}
+
+/// The brokers check every request too, but only after the file has been written.
+fn broker(call: &Call, context: &mut Context<'_>) -> Result<(i32, Registry), Failure> {
+    let broker = required("broker", integer(&call.body, "broker", 0, i32::MAX)?)?;
+    let registry = Registry::load(context.cluster())?;
+    authorize(&registry, AclOperation::Alter).map(|()| (broker, registry))
+}
+
+fn authorize(registry: &Registry, operation: AclOperation) -> Result<(), Failure> {
+    if registry.allows(operation) {
+        return Ok(());
+    }
+    Err(Failure::denied(format!("Broker maintenance needs the {operation:?} operation on the cluster.")))
+}
+
+fn start(context: &mut Context<'_>, broker: i32, action: Action) -> Result<Value, Failure> {
+    let mut cluster = context.cluster().beside(&[]);
+    cluster.set_timeout(TIME_MAX / 2);
+    let dir = context.access.data_dir();
+    let file = dir.join(file_name(broker)).to_string_lossy().into_owned();
+    let mut tasks = lock(&TASKS);
+    if let Some((other, _)) = tasks.iter().find(|(_, task)| task.stage == Stage::Running) {
+        return Err(Failure::conflict(format!(
+            "Broker {other} is being drained or restored. Wait until that has ended."
+        )));
+    }
+    let thread = std::thread::Builder::new().name("console-drain".to_owned()).spawn(move || {
+        let update = |change: &dyn Fn(&mut Task)| lock(&TASKS).get_mut(&broker).into_iter().for_each(change);
+        let mut progress = |remaining| update(&|task| task.set_remaining(remaining));
+        let run = if action == Action::Drain { drain::drain } else { drain::restore };
+        let result =
+            run(&mut cluster, broker, &file, Instant::now() + TIME_MAX, &mut progress).map_err(Failure::from);
+        update(&|task| task.finish(&result));
+    });
+    thread
+        .map_err(|error| Failure::unavailable(format!("The console could not start a thread: {error}.")))?;
+    let task = Task { action, stage: Stage::Running, ..Task::default() };
+    let response = task.to_json(broker, dir);
+    tasks.insert(broker, task);
+    Ok(response)
+}
+
+impl Task {
+    fn set_remaining(&mut self, remaining: usize) {
+        (self.total, self.remaining) = (self.total.max(remaining), remaining);
+    }
+
+    fn finish(&mut self, result: &Result<Report, Failure>) {
+        let Ok(report) = result else {
+            self.stage = Stage::Failed;
+            self.messages.extend(result.as_ref().err().map(|failure| failure.message.clone()));
+            return;
+        };
+        self.set_remaining(report.remaining_count);
+        self.stage = if report.remaining_count == 0 { Stage::Done } else { Stage::Failed };
+        self.messages =
+            report.lines.iter().take(MESSAGES_COUNT_MAX).map(|line| format!("{line:.1000}")).collect();
+        if report.lines.len() > MESSAGES_COUNT_MAX {
+            self.messages
+                .push(format!("{} more lines are not shown.", report.lines.len() - MESSAGES_COUNT_MAX));
+        }
+    }
+
+    fn to_json(&self, broker: i32, dir: &Path) -> Value {
+        let state = match (self.action, self.stage) {
+            (Action::Drain, Stage::Running) => "draining",
+            (Action::Drain, Stage::Done) => "drained",
+            (Action::Drain, Stage::Failed) => "drain_failed",
+            (Action::Restore, Stage::Running) => "restoring",
+            (Action::Restore, Stage::Done) => "restored",
+            (Action::Restore, Stage::Failed) => "restore_failed",
+        };
+        json!({
+            "broker": broker,
+            "state": state,
+            "total": self.total,
+            "remaining": self.remaining,
+            "messages": self.messages,
+            "restorable": dir.join(file_name(broker)).exists(),
+        })
+    }
+}

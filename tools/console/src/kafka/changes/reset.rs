@@ -1,0 +1,133 @@
+//! Resets the offsets of a group, in two steps.
+//!
+//! The preview resolves a target such as a time to offsets. The second step commits exactly those, and only if the group's
+//! offsets are still the ones that the preview showed.
+
+use super::{confirm, integer, name, optional, required};
+use crate::call::{Call, Failure};
+use crate::kafka::context::Context;
+use crate::kafka::groups::lag;
+use crate::kafka::groups::listing::{self, Group, GroupType};
+use crate::kafka::page::{choice, int64};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use tools::Streams;
+use tools::admin::offsets::{LATEST, PartitionName, shown};
+use tools::consumer_groups::reset::{self, Plan, Target};
+
+pub fn preview(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let target = target(call)?;
+    let (group, current) = load(context, call.required("group")?)?;
+    let partitions: Vec<PartitionName> = match (call.param("topic"), call.param("partitions")) {
+        (None, None) => current.keys().cloned().collect(),
+        (None, Some(_)) => return Err(Failure::invalid("Partitions need a topic.")),
+        (Some(topic), None) => context
+            .topic(topic)?
+            .partitions
+            .iter()
+            .map(|partition| (topic.to_owned(), partition.index))
+            .collect(),
+        (Some(topic), Some(list)) => {
+            let topic = context.topic(topic)?.name;
+            let indexes: Result<BTreeSet<i32>, _> =
+                list.split(',').map(|index| index.trim().parse()).collect();
+            let indexes =
+                indexes.map_err(|_| Failure::invalid("Partitions must be numbers, separated by commas."))?;
+            indexes.into_iter().map(|index| (topic.clone(), index)).collect()
+        }
+    };
+    if partitions.is_empty() {
+        return Err(Failure::invalid("The group has no offsets. Choose a topic."));
+    }
+    let cluster = context.cluster();
+    reset::check(cluster, &partitions)?;
+    // The tool's warnings about adjusted offsets say nothing that the rows do not show.
+    let mut streams = Streams { input: &mut io::empty(), out: &mut io::sink(), err: &mut io::sink() };
+    let mut plan = reset::resolve(cluster, &partitions, target, |_| Ok(current.clone()), &mut streams)?;
+    plan.sort();
+    let ends: BTreeMap<_, _> =
+        reset::found(cluster, partitions.into_iter().map(|name| (name, LATEST)).collect())?
+            .into_iter()
+            .collect();
+    let rows = plan.iter().map(|(name, offset)| {
+        json!({
+            "topic": name.0,
+            "partition": name.1,
+            "current": int64(current.get(name).copied()),
+            "target": int64(*offset),
+            "endOffset": int64(ends.get(name).copied()),
+        })
+    });
+    Ok(json!({"group": group.id, "rows": rows.collect::<Value>(), "blocked": blocked(&group)}))
+}
+
+pub fn apply(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let id = name(&call.body, "group")?;
+    confirm(&call.body, "group's id", id)?;
+    let rows = optional(&call.body, "rows", "the rows of a preview", |rows| {
+        rows.as_array().filter(|rows| !rows.is_empty())
+    })?;
+    let (group, current) = load(context, id)?;
+    if let Some(why) = blocked(&group) {
+        return Err(Failure::conflict(why));
+    }
+    let mut targets = BTreeMap::new();
+    for row in required("rows", rows)? {
+        let partition =
+            (name(row, "topic")?.to_owned(), required("partition", integer(row, "partition", 0, i32::MAX)?)?);
+        let target = required("target", offset(row, "target")?)?;
+        let name = shown(&partition);
+        if offset(row, "current")? != current.get(&partition).copied() {
+            return Err(Failure::conflict(format!(
+                "The offset of {name} has changed since the preview. Preview it again."
+            )));
+        }
+        if targets.insert(partition, target).is_some() {
+            return Err(Failure::invalid(format!("{name} is named twice.")));
+        }
+    }
+    let cluster = context.cluster();
+    reset::check(cluster, &targets.keys().cloned().collect::<Vec<_>>())?;
+    let plan: Plan = targets.into_iter().collect();
+    match group.kind {
+        GroupType::Share => cluster.alter_share_offsets(id, &plan)?,
+        _ => cluster.commit(id, &plan)?,
+    }
+    Ok(json!({}))
+}
+
+fn target(call: &Call) -> Result<Target, Failure> {
+    call.required("to")?;
+    let value = |min: i64| match required("value", call.parsed::<i64>("value")?)? {
+        value if value < min => Err(Failure::invalid("The value must not be negative.")),
+        value => Ok(value),
+    };
+    Ok(match choice(call, "to", &["earliest", "latest", "offset", "time", "shift"])? {
+        "earliest" => Target::Earliest,
+        "latest" => Target::Latest,
+        "offset" => Target::Offset(value(0)?),
+        "time" => Target::Time(value(0)?),
+        _ => Target::Shift(value(i64::MIN)?),
+    })
+}
+
+/// The group and its offsets.
+fn load(context: &mut Context<'_>, id: &str) -> Result<(Group, BTreeMap<PartitionName, i64>), Failure> {
+    let brokers = context.brokers()?;
+    let group = listing::find(&brokers, &*context.topics()?, id)?;
+    let positions = lag::committed_by(&brokers, &group)?.into_iter();
+    Ok((group, positions.filter_map(|(name, position)| Some((name, position.offset?))).collect()))
+}
+
+fn blocked(group: &Group) -> Option<String> {
+    let state = &group.state;
+    (!group.is_empty())
+        .then(|| format!("The group is {state}. Stop its members before you reset its offsets."))
+}
+
+fn offset(row: &Value, field: &str) -> Result<Option<i64>, Failure> {
+    optional(row, field, "an offset in a string", |value| {
+        value.as_str()?.parse().ok().filter(|offset| *offset >= 0)
+    })
+}

@@ -1,0 +1,135 @@
+//! What the routes share: the user's caches, and the brokers and topics of the cluster.
+
+use super::brokers::{Brokers, Pool, Registry};
+use super::cache::{Cached, Responses};
+use super::log_dirs::LogDirs;
+use super::records::Cursors;
+use super::transactions::Hanging;
+use crate::access::Access;
+use crate::call::{Failure, Kind};
+use protocol::ErrorCode;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+use tools::cluster::{Cluster, Partition, Topic};
+
+/// One user's connections and caches.
+#[derive(Debug, Default)]
+pub struct State {
+    pool: Arc<Pool>,
+    registry: Cached<Registry>,
+    topics: Cached<Topics>,
+    log_dirs: Cached<LogDirs>,
+    /// Of the cluster, when all topics were last read.
+    partition_count: AtomicUsize,
+    pub(super) hanging: Cached<Hanging>,
+    pub(super) responses: Responses,
+    pub(super) cursors: Cursors,
+}
+
+impl State {
+    /// A larger cluster costs the brokers more to describe, so it is described less often.
+    pub(super) fn cache_time(&self) -> Duration {
+        const PARTITIONS_PER_SECOND: usize = 2_500;
+        let extra = (self.partition_count.load(Ordering::Relaxed) / PARTITIONS_PER_SECOND).min(4);
+        Duration::from_secs(1 + extra as u64)
+    }
+
+    pub(super) fn clear_caches(&self) {
+        self.registry.clear();
+        self.topics.clear();
+        self.log_dirs.clear();
+        self.responses.clear();
+    }
+}
+
+/// The topics that the user may describe, by name.
+#[derive(Debug)]
+pub struct Topics(pub Vec<Topic>);
+
+impl Topics {
+    pub fn get(&self, name: &str) -> Option<&Topic> {
+        self.0.binary_search_by(|topic| topic.name.as_str().cmp(name)).ok().map(|at| &self.0[at])
+    }
+
+    pub fn partition(&self, topic: &str, index: i32) -> Option<&Partition> {
+        let partitions = &self.get(topic)?.partitions;
+        partitions.binary_search_by_key(&index, |partition| partition.index).ok().map(|at| &partitions[at])
+    }
+
+    pub fn partitions(&self) -> impl Iterator<Item = (&str, &Partition)> {
+        self.0.iter().flat_map(partitions_of)
+    }
+}
+
+pub fn partitions_of(topic: &Topic) -> impl Iterator<Item = (&str, &Partition)> + Clone {
+    topic.partitions.iter().map(|partition| (topic.name.as_str(), partition))
+}
+
+/// One call's view of the cluster.
+pub struct Context<'a> {
+    pub access: &'a mut Access,
+    pub state: Arc<State>,
+}
+
+impl<'a> Context<'a> {
+    pub fn new(access: &'a mut Access) -> Self {
+        Self { state: access.state(), access }
+    }
+
+    /// For requests to this node, and for changes. It retries, so reads from other brokers use `brokers` instead.
+    pub fn cluster(&mut self) -> &mut Cluster {
+        let cluster = self.access.cluster();
+        cluster.set_quiet();
+        cluster
+    }
+
+    pub fn brokers(&mut self) -> Result<Brokers, Failure> {
+        let state = Arc::clone(&self.state);
+        let registry = state.registry.get(Duration::from_secs(1), || Registry::load(self.cluster()))?;
+        Ok(Brokers::new(registry, Arc::clone(&state.pool), self.cluster().security().clone()))
+    }
+
+    pub fn topics(&mut self) -> Result<Arc<Topics>, Failure> {
+        let state = Arc::clone(&self.state);
+        state.topics.get(state.cache_time(), || {
+            let mut topics = self.cluster().topics(None)?;
+            topics.retain(|topic| topic.error_code == 0);
+            let topics = Topics(topics);
+            state.partition_count.store(topics.partitions().count(), Ordering::Relaxed);
+            Ok(topics)
+        })
+    }
+
+    /// Not cached.
+    pub fn topic(&mut self, name: &str) -> Result<Topic, Failure> {
+        check_name("topic name", name)?;
+        let topic = self.cluster().topics(Some(&[name]))?.pop();
+        let code = topic.as_ref().map_or(ErrorCode::UnknownTopicOrPartition.code(), |topic| topic.error_code);
+        if let Some(topic) = topic.filter(|_| code == 0) {
+            return Ok(topic);
+        }
+        let mut failure = Failure::of_code(code, None);
+        match failure.kind {
+            Kind::NotFound => failure.message = format!("The topic {name:.300} does not exist."),
+            Kind::Denied => {
+                failure.message = format!("You are not authorized to describe the topic {name:.300}.")
+            }
+            Kind::Invalid => failure.message = format!("\"{name:.300}\" is not a valid topic name."),
+            _ => {}
+        }
+        Err(failure)
+    }
+
+    pub fn log_dirs(&self, brokers: &Brokers) -> Result<Arc<LogDirs>, Failure> {
+        self.state.log_dirs.get(self.state.cache_time(), || Ok(LogDirs::load(brokers, None)))
+    }
+}
+
+/// Rejects a name that does not fit a string of the protocol.
+pub fn check_name(what: &str, name: &str) -> Result<(), Failure> {
+    if name.len() > i16::MAX as usize {
+        return Err(Failure::invalid(format!("The {what} is longer than {} bytes.", i16::MAX)));
+    }
+    Ok(())
+}

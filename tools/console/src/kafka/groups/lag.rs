@@ -1,0 +1,99 @@
+//! The offsets of groups, and how far they are behind.
+
+use super::listing::{ByGroup, Group, GroupType, in_batches, only};
+use crate::call::Failure;
+use crate::kafka::brokers::Brokers;
+use crate::kafka::context::Topics;
+use crate::kafka::offsets;
+use crate::kafka::warnings::{Warnings, checked};
+use client::{Connection, Error};
+use protocol::client::describe_share_group_offsets::{
+    DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
+};
+use std::collections::{BTreeMap, BTreeSet};
+use tools::admin::groups::commits;
+use tools::admin::offsets::{LATEST, PartitionName};
+use tools::admin::share_groups::ShareOffset;
+
+/// Of a group in one partition.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Position {
+    /// The committed offset, or the start offset of a share group.
+    pub offset: Option<i64>,
+    pub end: Option<i64>,
+    /// A share group's comes from the broker, because records after its start offset may be acknowledged already.
+    pub lag: Option<i64>,
+}
+
+/// In the order of their names.
+pub type Positions = Vec<(PartitionName, Position)>;
+
+pub fn committed_by(brokers: &Brokers, group: &Group) -> Result<Positions, Failure> {
+    only(committed(brokers, std::slice::from_ref(group)))
+}
+
+/// Without end offsets.
+pub fn committed(brokers: &Brokers, groups: &[Group]) -> ByGroup<Positions> {
+    in_batches(brokers, groups, |connection, _, kind, ids| {
+        if kind == GroupType::Share {
+            return start_offsets(connection, ids);
+        }
+        let rows = commits(connection, ids)?.into_iter().map(|(id, code, commits)| {
+            let positions = commits.into_iter().map(|(name, commit)| {
+                (name, Position { offset: Some(commit.offset), ..Position::default() })
+            });
+            (id, checked(code, None).map(|()| positions.collect()))
+        });
+        Ok(rows.collect())
+    })
+}
+
+/// Reads the end offset of each partition once, however many groups consume it.
+pub fn add_end_offsets(
+    brokers: &Brokers,
+    topics: &Topics,
+    groups: Vec<&mut Positions>,
+    warnings: &mut Warnings,
+) {
+    let mut wanted: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
+    for ((topic, index), _) in groups.iter().flat_map(|positions| positions.iter()) {
+        wanted.entry(topic).or_default().insert(*index);
+    }
+    let partitions = wanted.iter().flat_map(|(&topic, indexes)| {
+        indexes.iter().filter_map(move |index| Some((topic, topics.partition(topic, *index)?)))
+    });
+    let ends = offsets::bounds(brokers, partitions, LATEST, warnings);
+    for ((topic, index), position) in groups.into_iter().flatten() {
+        position.end = ends.get(topic, *index);
+        let behind = position.end.zip(position.offset).map(|(end, offset)| end.saturating_sub(offset).max(0));
+        position.lag = position.lag.or(behind);
+    }
+}
+
+/// The sum of the lags that are known; `None` if there is none.
+pub fn total<'a>(positions: impl IntoIterator<Item = &'a Position>) -> Option<i64> {
+    positions.into_iter().filter_map(|position| position.lag).reduce(i64::saturating_add)
+}
+
+fn start_offsets(connection: &mut Connection, ids: &[&str]) -> Result<ByGroup<Positions>, Error> {
+    let groups =
+        ids.iter().map(|&id| DescribeShareGroupOffsetsRequestGroup { group_id: id.into(), topics: None });
+    let response = connection.call_highest(&DescribeShareGroupOffsetsRequest { groups: groups.collect() })?;
+    let rows = response.groups.iter().map(|group| {
+        let result = checked(group.error_code, group.error_message.as_deref()).and_then(|()| {
+            let mut positions = Positions::new();
+            for topic in &group.topics {
+                for entry in &topic.partitions {
+                    checked(entry.error_code, entry.error_message.as_deref())?;
+                    let ShareOffset { start, lag, .. } = ShareOffset::of(entry);
+                    let name = (topic.topic_name.to_string(), entry.partition_index);
+                    positions.push((name, Position { offset: start, end: None, lag }));
+                }
+            }
+            positions.sort_by(|a, b| a.0.cmp(&b.0));
+            Ok(positions)
+        });
+        (group.group_id.to_string(), result)
+    });
+    Ok(rows.collect())
+}

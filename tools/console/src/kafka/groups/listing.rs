@@ -1,0 +1,127 @@
+//! Which groups exist, and batches of requests about them to their coordinators.
+
+use crate::call::Failure;
+use crate::kafka::brokers::Brokers;
+use crate::kafka::context::Topics;
+use crate::kafka::topics::is_offline;
+use crate::kafka::warnings::Warnings;
+use client::{Connection, Error};
+use std::collections::BTreeMap;
+use tools::admin::groups;
+
+/// Groups in one request, so that no request occupies a coordinator for long.
+const SLICE_COUNT_MAX: usize = 25;
+
+#[derive(Clone, Debug)]
+pub struct Group {
+    pub id: String,
+    pub kind: GroupType,
+    pub protocol: String,
+    pub state: String,
+    pub coordinator: i32,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum GroupType {
+    Classic,
+    Consumer,
+    Share,
+    Streams,
+}
+
+impl GroupType {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Classic => "classic",
+            Self::Consumer => "consumer",
+            Self::Share => "share",
+            Self::Streams => "streams",
+        }
+    }
+}
+
+impl Group {
+    pub fn is_empty(&self) -> bool {
+        matches!(self.state.as_str(), "Empty" | "Dead")
+    }
+}
+
+/// A result for each group, by id.
+pub type ByGroup<T> = BTreeMap<String, Result<T, Failure>>;
+
+/// Those that the user may describe, by id.
+pub fn list(brokers: &Brokers, topics: &Topics, warnings: &mut Warnings) -> Vec<Group> {
+    const MISSING: &str = "Some groups may be missing";
+    if topics.get("__consumer_offsets").is_some_and(|topic| topic.partitions.iter().any(is_offline)) {
+        warnings.add(MISSING, &Failure::unavailable("A partition of __consumer_offsets has no leader."));
+    }
+    let mut all = Vec::new();
+    for (coordinator, result) in brokers.all(groups::list) {
+        all.extend(warnings.ok(MISSING, result).into_iter().flatten().map(|group| {
+            let kind = match group.kind.as_str() {
+                "Consumer" => GroupType::Consumer,
+                "Share" => GroupType::Share,
+                "Streams" => GroupType::Streams,
+                _ => GroupType::Classic,
+            };
+            Group { id: group.id, kind, protocol: group.protocol, state: group.state, coordinator }
+        }));
+    }
+    all.sort_by(|a, b| a.id.cmp(&b.id));
+    // Two brokers list a group while its coordinator moves.
+    all.dedup_by(|a, b| a.id == b.id);
+    all
+}
+
+/// FindCoordinator would not tell the group's type, and would create `__consumer_offsets`.
+pub fn find(brokers: &Brokers, topics: &Topics, id: &str) -> Result<Group, Failure> {
+    let mut warnings = Warnings::default();
+    let found = list(brokers, topics, &mut warnings).into_iter().find(|group| group.id == id);
+    found.ok_or_else(|| match warnings.first() {
+        Some(failure) => Failure::unavailable(format!("The group was not found. {}", failure.message)),
+        None => Failure::not_found(format!(
+            "The group {id:.300} does not exist, or you are not authorized to describe it."
+        )),
+    })
+}
+
+/// Calls `request` with slices of groups that have the same coordinator and type.
+pub fn in_batches<'a, T: Send>(
+    brokers: &Brokers,
+    groups: impl IntoIterator<Item = &'a Group>,
+    request: impl Fn(&mut Connection, i32, GroupType, &[&str]) -> Result<ByGroup<T>, Error> + Sync,
+) -> ByGroup<T> {
+    let mut work: BTreeMap<i32, BTreeMap<GroupType, Vec<&str>>> = BTreeMap::new();
+    for group in groups {
+        work.entry(group.coordinator).or_default().entry(group.kind).or_default().push(&group.id);
+    }
+    let results = brokers.each(&work, |connection, coordinator, kinds| {
+        let mut rows = ByGroup::new();
+        for (kind, ids) in kinds {
+            for ids in ids.chunks(SLICE_COUNT_MAX) {
+                rows.extend(request(connection, coordinator, *kind, ids)?);
+            }
+        }
+        Ok(rows)
+    });
+    let mut all = ByGroup::new();
+    for (kinds, mut result) in work.values().zip(results.into_values()) {
+        for &id in kinds.values().flatten() {
+            let row = match &mut result {
+                Ok(rows) => rows.remove(id).unwrap_or_else(|| Err(left_out())),
+                Err(failure) => Err(failure.clone()),
+            };
+            all.insert(id.to_owned(), row);
+        }
+    }
+    all
+}
+
+/// The result of a batch of one group.
+pub fn only<T>(mut results: ByGroup<T>) -> Result<T, Failure> {
+    results.pop_first().map_or_else(|| Err(left_out()), |(_, result)| result)
+}
+
+fn left_out() -> Failure {
+    Failure::unavailable("The coordinator's response does not contain the group.")
+}

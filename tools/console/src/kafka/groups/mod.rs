@@ -1,0 +1,168 @@
+//! The list of groups with their lag, and one group with its members and partitions.
+
+pub mod describe;
+pub mod lag;
+pub mod listing;
+
+use super::context::Context;
+use super::page::{Page, choice, int64};
+use super::warnings::{Warnings, warning};
+use crate::call::{Call, Failure};
+use lag::{Position, Positions, total};
+use listing::{Group, GroupType};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use tools::admin::groups::Member;
+use tools::admin::offsets::PartitionName;
+use tools::calendar;
+
+pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let (page, sort) = (Page::of(call)?, choice(call, "sort", &["name", "lag", "state"])?);
+    let kind = choice(call, "type", &["", "classic", "consumer", "share", "streams"])?;
+    let (brokers, topics) = (context.brokers()?, context.topics()?);
+    let mut warnings = Warnings::default();
+    let mut groups = listing::list(&brokers, &topics, &mut warnings);
+    groups.retain(|group| page.matches(&group.id) && (kind.is_empty() || kind == group.kind.name()));
+    if sort == "state" {
+        groups.sort_by(|a, b| a.state.cmp(&b.state));
+    }
+    // Offsets are the expensive part, so they are read only for the page unless they decide what is on it.
+    let topic = call.param("topic");
+    let needs_all = sort == "lag" || topic.is_some();
+    let mut count = groups.len();
+    if !needs_all {
+        groups = page.select(groups);
+    }
+    let mut positions = lag::committed(&brokers, &groups);
+    if let Some(topic) = topic {
+        positions.retain(|_, positions| {
+            let positions =
+                warnings.ok("Some groups may be missing", positions.as_ref().map_err(Failure::clone));
+            positions.is_some_and(|positions| positions.iter().any(|((name, _), _)| name == topic))
+        });
+        groups.retain(|group| positions.contains_key(&group.id));
+        count = groups.len();
+    }
+    lag::add_end_offsets(&brokers, &topics, positions.values_mut().flatten().collect(), &mut warnings);
+    let positions_of = |group: &Group| positions.get(&group.id).and_then(|positions| positions.as_ref().ok());
+    if sort == "lag" {
+        groups.sort_by_cached_key(|group| total(positions_of(group).into_iter().flatten().map(|(_, at)| at)));
+    }
+    if needs_all {
+        groups = page.select(groups);
+    }
+    let described = describe::all(&brokers, groups.iter().filter(|group| !group.is_empty()));
+    let rows = groups.iter().map(|group| {
+        let (described, own) = (described.get(&group.id), positions_of(group));
+        let errors = [
+            positions.get(&group.id).and_then(|positions| positions.as_ref().err()),
+            described.and_then(|described| described.as_ref().err()),
+        ];
+        let mut row = summary(group, own);
+        row["memberCount"] =
+            described.map_or(Some(0), |described| Some(described.as_ref().ok()?.members.len())).into();
+        row["topicCount"] = own.map(|positions| by_topic(positions).count()).into();
+        row["error"] = errors.into_iter().flatten().next().map(warning).into();
+        row
+    });
+    Ok(json!({
+        "rows": rows.collect::<Value>(),
+        "total": count,
+        "sampledMs": calendar::now(),
+        "warnings": warnings.to_json(),
+    }))
+}
+
+pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let (page, sort) = (Page::of(call)?, choice(call, "sort", &["name", "lag"])?);
+    let (brokers, topics) = (context.brokers()?, context.topics()?);
+    let mut group = listing::find(&brokers, &topics, call.required("id")?)?;
+    let mut warnings = Warnings::default();
+    let described = warnings.ok("The members are unknown", describe::one(&brokers, &group));
+    let mut members: Vec<Member> =
+        described.as_ref().map(|described| described.members.clone()).unwrap_or_default();
+    members.sort_by(|a, b| a.id.cmp(&b.id));
+    let mut owners: BTreeMap<PartitionName, Vec<&str>> = BTreeMap::new();
+    for member in &mut members {
+        if group.kind == GroupType::Streams {
+            member.assignment.retain(|(topic, index)| topics.partition(topic, *index).is_some());
+        }
+        member.assignment.sort();
+        member.assignment.dedup();
+    }
+    for member in &members {
+        member.assignment.iter().for_each(|name| owners.entry(name.clone()).or_default().push(&member.id));
+    }
+    let committed = warnings.ok("The offsets are unknown", lag::committed_by(&brokers, &group));
+    let mut positions: BTreeMap<_, _> =
+        owners.keys().map(|name| (name.clone(), Position::default())).collect();
+    let has_offsets = committed.is_some();
+    positions.extend(committed.into_iter().flatten());
+    let mut positions: Positions = positions.into_iter().collect();
+    lag::add_end_offsets(&brokers, &topics, vec![&mut positions], &mut warnings);
+
+    let topic_rows = by_topic(&positions).map(|rows| {
+        let lag = total(rows.iter().map(|(_, position)| position));
+        json!({"topic": rows[0].0.0, "partitionCount": rows.len(), "lag": int64(lag)})
+    });
+    let mut rows: Vec<_> = positions.iter().filter(|((topic, _), _)| page.matches(topic)).collect();
+    if sort == "lag" {
+        rows.sort_by_key(|(_, position)| position.lag);
+    }
+    if let Some(described) = &described {
+        group.state.clone_from(&described.state);
+    }
+    let mut response = summary(&group, Some(&positions).filter(|_| has_offsets));
+    response["epoch"] =
+        described.as_ref().and_then(|described| described.epochs).map(|(epoch, _)| epoch).into();
+    response["assignor"] = described.map(|described| described.assignor).unwrap_or_default().into();
+    response["sampledMs"] = calendar::now().into();
+    response["members"] = members.iter().map(|it| member(it, &positions)).collect();
+    response["topics"] = topic_rows.collect();
+    response["partitions"] = page.to_json(rows, |(name, position)| {
+        json!({
+            "topic": name.0,
+            "partition": name.1,
+            "offset": int64(position.offset),
+            "endOffset": int64(position.end),
+            "lag": int64(position.lag),
+            "members": owners.get(name).map_or(&[][..], Vec::as_slice),
+        })
+    });
+    response["warnings"] = warnings.to_json();
+    Ok(response)
+}
+
+fn summary(group: &Group, positions: Option<&Positions>) -> Value {
+    let all = || positions.into_iter().flatten().map(|(_, position)| position);
+    json!({
+        "id": group.id,
+        "type": group.kind.name(),
+        "protocolType": group.protocol,
+        "state": group.state,
+        "coordinator": group.coordinator,
+        "lag": int64(total(all())),
+        "lagPartial": positions.is_none() || all().any(|position| position.offset.is_some() && position.lag.is_none()),
+    })
+}
+
+fn member(member: &Member, positions: &Positions) -> Value {
+    let position =
+        |name| positions.binary_search_by_key(&name, |(name, _)| name).ok().map(|at| &positions[at].1);
+    let assignment = member.assignment.chunk_by(|a, b| a.0 == b.0).map(|topic| {
+        json!({"topic": topic[0].0, "partitions": topic.iter().map(|(_, index)| *index).collect::<Value>()})
+    });
+    json!({
+        "id": member.id,
+        "instanceId": member.instance_id,
+        "clientId": member.client_id,
+        "host": member.host,
+        "epoch": member.epoch,
+        "assignment": assignment.collect::<Value>(),
+        "lag": int64(total(member.assignment.iter().filter_map(position))),
+    })
+}
+
+fn by_topic(positions: &Positions) -> impl Iterator<Item = &[(PartitionName, Position)]> {
+    positions.chunk_by(|((a, _), _), ((b, _), _)| a == b)
+}

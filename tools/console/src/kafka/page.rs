@@ -1,0 +1,69 @@
+//! Searching, ordering and paging of lists, and numbers in JSON.
+
+use crate::call::{Call, Failure};
+use serde_json::{Value, json};
+
+pub struct Page {
+    skip: usize,
+    limit: usize,
+    /// In lower case.
+    search: String,
+    is_descending: bool,
+}
+
+impl Page {
+    pub fn of(call: &Call) -> Result<Self, Failure> {
+        Ok(Self {
+            skip: call.parsed("skip")?.unwrap_or(0),
+            limit: call.parsed("limit")?.unwrap_or(100).min(1_000),
+            search: call.param("search").unwrap_or_default().to_lowercase(),
+            is_descending: choice(call, "order", &["asc", "desc"])? == "desc",
+        })
+    }
+
+    pub fn matches(&self, name: &str) -> bool {
+        self.search.is_empty() || name.to_lowercase().contains(&self.search)
+    }
+
+    /// The page of rows that are in ascending order.
+    pub fn select<T>(&self, mut rows: Vec<T>) -> Vec<T> {
+        if self.is_descending {
+            rows.reverse();
+        }
+        rows.into_iter().skip(self.skip).take(self.limit).collect()
+    }
+
+    /// A `Page` of `cluster.d.ts`.
+    pub fn to_json<T>(&self, rows: Vec<T>, row: impl FnMut(T) -> Value) -> Value {
+        let total = rows.len();
+        let mut page = json!({"total": total});
+        page["rows"] = self.select(rows).into_iter().map(row).collect();
+        page
+    }
+}
+
+/// A parameter with a fixed set of values. The first is the default.
+pub fn choice<'a>(call: &Call, name: &str, values: &[&'a str]) -> Result<&'a str, Failure> {
+    let found = values.iter().find(|value| call.param(name).is_none_or(|given| given == **value));
+    found.copied().ok_or_else(|| Failure::invalid(format!("{name} must be one of: {}.", values.join(", "))))
+}
+
+/// A 64-bit integer as a string, because a JavaScript number cannot hold every one.
+pub fn int64(number: impl Into<Option<i64>>) -> Value {
+    number.into().map(|number| number.to_string()).into()
+}
+
+/// `None` for Kafka's -1.
+pub fn known<T: Default + PartialOrd>(number: T) -> Option<T> {
+    (number >= T::default()).then_some(number)
+}
+
+/// `None` if any is unknown.
+pub fn sum(numbers: impl IntoIterator<Item = Option<i64>>) -> Option<i64> {
+    numbers.into_iter().try_fold(0, |sum: i64, number| Some(sum.saturating_add(number?)))
+}
+
+/// `1 partition`, `2 partitions`.
+pub fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}

@@ -1,0 +1,170 @@
+//! Reads records of a topic: a page at a time, forwards or backwards, merged over its partitions by timestamp.
+//!
+//! `scan.rs` fetches and merges, `lane.rs` follows one partition, and `decode.rs` turns a batch into entries.
+
+mod cursor;
+mod decode;
+mod entry;
+mod filter;
+mod lane;
+mod scan;
+
+use super::brokers::Brokers;
+use super::context::Context;
+use super::offsets::{self, ByPartition};
+use super::page::choice;
+use super::warnings::Warnings;
+use crate::call::{Call, Failure};
+pub use cursor::Cursors;
+use cursor::Positions;
+use filter::Filter;
+use lane::Lane;
+use protocol::enums::IsolationLevel::{ReadCommitted, ReadUncommitted};
+use scan::{Scan, Stop};
+use serde_json::{Value, json};
+use tools::admin::offsets::{EARLIEST, LATEST};
+use tools::cluster::{Partition, Topic};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Start {
+    Newest,
+    Offset(i64),
+    Time(i64),
+    Live,
+}
+
+#[derive(Debug)]
+struct Query {
+    start: Start,
+    limit: usize,
+    filter: Filter,
+    with_uncommitted: bool,
+    payload_bytes_max: usize,
+}
+
+pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let query = Query::of(call)?;
+    let (topic, brokers) = (context.topic(call.required("topic")?)?, context.brokers()?);
+    let index: Option<i32> = call.parsed("partition")?;
+    let partitions: Vec<&Partition> = topic
+        .partitions
+        .iter()
+        .filter(|partition| index.is_none_or(|index| index == partition.index))
+        .collect();
+    if partitions.is_empty() {
+        return Err(Failure::not_found(format!(
+            "The topic {} has no partition {}.",
+            topic.name,
+            index.unwrap_or(0)
+        )));
+    }
+    let mut positions: Positions = match call.param("cursor") {
+        None => vec![None; partitions.len()],
+        Some(cursor) => context.state.cursors.read(cursor)?,
+    };
+    // A partition that was added meanwhile has only new records.
+    positions.resize(partitions.len(), Some(0));
+    let mut warnings = Warnings::default();
+    let (mut lanes, unstable) = lanes(&brokers, &topic, &partitions, &positions, &query, &mut warnings);
+    let skipped = if query.start == Start::Live { catch_up(&mut lanes, &query) } else { 0 };
+    let page = Scan::new(&brokers, &topic.name, &query, &mut warnings).run(&mut lanes)?;
+    for lane in &lanes {
+        positions[lane.slot] = Some(lane.cursor());
+    }
+    let is_complete =
+        page.stop == Stop::End && lanes.len() == partitions.len() && lanes.iter().all(Lane::is_done);
+    let cursor = (query.start == Start::Live || !is_complete).then(|| context.state.cursors.write(positions));
+    Ok(json!({
+        "entries": page.entries.iter().map(entry::Entry::to_json).collect::<Value>(),
+        "cursor": cursor,
+        "stopped": page.stop.name(),
+        "scannedRecords": page.scanned.records,
+        "scannedBytes": page.scanned.bytes,
+        "skippedRecords": skipped,
+        "unstableRecords": unstable,
+        "warnings": warnings.to_json(),
+    }))
+}
+
+impl Query {
+    fn of(call: &Call) -> Result<Self, Failure> {
+        let number = |name: &str| {
+            call.required(name)?;
+            let number = call.parsed::<i64>(name)?.filter(|number| *number >= 0);
+            number.ok_or_else(|| Failure::invalid(format!("The {name} must not be negative.")))
+        };
+        let start = match choice(call, "from", &["newest", "oldest", "offset", "time", "live"])? {
+            "newest" => Start::Newest,
+            "oldest" => Start::Offset(0),
+            "offset" => Start::Offset(number("offset")?),
+            "time" => Start::Time(number("time")?),
+            _ => Start::Live,
+        };
+        Ok(Self {
+            start,
+            limit: call.parsed("limit")?.unwrap_or(50).clamp(1, 500),
+            filter: Filter::of(call)?,
+            with_uncommitted: call.parsed("uncommitted")?.unwrap_or(false),
+            payload_bytes_max: call.parsed("maxBytes")?.unwrap_or(16 << 10).min(1 << 20),
+        })
+    }
+
+    fn is_backward(&self) -> bool {
+        self.start == Start::Newest
+    }
+}
+
+/// A lane for each partition whose offsets are known, and how many offsets lie beyond the last stable ones.
+fn lanes(
+    brokers: &Brokers,
+    topic: &Topic,
+    partitions: &[&Partition],
+    positions: &Positions,
+    query: &Query,
+    warnings: &mut Warnings,
+) -> (Vec<Lane>, i64) {
+    let name = topic.name.as_str();
+    let mut list = |timestamp, isolation| {
+        offsets::list(
+            brokers,
+            partitions.iter().map(|partition| (name, *partition)),
+            timestamp,
+            isolation,
+            warnings,
+        )
+    };
+    // In this order no offset is above the next, although the log moves meanwhile.
+    let (starts, stables, ends) =
+        (list(EARLIEST, ReadUncommitted), list(LATEST, ReadCommitted), list(LATEST, ReadUncommitted));
+    let times = match query.start {
+        Start::Time(time) if positions.contains(&None) => list(time, ReadUncommitted),
+        _ => ByPartition::default(),
+    };
+    let mut unstable: i64 = 0;
+    let lanes = partitions.iter().zip(positions).enumerate().filter_map(|(slot, (partition, position))| {
+        let of = |offsets: &ByPartition<i64>| offsets.get(name, partition.index);
+        let (start, stable, high_watermark) = (of(&starts)?.max(0), of(&stables)?, of(&ends)?);
+        unstable = unstable.saturating_add(high_watermark.saturating_sub(stable).max(0));
+        let end = if query.with_uncommitted { high_watermark } else { stable }.max(start);
+        let position = match (*position, query.start) {
+            (Some(position), _) | (None, Start::Offset(position)) => position,
+            (None, Start::Newest | Start::Live) => end,
+            (None, Start::Time(_)) => Some(of(&times)?).filter(|offset| *offset >= 0).unwrap_or(end),
+        };
+        Some(Lane::new(slot, partition, start..end, stable, position, query, partitions.len()))
+    });
+    (lanes.collect(), unstable)
+}
+
+/// Jumps to the newest records when a live view falls behind. Returns how many offsets it skipped.
+fn catch_up(lanes: &mut [Lane], query: &Query) -> i64 {
+    const FILTERED_BACKLOG_MAX: i64 = 100_000;
+    let limit = query.limit as i64;
+    let backlog_max = if query.filter.is_empty() { 4 * limit } else { FILTERED_BACKLOG_MAX };
+    if lanes.iter().map(Lane::remaining).fold(0, i64::saturating_add) <= backlog_max {
+        return 0;
+    }
+    let busy = lanes.iter().filter(|lane| lane.remaining() > 0).count() as i64;
+    let kept = (backlog_max / 4 / busy).max(1);
+    lanes.iter_mut().map(|lane| lane.skip_all_but(kept)).fold(0, i64::saturating_add)
+}

@@ -1,0 +1,277 @@
+//! One page of a scan: rounds of fetches from the leaders, and the merge of the lanes by timestamp.
+//!
+//! An entry is returned only when every lane has shown its next one. When the budget is used up, the entries at hand are
+//! returned in order, so a later page may have some that belong before them.
+//!
+//! Invariant: the budget ends a scan only after some lane has moved, so following the cursor always comes to an end.
+
+use super::Query;
+use super::decode::{Decoder, Scanned, split};
+use super::entry::Entry;
+use super::lane::Lane;
+use crate::call::{Failure, Kind};
+use crate::kafka::brokers::Brokers;
+use crate::kafka::warnings::{Warnings, checked};
+use client::{Aborted, Connection, Error};
+use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
+use protocol::records::HEAD_SIZE;
+use protocol::{ApiKey, ErrorCode, Offset, ProducerId};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+use tools::cluster;
+
+const SCAN_BYTES_MAX: usize = 32 << 20;
+const SCAN_TIME_MAX: Duration = Duration::from_millis(500);
+/// It ends a scan that has not moved, too.
+const STALL_TIME_MAX: Duration = Duration::from_secs(5);
+const PAGE_BYTES_MAX: usize = 4 << 20;
+/// Of one round, over all brokers.
+const ROUND_BYTES_MAX: usize = 8 << 20;
+const MISS_COUNT_MAX: usize = 3;
+const MISSING: &str = "Some records could not be read";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stop {
+    End,
+    Limit,
+    Budget,
+}
+
+impl Stop {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::End => "end",
+            Self::Limit => "limit",
+            Self::Budget => "budget",
+        }
+    }
+}
+
+pub struct Page {
+    pub entries: Vec<Entry>,
+    pub stop: Stop,
+    pub scanned: Scanned,
+}
+
+pub struct Scan<'a> {
+    brokers: &'a Brokers,
+    topic: &'a str,
+    query: &'a Query,
+    warnings: &'a mut Warnings,
+    decoder: Decoder<'a>,
+    started: Instant,
+    has_moved: bool,
+}
+
+impl<'a> Scan<'a> {
+    pub fn new(brokers: &'a Brokers, topic: &'a str, query: &'a Query, warnings: &'a mut Warnings) -> Self {
+        Self {
+            brokers,
+            topic,
+            query,
+            warnings,
+            decoder: Decoder::new(query),
+            started: Instant::now(),
+            has_moved: false,
+        }
+    }
+
+    pub fn run(mut self, lanes: &mut [Lane]) -> Result<Page, Failure> {
+        let (mut entries, mut size) = (Vec::<Entry>::new(), 0);
+        let mut stop = Stop::End;
+        // Most partitions of a wide topic may be idle.
+        let mut lanes: Vec<&mut Lane> = lanes.iter_mut().filter(|lane| !lane.is_done()).collect();
+        loop {
+            if entries.len() >= self.query.limit || size >= PAGE_BYTES_MAX {
+                if stop == Stop::End && lanes.iter().any(|lane| !lane.is_done()) {
+                    stop = Stop::Limit;
+                }
+                break;
+            }
+            if stop == Stop::End && lanes.iter().any(|lane| lane.needs_fetch()) {
+                if self.is_over() {
+                    stop = Stop::Budget;
+                } else {
+                    self.round(&mut lanes)?;
+                }
+                continue;
+            }
+            let Some(entry) = self.next(&mut lanes) else { break };
+            size += entry.size();
+            match entries.last_mut() {
+                Some(last) if continues(last, &entry) => {
+                    last.offsets =
+                        last.offsets.start.min(entry.offsets.start)..last.offsets.end.max(entry.offsets.end);
+                }
+                _ => entries.push(entry),
+            }
+        }
+        Ok(Page { entries, stop, scanned: self.decoder.scanned })
+    }
+
+    /// An error has no timestamp, and comes at once.
+    fn next(&self, lanes: &mut [&mut Lane]) -> Option<Entry> {
+        let sign = if self.query.is_backward() { -1 } else { 1 };
+        let key =
+            |lane: &&mut &mut Lane| lane.entries[0].timestamp().map(|timestamp| i128::from(timestamp) * sign);
+        lanes.iter_mut().filter(|lane| !lane.entries.is_empty()).min_by_key(key)?.entries.pop_front()
+    }
+
+    fn is_over(&self) -> bool {
+        (self.has_moved && !has_budget(&self.decoder, self.started))
+            || self.started.elapsed() > STALL_TIME_MAX
+    }
+
+    /// One fetch from each leader, for lanes that have no entry.
+    fn round(&mut self, lanes: &mut [&mut Lane]) -> Result<(), Failure> {
+        let mut waiting: Vec<&mut Lane> =
+            lanes.iter_mut().map(|lane| &mut **lane).filter(|lane| lane.needs_fetch()).collect();
+        // Only the first partition of a fetch is sure to get a batch, however large.
+        waiting.sort_by_key(|lane| Reverse(lane.miss_count));
+        let (mut leaders, mut size) = (BTreeMap::<i32, Vec<&mut Lane>>::new(), 0);
+        for lane in waiting {
+            let own = leaders.entry(lane.leader).or_default();
+            if own.first().is_none_or(|first| first.is_stable() == lane.is_stable()) {
+                size += lane.fetch_bytes;
+                own.push(lane);
+            }
+            if size >= ROUND_BYTES_MAX {
+                break;
+            }
+        }
+        let topic = self.topic;
+        let responses = self.brokers.each(&leaders, |connection, _, lanes| {
+            let parts = lanes.iter().map(|lane| (lane.partition, lane.wanted().start, lane.fetch_bytes));
+            fetch(connection, topic, parts, lanes[0].is_stable())
+        });
+        for (lanes, response) in leaders.into_values().zip(responses.into_values()) {
+            let Some(mut response) = self.warnings.ok(MISSING, response) else {
+                lanes.into_iter().for_each(|lane| lane.has_failed = true);
+                continue;
+            };
+            for (at, lane) in lanes.into_iter().enumerate() {
+                if self.is_over() {
+                    return Ok(());
+                }
+                let data = response.remove(&lane.partition).unwrap_or_default();
+                match self.accept(lane, &data, at == 0) {
+                    Err(failure) if failure.kind == Kind::Denied => {
+                        return Err(Failure {
+                            message: format!("You are not authorized to read the topic {topic}."),
+                            ..failure
+                        });
+                    }
+                    result => lane.has_failed = self.warnings.ok(MISSING, result).is_none(),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn accept(&mut self, lane: &mut Lane, data: &PartitionData<'_>, is_first: bool) -> Result<(), Failure> {
+        if is_unreadable(data) {
+            return self.pass_hole(lane);
+        }
+        checked(data.error_code, None)?;
+        let aborted = data.aborted_transactions.iter().flatten();
+        let aborted = Aborted::new(
+            aborted.map(|row| (Offset(row.first_offset), ProducerId(row.producer_id))).collect(),
+        );
+        let batches = split(data.records.as_deref().unwrap_or_default(), lane.wanted().start, aborted);
+        let started = self.started;
+        self.has_moved |= lane.accept(&batches, &mut self.decoder, |decoder| has_budget(decoder, started));
+        if !is_first {
+            lane.miss_count = lane.miss_count.min(1);
+        }
+        if lane.miss_count >= MISS_COUNT_MAX {
+            let (topic, index, offset) = (self.topic, lane.partition, lane.wanted().start);
+            return Err(Failure::unavailable(format!(
+                "The leader of {topic}-{index} returns no records at offset {offset}. A quota may be throttling you."
+            )));
+        }
+        Ok(())
+    }
+
+    /// Finds the end of a corrupt range by bisection, because the broker does not report it.
+    fn pass_hole(&mut self, lane: &mut Lane) -> Result<(), Failure> {
+        let (wanted, topic, deadline) = (lane.wanted(), self.topic, self.started + STALL_TIME_MAX);
+        let end = self.brokers.call(lane.leader, |connection| {
+            // Offsets below `low` are unreadable. `high` is readable, or the end.
+            let (mut low, mut high, mut step) = (wanted.start, wanted.end, 0_i64);
+            while low < high && Instant::now() < deadline {
+                let offset = low + step.min((high - low) / 2);
+                let response =
+                    fetch(connection, topic, [(lane.partition, offset, HEAD_SIZE)], lane.is_stable())?;
+                if response.values().any(is_unreadable) {
+                    (low, step) = (offset + 1, step.saturating_mul(2).max(1));
+                } else {
+                    high = offset;
+                }
+            }
+            Ok(low)
+        })?;
+        if end == wanted.start {
+            // The first batch is readable, so the corrupt one comes later.
+            (lane.fetch_bytes, lane.miss_count) = (HEAD_SIZE, 1);
+        } else {
+            lane.accept_hole(
+                end,
+                "The broker cannot read these offsets. The data is corrupt, or the disk has failed.",
+            );
+            self.has_moved |= !lane.entries.is_empty();
+        }
+        Ok(())
+    }
+}
+
+fn has_budget(decoder: &Decoder<'_>, started: Instant) -> bool {
+    decoder.scanned.bytes < SCAN_BYTES_MAX && started.elapsed() < SCAN_TIME_MAX
+}
+
+/// Whether two entries are the same error at adjacent offsets.
+fn continues(last: &Entry, next: &Entry) -> bool {
+    last.partition == next.partition
+        && matches!((&last.content, &next.content), (Err(last), Err(next)) if last == next)
+        && (last.offsets.end == next.offsets.start || next.offsets.end == last.offsets.start)
+}
+
+fn is_unreadable(data: &PartitionData<'_>) -> bool {
+    [ErrorCode::KafkaStorageError, ErrorCode::CorruptMessage]
+        .iter()
+        .any(|code| code.code() == data.error_code)
+}
+
+/// Fetches without a session. A part is a partition, an offset and a size.
+fn fetch(
+    connection: &mut Connection,
+    topic: &str,
+    parts: impl IntoIterator<Item = (i32, i64, usize)>,
+    is_committed: bool,
+) -> Result<BTreeMap<i32, PartitionData<'static>>, Error> {
+    const BY_NAME_VERSION_MAX: i16 = 12;
+    let partitions = parts.into_iter().map(|(partition, fetch_offset, size)| FetchPartition {
+        partition,
+        fetch_offset,
+        partition_max_bytes: size as i32,
+        ..Default::default()
+    });
+    let request = FetchRequest {
+        // The records exist, so the broker waits only if they are in remote storage.
+        max_wait_ms: 1_000,
+        min_bytes: 1,
+        max_bytes: ROUND_BYTES_MAX as i32,
+        isolation_level: is_committed.into(),
+        topics: vec![FetchTopic {
+            topic: topic.into(),
+            partitions: partitions.collect(),
+            ..Default::default()
+        }],
+        ..Default::default()
+    };
+    let version = connection.version(ApiKey::Fetch, BY_NAME_VERSION_MAX)?;
+    let response = connection.call(&request, version)?.into_owned();
+    cluster::checked(response.error_code, None)?;
+    let partitions = response.responses.into_iter().flat_map(|topic| topic.partitions);
+    Ok(partitions.map(|data| (data.partition_index, data)).collect())
+}

@@ -1,0 +1,165 @@
+//! Open transactions as their coordinators know them, and hanging ones as partition leaders do.
+
+use super::brokers::Brokers;
+use super::context::Context;
+use super::offsets::{SLICE_COUNT_MAX, by_leader};
+use super::page::{Page, int64, known};
+use super::warnings::{Warnings, checked};
+use crate::call::{Call, Failure, Kind};
+use protocol::client::describe_producers::{DescribeProducersRequest, ProducerState, TopicRequest};
+use protocol::client::describe_transactions::{self, DescribeTransactionsRequest};
+use protocol::client::list_transactions::ListTransactionsRequest;
+use protocol::enums::TransactionState;
+use serde_json::{Value, json};
+use std::sync::Arc;
+use std::time::Duration;
+use tools::admin::offsets::PartitionName;
+use tools::transactions::hanging::{TIMEOUT_MS_MAX, hanging, is_overdue};
+use tools::{calendar, cluster};
+
+/// The search reads the producers of every partition, so its result is kept longer than others.
+const HANGING_AGE_MAX: Duration = Duration::from_secs(10);
+const HANGING_COUNT_MAX: usize = 1_000;
+const OPEN_STATES: [TransactionState; 4] = [
+    TransactionState::Ongoing,
+    TransactionState::PrepareCommit,
+    TransactionState::PrepareAbort,
+    TransactionState::PrepareEpochFence,
+];
+
+#[derive(Debug)]
+pub struct Hanging {
+    rows: Vec<(PartitionName, ProducerState)>,
+    warnings: Warnings,
+}
+
+pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let (page, brokers) = (Page::of(call)?, context.brokers()?);
+    let mut warnings = Warnings::default();
+    let open = open(&brokers, &page, &mut warnings);
+    let are_coordinators_up = warnings.first().is_none();
+    let state = Arc::clone(&context.state);
+    let found =
+        state.hanging.get(HANGING_AGE_MAX, || find_hanging(context, &brokers, are_coordinators_up))?;
+    warnings.extend(&found.warnings);
+    let hanging = found.rows.iter().map(|((topic, index), producer)| {
+        json!({
+            "topic": topic,
+            "partition": index,
+            "producerId": int64(producer.producer_id),
+            "producerEpoch": producer.producer_epoch,
+            "coordinatorEpoch": producer.coordinator_epoch,
+            "startOffset": int64(producer.current_txn_start_offset),
+            "lastWriteMs": producer.last_timestamp,
+        })
+    });
+    let open = page.to_json(open, |(coordinator, transaction)| {
+        let topics = transaction
+            .topics
+            .iter()
+            .map(|topic| json!({"topic": topic.topic, "partitions": topic.partitions}));
+        json!({
+            "id": transaction.transactional_id,
+            "state": transaction.transaction_state,
+            "coordinator": coordinator,
+            "producerId": int64(transaction.producer_id),
+            "producerEpoch": transaction.producer_epoch,
+            "startMs": known(transaction.transaction_start_time_ms),
+            "timeoutMs": transaction.transaction_timeout_ms,
+            "topics": topics.collect::<Value>(),
+        })
+    });
+    Ok(json!({
+        "open": open,
+        "hanging": hanging.collect::<Value>(),
+        "sampledMs": calendar::now(),
+        "warnings": warnings.to_json(),
+    }))
+}
+
+/// With their coordinators, oldest first.
+fn open(
+    brokers: &Brokers,
+    page: &Page,
+    warnings: &mut Warnings,
+) -> Vec<(i32, describe_transactions::TransactionState<'static>)> {
+    const DESCRIBE_COUNT_MAX: usize = 100;
+    let state_filters = OPEN_STATES.iter().map(|state| state.name().into()).collect();
+    let request = ListTransactionsRequest { state_filters, duration_filter: -1, ..Default::default() };
+    let results = brokers.all(|connection| {
+        let response = connection.call_highest(&request)?.into_owned();
+        cluster::checked(response.error_code, None)?;
+        let ids = response.transaction_states.into_iter().map(|row| row.transactional_id);
+        let ids: Vec<_> = ids.filter(|id| page.matches(id)).collect();
+        let mut described = Vec::new();
+        for ids in ids.chunks(DESCRIBE_COUNT_MAX) {
+            let request = DescribeTransactionsRequest { transactional_ids: ids.to_vec() };
+            described.extend(connection.call_highest(&request)?.into_owned().transaction_states);
+        }
+        Ok(described)
+    });
+    let mut open = Vec::new();
+    for (coordinator, result) in results {
+        let rows = warnings.ok("Some transactions may be missing", result).into_iter().flatten();
+        // A transaction may have ended between the two requests.
+        let rows = rows.filter(|row| OPEN_STATES.iter().any(|state| state.name() == row.transaction_state));
+        open.extend(rows.map(|row| (coordinator, row)));
+    }
+    open.sort_by_key(|(_, row)| (row.transaction_start_time_ms, row.producer_id));
+    open
+}
+
+fn find_hanging(
+    context: &mut Context<'_>,
+    brokers: &Brokers,
+    are_coordinators_up: bool,
+) -> Result<Hanging, Failure> {
+    const MISSING: &str = "Hanging transactions may be missing";
+    let (topics, now) = (context.topics()?, calendar::now());
+    let mut warnings = Warnings::default();
+    let leaders = by_leader(topics.partitions(), MISSING, &mut warnings);
+    let results =
+        brokers.each(&leaders, |connection, _, partitions| {
+            let mut rows = Vec::new();
+            for slice in partitions.chunks(SLICE_COUNT_MAX) {
+                let topics = slice.chunk_by(|a, b| a.0 == b.0).map(|topic| TopicRequest {
+                    name: topic[0].0.into(),
+                    partition_indexes: topic.iter().map(|(_, index)| *index).collect(),
+                });
+                for topic in
+                    connection.call_highest(&DescribeProducersRequest { topics: topics.collect() })?.topics
+                {
+                    for partition in topic.partitions {
+                        rows.extend(checked(partition.error_code, None).err().map(Err));
+                        let producers = partition.active_producers.into_iter();
+                        let overdue = producers.filter(|producer| is_overdue(producer, now, TIMEOUT_MS_MAX));
+                        rows.extend(overdue.map(|producer| {
+                            Ok(((topic.name.to_string(), partition.partition_index), producer))
+                        }));
+                    }
+                }
+            }
+            Ok(rows)
+        });
+    let mut overdue = Vec::new();
+    for result in results.into_values() {
+        for row in warnings.ok(MISSING, result).into_iter().flatten() {
+            match row {
+                Ok(row) => overdue.push(row),
+                Err(failure) if failure.kind == Kind::Denied => {
+                    warnings
+                        .add("Only topics that you may read are searched for hanging transactions", &failure);
+                }
+                Err(failure) => warnings.add(MISSING, &failure),
+            }
+        }
+    }
+    overdue.sort_by(|a, b| a.0.cmp(&b.0));
+    overdue.truncate(HANGING_COUNT_MAX);
+    let rows = if are_coordinators_up || overdue.is_empty() {
+        hanging(context.cluster(), overdue).map_err(Failure::from)
+    } else {
+        Err(Failure::unavailable("Some transactions are overdue, but not every coordinator responds."))
+    };
+    Ok(Hanging { rows: warnings.ok(MISSING, rows).unwrap_or_default(), warnings })
+}

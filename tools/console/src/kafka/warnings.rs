@@ -1,0 +1,65 @@
+//! The failures of parts of a response, which the page shows in place.
+
+use crate::call::{Failure, Kind};
+use serde_json::{Value, json};
+use tools::failure::Refusal;
+
+/// Without duplicates.
+#[derive(Clone, Debug, Default)]
+pub struct Warnings(Vec<Failure>);
+
+const COUNT_MAX: usize = 20;
+
+impl Warnings {
+    /// `missing` says what the response lacks, as a sentence without its full stop.
+    pub fn add(&mut self, missing: &str, failure: &Failure) {
+        let failure = Failure { message: format!("{missing}. {}", failure.message), ..failure.clone() };
+        if self.0.len() < COUNT_MAX && !self.0.contains(&failure) {
+            self.0.push(failure);
+        }
+    }
+
+    pub fn ok<T>(&mut self, missing: &str, result: Result<T, Failure>) -> Option<T> {
+        result.map_err(|failure| self.add(missing, &failure)).ok()
+    }
+
+    pub fn extend(&mut self, other: &Self) {
+        self.0.extend(other.0.iter().cloned());
+    }
+
+    pub fn first(&self) -> Option<&Failure> {
+        self.0.first()
+    }
+
+    pub fn to_json(&self) -> Value {
+        self.0.iter().map(warning).collect()
+    }
+}
+
+pub fn warning(failure: &Failure) -> Value {
+    let kind = match (failure.kind, failure.kafka.as_deref()) {
+        (_, Some("UnsupportedVersionException" | "SecurityDisabledException")) => "unsupported",
+        (Kind::Denied | Kind::NotFound | Kind::Invalid, _) => failure.kind.code(),
+        _ => "unavailable",
+    };
+    json!({"kind": kind, "message": failure.message})
+}
+
+/// The error code of a row of a response.
+pub fn checked(code: i16, message: Option<&str>) -> Result<(), Failure> {
+    if code == 0 { Ok(()) } else { Err(Failure::of_code(code, message)) }
+}
+
+impl From<Refusal> for Failure {
+    fn from(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::Thrown(exception) => exception.into(),
+            Refusal::Closed(error) => Self::unavailable(error.to_string()),
+            Refusal::Stopped(text)
+            | Refusal::Shown(text)
+            | Refusal::Helped(text)
+            | Refusal::Usage(text)
+            | Refusal::Misused { why: text, .. } => Self::unavailable(text.trim_end()),
+        }
+    }
+}

@@ -1,0 +1,451 @@
+// The console's endpoints that read and change the cluster through the Kafka protocol, as the signed-in user.
+//
+// - Routes are under `/console/api/`. A GET takes its `…Query` as query parameters; a POST takes a JSON body.
+// - A request that fails as a whole has the error body of `node.d.ts`. A part that fails leaves `null` in its place
+//   and an entry in `warnings`, or an `error` in its row.
+// - Responses to GET may be a second old, and up to five on a large cluster. Records, previews and
+//   `maintenance` are never cached, and a change drops what is.
+
+/** A 64-bit integer in decimal. */
+export type Int64 = string;
+/** Milliseconds since the epoch. */
+export type Millis = number;
+
+/** Why a part of a response is missing. */
+export interface Warning {
+  kind: "denied" | "unavailable" | "unsupported" | "not_found" | "invalid";
+  /** A whole sentence. */
+  message: string;
+}
+
+export interface PageQuery {
+  /** Rows to skip; 0 by default. */
+  skip?: number;
+  /** 100 by default, 1,000 at most. */
+  limit?: number;
+  /** Keeps the rows whose name contains this text, in any case. */
+  search?: string;
+  order?: "asc" | "desc";
+}
+
+export interface Page<Row> {
+  rows: Row[];
+  /** How many rows match, on all pages. */
+  total: number;
+}
+
+// GET overview
+
+export interface Overview {
+  clusterId: string | null;
+  /** Critical ones first. */
+  problems: Problem[];
+  brokers: Broker[];
+  quorum: Quorum | null;
+  topicCount: number;
+  partitionCount: number;
+  offline: PartitionSample;
+  underMinIsr: PartitionSample;
+  underReplicated: PartitionSample;
+  warnings: Warning[];
+}
+
+export interface Problem {
+  severity: "critical" | "warning";
+  kind: "broker_down" | "broker_unreachable" | "offline_partitions" | "under_min_isr" | "under_replicated"
+    | "log_dir_offline" | "disk_full" | "quorum_no_leader" | "quorum_voter_behind";
+  title: string;
+  cause: string;
+  /** A page of the manual, relative to `docs/`, such as `recovery.md#a-disk-is-full`. */
+  manual: string;
+}
+
+export interface Broker {
+  id: number;
+  /** `null` for a broker that only replica lists name. */
+  host: string | null;
+  port: number | null;
+  rack: string | null;
+  /** `fenced`: the controller has taken it out. `unreachable`: it is registered but does not respond to the console. */
+  state: "up" | "fenced" | "unreachable";
+  leaderCount: number;
+  replicaCount: number;
+  logDirs: LogDir[] | null;
+  error: Warning | null;
+}
+
+export interface LogDir {
+  path: string;
+  /** Why it is offline. */
+  error: string | null;
+  totalBytes: number | null;
+  usableBytes: number | null;
+  /** The size of the replicas in it. */
+  sizeBytes: number;
+  replicaCount: number;
+}
+
+export interface Quorum {
+  leaderId: number | null;
+  leaderEpoch: number;
+  highWatermark: Int64;
+  replicas: { id: number; role: "leader" | "follower" | "observer"; logEndOffset: Int64; lag: number; lastFetchMs: Millis | null; lastCaughtUpMs: Millis | null }[];
+}
+
+export interface PartitionSample {
+  count: number;
+  /** The first 50. */
+  partitions: { topic: string; partition: number; leader: number | null; replicas: number[]; isr: number[] }[];
+}
+
+// GET topics
+
+export interface TopicsQuery extends PageQuery {
+  sort?: "name" | "partitions" | "size";
+  /** Includes internal topics. */
+  internal?: boolean;
+}
+
+export interface Topics extends Page<TopicRow> {
+  /** When the offsets were read: a rate is the difference of two `endOffsetSum` over the difference of two of these. */
+  sampledMs: Millis;
+  warnings: Warning[];
+}
+
+export interface TopicRow {
+  name: string;
+  internal: boolean;
+  partitionCount: number;
+  replicationFactor: number;
+  underReplicated: number;
+  offline: number;
+  /** Local bytes of one replica of each partition. */
+  sizeBytes: number | null;
+  /** Local bytes of all replicas. */
+  replicatedBytes: number | null;
+  /** `null` unless every partition's offset is known. */
+  endOffsetSum: Int64 | null;
+  /** End minus start offsets, which counts markers and compacted records too. */
+  recordCount: Int64 | null;
+}
+
+// GET topic
+
+/** `skip` and `limit` page the partitions. */
+export interface TopicQuery { name: string; skip?: number; limit?: number }
+
+export interface Topic {
+  name: string;
+  id: string;
+  internal: boolean;
+  replicationFactor: number;
+  sizeBytes: number | null;
+  replicatedBytes: number | null;
+  endOffsetSum: Int64 | null;
+  recordCount: Int64 | null;
+  sampledMs: Millis;
+  partitions: Page<Partition>;
+  configs: Config[] | null;
+  warnings: Warning[];
+}
+
+export interface Partition {
+  partition: number;
+  leader: number | null;
+  leaderEpoch: number;
+  replicas: number[];
+  isr: number[];
+  startOffset: Int64 | null;
+  /** Records before it are only in remote storage. */
+  localStartOffset: Int64 | null;
+  endOffset: Int64 | null;
+  sizeBytes: number | null;
+}
+
+export interface Config {
+  name: string;
+  /** `null` if unset or sensitive. */
+  value: string | null;
+  source: "topic" | "broker" | "cluster" | "static" | "default" | "unknown";
+  sensitive: boolean;
+}
+
+// GET records
+
+export interface RecordsQuery {
+  topic: string;
+  /** All by default. */
+  partition?: number;
+  /**
+   * `newest` (the default) reads backwards from the end, newest first. The others read forwards, oldest first.
+   * `live` starts at the end: poll with the cursor, about once a second.
+   */
+  from?: "newest" | "oldest" | "offset" | "time" | "live";
+  offset?: Int64;
+  time?: Millis;
+  /** Continues where a response stopped. Send the other parameters unchanged. */
+  cursor?: string;
+  /** 50 by default, 500 at most. */
+  limit?: number;
+  /** The key contains this text. All filters are case-sensitive, and all must match. */
+  key?: string;
+  /** `name` or `name=text`: a header has this name, and its value contains the text. */
+  header?: string;
+  /** The key, the value or a header contains this text. */
+  text?: string;
+  /** Also returns aborted records, records of open transactions and transaction markers. */
+  uncommitted?: boolean;
+  /** Keys, values and headers are cut after this many bytes: 16,384 by default, 1,048,576 at most. */
+  maxBytes?: number;
+}
+
+export interface Records {
+  entries: (RecordEntry | BatchError)[];
+  /** `null` when there is nothing more to read; never for `live`. */
+  cursor: string | null;
+  /** `limit`: the page is full. `budget`: the scan reached its bound of bytes or time, and the cursor continues it. */
+  stopped: "end" | "limit" | "budget";
+  scannedRecords: number;
+  scannedBytes: number;
+  /** Offsets that `live` jumped over, because records arrive faster than they are shown. */
+  skippedRecords: number;
+  /** Offsets from the first open transaction on, which only `uncommitted` returns. */
+  unstableRecords: number;
+  warnings: Warning[];
+}
+
+export interface RecordEntry {
+  type: "record";
+  partition: number;
+  offset: Int64;
+  /** As the producer set it, so it may be outside the range of `Date`. */
+  timestamp: Millis | null;
+  timestampType: "create" | "append";
+  key: Payload | null;
+  value: Payload | null;
+  /** The first 100. */
+  headers: { name: string; value: Payload | null }[];
+  headerCount: number;
+  compression: "none" | "gzip" | "snappy" | "lz4" | "zstd";
+  producerId: Int64 | null;
+  /** `null` outside transactions. `commit_marker` and `abort_marker` are control records. `open` is at or
+   * after the last stable offset, where the outcome is not known. */
+  transaction: "committed" | "aborted" | "open" | "commit_marker" | "abort_marker" | null;
+}
+
+export interface Payload {
+  /** `utf8` if the bytes are valid UTF-8, which may still hold control characters. */
+  encoding: "utf8" | "base64";
+  data: string;
+  /** Of the whole, before any cut. */
+  sizeBytes: number;
+  truncated: boolean;
+}
+
+export interface BatchError { type: "error"; partition: number; offset: Int64; lastOffset: Int64; message: string }
+
+// GET groups
+
+export type GroupType = "classic" | "consumer" | "share" | "streams";
+
+export interface GroupsQuery extends PageQuery {
+  sort?: "name" | "lag" | "state";
+  type?: GroupType;
+  /** Keeps the groups with offsets for this topic. */
+  topic?: string;
+}
+
+export interface Groups extends Page<GroupRow> { sampledMs: Millis; warnings: Warning[] }
+
+export interface GroupRow {
+  id: string;
+  type: GroupType;
+  /** `consumer`, `connect`, …; empty for a group that only commits offsets. */
+  protocolType: string;
+  state: string;
+  coordinator: number;
+  memberCount: number | null;
+  topicCount: number | null;
+  /** The sum over the partitions whose lag is known; `null` if there is none. */
+  lag: Int64 | null;
+  /** The lag of some partition is unknown. */
+  lagPartial: boolean;
+  error: Warning | null;
+}
+
+// GET group
+
+/** `skip` and `limit` page the partitions, `search` filters them by topic. */
+export interface GroupQuery extends PageQuery { id: string; sort?: "name" | "lag" }
+
+export interface Group {
+  id: string;
+  type: GroupType;
+  protocolType: string;
+  state: string;
+  coordinator: number;
+  /** `null` for classic groups, which do not report their generation. */
+  epoch: number | null;
+  assignor: string;
+  lag: Int64 | null;
+  lagPartial: boolean;
+  sampledMs: Millis;
+  members: Member[];
+  topics: { topic: string; partitionCount: number; lag: Int64 | null }[];
+  partitions: Page<GroupPartition>;
+  warnings: Warning[];
+}
+
+export interface Member {
+  id: string;
+  instanceId: string | null;
+  clientId: string;
+  host: string;
+  epoch: number | null;
+  assignment: { topic: string; partitions: number[] }[];
+  lag: Int64 | null;
+}
+
+export interface GroupPartition {
+  topic: string;
+  partition: number;
+  /** The committed offset; for a share group, the start offset. */
+  offset: Int64 | null;
+  endOffset: Int64 | null;
+  lag: Int64 | null;
+  /** Ids of the members that it is assigned to; several only in a share group. */
+  members: string[];
+}
+
+// GET transactions
+
+/** The page is of `open`, oldest first; `search` filters by transactional id. */
+export type TransactionsQuery = PageQuery;
+
+export interface Transactions {
+  open: Page<OpenTransaction>;
+  /** Open in a partition, and unknown there to their coordinator. The first 1,000. May be ten seconds old. */
+  hanging: HangingTransaction[];
+  sampledMs: Millis;
+  warnings: Warning[];
+}
+
+export interface OpenTransaction {
+  id: string;
+  state: string;
+  coordinator: number;
+  producerId: Int64;
+  producerEpoch: number;
+  startMs: Millis | null;
+  timeoutMs: number;
+  topics: { topic: string; partitions: number[] }[];
+}
+
+export interface HangingTransaction {
+  topic: string;
+  partition: number;
+  producerId: Int64;
+  producerEpoch: number;
+  coordinatorEpoch: number;
+  startOffset: Int64;
+  lastWriteMs: Millis;
+}
+
+// GET access
+
+/** `skip`, `limit` and `search` apply to each of the three lists. */
+export type AccessQuery = PageQuery;
+
+export interface Access {
+  users: Section<{ name: string; credentials: { mechanism: string; iterations: number }[] }>;
+  acls: Section<Acl>;
+  quotas: Section<Quota>;
+}
+
+/** Empty if there is an error. */
+export interface Section<Row> extends Page<Row> { error: Warning | null }
+
+export interface Acl {
+  principal: string;
+  host: string;
+  /** These four in Kafka's spelling: `ALLOW`, `READ`, `TOPIC`, `PREFIXED`. */
+  permission: string;
+  operation: string;
+  resourceType: string;
+  patternType: string;
+  resourceName: string;
+}
+
+export interface Quota {
+  /** `type` is `user`, `client-id` or `ip`; a `null` name is the default entity. */
+  entity: { type: string; name: string | null }[];
+  values: { name: string; value: number }[];
+}
+
+// Changes. `confirm` is the name as the user typed it; the server rejects the change if it differs.
+
+/** POST topics/create. What is left out takes the broker's default. */
+export interface CreateTopic { name: string; partitions?: number; replicationFactor?: number; configs?: Record<string, string> }
+/** The numbers are `null` if this node has not seen the topic yet. */
+export interface TopicCreated { name: string; partitions: number | null; replicationFactor: number | null }
+
+/**
+ * POST topics/configure; responds with `{}`. A `null` value deletes the override.
+ * `confirm` is needed to add partitions, and for configs that can delete records: `cleanup.policy` and those with
+ * `retention` or `remote` in their name.
+ */
+export interface ConfigureTopic { name: string; configs?: Record<string, string | null>; partitions?: number; confirm?: string }
+
+/** POST topics/delete; responds with `{}`. */
+export interface DeleteTopic { name: string; confirm: string }
+
+/** POST records/produce. Without a partition, the key chooses one as in the Java client. */
+export interface Produce {
+  topic: string;
+  partition?: number;
+  key: PayloadInput | null;
+  value: PayloadInput | null;
+  headers?: { name: string; value: PayloadInput | null }[];
+}
+export interface PayloadInput { encoding: "utf8" | "base64"; data: string }
+export interface Produced { partition: number; offset: Int64 }
+
+/** GET groups/reset/preview, as query parameters. */
+export interface PreviewReset {
+  group: string;
+  /** By default, every partition that the group has an offset for. */
+  topic?: string;
+  /** Such as `0,2,5`; needs `topic`. */
+  partitions?: string;
+  to: "earliest" | "latest" | "offset" | "time" | "shift";
+  /** The offset, the time in milliseconds or the signed shift. */
+  value?: Int64;
+}
+export interface ResetPreview {
+  group: string;
+  rows: ResetRow[];
+  /** Why it cannot be applied now, such as active members. */
+  blocked: string | null;
+}
+export interface ResetRow { topic: string; partition: number; current: Int64 | null; target: Int64; endOffset?: Int64 }
+
+/** POST groups/reset, with the rows of the preview; responds with `{}`. It is rejected if an offset is no longer `current`. */
+export interface ApplyReset { group: string; rows: ResetRow[]; confirm: string }
+
+/** POST brokers/drain (`confirm` is the broker's id) and POST brokers/restore; both respond with `Maintenance`. */
+export interface DrainBroker { broker: number; confirm: string }
+export interface RestoreBroker { broker: number }
+
+/** GET maintenance: the drains and restores started on this node. It needs the Describe operation on the cluster. */
+export interface MaintenanceList { brokers: Maintenance[] }
+export interface Maintenance {
+  broker: number;
+  state: "draining" | "drained" | "restoring" | "restored" | "drain_failed" | "restore_failed";
+  /** Partitions to move, and how many of them are left. */
+  total: number;
+  remaining: number;
+  /** What stays and why, or why it failed. */
+  messages: string[];
+  /** The original replica order is saved, so `brokers/restore` has something to do. */
+  restorable: boolean;
+}
