@@ -1,0 +1,54 @@
+// The modal form of a change. The browser's `dialog` traps the focus, closes on Escape and returns the focus.
+
+/** @import { Child } from "../../types/view.js" */
+import { escaped } from "../lib/text.js";
+import { button, code, dialog, div, footer, form, h2, useId, useLayoutEffect, useRef } from "../lib/view.js";
+import { actionButton, field, textInput, useAction, useFields } from "./fields.js";
+import { failure } from "./notice.js";
+
+/**
+ * @param {object} props
+ * @param {string} props.title
+ * @param {string} props.submit The label of the button.
+ * @param {(typedName: string) => Promise<unknown>} props.onSubmit
+ * @param {() => void} props.onClose
+ * @param {string} [props.confirm] The name that must be typed first.
+ * @param {Child} props.body
+ */
+export function Dialog({ title, submit, onSubmit, onClose, confirm, body }) {
+  const element = useRef(/** @type {HTMLDialogElement | null} */ (null));
+  const titleId = useId();
+  const [{ typed }, bind] = useFields({ typed: "" });
+  const { isPending, error, run } = useAction();
+  useLayoutEffect(() => {
+    const opened = element.current;
+    opened?.showModal();
+    return () => opened?.close();
+  }, []);
+  const needsName = confirm !== undefined;
+  // A name with control characters cannot be typed, so it is confirmed as it is shown.
+  const isConfirmed = !needsName || typed === escaped(confirm);
+  return dialog(
+    { ref: element, "aria-labelledby": titleId, onClose },
+    form(
+      {
+        onSubmit: (event) => {
+          event.preventDefault();
+          if (isConfirmed) run(() => onSubmit(confirm ?? ""));
+        },
+      },
+      h2({ id: titleId }, title),
+      div(
+        { class: "stack" },
+        body,
+        needsName && field(["Type ", code(confirm), " to confirm"], textInput(bind("typed"))),
+        error && failure(error),
+      ),
+      footer(
+        { class: "actions" },
+        actionButton("Cancel", onClose),
+        button({ class: `button ${needsName ? "danger" : "primary"}`, disabled: !isConfirmed, "aria-busy": isPending }, submit),
+      ),
+    ),
+  );
+}

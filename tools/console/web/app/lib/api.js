@@ -1,0 +1,111 @@
+// Requests to the node that serves the page, and the session that they belong to.
+
+/** @import { ErrorResponse, Session } from "../../types/node.js" */
+/** @import { Changes, Reads } from "../../types/routes.js" */
+
+const TIMEOUT_MS = 30_000;
+
+/** Dispatches `session` when the session has changed, and `change` when this page has changed the cluster. */
+export const events = new EventTarget();
+
+/** @type {Session | null} */
+export let session = null;
+
+export class Failure extends Error {
+  /**
+   * @param {string} code
+   * @param {string} message
+   */
+  constructor(code, message) {
+    super(message);
+    this.code = code;
+  }
+
+  /** @param {unknown} thrown */
+  static from(thrown) {
+    if (thrown instanceof Failure) return thrown;
+    reportError(thrown);
+    return new Failure("internal", String(thrown));
+  }
+}
+
+/**
+ * @template {keyof Reads} Route
+ * @param {Route} route
+ * @param {Reads[Route][0]} query
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<Reads[Route][1]>}
+ */
+export function get(route, query, signal) {
+  const pairs = Object.entries(query).filter(([, value]) => value !== undefined);
+  const text = new URLSearchParams(pairs.map(([name, value]) => [name, String(value)])).toString();
+  return request("GET", text ? `${route}?${text}` : route, undefined, signal);
+}
+
+/**
+ * @template {keyof Changes} Route
+ * @param {Route} route
+ * @param {Changes[Route][0]} body
+ * @returns {Promise<Changes[Route][1]>}
+ */
+export async function post(route, body) {
+  // A restart of the node, or a sign-in in another tab, changes the CSRF token.
+  await refreshSession();
+  const response = await request("POST", route, body);
+  if (route === "session") setSession(response);
+  else events.dispatchEvent(new Event("change"));
+  return response;
+}
+
+export async function refreshSession() {
+  setSession(await get("session", {}));
+}
+
+export async function signOut() {
+  await refreshSession();
+  setSession(await request("DELETE", "session", {}));
+}
+
+/** @param {Session} next */
+function setSession(next) {
+  const isSame = JSON.stringify(next) === JSON.stringify(session);
+  session = next;
+  if (!isSame) events.dispatchEvent(new Event("session"));
+}
+
+/**
+ * @param {string} method
+ * @param {string} url
+ * @param {object} [body]
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<any>} The callers give it the type of their route.
+ */
+async function request(method, url, body, signal) {
+  const timeout = AbortSignal.timeout(TIMEOUT_MS);
+  let response, text;
+  try {
+    response = await fetch(`api/${url}`, {
+      method,
+      headers: body ? { "Content-Type": "application/json", "X-CSRF-Token": session?.csrfToken ?? "" } : {},
+      body: body && JSON.stringify(body),
+      signal: signal ? AbortSignal.any([signal, timeout]) : timeout,
+    });
+    text = await response.text();
+  } catch {
+    const doubt = body && url !== "session" ? " The change may or may not have been made." : "";
+    throw new Failure("unavailable", `The node that serves this console does not respond.${doubt}`);
+  }
+  /** @type {Partial<ErrorResponse> | undefined} */
+  let parsed;
+  try {
+    parsed = JSON.parse(text);
+  } catch {
+    // A proxy's error page.
+  }
+  if (parsed?.error?.code) {
+    if (parsed.error.code === "unauthenticated" && url !== "session") await refreshSession();
+    throw new Failure(parsed.error.code, parsed.error.message);
+  }
+  if (!response.ok || !parsed) throw new Failure("unavailable", `Unexpected response with HTTP status ${response.status}.`);
+  return parsed;
+}

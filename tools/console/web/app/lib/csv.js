@@ -1,0 +1,37 @@
+// Records as CSV (RFC 4180) that a spreadsheet reads as text.
+
+/** @import { Payload, RecordEntry } from "../../types/cluster.js" */
+import { escaped } from "./text.js";
+
+/** Where a formula could start: at the start of a cell, or after `;`, which separates cells in some locales. */
+const FORMULA = /(^|;)(?=[\s"]*[=+\-@＝＋－＠])/g;
+const COLUMNS = ["partition", "offset", "timestamp", "key", "key_encoding", "value", "value_encoding", "headers", "truncated"];
+
+/** @param {RecordEntry[]} records */
+export function recordsCsv(records) {
+  const rows = records.map((record) => {
+    const payloads = [record.key, record.value, ...record.headers.map(({ value }) => value)];
+    const headers = record.headers.map(({ name, value }) => ({ name, value: value?.data ?? null, encoding: value?.encoding }));
+    return [
+      String(record.partition),
+      record.offset,
+      record.timestamp === null ? "" : (new Date(record.timestamp).toJSON() ?? String(record.timestamp)),
+      ...payloadCells(record.key),
+      ...payloadCells(record.value),
+      JSON.stringify(headers),
+      String(payloads.some((payload) => payload?.truncated) || record.headerCount > headers.length),
+    ];
+  });
+  // The byte order mark makes Excel read UTF-8.
+  return `\ufeff${[COLUMNS, ...rows].map((row) => `${row.map(cell).join(",")}\r\n`).join("")}`;
+}
+
+/** @param {Payload | null} payload */
+function payloadCells(payload) {
+  return payload ? [payload.data, payload.encoding] : ["", "null"];
+}
+
+/** @param {string} text */
+function cell(text) {
+  return `"${escaped(text).replace(FORMULA, "$1'").replaceAll('"', '""')}"`;
+}

@@ -1,0 +1,24 @@
+// Makes control, bidirectional and zero-width characters visible, so that no name or record can pose as another.
+
+/** Joiners are left alone, because emoji and several scripts need them. */
+const HIDDEN = /([\p{Cc}\p{Bidi_Control}\u00ad\u200b\u2028\u2029\u2060-\u2064\ufeff]+)/u;
+/** @type {Record<string, string>} */
+const SHORT_ESCAPES = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
+
+/**
+ * Splits text into runs. Those at odd indexes are the escapes of hidden characters.
+ * @param {string} text
+ */
+export function runs(text) {
+  return text.split(HIDDEN).map((run, index) => (index % 2 === 0 ? run : Array.from(run, escapeOf).join("")));
+}
+
+/** @param {string} text */
+export function escaped(text) {
+  return runs(text).join("");
+}
+
+/** @param {string} character */
+function escapeOf(character) {
+  return SHORT_ESCAPES[character] ?? `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+}

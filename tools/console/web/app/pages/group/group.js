@@ -1,0 +1,117 @@
+// One group: its lag over time, and tabs for partitions, members and rebalances.
+
+/** @import { Group as GroupData, GroupPartition } from "../../../types/cluster.js" */
+import { Search, changeButton } from "../../components/fields.js";
+import { page, stats, switcher, toolbar } from "../../components/layout.js";
+import { clipped, inline, muted, partitionsByTopic, sparkline, topicLink } from "../../components/marks.js";
+import { loaded, warnings } from "../../components/notice.js";
+import { Plot } from "../../components/plot.js";
+import { dataTable, pageOf, pageQuery, sortQuery } from "../../components/table.js";
+import { UNKNOWN, count, plural, sentence, short } from "../../lib/format.js";
+import { observe } from "../../lib/history.js";
+import { href, param } from "../../lib/location.js";
+import { useGet } from "../../lib/poll.js";
+import { a, div, h, span, useState } from "../../lib/view.js";
+import { groupName, stateBadge, totalLag, typeName } from "../groups.js";
+import { Rebalances } from "./rebalances.js";
+import { ResetOffsets } from "./reset.js";
+
+const TABS = ["partitions", "members", "rebalances"];
+
+/** @param {{ id: string, tab?: string }} props */
+export function Group({ id, tab: requested }) {
+  const tab = TABS.find((known) => known === requested) ?? TABS[0];
+  const sorted = sortQuery(/** @type {const} */ (["name", "lag"]));
+  const group = useGet("group", { id, ...pageQuery(), ...sorted });
+  const [isResetting, setResetting] = useState(false);
+  const { data } = group;
+  return page(
+    {
+      title: groupName(id),
+      parent: ["Groups", href(["groups"])],
+      beside: data && stateBadge(data.state),
+      actions: data && changeButton("Reset offsets", () => setResetting(true)),
+    },
+    loaded(group, (shown) => [
+      warnings(shown.warnings),
+      figures(shown),
+      lagPlot(shown),
+      switcher("tabs", "Group", TABS.map((to) => [sentence(to), href(["groups", id, to]), to === tab])),
+      tab === "partitions" && [toolbar(h(Search, { label: "Search topics" })), div({ class: "card" }, partitions(shown, sorted))],
+      tab === "members" && div({ class: "card" }, members(shown)),
+      tab === "rebalances" && h(Rebalances, { group: id }),
+    ]),
+    isResetting && h(ResetOffsets, { group: id, topics: data?.topics.map(({ topic }) => topic) ?? [], onClose: () => setResetting(false) }),
+  );
+}
+
+/** @param {GroupData} group */
+function figures(group) {
+  return stats([
+    ["Lag", totalLag(group)],
+    ["Members", count(group.members.length)],
+    ["Topics", count(group.topics.length)],
+    ["Type", typeName(group)],
+    group.assignor !== "" && ["Assignor", clipped(group.assignor)],
+    group.epoch !== null && ["Epoch", group.epoch],
+    ["Coordinator", `Broker ${group.coordinator}`],
+  ]);
+}
+
+/** @param {GroupData} group */
+function lagPlot({ id, sampledMs, lag }) {
+  const points = observe(["lag", id], sampledMs, lag);
+  return h(Plot, {
+    title: "Lag over time",
+    times: points.map(([time]) => time),
+    series: [{ name: "Records", values: points.map(([, value]) => value) }],
+    format: short,
+  });
+}
+
+/**
+ * @param {GroupData} group
+ * @param {{ sort: string, order: string }} sorted
+ */
+function partitions(group, sorted) {
+  const clientIds = new Map(group.members.map(({ id, clientId }) => [id, clientId]));
+  /** @param {GroupPartition} row */
+  const owner = ({ members: ids }) => {
+    if (ids.length !== 1) return ids.length === 0 ? muted("Unassigned") : plural(ids.length, "member");
+    return span({ class: "clipped", title: ids[0] }, clientIds.get(ids[0]) || ids[0]);
+  };
+  /** @param {GroupPartition} row */
+  const position = ({ topic, partition, offset }) =>
+    offset === null ? UNKNOWN : a({ href: href(["topics", topic, "records"], { from: "offset", partition, offset }) }, count(offset));
+  const none = param("search") ? "No topic matches the search." : "The group has no offsets and no assignment.";
+  return dataTable(group.partitions, { label: "Partitions", none, key: (row) => `${row.topic} ${row.partition}`, sorted }, [
+    { title: "Topic", sort: "name", cell: (row) => topicLink(row.topic) },
+    { title: "Partition", isNumber: true, cell: (row) => row.partition },
+    { title: "Member", cell: owner },
+    { title: group.type === "share" ? "Start offset" : "Committed offset", isNumber: true, cell: position },
+    { title: "End offset", isNumber: true, cell: (row) => count(row.endOffset) },
+    { title: "Lag", sort: "lag", isNumber: true, cell: (row) => lagCell(group, [row.topic, row.partition], row.lag) },
+  ]);
+}
+
+/** @param {GroupData} group */
+function members(group) {
+  return dataTable(pageOf(group.members), { label: "Members", none: "The group has no members.", key: (row) => row.id }, [
+    { title: "Client id", cell: (row) => clipped(row.clientId) },
+    { title: "Member id", cell: (row) => muted(clipped(row.id)) },
+    group.members.some(({ instanceId }) => instanceId !== null) && { title: "Instance id", cell: (row) => clipped(row.instanceId ?? UNKNOWN) },
+    { title: "Host", cell: (row) => row.host },
+    group.epoch !== null && { title: "Epoch", isNumber: true, cell: (row) => row.epoch ?? UNKNOWN },
+    { title: "Assignment", cell: (row) => partitionsByTopic(row.assignment) },
+    { title: "Lag", isNumber: true, cell: (row) => lagCell(group, [row.id], row.lag) },
+  ]);
+}
+
+/**
+ * @param {GroupData} group
+ * @param {(string | number)[]} name
+ * @param {string | null} lag
+ */
+function lagCell({ id, sampledMs }, name, lag) {
+  return inline(sparkline(observe(["lag", id, ...name], sampledMs, lag)), span({ class: "lag" }, count(lag)));
+}

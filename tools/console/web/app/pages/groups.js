@@ -1,0 +1,75 @@
+/** @import { GroupRow, GroupType } from "../../types/cluster.js" */
+import { Search } from "../components/fields.js";
+import { page, switcher, toolbar } from "../components/layout.js";
+import { badge, inline, muted, sparkline } from "../components/marks.js";
+import { loaded, warnings } from "../components/notice.js";
+import { dataTable, pageQuery, sortQuery } from "../components/table.js";
+import { count, sentence } from "../lib/format.js";
+import { observe } from "../lib/history.js";
+import { href, hrefWith, param } from "../lib/location.js";
+import { useGet } from "../lib/poll.js";
+import { a, div, h, span } from "../lib/view.js";
+
+/** @type {GroupType[]} */
+const TYPES = ["classic", "consumer", "share", "streams"];
+
+export function Groups() {
+  return page({ title: "Groups" }, h(GroupList, { topic: undefined }));
+}
+
+/** @param {{ topic?: string }} props With `topic`, the groups that have offsets for it. */
+export function GroupList({ topic }) {
+  const type = TYPES.find((known) => known === param("type"));
+  const sorted = sortQuery(/** @type {const} */ (["name", "lag", "state"]));
+  const groups = useGet("groups", { ...pageQuery(), ...sorted, type, topic });
+  const isFiltered = type !== undefined || param("search") !== undefined;
+  const none = isFiltered ? "No group matches." : topic ? "No group has offsets for this topic." : "There are no groups, or none that you may describe.";
+  return div(
+    { class: "stack" },
+    toolbar(
+      h(Search, { label: "Search groups" }),
+      switcher("segments", "Type", [undefined, ...TYPES].map((to) => [sentence(to ?? "all"), hrefWith({ type: to, skip: null }), to === type])),
+    ),
+    loaded(groups, (data) => [
+      warnings(data.warnings),
+      div(
+        { class: "card" },
+        dataTable(data, { label: "Groups", none, key: (row) => row.id, sorted }, [
+          { title: "Group", sort: "name", cell: ({ id }) => a({ class: "clipped", href: href(["groups", id]), title: id }, groupName(id)) },
+          { title: "State", sort: "state", cell: (row) => inline(stateBadge(row.state), row.error && muted(row.error.message)) },
+          { title: "Type", cell: typeName },
+          { title: "Members", isNumber: true, cell: (row) => count(row.memberCount) },
+          { title: "Topics", isNumber: true, cell: (row) => count(row.topicCount) },
+          { title: "Coordinator", isNumber: true, cell: (row) => row.coordinator },
+          {
+            title: "Lag",
+            sort: "lag",
+            isNumber: true,
+            cell: (row) => inline(sparkline(observe(topic ? ["lag of topic", row.id, topic] : ["lag", row.id], data.sampledMs, row.lag)), totalLag(row)),
+          },
+        ]),
+      ),
+    ]),
+  );
+}
+
+/** @param {string} id */
+export function groupName(id) {
+  return id === "" ? muted("(empty id)") : id;
+}
+
+/** @param {Pick<GroupRow, "type" | "protocolType">} group */
+export function typeName({ type, protocolType }) {
+  return sentence(type) + (type === "classic" && protocolType !== "" && protocolType !== "consumer" ? ` (${protocolType})` : "");
+}
+
+/** @param {string} state */
+export function stateBadge(state) {
+  return badge(state, state === "Stable" ? "good" : state === "Empty" || state === "Dead" ? "neutral" : "warning");
+}
+
+/** @param {Pick<GroupRow, "lag" | "lagPartial">} group */
+export function totalLag({ lag, lagPartial }) {
+  const isLowerBound = lagPartial && lag !== null;
+  return span({ class: "lag", title: isLowerBound ? "The lag of some partitions is unknown" : undefined }, isLowerBound && "≥ ", count(lag));
+}

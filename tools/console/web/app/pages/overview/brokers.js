@@ -1,0 +1,106 @@
+// Brokers and their disks, with drain and restore.
+
+/** @import { Broker, Maintenance } from "../../../types/cluster.js" */
+import { Dialog } from "../../components/dialog.js";
+import { changeButton } from "../../components/fields.js";
+import { card } from "../../components/layout.js";
+import { badge, bar, clipped, inline, muted } from "../../components/marks.js";
+import { notice } from "../../components/notice.js";
+import { dataTable } from "../../components/table.js";
+import { post, session } from "../../lib/api.js";
+import { UNKNOWN, bytes, count, percent, sentence } from "../../lib/format.js";
+import { useGet } from "../../lib/poll.js";
+import { div, h, p, span, strong, useState } from "../../lib/view.js";
+
+/** @param {{ brokers: Broker[] }} props */
+export function Brokers({ brokers }) {
+  const maintenance = useGet("maintenance", {}, 2000).data?.brokers ?? [];
+  const [change, setChange] = useState(/** @type {{ broker: number, isDrain: boolean } | null} */ (null));
+  /** @param {Broker} broker */
+  const maintenanceOf = ({ id }) => maintenance.find(({ broker }) => broker === id);
+  /** @param {Broker} row */
+  const action = (row) => {
+    const { state, restorable } = maintenanceOf(row) ?? {};
+    if (state === "draining" || state === "restoring") return null;
+    return inline(
+      state !== "drained" && changeButton("Drain", () => setChange({ broker: row.id, isDrain: true }), "small"),
+      restorable && changeButton("Restore", () => setChange({ broker: row.id, isDrain: false }), "small"),
+    );
+  };
+  return card(
+    { title: "Brokers" },
+    dataTable({ rows: brokers }, { label: "Brokers", none: "No broker is registered.", key: (row) => row.id }, [
+      { title: "Broker", cell: (row) => inline(strong(row.id), row.id === session?.nodeId && muted("this node")) },
+      { title: "State", cell: (row) => inline(stateBadge(row), maintenanceBadge(maintenanceOf(row))) },
+      { title: "Address", cell: (row) => (row.host === null ? UNKNOWN : `${row.host}:${row.port}`) },
+      brokers.some(({ rack }) => rack !== null) && { title: "Rack", cell: (row) => row.rack ?? UNKNOWN },
+      { title: "Leaders", isNumber: true, cell: (row) => count(row.leaderCount) },
+      { title: "Replicas", isNumber: true, cell: (row) => count(row.replicaCount) },
+      { title: "Size", isNumber: true, cell: (row) => bytes(row.logDirs?.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)) },
+      session?.changesAllowed === true && { title: "Maintenance", isNumber: true, cell: action },
+    ]),
+    maintenance
+      .filter(({ messages }) => messages.length > 0)
+      .map(({ broker, messages }) => notice("warning", strong(`Broker ${broker}`), messages.map((message) => div(message)))),
+    change && maintenanceDialog(change.broker, change.isDrain, () => setChange(null)),
+  );
+}
+
+/** @param {Broker[]} brokers */
+export function disks(brokers) {
+  const rows = brokers.flatMap(({ id, logDirs }) => (logDirs ?? []).map((dir) => ({ id, ...dir })));
+  /** @param {(typeof rows)[number]} row */
+  const usage = ({ error, totalBytes, usableBytes }) => {
+    if (error) return span({ title: error }, badge("Offline", "critical"));
+    if (!totalBytes || usableBytes === null) return UNKNOWN;
+    return inline(bar(1 - usableBytes / totalBytes), percent(1 - usableBytes / totalBytes));
+  };
+  const none = brokers.find(({ error }) => error)?.error?.message ?? "No broker has reported its log directories.";
+  return card(
+    { title: "Disks" },
+    dataTable({ rows }, { label: "Disks", none }, [
+      { title: "Broker", cell: (row) => row.id },
+      { title: "Log directory", fills: true, cell: (row) => clipped(row.path) },
+      { title: "Used", cell: usage },
+      { title: "Free", isNumber: true, cell: (row) => bytes(row.usableBytes) },
+    ]),
+  );
+}
+
+/** @param {Broker} broker */
+function stateBadge({ state, error }) {
+  return span({ title: error?.message }, badge(sentence(state), state === "up" ? "good" : "critical"));
+}
+
+/** @param {Maintenance | undefined} maintenance */
+function maintenanceBadge(maintenance) {
+  if (!maintenance || maintenance.state === "restored") return null;
+  const { state, total, remaining } = maintenance;
+  const progress = state === "draining" || state === "restoring" ? ` ${count(total - remaining)} of ${count(total)}` : "";
+  return badge(sentence(state) + progress, state.endsWith("failed") ? "critical" : "warning");
+}
+
+/**
+ * @param {number} broker
+ * @param {boolean} isDrain
+ * @param {() => void} onClose
+ */
+function maintenanceDialog(broker, isDrain, onClose) {
+  if (isDrain) {
+    return h(Dialog, {
+      title: `Drain broker ${broker}`,
+      body: p("Moves all leadership off this broker and keeps it off until you restore it. No records are copied."),
+      submit: "Drain",
+      confirm: String(broker),
+      onSubmit: (confirm) => post("brokers/drain", { broker, confirm }).then(onClose),
+      onClose,
+    });
+  }
+  return h(Dialog, {
+    title: `Restore broker ${broker}`,
+    body: p("Waits until this broker has caught up, then gives it back the leadership that it had before the drain."),
+    submit: "Restore",
+    onSubmit: () => post("brokers/restore", { broker }).then(onClose),
+    onClose,
+  });
+}

@@ -1,0 +1,107 @@
+// The cluster at a glance, with its problems on top.
+
+/** @import { Overview as Cluster, Problem, Quorum } from "../../../types/cluster.js" */
+import { card, page, stats } from "../../components/layout.js";
+import { badge, muted, replicaList, topicLink } from "../../components/marks.js";
+import { loaded, notice, warnings } from "../../components/notice.js";
+import { dataTable } from "../../components/table.js";
+import { session } from "../../lib/api.js";
+import { UNKNOWN, count, duration, plural, sentence } from "../../lib/format.js";
+import { useGet } from "../../lib/poll.js";
+import { div, h, strong } from "../../lib/view.js";
+import { manualLink } from "../manual.js";
+import { Brokers, disks } from "./brokers.js";
+import { Traffic } from "./traffic.js";
+
+export function Overview() {
+  const heading = { title: "Overview", beside: muted(`Cluster ${session?.clusterId}`) };
+  return page(heading, session?.state === "controller" ? h(Traffic, {}) : h(ClusterOverview, {}));
+}
+
+function ClusterOverview() {
+  const overview = useGet("overview", {});
+  const { data } = overview;
+  return div(
+    { class: "stack" },
+    loaded(overview, (cluster) => [problems(cluster, !overview.error), figures(cluster)]),
+    h(Traffic, {}),
+    data && [
+      h(Brokers, { brokers: data.brokers }),
+      unhealthyPartitions(data),
+      div({ class: "columns" }, data.quorum && quorum(data.quorum), disks(data.brokers)),
+    ],
+  );
+}
+
+/**
+ * @param {Cluster} cluster
+ * @param {boolean} isCurrent
+ */
+function problems(cluster, isCurrent) {
+  /** @param {Problem} problem */
+  const show = ({ severity, title, cause, manual }) => notice(severity, strong(title), div(cause, " ", manualLink(manual, "What to do")));
+  const isHealthy = isCurrent && cluster.problems.length === 0 && cluster.warnings.length === 0;
+  return div(
+    { class: "stack tight", role: "region", "aria-label": "Problems" },
+    cluster.problems.map(show),
+    warnings(cluster.warnings),
+    isHealthy && notice("good", strong("No problems. "), "All brokers are up and all replicas are in sync."),
+  );
+}
+
+/** @param {Cluster} cluster */
+function figures({ brokers, topicCount, partitionCount, underReplicated, underMinIsr, offline }) {
+  const upCount = brokers.filter(({ state }) => state === "up").length;
+  return stats([
+    ["Brokers up", `${upCount} of ${brokers.length}`, upCount < brokers.length && "critical"],
+    ["Topics", count(topicCount)],
+    ["Partitions", count(partitionCount)],
+    ["Under-replicated", count(underReplicated.count), underReplicated.count > 0 && "warning"],
+    ["Under min ISR", count(underMinIsr.count), underMinIsr.count > 0 && "critical"],
+    ["Offline", count(offline.count), offline.count > 0 && "critical"],
+  ]);
+}
+
+/** @param {Cluster} cluster */
+function unhealthyPartitions({ offline, underMinIsr, underReplicated }) {
+  const all = [
+    ...offline.partitions.map((row) => ({ ...row, state: badge("Offline", "critical") })),
+    ...underMinIsr.partitions.map((row) => ({ ...row, state: badge("Under min ISR", "critical") })),
+    ...underReplicated.partitions.map((row) => ({ ...row, state: badge("Under-replicated", "warning") })),
+  ];
+  const rows = all.filter((row, index) => all.findIndex((other) => other.topic === row.topic && other.partition === row.partition) === index);
+  if (rows.length === 0) return null;
+  const isSample = [offline, underMinIsr, underReplicated].some((sample) => sample.count > sample.partitions.length);
+  return card(
+    { title: "Unhealthy partitions", note: isSample && `The first ${plural(rows.length, "partition")}` },
+    div(
+      { class: "short" },
+      dataTable({ rows }, { label: "Unhealthy partitions", none: "" }, [
+        { title: "Topic", cell: (row) => topicLink(row.topic) },
+        { title: "Partition", isNumber: true, cell: (row) => row.partition },
+        { title: "State", cell: (row) => row.state },
+        { title: "Replicas", cell: replicaList },
+      ]),
+    ),
+  );
+}
+
+/** @param {Quorum} state */
+function quorum({ leaderEpoch, highWatermark, replicas }) {
+  // The browser's clock may differ from the leader's.
+  const now = Math.max(...replicas.map(({ lastFetchMs }) => lastFetchMs ?? 0));
+  return card(
+    { title: "Quorum", note: `Epoch ${leaderEpoch} · high watermark ${count(highWatermark)}` },
+    dataTable({ rows: replicas }, { label: "Quorum", none: "No replicas." }, [
+      { title: "Node", cell: (row) => row.id },
+      { title: "Role", cell: (row) => badge(sentence(row.role), row.role === "leader" ? "info" : "neutral") },
+      { title: "Log end offset", isNumber: true, cell: (row) => count(row.logEndOffset) },
+      { title: "Lag", isNumber: true, cell: (row) => count(row.lag) },
+      {
+        title: "Last fetch",
+        isNumber: true,
+        cell: (row) => (row.role === "leader" || row.lastFetchMs === null ? UNKNOWN : `${duration(now - row.lastFetchMs)} ago`),
+      },
+    ]),
+  );
+}

@@ -1,0 +1,103 @@
+// The dialogs that create, grow and delete a topic, and produce a record.
+
+/** @import { PayloadInput } from "../../../types/cluster.js" */
+import { Dialog } from "../../components/dialog.js";
+import { choice, field, numberInput, optionalNumber, parsePairs, textArea, textInput, useFields } from "../../components/fields.js";
+import { notice } from "../../components/notice.js";
+import { post } from "../../lib/api.js";
+import { plural } from "../../lib/format.js";
+import { href } from "../../lib/location.js";
+import { div, h, p } from "../../lib/view.js";
+
+/** @param {{ onClose: () => void }} props */
+export function CreateTopic({ onClose }) {
+  const [values, bind] = useFields({ name: "", partitions: "", replicationFactor: "", configs: "" });
+  const create = async () => {
+    const { name } = await post("topics/create", {
+      name: values.name,
+      partitions: optionalNumber(values.partitions),
+      replicationFactor: optionalNumber(values.replicationFactor),
+      configs: Object.fromEntries(parsePairs(values.configs).map(([key, value]) => [key, value.trim()])),
+    });
+    location.assign(href(["topics", name]));
+  };
+  const body = [
+    field("Name", textInput(bind("name"), { required: true })),
+    div(
+      { class: "row" },
+      field("Partitions", numberInput(bind("partitions"), { min: 1, placeholder: "Broker's default" })),
+      field("Replication factor", numberInput(bind("replicationFactor"), { min: 1, max: 32767, placeholder: "Broker's default" })),
+    ),
+    field("Configs", textArea(bind("configs"), { rows: 3, placeholder: "cleanup.policy=compact" }), "One name=value on each line."),
+  ];
+  return h(Dialog, { title: "Create topic", body, submit: "Create", onSubmit: create, onClose });
+}
+
+/** @param {{ topic: string, partitionCount: number, onClose: () => void }} props */
+export function AddPartitions({ topic, partitionCount, onClose }) {
+  const [values, bind] = useFields({ partitions: String(partitionCount + 1) });
+  return h(Dialog, {
+    title: "Add partitions",
+    body: [
+      field("New total", numberInput(bind("partitions"), { min: partitionCount + 1, required: true }), `It has ${plural(partitionCount, "partition")}.`),
+      notice("warning", "Partitions cannot be removed, and keys will map to other partitions than before."),
+    ],
+    submit: "Add partitions",
+    confirm: topic,
+    onSubmit: (confirm) => post("topics/configure", { name: topic, partitions: Number(values.partitions), confirm }).then(onClose),
+    onClose,
+  });
+}
+
+/** @param {{ topic: string, onClose: () => void }} props */
+export function DeleteTopic({ topic, onClose }) {
+  return h(Dialog, {
+    title: "Delete topic",
+    body: p("Deletes the topic with all its records, and the offsets that groups have committed for it."),
+    submit: "Delete",
+    confirm: topic,
+    onSubmit: (confirm) => post("topics/delete", { name: topic, confirm }).then(() => location.assign(href(["topics"]))),
+    onClose,
+  });
+}
+
+/** @param {{ topic: string, partitionCount: number, onClose: () => void }} props */
+export function Produce({ topic, partitionCount, onClose }) {
+  const [values, bind] = useFields({ key: "", keyAs: "utf8", value: "", valueAs: "utf8", headers: "", partition: "" });
+  const produce = async () => {
+    const { partition, offset } = await post("records/produce", {
+      topic,
+      partition: optionalNumber(values.partition),
+      key: values.key === "" ? null : payload(values.key, values.keyAs),
+      value: payload(values.value, values.valueAs),
+      headers: parsePairs(values.headers).map(([name, value]) => ({ name, value: payload(value, "utf8") })),
+    });
+    onClose();
+    location.assign(href(["topics", topic, "records"], { from: "offset", partition, offset, open: `${partition}:${offset}` }));
+  };
+  const body = [
+    div(
+      { class: "row" },
+      field("Key", textInput(bind("key"), { placeholder: "Null" })),
+      field("Key format", choice(bind("keyAs"), [["utf8", "Text"], ["base64", "Base64"]])),
+    ),
+    values.valueAs !== "null" && field("Value", textArea(bind("value"), { rows: 6 })),
+    div(
+      { class: "row" },
+      field("Partition", numberInput(bind("partition"), { min: 0, max: partitionCount - 1, placeholder: "By key" })),
+      field("Value format", choice(bind("valueAs"), [["utf8", "Text"], ["base64", "Base64"], ["null", "Null (tombstone)"]])),
+    ),
+    field("Headers", textArea(bind("headers"), { rows: 2 }), "One name=value on each line."),
+  ];
+  return h(Dialog, { title: "Produce record", body, submit: "Produce", onSubmit: produce, onClose });
+}
+
+/**
+ * @param {string} data
+ * @param {string} format
+ * @returns {PayloadInput | null}
+ */
+function payload(data, format) {
+  if (format === "null") return null;
+  return format === "base64" ? { encoding: "base64", data: data.replace(/\s/g, "") } : { encoding: "utf8", data };
+}

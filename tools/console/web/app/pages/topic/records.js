@@ -1,0 +1,135 @@
+// A topic's records: the query, which is in the address, and its results.
+
+/** @import { RecordsQuery } from "../../../types/cluster.js" */
+import { actionButton, checkbox, choice, field, numberInput, textInput, timeInput, useFields } from "../../components/fields.js";
+import { card, switcher } from "../../components/layout.js";
+import { badge } from "../../components/marks.js";
+import { empty, failure, loading, notice, warnings } from "../../components/notice.js";
+import { recordsCsv } from "../../lib/csv.js";
+import { count, dateTime, plural } from "../../lib/format.js";
+import { choiceParam, hrefWith, numberParam, param } from "../../lib/location.js";
+import { button, div, form, h, span, useState } from "../../lib/view.js";
+import { recordTable } from "./record-table.js";
+import { useScan } from "./scan.js";
+
+const STARTS = /** @type {const} */ (["newest", "oldest", "offset", "time", "live"]);
+const FORMATS = /** @type {const} */ (["json", "text", "hex"]);
+const FORMAT_NAMES = { json: "JSON", text: "Text", hex: "Hex" };
+
+/** @param {{ topic: string, partitionCount: number }} props */
+export function Records({ topic, partitionCount }) {
+  const from = choiceParam("from", STARTS);
+  /** @type {RecordsQuery} */
+  const query = {
+    topic,
+    from,
+    partition: numberParam("partition"),
+    offset: from === "offset" ? param("offset") : undefined,
+    time: from === "time" ? numberParam("time") : undefined,
+    key: param("key"),
+    header: param("header"),
+    text: param("text"),
+    uncommitted: param("uncommitted") === "true",
+  };
+  const key = JSON.stringify(query);
+  // Submitting an unchanged query reads the records again.
+  const [repeats, setRepeats] = useState(0);
+  return div(
+    { class: "stack" },
+    h(QueryForm, { key, query, partitionCount, onRepeat: () => setRepeats(repeats + 1) }),
+    h(Results, { key: `${repeats} ${key}`, query }),
+  );
+}
+
+/** @param {{ query: RecordsQuery, partitionCount: number, onRepeat: () => void }} props */
+function QueryForm({ query, partitionCount, onRepeat }) {
+  const [values, bind] = useFields({
+    from: String(query.from),
+    partition: String(query.partition ?? ""),
+    offset: query.offset ?? "",
+    time: dateTime(query.time ?? Math.floor(Date.now() / 60_000 - 60) * 60_000).replace(" ", "T"),
+    key: query.key ?? "",
+    header: query.header ?? "",
+    text: query.text ?? "",
+  });
+  const [isUncommitted, setUncommitted] = useState(query.uncommitted === true);
+  const submit = () => {
+    const next = hrefWith({
+      ...values,
+      from: values.from === STARTS[0] ? null : values.from,
+      offset: values.from === "offset" ? values.offset : null,
+      time: values.from === "time" ? Math.max(0, new Date(values.time).getTime()) : null,
+      uncommitted: isUncommitted ? "true" : null,
+      open: null,
+    });
+    if (next === hrefWith({ open: null })) onRepeat();
+    location.assign(next);
+  };
+  return form(
+    {
+      class: "query",
+      "aria-label": "Find records",
+      onSubmit: (event) => {
+        event.preventDefault();
+        submit();
+      },
+    },
+    field("Start at", choice(bind("from"), [["newest", "Newest"], ["oldest", "Oldest"], ["offset", "Offset"], ["time", "Time"], ["live", "Live"]])),
+    values.from === "offset" && field("Offset", textInput(bind("offset"), { required: true, pattern: "\\d+", title: "A whole number" })),
+    values.from === "time" && field("Local time", timeInput(bind("time"))),
+    field("Partition", numberInput(bind("partition"), { min: 0, max: partitionCount - 1, placeholder: "All" })),
+    field("Key contains", textInput(bind("key"))),
+    field("Header", textInput(bind("header"), { placeholder: "name or name=text" })),
+    field("Anything contains", textInput(bind("text"))),
+    checkbox("Uncommitted", isUncommitted, setUncommitted),
+    button({ class: "button" }, "Find"),
+  );
+}
+
+/** @param {{ query: RecordsQuery }} props */
+function Results({ query }) {
+  const isLive = query.from === "live";
+  const [isPaused, setPaused] = useState(false);
+  const { scan, error, isPending, more } = useScan(query, isPaused);
+  const format = choiceParam("format", FORMATS);
+  const records = scan?.entries.filter((entry) => entry.type === "record") ?? [];
+  const actions = [
+    isLive && actionButton(isPaused ? "Resume" : "Pause", () => setPaused(!isPaused), "small"),
+    switcher("segments", "Format", FORMATS.map((to) => [FORMAT_NAMES[to], hrefWith({ format: to }), to === format])),
+    records.length > 0 && actionButton("Export CSV", () => download(`${query.topic}.csv`, recordsCsv(records)), "small"),
+  ];
+  const none = isLive ? "Waiting for new records…" : scan?.cursor ? "No match so far." : "No records found.";
+  return div(
+    { class: "stack", "aria-busy": !scan && !error },
+    error && failure(error),
+    scan && warnings(scan.warnings),
+    scan && scan.unstableRecords > 0 &&
+      notice("info", `An open transaction holds back ${plural(scan.unstableRecords, "offset")}. Select Uncommitted to read them.`),
+    (scan || !error) && card(
+      { title: "Records", note: isLive && badge(isPaused ? "Paused" : "Live", isPaused ? "neutral" : "good"), actions },
+      !scan ? loading() : scan.entries.length === 0 ? empty(none) : recordTable(query.topic, scan.entries, format),
+      scan && div(
+        { class: "table-footer" },
+        span(
+          `${count(records.length)} shown · ${count(scan.scannedRecords)} scanned`,
+          scan.skippedRecords > 0 && ` · ${count(scan.skippedRecords)} skipped to keep up`,
+          scan.isTrimmed && " · earlier rows dropped",
+        ),
+        !isLive && scan.cursor !== null &&
+          button({ type: "button", class: "button small", "aria-busy": isPending, onClick: more }, scan.stopped === "budget" ? "Keep searching" : "Load more"),
+      ),
+    ),
+  );
+}
+
+/**
+ * @param {string} name
+ * @param {string} csv
+ */
+function download(name, csv) {
+  const link = document.createElement("a");
+  link.href = URL.createObjectURL(new Blob([csv], { type: "text/csv" }));
+  link.download = name;
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
+}

@@ -1,0 +1,96 @@
+// One topic: its figures, and tabs for records, partitions, groups and configs.
+
+/** @import { Topic as TopicData } from "../../../types/cluster.js" */
+/** @import { TopicLoad } from "../../../types/node.js" */
+import { changeButton } from "../../components/fields.js";
+import { page, stats, switcher } from "../../components/layout.js";
+import { badge, replicaList } from "../../components/marks.js";
+import { loaded, warnings } from "../../components/notice.js";
+import { PAGE_ROWS, dataTable } from "../../components/table.js";
+import { session } from "../../lib/api.js";
+import { bytes, count, rate, sentence } from "../../lib/format.js";
+import { growth, observe } from "../../lib/history.js";
+import { href, numberParam } from "../../lib/location.js";
+import { useGet } from "../../lib/poll.js";
+import { a, div, h, useState } from "../../lib/view.js";
+import { GroupList } from "../groups.js";
+import { AddPartitions, DeleteTopic, Produce } from "./changes.js";
+import { Configs } from "./configs.js";
+import { Records } from "./records.js";
+
+const TABS = ["records", "partitions", "groups", "configs"];
+
+/** @param {{ name: string, tab?: string }} props */
+export function Topic({ name, tab: requested }) {
+  const tab = TABS.find((known) => known === requested) ?? TABS[0];
+  const topic = useGet("topic", { name, skip: tab === "partitions" ? numberParam("skip") : undefined, limit: PAGE_ROWS });
+  const load = useGet("node/topics", { topic: name }).data?.topics[0];
+  const [dialog, setDialog] = useState(/** @type {"produce" | "grow" | "delete" | null} */ (null));
+  const onClose = () => setDialog(null);
+  const { data } = topic;
+  const partitionCount = data?.partitions.total ?? 0;
+  return page(
+    {
+      title: name,
+      parent: ["Topics", href(["topics"])],
+      beside: data?.internal && badge("Internal"),
+      actions: data && !data.internal && [
+        changeButton("Delete", () => setDialog("delete")),
+        changeButton("Add partitions", () => setDialog("grow")),
+        changeButton("Produce record", () => setDialog("produce"), "primary"),
+      ],
+    },
+    loaded(topic, (shown) => [warnings(shown.warnings), figures(shown, load)]),
+    data && [
+      switcher("tabs", "Topic", TABS.map((to) => [sentence(to), href(["topics", name, to]), to === tab])),
+      tab === "records" && h(Records, { topic: name, partitionCount }),
+      tab === "partitions" && partitions(data),
+      tab === "groups" && h(GroupList, { topic: name }),
+      tab === "configs" && h(Configs, { topic: name, configs: data.configs }),
+    ],
+    dialog === "produce" && h(Produce, { topic: name, partitionCount, onClose }),
+    dialog === "grow" && h(AddPartitions, { topic: name, partitionCount, onClose }),
+    dialog === "delete" && h(DeleteTopic, { topic: name, onClose }),
+  );
+}
+
+/**
+ * @param {TopicData} topic
+ * @param {TopicLoad | undefined} load
+ */
+function figures(topic, load) {
+  const remoteBytes = load?.remoteBytes ?? null;
+  return stats([
+    ["Partitions", count(topic.partitions.total)],
+    ["Replication factor", topic.replicationFactor],
+    ["Records", count(topic.recordCount)],
+    ["Records in", rate(growth(observe(["topic", topic.name], topic.sampledMs, topic.endOffsetSum)))],
+    [remoteBytes === null ? "Size" : "Local size", bytes(topic.sizeBytes)],
+    ["All replicas", bytes(topic.replicatedBytes)],
+    remoteBytes !== null && [`Remote, led by node ${session?.nodeId}`, bytes(remoteBytes)],
+  ]);
+}
+
+/** @param {TopicData} topic */
+function partitions({ name, partitions: rows, sampledMs }) {
+  const isTiered = rows.rows.some(({ startOffset, localStartOffset }) => localStartOffset !== null && localStartOffset !== startOffset);
+  return div(
+    { class: "card" },
+    dataTable(rows, { label: "Partitions", none: "No partitions.", key: (row) => row.partition }, [
+      { title: "Partition", cell: ({ partition }) => a({ href: href(["topics", name, "records"], { partition }) }, partition) },
+      { title: "Leader", cell: (row) => row.leader ?? badge("Offline", "critical") },
+      { title: "Replicas", cell: replicaList },
+      { title: "Leader epoch", isNumber: true, cell: (row) => row.leaderEpoch },
+      { title: "Start offset", isNumber: true, cell: (row) => count(row.startOffset) },
+      isTiered && {
+        title: "Local start offset",
+        isNumber: true,
+        hint: "Earlier records are only in remote storage",
+        cell: (row) => count(row.localStartOffset),
+      },
+      { title: "End offset", isNumber: true, cell: (row) => count(row.endOffset) },
+      { title: "Records in", isNumber: true, cell: (row) => rate(growth(observe(["topic", name, row.partition], sampledMs, row.endOffset))) },
+      { title: isTiered ? "Local size" : "Size", isNumber: true, cell: (row) => bytes(row.sizeBytes) },
+    ]),
+  );
+}

@@ -1,0 +1,193 @@
+// The console's routes for sessions and for the figures of the node that serves the page.
+//
+// The page is /console/ (hash routing), its assets lie under it, and JSON is under /console/api/. Use relative URLs (`api/session`).
+// The content security policy is `default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self';
+// base-uri 'none'; form-action 'none'; frame-ancestors 'none'`: no inline script, import map, <style> or style attribute in markup.
+// Setting `element.style.x` is allowed.
+//
+// Every request other than GET needs `Content-Type: application/json` and `X-CSRF-Token: <Session.csrfToken>`.
+// Times are milliseconds since 1970. Offsets are decimal strings. Sizes, counts and rates are numbers.
+
+export type ErrorCode =
+  | "invalid" // 400
+  | "unauthenticated" // 401: not signed in, the session has ended, or the credentials are wrong
+  | "denied" // 403: by the cluster's ACLs
+  | "read_only" // 403: changes are off
+  | "forbidden" // 403: by the Host, Origin, peer or CSRF check; a restart of the node changes the token, so get the session again
+  | "not_found" // 404
+  | "conflict" // 409
+  | "busy" // 429
+  | "unavailable"; // 503
+
+export interface ApiError {
+  code: ErrorCode;
+  /** For the user. It may quote names, so it is text. */
+  message: string;
+  /** Kafka's exception, such as `TopicAuthorizationException`. */
+  kafka?: string;
+}
+
+/** The body of every response with a status of 400 or more. */
+export interface ErrorResponse {
+  error: ApiError;
+}
+
+export type Mechanism = "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512" | "OAUTHBEARER";
+
+/** `GET session` (200 whether signed in or not), `POST session` with a `SignIn`, and `DELETE session`. */
+export interface Session {
+  /**
+   * `open`: the cluster has no sign-in. `signed_out`: other routes return 401. `unsupported`: the console cannot reach the cluster as
+   * a user, and `notice` says why. `controller`: a controller-only node, where only the `node/` routes work, and `notice` says so.
+   */
+  state: "open" | "signed_out" | "signed_in" | "unsupported" | "controller";
+  notice: string | null;
+  user: string | null;
+  /** What the listener offers; the first is the default. Empty without sign-in. */
+  mechanisms: Mechanism[];
+  /** It changes with every sign-in and sign-out. */
+  csrfToken: string;
+  /** False unless `corelog.console.changes` is true. */
+  changesAllowed: boolean;
+  nodeId: number;
+  clusterId: string;
+  version: string;
+}
+
+export type SignIn =
+  | { mechanism: Exclude<Mechanism, "OAUTHBEARER">; username: string; password: string }
+  | { mechanism: "OAUTHBEARER"; token: string };
+
+/** Milliseconds; null if no request completed in the interval. */
+export interface Latency {
+  p50: number | null;
+  p99: number | null;
+  p999: number | null;
+}
+
+/** Rates per second since the previous sample. */
+export interface Sample {
+  time: number;
+  /** The length of the interval. The node takes samples only while a console polls: after a pause, `time - intervalMs` is later than the previous `time`. */
+  intervalMs: number;
+  bytesIn: number;
+  bytesOut: number;
+  recordsIn: number;
+  produces: number;
+  fetches: number;
+  produce: Latency;
+  /** Of consumers. It includes the time that a fetch waits for records (`fetch.max.wait.ms`). */
+  fetch: Latency;
+  /** The busy part of each shard's time, from 0 to 1. */
+  shardLoads: number[];
+}
+
+export interface Disk {
+  path: string;
+  state: "online" | "cordoned" | "offline";
+  totalBytes: number | null;
+  usableBytes: number | null;
+}
+
+/**
+ * `GET node/overview?since=TIME`: poll every 1 to 2 s. Needs Describe on the cluster, or fails with `denied`.
+ * Without `since`, it returns all samples that are kept (10 minutes). The first request after a pause takes 250 ms and returns one sample.
+ */
+export interface NodeOverview {
+  nodeId: number;
+  state: "starting" | "ready" | "stopping";
+  roles: ("broker" | "controller")[];
+  startedAt: number;
+  memoryBytes: number;
+  connections: number;
+  disks: Disk[];
+  /** Oldest first; only those after `since`. */
+  samples: Sample[];
+}
+
+export interface Shard {
+  id: number;
+  /** The busy part of its time, from 0 to 1. */
+  load: number;
+  connections: number;
+  partitions: number;
+  leaders: number;
+  /** Network bytes per second. */
+  received: number;
+  sent: number;
+  /** Requests per second. */
+  requests: number;
+  produce: Latency;
+}
+
+/** One replica on this node. Its rates are those of appends, as leader or follower. */
+export interface PartitionLoad {
+  topic: string;
+  partition: number;
+  shard: number;
+  isLeader: boolean;
+  isOffline: boolean;
+  recordsIn: number;
+  /** Estimated from the growth of the log. */
+  bytesIn: number;
+  sizeBytes: number;
+  /** Null unless the topic is tiered and this node leads the partition. */
+  remoteBytes: number | null;
+  logEndOffset: string;
+}
+
+/** `GET node/cores?limit=50&shard=ID` (both optional; `limit` is at most 1000): poll every 2 s. Needs Describe on the cluster. */
+export interface NodeCores {
+  nodeId: number;
+  time: number;
+  shards: Shard[];
+  /** The load of the thread that runs the KRaft quorum. */
+  quorumLoad: number;
+  /** Hottest first, of all shards or of `shard`; only of topics that the user may describe. */
+  partitions: PartitionLoad[];
+  /** How many there are without the limit. */
+  partitionsCount: number;
+}
+
+/** Of the partitions that this node leads, per second. */
+export interface TopicLoad {
+  name: string;
+  bytesIn: number;
+  bytesOut: number;
+  recordsIn: number;
+  leaders: number;
+  localBytes: number;
+  /** Null unless the topic is tiered. */
+  remoteBytes: number | null;
+}
+
+/** `GET node/topics`: the topics with a replica on this node that the user may describe. With `?topic=NAME`, that one and its `partitions`. */
+export interface NodeTopics {
+  nodeId: number;
+  time: number;
+  topics: TopicLoad[];
+  partitions: PartitionLoad[];
+}
+
+/** A line of the group coordinator's log. */
+export interface GroupEvent {
+  time: number;
+  kind: "rebalance_started" | "rebalance_completed" | "other";
+  /** Such as `group rebalance started` or `group member expired; removing it`. */
+  message: string;
+  /** Such as `member joined` or `no heartbeat within the session timeout`. */
+  reason: string | null;
+  /** The other fields: `type`, `epoch`, `member`, `instance.id`, `client.id`, `client.host`, `client.reason`, `members`, `ms` and more. */
+  fields: Record<string, string>;
+}
+
+/** `GET node/rebalances?group=ID`. Needs Describe on the group. */
+export interface Rebalances {
+  nodeId: number;
+  /** The broker that coordinates the group now. */
+  coordinator: number;
+  /** Set if another broker coordinates the group: a sentence that says so. `events` then has only what this node saw earlier. */
+  notice: string | null;
+  /** Newest first. */
+  events: GroupEvent[];
+}

@@ -1,0 +1,37 @@
+// The routes under `/console/api/` that the page uses, each with its request and its response.
+
+import type * as C from "./cluster.js";
+import type * as N from "./node.js";
+
+type None = Record<string, never>;
+
+/** GET; the request is sent as query parameters. */
+export interface Reads {
+  session: [None, N.Session];
+  "node/overview": [{ since?: number }, N.NodeOverview];
+  "node/cores": [{ limit?: number; shard?: number }, N.NodeCores];
+  "node/topics": [{ topic?: string }, N.NodeTopics];
+  "node/rebalances": [{ group: string }, N.Rebalances];
+  overview: [None, C.Overview];
+  maintenance: [None, C.MaintenanceList];
+  topics: [C.TopicsQuery, C.Topics];
+  topic: [C.TopicQuery, C.Topic];
+  records: [C.RecordsQuery, C.Records];
+  groups: [C.GroupsQuery, C.Groups];
+  group: [C.GroupQuery, C.Group];
+  "groups/reset/preview": [C.PreviewReset, C.ResetPreview];
+  transactions: [C.TransactionsQuery, C.Transactions];
+  access: [C.AccessQuery, C.Access];
+}
+
+/** POST; the request is sent as JSON. */
+export interface Changes {
+  session: [N.SignIn, N.Session];
+  "topics/create": [C.CreateTopic, C.TopicCreated];
+  "topics/configure": [C.ConfigureTopic, None];
+  "topics/delete": [C.DeleteTopic, None];
+  "records/produce": [C.Produce, C.Produced];
+  "groups/reset": [C.ApplyReset, None];
+  "brokers/drain": [C.DrainBroker, C.Maintenance];
+  "brokers/restore": [C.RestoreBroker, C.Maintenance];
+}
