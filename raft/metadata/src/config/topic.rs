@@ -151,9 +151,9 @@ pub(super) fn check(layers: &Layers, before: &Props, after: &Props) -> Result<()
         before.get("remote.storage.enable").is_some_and(|text| text.eq_ignore_ascii_case("true"));
     if was_remote && !config.remote_log_delete_on_disable {
         return Err(ConfigError::invalid_config(
-            "Remote storage of a topic can only be disabled together with its remote data. To keep the data readable, \
-             leave `remote.storage.enable=true` and set `remote.log.copy.disable=true`; to delete it, set \
-             `remote.storage.enable=false` and `remote.log.delete.on.disable=true`.",
+            "It is invalid to disable remote storage without deleting remote data. If you want to keep the remote data and turn \
+             to read only, please set `remote.storage.enable=true,remote.log.copy.disable=true`. If you want to disable remote \
+             storage and delete all remote data, please set `remote.storage.enable=false,remote.log.delete.on.disable=true`.",
         ));
     }
     Ok(())
@@ -188,8 +188,8 @@ fn check_remote_storage(layers: &Layers, config: &TopicConfig) -> Result<(), Con
     for (name, all, local_name, local) in [sizes, ages] {
         if config.remote_log_copy_disable && local != -2 && local != all {
             return Err(ConfigError::invalid_config(format!(
-                "`{local_name}` and `{name}` must be equal while `remote.log.copy.disable` is true, because nothing more \
-                 is copied to the remote storage."
+                "When `remote.log.copy.disable` is set to true, the `{local_name}` and `{name}` must be set to the identical value \
+                 because there will be no more logs copied to the remote storage."
             )));
         }
     }
