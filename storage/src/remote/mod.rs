@@ -29,6 +29,8 @@ pub struct RemoteLog {
     unfinished: BTreeSet<Position>,
     finished_bytes: u64,
     copies_count: u64,
+    /// The highest `last` of the finished segments whose deletion has started.
+    highest_deleted: Option<Offset>,
     is_loaded: bool,
 }
 
@@ -128,6 +130,12 @@ impl RemoteLog {
         highest
     }
 
+    /// The last offset that was copied and then deleted from the store, of any lineage.
+    #[must_use]
+    pub fn highest_deleted(&self) -> Option<Offset> {
+        self.highest_deleted
+    }
+
     /// Every entry that includes `offset`, and maybe some between them, by falling base offset.
     fn reaching(&self, offset: Offset) -> impl Iterator<Item = &Entry> {
         let entries = self.entries.range(..=(offset, Uuid([u8::MAX; 16]))).rev();
@@ -161,6 +169,7 @@ impl RemoteLog {
             (SegmentState::CopyStarted, SegmentState::DeleteStarted) => {}
             (SegmentState::CopyFinished, SegmentState::DeleteStarted) => {
                 self.finished_bytes -= size_bytes;
+                self.highest_deleted = self.highest_deleted.max(Some(entry.segment.last));
                 self.unfinished.insert(position);
             }
             (SegmentState::DeleteStarted, SegmentState::DeleteFinished) => {

@@ -253,6 +253,15 @@ fn list_offsets_describes_both_tiers() {
 }
 
 #[test]
+fn list_offsets_keeps_the_latest_tiered_offset_after_all_remote_segments_are_deleted() {
+    let mut rig = offloaded(1);
+    rig.ask_and_wait(2, &delete_records::request("t", &[(0, 6)]));
+    rig.pass(2_000);
+    assert!(rig.bucket().objects.is_empty());
+    assert_eq!([-5, -6].map(|it| listed(&mut rig, it).1), [5, 6]);
+}
+
+#[test]
 fn delete_records_inside_a_remote_segment_moves_only_the_log_start() {
     let mut rig = offloaded(1);
     rig.ask_and_wait(2, &delete_records::request("t", &[(0, 3)]));

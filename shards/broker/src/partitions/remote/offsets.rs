@@ -40,6 +40,7 @@ impl Partitions {
         let tiered = self.tiered(node, key, effects);
         let copied = tiered.and_then(|(partition, remote)| remote.highest_copied(partition.log.epochs()));
         let is_loaded = self.remote_logs.get(&key).is_some_and(RemoteLog::is_loaded);
+        let deleted = self.remote_logs.get(&key).and_then(RemoteLog::highest_deleted);
         let partition = self.get(key)?;
         if let Err(error) = partition.check_lister(&query) {
             return Some(no_offset(error));
@@ -50,7 +51,8 @@ impl Partitions {
             special::LATEST_TIERED | special::EARLIEST_PENDING_UPLOAD if has_remote && !is_loaded => {
                 return Some(no_offset(NOT_LOADED));
             }
-            special::LATEST_TIERED if is_tiered => copied,
+            // As in Kafka, it stays when retention has deleted the last remote segment.
+            special::LATEST_TIERED if is_tiered => copied.or(deleted.filter(|last| *last < start)),
             special::EARLIEST_PENDING_UPLOAD if is_tiered => match copied {
                 Some(last) => Some(last.plus(1).max(start)),
                 None => Some(start).filter(|_| !has_remote),
