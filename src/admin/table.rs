@@ -18,8 +18,8 @@ use shards::metrics::Histogram;
 use values::{
     all, authentications, authorizer, calls, camel_case, checks, cores, count, delayed, each, errors, groups,
     idle, is_at_min_isr, is_under_min_isr, is_under_replicated, leader, mean_load, most, of_shards, one,
-    one_level, partitions, quorum, quorum_idle, rebalance_rate, remote_all, remote_each, requests, states,
-    sum, throttled, throttles, times, traffic, uncleanable, zeros,
+    one_level, partitions, quorum, quorum_idle, rebalance_rate, remote_all, remote_each, remote_percent,
+    requests, states, sum, throttled, throttles, times, traffic, uncleanable, zeros,
 };
 
 /// The newer and the older name of the JVM's exporter.
@@ -113,9 +113,9 @@ pub static TABLE: &[Metric] = table! {
     gauge("kafka.network:type=RequestChannel,name=RequestQueueSize", |v, out| one(out, sum(v, |core| core.loop_.lane_backlog)));
     /// Always 0: there is no response queue.
     gauge("kafka.network:type=RequestChannel,name=ResponseQueueSize", |_, out| one(out, 0_u64));
-    /// Produce, Fetch and ShareFetch requests that await their response.
+    /// Produce, Fetch and ShareFetch requests that await their response, and partitions of Fetch and ListOffsets that wait for remote storage.
     gauge("kafka.server:type=DelayedOperationPurgatory,name=PurgatorySize,delayedOperation=*", delayed);
-    /// Produce, Fetch and ShareFetch requests that await their response. Equals the purgatory size.
+    /// Equals the purgatory size.
     gauge("kafka.server:type=DelayedOperationPurgatory,name=NumDelayedOperations,delayedOperation=*", delayed);
     /// Fetch requests that waited for their whole maximum wait time.
     meter("kafka.server:type=DelayedFetchMetrics,name=ExpiresPerSec,fetcherType=*", "requests", |v, out| {
@@ -627,6 +627,16 @@ pub static TABLE: &[Metric] = table! {
     gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteLogSizeBytes", |v, out| remote_all(v, out, |r| r.size_bytes)).of_partitions();
     /// Bytes in remote storage of the partitions that this broker leads.
     gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteLogSizeBytes,topic=*", |v, out| remote_each(v, out, |r| r.size_bytes)).of_partitions();
+    /// The size of a tiered partition in both tiers, as a percentage of `retention.bytes`; 0 without a limit.
+    gauge("kafka.log.remote:type=RemoteLogManager,name=RetentionSizeInPercent,topic=*,partition=*", |v, out| remote_percent(v, out, |p, r| (r.size_bytes + r.uncopied_bytes, p.retention_bytes))).of_partitions();
+    /// The local size of a tiered partition, as a percentage of `local.retention.bytes`; 0 without a limit.
+    gauge("kafka.log.remote:type=RemoteLogManager,name=LocalRetentionSizeInPercent,topic=*,partition=*", |v, out| remote_percent(v, out, |p, r| (p.size_bytes, r.local_retention_bytes))).of_partitions();
+    /// Remote reads that are pending.
+    gauge("kafka.log.remote:type=RemoteStorageThreadPool,name=RemoteLogReaderTaskQueueSize", |v, out| of_store(v, out, |m| &m.pending_reads));
+    /// Partitions of fetches that got no remote records within `remote.fetch.max.wait.ms`.
+    meter("kafka.server:type=DelayedRemoteFetchMetrics,name=ExpiresPerSec", "requests", |v, out| one(out, of_shards(v, |s| s.remote_reads.expired_fetches)));
+    /// Searches for a timestamp in remote storage that timed out.
+    meter("kafka.server:type=DelayedRemoteListOffsetsMetrics,name=ExpiresPerSec", "requests", |v, out| one(out, of_shards(v, |s| s.remote_reads.expired_searches)));
     /// Tiered partitions that this broker leads and whose remote log metadata is not read to its end yet.
     gauge("corelog.remote:type=Metadata,name=LoadingPartitions", |v, out| remote_all(v, out, |r| u64::from(!r.is_loaded))).of_partitions();
     // Our own: the build, each core, and everything that a bound has had dropped.

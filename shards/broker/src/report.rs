@@ -126,6 +126,7 @@ pub struct ShardReport {
     pub quotas_uncounted: u64,
     /// What it has compacted.
     pub cleaner: CleanerReport,
+    pub remote_reads: RemoteReadsReport,
     /// See [`Metrics`].
     pub loads: [LoadTimes; 3],
     pub share_writes: LoadTimes,
@@ -262,6 +263,19 @@ pub struct RemoteReport {
     pub size_bytes: u64,
     pub copy_lag: Backlog,
     pub delete_lag: Backlog,
+    /// Of the local segments after the last copied offset, the active one included.
+    pub uncopied_bytes: u64,
+    /// Negative for no limit.
+    pub local_retention_bytes: i64,
+}
+
+/// Reads of one partition that wait for remote storage: fetches, and searches of ListOffsets.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct RemoteReadsReport {
+    pub pending_fetches: u64,
+    pub pending_searches: u64,
+    pub expired_fetches: u64,
+    pub expired_searches: u64,
 }
 
 /// Segments that wait to be copied or deleted.
@@ -335,6 +349,7 @@ impl Report {
                 let (mut report, rebalances) = (CoreReport::of(node), node.metrics.rebalances);
                 report.shard = Some(ShardReport {
                     cleaner: partitions.cleaner(),
+                    remote_reads: partitions.report_remote_reads(),
                     quotas_uncounted: node.quotas.uncounted,
                     loads: node.metrics.loads,
                     share_writes: node.metrics.share_writes,

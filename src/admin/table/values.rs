@@ -34,6 +34,17 @@ pub fn remote_each(view: &View, out: &mut Out<'_>, of: fn(&RemoteReport) -> u64)
     topics.into_iter().for_each(|(name, sum)| out(&[name], sum.into()));
 }
 
+/// For each tiered partition that this broker leads, a size as a percentage of its limit; 0 without a limit.
+pub fn remote_percent(view: &View, out: &mut Out<'_>, of: fn(&PartitionReport, &RemoteReport) -> (u64, i64)) {
+    for partition in &view.partitions {
+        if let Some(remote) = &partition.remote {
+            let (size, limit) = of(partition, remote);
+            let percent = size.saturating_mul(100).checked_div(limit.max(0).unsigned_abs()).unwrap_or(0);
+            out(&[&partition.topic, &partition.partition.to_string()], percent.into());
+        }
+    }
+}
+
 pub fn sum(view: &View, of: fn(&Core) -> u64) -> u64 {
     view.cores.iter().map(of).sum()
 }
@@ -213,6 +224,8 @@ pub fn delayed(view: &View, out: &mut Out<'_>) {
         let waiting = |api: &ApiCounts| api.requests.iter().sum::<u64>().saturating_sub(api.times.count());
         out(&[name], api.map_or(0, waiting).into());
     }
+    out(&["RemoteFetch"], of_shards(view, |shard| shard.remote_reads.pending_fetches).into());
+    out(&["RemoteListOffsets"], of_shards(view, |shard| shard.remote_reads.pending_searches).into());
 }
 
 pub fn traffic(view: &View, out: &mut Out<'_>, of: fn(&shards::Traffic) -> u64) {

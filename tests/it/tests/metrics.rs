@@ -133,7 +133,8 @@ fn the_queries_of_well_known_dashboards_find_their_series() {
 
 /// What Kafka has only with tiered storage, once something has failed or a share consumer has fetched, and what the rules that Strimzi
 /// ships leave out, or spell otherwise than the example of the exporter.
-const BESIDE: [&str; 13] = [
+const BESIDE: [&str; 14] = [
+    "kafka_server_delayedremote",
     "kafka_server_brokertopicmetrics_remote",
     "kafka_server_brokertopicmetrics_buildremote",
     "kafka_server_brokertopicmetrics_totalshare",

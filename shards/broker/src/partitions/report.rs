@@ -16,6 +16,15 @@ impl Partitions {
         entries.filter_map(|(key, entry)| of_entry(*key, entry)).collect()
     }
 
+    /// The log of an open partition.
+    #[must_use]
+    pub fn reported_log(&self, key: PartitionKey) -> Option<&storage::Log> {
+        match &self.entries.get(&key)?.life {
+            Life::Open(partition) => Some(&partition.log),
+            _ => None,
+        }
+    }
+
     /// What was compacted here.
     #[must_use]
     pub fn cleaner(&self) -> CleanerReport {

@@ -176,13 +176,18 @@ impl Tiered {
             else {
                 continue;
             };
+            let Some(log) = partitions.reported_log(key) else { continue };
             let (segments, size_bytes) = index.finished_size();
+            let copied = index.highest_copied(log.epochs());
+            let uncopied = log.segments().filter(|(base, ..)| Some(*base) > copied);
             row.remote = Some(RemoteReport {
                 is_loaded: index.is_loaded(),
                 segments: segments as u64,
                 size_bytes,
                 copy_lag: member.copier.lag,
                 delete_lag: member.expirer.lag,
+                uncopied_bytes: uncopied.map(|(_, size_bytes, _)| u64::from(size_bytes)).sum(),
+                local_retention_bytes: log.config().tiering.map_or(-1, |it| it.local_retention_bytes),
             });
         }
     }

@@ -25,6 +25,7 @@ use crate::messages::log::Level;
 use crate::messages::partition::{FetchResult, ShardResponse};
 use crate::messages::timer::Timer;
 use crate::node::Node;
+use crate::report::RemoteReadsReport;
 
 /// Kafka's error while a partition's remote metadata is not read to its end. Clients retry it.
 const NOT_LOADED: ErrorCode = ErrorCode::ReplicaNotAvailable;
@@ -32,6 +33,8 @@ const NOT_LOADED: ErrorCode = ErrorCode::ReplicaNotAvailable;
 #[derive(Default)]
 pub(super) struct RemoteReads {
     pending: Map<Token, Pending>,
+    expired_fetches: u64,
+    expired_searches: u64,
 }
 
 struct Pending {
@@ -107,6 +110,18 @@ impl Partitions {
         self.entries.get_mut(&key).and_then(Entry::open).zip(self.remote_logs.get(&key))
     }
 
+    #[must_use]
+    pub fn report_remote_reads(&self) -> RemoteReadsReport {
+        let RemoteReads { pending, expired_fetches, expired_searches } = &self.remote_reads;
+        let fetches = pending.values().filter(|it| matches!(it.goal, Goal::Fetch(_))).count() as u64;
+        RemoteReadsReport {
+            pending_fetches: fetches,
+            pending_searches: pending.len() as u64 - fetches,
+            expired_fetches: *expired_fetches,
+            expired_searches: *expired_searches,
+        }
+    }
+
     /// The remote store has responded.
     pub fn on_store(
         &mut self,
@@ -127,6 +142,10 @@ impl Partitions {
         let Some(pending) = self.remote_reads.pending.remove(&token) else { return };
         if now.mono < pending.deadline {
             return self.resume_remote(now, node, token, pending, None, effects);
+        }
+        match pending.goal {
+            Goal::Fetch(_) => self.remote_reads.expired_fetches += 1,
+            Goal::Search(_) => self.remote_reads.expired_searches += 1,
         }
         let response = match (self.get(pending.key), &pending.goal) {
             (Some(partition), Goal::Fetch(fetch)) => fetch.retry_now(partition),
