@@ -32,6 +32,7 @@ mod node;
 mod os;
 #[cfg(test)]
 mod reference;
+mod remote_metadata;
 mod sasl;
 mod settings;
 mod signal;

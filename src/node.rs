@@ -40,6 +40,7 @@ fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
         "log directories are locked",
         &[("cluster", &dirs.cluster_id), ("node", &node.id), ("dirs", &dirs.dirs.len())],
     );
+    crate::remote_metadata::check_cluster(&config, &dirs.cluster_id)?;
     // A start waits for a name server only if the answer is advertised.
     let mut advertised = node.advertised_broker.iter().chain(&node.advertised_controller);
     let needs_host_name = advertised.any(|listener| listener.host.is_none());

@@ -240,3 +240,23 @@ fn hostile_files_are_refused_or_read_but_never_a_panic() {
         let _ = StaticConfig::load(props);
     }
 }
+
+#[test]
+fn bootstrap_servers_of_the_remote_log_metadata_manager_choose_its_listener() {
+    const CLIENT: &str = "rlmm.config.remote.log.metadata.common.client";
+    let node = "remote.log.storage.system.enable=true|inter.broker.listener.name=IN|controller.listener.names=C|\
+                listeners=IN://:9091,OUT://:9092,C://:9093|advertised.listeners=IN://one:9091,OUT://one:19092|\
+                listener.security.protocol.map=IN:PLAINTEXT,OUT:SSL,C:PLAINTEXT";
+    for (servers, protocol, listener, others) in [
+        ("", "PLAINTEXT", "IN", ""),
+        ("localhost:9091", "PLAINTEXT", "IN", ""),
+        ("two:19092, SSL://One:19092", "SSL", "OUT", ""),
+        ("brokers:9092", "ssl", "OUT", "brokers:9092"),
+        ("brokers:9092", "PLAINTEXT", "IN", "brokers:9092"),
+        ("one:9093,two:1", "PLAINTEXT", "IN", "one:9093,two:1"),
+    ] {
+        let client = format!("{CLIENT}.bootstrap.servers={servers}|{CLIENT}.security.protocol={protocol}");
+        let remote = StaticConfig::load(with(&format!("{node}|{client}"))).unwrap().0.remote_log.unwrap();
+        assert_eq!((&*remote.listener, &*remote.other_servers.join(",")), (listener, others), "{servers}");
+    }
+}

@@ -7,7 +7,7 @@
 use super::Props;
 use super::error::ConfigError;
 use super::keys;
-use super::listener::SecurityProtocol;
+use super::listener::{Endpoint, SecurityProtocol};
 use super::relations::NodeConfig;
 use super::settings::{Settings, typed_settings};
 
@@ -29,11 +29,14 @@ const CLIENT_PREFIXES: [&str; 4] = [
 #[derive(Clone, PartialEq, Debug)]
 pub struct RemoteLogConfig {
     pub topic: MetadataTopicConfig,
-    /// The listener of other brokers that this one connects to; by default the inter-broker listener.
+    /// The listener of other brokers that this one connects to: the one whose port `bootstrap.servers` has, else the configured one,
+    /// else the inter-broker listener.
     pub listener: String,
     pub protocol: SecurityProtocol,
     /// The client settings, without their prefixes.
     pub client: Props,
+    /// Their `bootstrap.servers`, unless one is this broker. Whether they are of this cluster cannot be told from the file.
+    pub other_servers: Vec<String>,
 }
 
 typed_settings! {
@@ -71,7 +74,21 @@ impl RemoteLogConfig {
                 found.map(|it| (it.name.clone(), it.protocol)).ok_or_else(wrong)?
             }
         };
-        Ok(Some(Self { topic, listener, protocol, client }))
+        let servers = client.get("bootstrap.servers").map_or("", String::as_str).split(',').map(str::trim);
+        // Kafka's clients accept a scheme before the host.
+        let servers = servers.filter_map(|it| it.rsplit("://").next()).filter(|it| !it.is_empty());
+        let mut other_servers: Vec<String> = servers.map(str::to_owned).collect();
+        // Kafka connects to the listener that those servers name, and the client settings are made for that one.
+        let wanted = client.get("security.protocol").map_or(protocol.name(), |name| name.trim());
+        let named = broker_endpoints(node).find(|it| {
+            it.protocol.name().eq_ignore_ascii_case(wanted)
+                && other_servers.iter().any(|server| server.ends_with(&format!(":{}", it.port)))
+        });
+        let (listener, protocol) = named.map_or((listener, protocol), |it| (it.name.clone(), it.protocol));
+        if broker_endpoints(node).any(|endpoint| other_servers.iter().any(|it| is_address_of(it, endpoint))) {
+            other_servers.clear();
+        }
+        Ok(Some(Self { topic, listener, protocol, client, other_servers }))
     }
 
     /// Whether the client settings have their own TLS stores. Otherwise the listener's are used.
@@ -96,14 +113,26 @@ pub fn is_enabled(settings: &Settings) -> bool {
 pub(super) fn has_effect(settings: &Settings, name: &str) -> Option<bool> {
     let is_used = if let Some(key) = name.strip_prefix(&metadata_prefix(settings)) {
         let of_client = CLIENT_PREFIXES.iter().find_map(|prefix| key.strip_prefix(prefix));
-        let is_security =
-            |key: &str| ["ssl.", "sasl.", "security.protocol"].iter().any(|it| key.starts_with(it));
+        let is_security = |key: &str| {
+            ["ssl.", "sasl.", "security.protocol", "bootstrap.servers"].iter().any(|it| key.starts_with(it))
+        };
         of_client.map_or(keys::REMOTE_LOG_METADATA.get(key).is_some(), is_security)
     } else {
         name.strip_prefix(&settings.read::<String>("remote.log.storage.manager.impl.prefix"))?;
         true
     };
     Some(is_used && is_enabled(settings))
+}
+
+fn broker_endpoints(node: &NodeConfig) -> impl Iterator<Item = &Endpoint> {
+    node.advertised_broker.iter().chain(&node.listeners).filter(|it| !node.is_controller_listener(&it.name))
+}
+
+fn is_address_of(server: &str, endpoint: &Endpoint) -> bool {
+    let Some(host) = server.strip_suffix(&format!(":{}", endpoint.port)) else { return false };
+    let host = host.trim_matches(['[', ']']);
+    ["localhost", "127.0.0.1", "::1"].contains(&host)
+        || endpoint.host.as_ref().is_some_and(|own| own.eq_ignore_ascii_case(host))
 }
 
 fn metadata_prefix(settings: &Settings) -> String {
