@@ -146,7 +146,7 @@ long_part() {
     clients:* | programs:* | cluster:*) compat "$1" "$2" --full;;
     exchange:untouched) compat untouched;;
     exchange:groups) compat share-streams handover;;
-    exchange:tiered) compat tiered handover;;
+    exchange:tiered) compat tiered handover --full;;
     exchange:stop) compat rounds stop --full;;
     exchange:kill-*) ROUNDS_SEED=$((5 * ${2#kill-} - 3)) ROUNDS_SEEDS=5 compat rounds kill --full;;
     exchange:older) ROUNDS_SEED=12 compat rounds 4.0 3.9 3.6 --full;;

@@ -25,6 +25,7 @@ pub mod prometheus;
 pub mod proxy;
 pub mod scrape;
 pub mod script;
+pub mod seaweedfs;
 pub mod seccomp;
 pub mod tiered;
 pub mod tools;

@@ -13,11 +13,12 @@ use protocol::client::init_producer_id::InitProducerIdRequest;
 use protocol::records::BatchBuilder;
 use protocol::{Offset, ProducerEpoch, ProducerId, Timestamp};
 
-use crate::cluster::{Cluster, Voters, eventually, partitions};
+use crate::cluster::{Cluster, Partition, Voters, eventually, partitions};
 use crate::folder::Folder;
 
 pub const TOPIC: &str = "tiered";
 pub const METADATA_TOPIC: &str = "__remote_log_metadata";
+pub const LATEST: i64 = -1;
 pub const EARLIEST: i64 = -2;
 pub const EARLIEST_LOCAL: i64 = -4;
 pub const LATEST_TIERED: i64 = -5;
@@ -30,7 +31,7 @@ const SETTINGS: [(&str, &str); 14] = [
     ),
     ("remote.log.metadata.manager.listener.name", "PLAINTEXT"),
     ("remote.log.manager.task.interval.ms", "200"),
-    ("rlmm.config.remote.log.metadata.topic.num.partitions", "1"),
+    ("rlmm.config.remote.log.metadata.topic.num.partitions", "5"),
     ("rlmm.config.remote.log.metadata.topic.replication.factor", "1"),
     ("rlmm.config.remote.log.metadata.topic.min.isr", "1"),
     ("log.retention.check.interval.ms", "200"),
@@ -82,26 +83,86 @@ impl Tiered {
         self.cluster.tool("configs", &args).unwrap_or_else(|said| panic!("{said}"));
     }
 
-    /// Moves the one replica of a topic. The new one follows the old one first.
-    pub fn reassign(&self, topic: &str, broker: i32) {
-        let partitions = vec![ReassignablePartition { partition_index: 0, replicas: Some(vec![broker]) }];
-        let topics = vec![ReassignableTopic { name: topic.into(), partitions }];
+    /// Moves all partitions of a topic, and makes the first replica their leader. A new replica follows the old leader first.
+    pub fn reassign(&self, topic: &str, replicas: &[i32]) {
+        let count = self.cluster.wait_for(topic, "it has leaders", |it| it.leader > 0).len() as i32;
+        let row =
+            |partition_index| ReassignablePartition { partition_index, replicas: Some(replicas.to_vec()) };
+        let topics =
+            vec![ReassignableTopic { name: topic.into(), partitions: (0..count).map(row).collect() }];
         let request = AlterPartitionReassignmentsRequest { timeout_ms: 30_000, topics, ..Default::default() };
         eventually("the reassignment is accepted", || {
             let mut connection = self.connect(1)?;
             let response = connection.call(&request, 0).ok()?;
-            (response.responses.first()?.partitions[0].error_code == 0).then_some(())
+            response.responses.first()?.partitions.iter().all(|row| row.error_code == 0).then_some(())
         });
-        self.cluster.wait_for(topic, "it has moved", |it| it.leader == broker && it.replicas == [broker]);
+        let moved = |it: &Partition| it.replicas == replicas && it.isr.len() == replicas.len();
+        if self.cluster.wait_for(topic, "it has moved", moved).iter().any(|it| it.leader != replicas[0]) {
+            let args = "--election-type preferred --all-topic-partitions";
+            self.cluster.tool("leader-election", args).unwrap_or_else(|said| panic!("{said}"));
+        }
+        self.cluster.wait_for(topic, "the first replica leads", |it| it.leader == replicas[0]);
     }
 
-    /// Writes an aborted and a committed transaction, and waits until the first and most of the second are only remote.
-    pub fn write_and_tier(&mut self) {
+    /// Writes an aborted and a committed transaction, and waits until all closed segments are copied.
+    pub fn write(&mut self) {
         self.transact(false);
         self.transact(true);
-        let late = self.book[self.book.len() - 4].0;
-        eventually("the records are only remote", || (self.offset(EARLIEST_LOCAL) > late).then_some(()));
-        assert!(self.offset(LATEST_TIERED) >= late);
+        let active = *self.local_segments(self.leader_id()).last().expect("a log has a segment");
+        eventually("the closed segments are copied", || {
+            (self.offset(LATEST_TIERED).plus(1) >= active).then_some(())
+        });
+    }
+
+    /// The same, and waits until the first transaction and most of the second are only remote, on all replicas.
+    pub fn write_and_tier(&mut self) {
+        self.write();
+        for id in &self.cluster.wait_for(TOPIC, "it has a leader", |it| it.leader > 0)[0].replicas {
+            eventually("only the active segment is local", || {
+                (self.local_segments(*id).len() == 1).then_some(())
+            });
+        }
+        assert!(self.offset(EARLIEST_LOCAL) > self.book[self.book.len() - 4].0);
+    }
+
+    /// The base offsets of the segments in a broker's log directory.
+    pub fn local_segments(&self, broker: i32) -> Vec<Offset> {
+        let files =
+            self.cluster[broker].data().join(format!("{TOPIC}-0")).read_dir().into_iter().flatten().flatten();
+        let bases = files.filter_map(|file| file.file_name().to_str()?.strip_suffix(".log")?.parse().ok());
+        let mut bases: Vec<Offset> = bases.map(Offset).collect();
+        bases.sort_unstable();
+        bases
+    }
+
+    /// Writes one batch as a new idempotent producer. Returns the batch and its offset.
+    pub fn write_idempotently(&mut self) -> (Vec<u8>, Offset) {
+        let (producer_id, producer_epoch) = self.init_producer(None);
+        let builder = BatchBuilder::new(Offset::ZERO).producer(
+            ProducerId(producer_id),
+            ProducerEpoch(producer_epoch),
+            0,
+        );
+        let (batch, timestamp) = with_record(builder);
+        let offset = self.produce(&batch, None);
+        self.book.push((offset, timestamp, true));
+        (batch, offset)
+    }
+
+    pub fn produce(&self, batch: &[u8], transactional_id: Option<&str>) -> Offset {
+        let options = ProduceOptions { transactional_id, ..Default::default() };
+        eventually("the batch is appended", || self.leader()?.produce(TOPIC, 0, batch, &options).ok())
+            .base_offset
+    }
+
+    pub fn timestamps(&self) -> impl Iterator<Item = Timestamp> {
+        self.book.iter().map(|(_, timestamp, _)| *timestamp)
+    }
+
+    /// `corelog inspect --remote` finds every object that the metadata names, and no other. Returns its report.
+    pub fn inspect(&self) -> String {
+        let args = format!("--remote {}", self.cluster[1].properties().display());
+        self.cluster.tool("inspect", &args).unwrap_or_else(|said| panic!("{said}"))
     }
 
     /// The leader serves every record from `start` on, in both isolation levels and by timestamp.
@@ -171,7 +232,11 @@ impl Tiered {
         Connection::connect(self.cluster[id].address(), "tiered", Duration::from_secs(40)).ok()
     }
 
-    fn leader(&self) -> Option<Connection> {
+    pub fn leader_id(&self) -> i32 {
+        self.cluster.wait_for(TOPIC, "it has a leader", |it| it.leader > 0)[0].leader
+    }
+
+    pub fn leader(&self) -> Option<Connection> {
         let leader = partitions(self.cluster[1].address(), TOPIC)?.first()?.leader;
         self.connect(Some(leader).filter(|id| *id > 0)?)
     }
@@ -187,33 +252,27 @@ impl Tiered {
         self.connect(response.coordinators.first().filter(|it| it.error_code == 0)?.node_id)
     }
 
-    fn transact(&mut self, committed: bool) {
+    fn init_producer(&self, transactional_id: Option<&str>) -> (i64, i16) {
         let request = InitProducerIdRequest {
-            transactional_id: Some(TOPIC.into()),
+            transactional_id: transactional_id.map(Into::into),
             transaction_timeout_ms: 600_000,
             ..Default::default()
         };
-        let (producer_id, producer_epoch) = eventually("the producer has an id", || {
+        eventually("the producer has an id", || {
             let mut connection = self.coordinator()?;
             let response = connection.call(&request, 4).ok()?;
             (response.error_code == 0).then_some((response.producer_id, response.producer_epoch))
-        });
-        let options = ProduceOptions { transactional_id: Some(TOPIC), ..Default::default() };
+        })
+    }
+
+    fn transact(&mut self, committed: bool) {
+        let (producer_id, producer_epoch) = self.init_producer(Some(TOPIC));
         for sequence in 0..BATCHES_COUNT {
-            // Later than the markers so far, so that a search by timestamp finds the record itself.
-            std::thread::sleep(Duration::from_millis(2));
-            let timestamp = Timestamp(
-                SystemTime::now().duration_since(UNIX_EPOCH).expect("it is later").as_millis() as i64,
-            );
-            let mut batch = BatchBuilder::new(Offset::ZERO)
+            let builder = BatchBuilder::new(Offset::ZERO)
                 .producer(ProducerId(producer_id), ProducerEpoch(producer_epoch), sequence)
                 .transactional(true);
-            batch.append(timestamp, None, Some(&value(timestamp)), []);
-            let batch = batch.finish();
-            let produced = eventually("the batch is appended", || {
-                self.leader()?.produce(TOPIC, 0, &batch, &options).ok()
-            });
-            self.book.push((produced.base_offset, timestamp, committed));
+            let (batch, timestamp) = with_record(builder);
+            self.book.push((self.produce(&batch, Some(TOPIC)), timestamp, committed));
         }
         let request =
             EndTxnRequest { transactional_id: TOPIC.into(), producer_id, producer_epoch, committed };
@@ -221,8 +280,17 @@ impl Tiered {
             (self.coordinator()?.call(&request, 5).ok()?.error_code == 0).then_some(())
         });
         let last = self.book[self.book.len() - 1].0;
-        eventually("its marker is written", || (self.offset(-1) > last.plus(1)).then_some(()));
+        eventually("its marker is written", || (self.offset(LATEST) > last.plus(1)).then_some(()));
     }
+}
+
+/// Its timestamp is later than the markers so far, so that a search by timestamp finds the record itself.
+fn with_record(mut builder: BatchBuilder) -> (Vec<u8>, Timestamp) {
+    std::thread::sleep(Duration::from_millis(2));
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("it is later");
+    let timestamp = Timestamp(now.as_millis() as i64);
+    builder.append(timestamp, None, Some(&value(timestamp)), []);
+    (builder.finish(), timestamp)
 }
 
 fn value(timestamp: Timestamp) -> Vec<u8> {

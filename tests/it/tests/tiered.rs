@@ -1,11 +1,12 @@
-//! Tiered storage on real nodes, with a folder as the store.
+//! Tiered storage on real nodes, with a folder or an S3 server as the store.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
 use it::cluster::{BOTH, BROKER, eventually};
-use it::node::free_ports;
+use it::node::{CLUSTER_ID, Node, free_ports};
 use it::scrape::Scrape;
-use it::tiered::{METADATA_TOPIC, TOPIC, Tiered};
+use it::seaweedfs::SeaweedFs;
+use it::tiered::{EARLIEST, METADATA_TOPIC, TOPIC, Tiered};
 use protocol::Offset;
 
 #[test]
@@ -23,12 +24,76 @@ fn a_topic_is_tiered_survives_a_kill_expires_and_leaves_no_object() {
             && scrape.sum("kafka_server_brokertopicmetrics_remotecopybytes_total", &labels) > 0.0)
             .then_some(())
     });
+    tiered.configure("retention.bytes=100000");
+    let sizes = || {
+        let names = ["retentionsizeinpercent", "localretentionsizeinpercent"];
+        let (scrape, labels) = (Scrape::of(admin), [("topic", TOPIC), ("partition", "0")]);
+        names.map(|name| scrape.sum(&format!("kafka_log_remote_remotelogmanager_{name}"), &labels))
+    };
+    // 16 batches of 5,070 bytes and two markers, of which the last batch and its marker are local.
+    eventually("the metrics compare the sizes with their limits", || {
+        (sizes() == [81.0, 514_800.0]).then_some(())
+    });
+    tiered.configure("retention.bytes=-1");
     tiered.cluster[1].kill();
     tiered.cluster.start([1]);
     tiered.write_and_tier();
     tiered.verify(Offset::ZERO);
     tiered.verify(tiered.expire_oldest());
     tiered.delete_topic();
+}
+
+#[test]
+fn brokers_share_compressed_and_encrypted_segments_on_s3_in_aivens_layout() {
+    let Some(server) = SeaweedFs::start("secret") else { return };
+    let endpoint = format!("http://127.0.0.1:{}", server.port());
+    let keys = concat!(env!("CARGO_MANIFEST_DIR"), "/../../storage/objects/tests/data/plugin");
+    let [public, private] = ["public", "private"].map(|name| format!("{keys}/{name}.pem"));
+    let settings = [
+        ("remote.log.storage.manager.class.name", "io.aiven.kafka.tieredstorage.RemoteStorageManager"),
+        ("rsm.config.chunk.size", "4096"),
+        ("rsm.config.key.prefix", "cluster/"),
+        ("rsm.config.custom.metadata.fields.include", "REMOTE_SIZE,OBJECT_PREFIX,OBJECT_KEY"),
+        ("rsm.config.compression.enabled", "true"),
+        ("rsm.config.encryption.enabled", "true"),
+        ("rsm.config.encryption.key.pair.id", "one"),
+        ("rsm.config.encryption.key.pairs", "one"),
+        ("rsm.config.encryption.key.pairs.one.public.key.file", &public),
+        ("rsm.config.encryption.key.pairs.one.private.key.file", &private),
+        ("rsm.config.storage.backend.class", "io.aiven.kafka.tieredstorage.storage.s3.S3Storage"),
+        ("rsm.config.storage.s3.endpoint.url", &endpoint),
+        ("rsm.config.storage.s3.bucket.name", "bucket"),
+        ("rsm.config.storage.s3.region", "local"),
+        ("rsm.config.storage.aws.access.key.id", "test"),
+        ("rsm.config.storage.aws.secret.access.key", "secret"),
+    ];
+    let mut tiered = Tiered::format("tiered-s3", &[BOTH, BROKER], &settings);
+    tiered.cluster.start([1, 2]);
+    tiered.create_topic();
+    for broker in [1, 2] {
+        tiered.reassign(TOPIC, &[broker]);
+        tiered.write_and_tier();
+        tiered.verify(Offset::ZERO);
+    }
+    let report = tiered.inspect();
+    let segments_count: usize =
+        report.lines().nth(1).unwrap().split_whitespace().nth(3).unwrap().parse().unwrap();
+    assert!(
+        segments_count >= 10 && report.contains(&format!("\n{} objects,", 3 * segments_count)),
+        "{report}"
+    );
+
+    tiered.configure("retention.bytes=80000");
+    let args = format!("--remote {}", tiered.cluster[1].properties().display());
+    let wait_for = |tiered: &Tiered, what: &str, holds: &dyn Fn(&str) -> bool| {
+        eventually(what, || tiered.cluster.tool("inspect", &args).ok().filter(|report| holds(report)));
+    };
+    wait_for(&tiered, "retention deletes objects", &|it| {
+        !it.contains(&format!("\n{} objects,", 3 * segments_count))
+    });
+    assert!(tiered.offset(EARLIEST) > Offset::ZERO);
+    tiered.delete_topic();
+    wait_for(&tiered, "the bucket is empty", &|it| it.contains("\n0 objects,"));
 }
 
 /// The listener's own JAAS entry has no login, and only the client settings trust its certificate.
@@ -56,9 +121,9 @@ fn metadata_crosses_brokers_on_a_secured_listener_with_its_own_client_settings()
     }
     tiered.cluster.start([1, 2]);
     tiered.create_topic();
-    tiered.reassign(METADATA_TOPIC, 1);
+    tiered.reassign(METADATA_TOPIC, &[1]);
     for broker in [1, 2] {
-        tiered.reassign(TOPIC, broker);
+        tiered.reassign(TOPIC, &[broker]);
         tiered.write_and_tier();
         tiered.verify(Offset::ZERO);
     }
@@ -69,4 +134,47 @@ fn metadata_crosses_brokers_on_a_secured_listener_with_its_own_client_settings()
         (connection.metadata(None).ok()?.brokers.len() == 1).then_some(())
     });
     tiered.delete_topic();
+}
+
+#[test]
+fn a_broker_whose_metadata_manager_names_another_cluster_does_not_start() {
+    const SERVERS: &str = "rlmm.config.remote.log.metadata.common.client.bootstrap.servers";
+    let mut other = Node::format("tiered-other", &[]);
+    let meta = other.data().join("meta.properties");
+    let text = std::fs::read_to_string(&meta).unwrap().replace(CLUSTER_ID, "b3RoZXItY2x1c3Rlci1pZA");
+    std::fs::write(meta, text).unwrap();
+    other.start();
+    other.wait_until_it_serves();
+    let servers = other.address().to_string();
+    // With two brokers wanted, the metadata topic is never created.
+    let factor = ("rlmm.config.remote.log.metadata.topic.replication.factor", "2");
+    let mut tiered = Tiered::format("tiered-elsewhere", &[BOTH], &[(SERVERS, &servers), factor]);
+    let assert_rejected = |node: &mut Node, reason: &str| {
+        node.start();
+        assert_eq!(node.wait().code(), Some(1));
+        assert!(node.log().contains(reason), "{}", node.log());
+    };
+    assert_rejected(&mut tiered.cluster[1], "belongs to cluster b3RoZXItY2x1c3Rlci1pZA");
+
+    // A new cluster whose bootstrap servers are not up yet.
+    other.stop();
+    tiered.cluster.start([1]);
+    let args = "--create --topic t --config remote.storage.enable=true";
+    eventually("the topic is created", || tiered.cluster.tool("topics", args).ok());
+    tiered.cluster[1].stop();
+    assert_rejected(&mut tiered.cluster[1], "has tiered topics but no __remote_log_metadata");
+}
+
+#[test]
+fn a_broker_whose_metadata_manager_names_another_broker_of_its_cluster_starts() {
+    let mut tiered = Tiered::format("tiered-bootstrap", &[BOTH, BROKER], &[]);
+    let servers = tiered.cluster[1].address();
+    let text = std::fs::read_to_string(tiered.cluster[2].properties()).unwrap()
+        + &format!("rlmm.config.remote.log.metadata.common.client.bootstrap.servers={servers}\n");
+    tiered.cluster[2].folder().file("server.properties", &text);
+    tiered.cluster.start([1]);
+    tiered.cluster.start([2]);
+    tiered.create_topic();
+    tiered.reassign(TOPIC, &[2]);
+    tiered.write_and_tier();
 }

@@ -1,0 +1,152 @@
+//! A tiered topic between Apache Kafka and the tested binary, on the objects of Kafka's `LocalTieredStorage`.
+//!
+//! `handover` passes one directory and its store from Kafka to the binary and back. `mixed` runs one broker of each, and moves the
+//! topic and `__remote_log_metadata` between them, so that each is a new follower of the other and reads and writes its metadata.
+//! After every change of leader, the new one must respond as the old one did.
+
+mod responses;
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::process::Command;
+
+use it::cluster::{BOTH, BROKER, eventually};
+use it::tiered::{EARLIEST_LOCAL, LATEST_TIERED, METADATA_TOPIC, TOPIC, Tiered};
+use protocol::Offset;
+
+use crate::cluster::kafka_tool;
+use crate::here;
+use crate::host::Broker::{self, Corelog, Kafka};
+use crate::report::Report;
+use responses::Responses;
+
+/// The ids of the brokers in `mixed`.
+const KAFKA: i32 = 1;
+const CORELOG: i32 = 2;
+
+/// Runs those that are named, or both. Returns how many failed.
+pub fn run(only: &[&str], is_full: bool) -> u32 {
+    let mut report = Report::new("tiered");
+    let mut check = |name: &str, title: &str, roles: &[&'static str], scenario: &dyn Fn(&mut Tiered)| {
+        if !only.is_empty() && !only.contains(&name) {
+            return;
+        }
+        report.check(title, || {
+            let jar = plugin_jar()?;
+            let settings = [("remote.log.storage.manager.class.path", jar.as_str())];
+            let run = || scenario(&mut Tiered::format(&format!("tiered-{name}"), roles, &settings));
+            catch_unwind(AssertUnwindSafe(run)).map(|()| String::new()).map_err(|_| "see above".to_owned())
+        });
+    };
+    check("handover", "a tiered topic goes from Kafka to Corelog and back", &[BOTH], &|it| {
+        handover(it, is_full)
+    });
+    check("mixed", "leaders and new followers of either kind share the remote tier", &[BOTH, BROKER], &mixed);
+    report.close()
+}
+
+/// The full run goes there and back once more, with kills and remote retention.
+fn handover(tiered: &mut Tiered, is_full: bool) {
+    start(tiered, 1, Kafka);
+    tiered.create_topic();
+    let (batch, offset) = tiered.write_idempotently();
+    tiered.write_and_tier();
+    let mut log_start = Offset::ZERO;
+    for (round, broker) in
+        [Corelog, Kafka, Corelog, Kafka].into_iter().take(if is_full { 4 } else { 2 }).enumerate()
+    {
+        let responses = Responses::record(tiered);
+        if round < 2 {
+            tiered.cluster[1].stop();
+        } else {
+            tiered.cluster[1].kill();
+        }
+        start(tiered, 1, broker);
+        responses.compare(tiered);
+        if log_start == Offset::ZERO {
+            assert_eq!(tiered.produce(&batch, None), offset, "a retried batch is recognised");
+        }
+        tiered.write_and_tier();
+        tiered.verify(log_start);
+        tiered.inspect();
+        // Each deletes segments that the other has copied.
+        if is_full && (1..3).contains(&round) {
+            log_start = tiered.expire_oldest();
+        }
+    }
+    tiered.delete_topic();
+}
+
+fn mixed(tiered: &mut Tiered) {
+    start(tiered, KAFKA, Kafka);
+    tiered.create_topic();
+    start(tiered, CORELOG, Corelog);
+    for (metadata_leader, starts_at_last_tiered) in [(KAFKA, false), (CORELOG, true)] {
+        tiered.reassign(METADATA_TOPIC, &[metadata_leader]);
+        let (batch, offset) = tiered.write_idempotently();
+        tiered.write_and_tier();
+        let setting = format!("follower.fetch.last.tiered.offset.enable={starts_at_last_tiered}");
+        let args = format!("--alter --entity-type brokers --entity-default --add-config {setting}");
+        tiered.cluster.tool("configs", &args).unwrap_or_else(|said| panic!("{said}"));
+        for (old, new) in [(KAFKA, CORELOG), (CORELOG, KAFKA)] {
+            add_replica(tiered, old, new, starts_at_last_tiered);
+            let responses = Responses::record(tiered);
+            tiered.reassign(TOPIC, &[new, old]);
+            responses.compare(tiered);
+            // Kafka 4.4.0 deletes the producer snapshot that it has just fetched from the store.
+            if new == CORELOG {
+                assert_eq!(tiered.produce(&batch, None), offset, "a retried batch is recognised");
+            }
+            tiered.write_and_tier();
+            tiered.reassign(TOPIC, &[new]);
+            tiered.verify(Offset::ZERO);
+        }
+    }
+    tiered.inspect();
+    for (old, new) in [(KAFKA, CORELOG), (CORELOG, KAFKA)] {
+        tiered.write_and_tier();
+        let log_start = tiered.expire_oldest();
+        tiered.reassign(TOPIC, &[old, new]);
+        tiered.reassign(TOPIC, &[new]);
+        tiered.verify(log_start);
+    }
+    tiered.inspect();
+    tiered.delete_topic();
+}
+
+/// The new replica copies only the leader's local log, or only the part of it that is not in the store yet (KIP-1023).
+/// Then it follows the leader's next copies with its own local retention.
+fn add_replica(tiered: &mut Tiered, leader: i32, follower: i32, starts_at_last_tiered: bool) {
+    eventually("the former replica is deleted", || tiered.local_segments(follower).is_empty().then_some(()));
+    tiered.configure("local.retention.bytes=-2");
+    tiered.write();
+    let (local_start, pending) = (tiered.offset(EARLIEST_LOCAL), tiered.offset(LATEST_TIERED).plus(1));
+    assert!(Offset::ZERO < local_start && local_start < pending, "{local_start} {pending}");
+    tiered.reassign(TOPIC, &[leader, follower]);
+    assert_eq!(tiered.local_segments(follower)[0], if starts_at_last_tiered { pending } else { local_start });
+    tiered.configure("local.retention.bytes=1");
+    tiered.write_and_tier();
+}
+
+fn start(tiered: &mut Tiered, id: i32, broker: Broker) {
+    let cluster = &mut tiered.cluster;
+    if broker == Corelog {
+        return cluster.start([id]);
+    }
+    let mut command = kafka_tool("4.4.0");
+    command.args(["run-class", "kafka.Kafka"]).arg(cluster[id].properties()).env("LEVEL", "INFO");
+    cluster[id].start_program(command, |_| {});
+    eventually("Kafka serves", || {
+        let mut connection = cluster.connect(cluster[id].address())?;
+        connection.metadata(None).ok()?.brokers.iter().any(|broker| broker.node_id == id).then_some(())
+    });
+}
+
+/// The jar with `LocalTieredStorage`, which comes with Kafka's own tests.
+fn plugin_jar() -> Result<String, String> {
+    let output =
+        Command::new(here().join("peer/kafka-tests/run")).arg("plugin").output().map_err(|e| e.to_string())?;
+    if !output.status.success() {
+        return Err(String::from_utf8_lossy(&output.stderr).into_owned());
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}

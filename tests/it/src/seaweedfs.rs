@@ -1,0 +1,92 @@
+//! SeaweedFS as a real S3 server on loopback, with the bucket `bucket` and the access key `test`.
+
+use std::fs::{self, File};
+use std::io::{ErrorKind, Read, Write};
+use std::net::TcpStream;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use crate::cluster::eventually;
+use crate::folder::Folder;
+use crate::ports::free_ports;
+use crate::process::Process;
+
+const PORT_OPTIONS: [&str; 8] = [
+    "s3.port",
+    "filer.port",
+    "master.port",
+    "volume.port",
+    "s3.port.grpc",
+    "filer.port.grpc",
+    "master.port.grpc",
+    "volume.port.grpc",
+];
+
+/// Killed when it is dropped.
+pub struct SeaweedFs {
+    /// First, so that the process is gone before its folder is removed.
+    _process: Process,
+    /// In the order of `PORT_OPTIONS`.
+    ports: [u16; 8],
+    _folder: Folder,
+}
+
+impl SeaweedFs {
+    /// `None` if it is not installed: the test is then skipped, except in CI.
+    pub fn start(secret_key: &str) -> Option<Self> {
+        if Command::new("weed").arg("version").output().is_err_and(|it| it.kind() == ErrorKind::NotFound) {
+            assert!(std::env::var("CI").as_deref() != Ok("true"), "SeaweedFS (weed) is missing");
+            // Cargo swallows `eprintln!` when a test passes.
+            let _ = writeln!(std::io::stderr(), "skipped: SeaweedFS (weed) is not installed");
+            return None;
+        }
+        let (folder, ports) = (Folder::new("seaweedfs"), free_ports());
+        let credentials = format!(r#"[{{"accessKey":"test","secretKey":"{secret_key}"}}]"#);
+        let identity = format!(
+            r#"{{"name":"test","credentials":{credentials},"actions":["Admin","Read","Write","List"]}}"#
+        );
+        folder.file("s3.json", &format!(r#"{{"identities":[{identity}]}}"#));
+        let log = File::create(folder.join("log")).expect("a writable folder");
+        let mut command = Command::new("weed");
+        command
+            .args(["-logtostderr", "server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1"])
+            .args(["-master.telemetry=false", "-master.volumeSizeLimitMB=64", "-volume.max=20"])
+            .args(["-s3", "-s3.port.iceberg=0", "-s3.config=s3.json"])
+            .args(PORT_OPTIONS.iter().zip(ports).map(|(option, port)| format!("-{option}={port}")))
+            .env("AWS_EC2_METADATA_DISABLED", "true")
+            .current_dir(folder.path())
+            .stdin(Stdio::null())
+            .stdout(log.try_clone().expect("a descriptor"))
+            .stderr(log);
+        let server = Self { _process: Process::start(&mut command), ports, _folder: folder };
+        eventually("SeaweedFS listens", || TcpStream::connect(("127.0.0.1", server.port())).ok());
+        eventually("the bucket is created", || {
+            create_bucket(ports[1]).ok().filter(|it| it.contains(" 201 "))
+        });
+        Some(server)
+    }
+
+    /// Of the S3 API.
+    pub fn port(&self) -> u16 {
+        self.ports[0]
+    }
+}
+
+/// A bucket is a folder of the filer.
+fn create_bucket(filer_port: u16) -> std::io::Result<String> {
+    let (mut socket, mut response) = (TcpStream::connect(("127.0.0.1", filer_port))?, String::new());
+    socket.set_read_timeout(Some(Duration::from_secs(30)))?;
+    socket.write_all(b"POST /buckets/bucket/ HTTP/1.0\r\nContent-Length: 0\r\n\r\n")?;
+    socket.read_to_string(&mut response)?;
+    Ok(response)
+}
+
+impl Drop for SeaweedFs {
+    fn drop(&mut self) {
+        // It has a Unix socket for most ports, always in this folder.
+        for (option, port) in PORT_OPTIONS.iter().zip(self.ports) {
+            let name = option.replace(".port", "").replace('.', "-");
+            let _ = fs::remove_file(format!("/tmp/seaweedfs-{name}-{port}.sock"));
+        }
+    }
+}
