@@ -1,5 +1,6 @@
 global:
   scrape_interval: 10s
+rule_files: [/etc/prometheus/alerts.yaml]
 scrape_configs:
   - job_name: kafka
     static_configs:

@@ -77,8 +77,10 @@ class Compose(Case):
         [job] = yaml.safe_load((SHIPPED / "prometheus.yaml").read_text())["scrape_configs"]
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         scraped = "".join(opener.open(f"http://{target}/metrics").read().decode() for target in job["static_configs"][0]["targets"])
-        names = re.findall(r"\b(?:kafka|corelog)_\w+", (SHIPPED / "grafana/dashboard.json").read_text())
-        self.assertEqual(len(names), 9)
+        names = re.findall(r"\b(?:kafka|corelog)_\w+", (REPOSITORY / "deploy/monitoring/dashboard.json").read_text())
+        # This cluster has neither TLS nor tiered storage.
+        names = [name for name in names if not name.startswith(("corelog_network_tls_", "corelog_remote_"))]
+        self.assertGreater(len(names), 20)
         self.assertEqual([name for name in names if not re.search(f"^{name}[ {{]", scraped, re.MULTILINE)], [])
 
 

@@ -54,16 +54,29 @@ fn the_messages_that_the_recovery_page_quotes_are_in_the_binary() {
 }
 
 #[test]
-fn the_alerts_use_metrics_that_a_node_serves() {
-    let page = read(&repository().join("docs/monitoring.md"));
-    let expressions = page.lines().filter_map(|line| line.trim().strip_prefix("expr: "));
-    let words = expressions.flat_map(|expression| expression.split([' ', '(', '{', '[', ')']));
-    let metrics: Vec<&str> = words.filter(|word| word.contains('_')).collect();
+fn the_alerts_and_the_dashboard_use_metrics_that_a_node_serves() {
     let reference = read(&repository().join("docs/reference/metrics.md"));
-    assert!(metrics.len() >= 10, "{metrics:?}");
-    for metric in metrics {
-        assert!(reference.contains(&format!("`{metric}`")), "{metric}");
+    for file in ["alerts.yaml", "dashboard.json"] {
+        let text = read(&repository().join("deploy/monitoring").join(file));
+        let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+        let metrics: Vec<&str> = words
+            .filter(|word| word.contains('_') && !word.starts_with("__") && *word != "label_values")
+            .collect();
+        assert!(metrics.len() >= 15, "{metrics:?}");
+        for metric in metrics {
+            assert!(reference.contains(&format!("`{metric}`")), "{file}: {metric}");
+        }
     }
+}
+
+#[test]
+fn the_monitoring_page_says_what_to_do_about_every_alert() {
+    let [alerts, page] =
+        ["deploy/monitoring/alerts.yaml", "docs/monitoring.md"].map(|file| read(&repository().join(file)));
+    let names: Vec<&str> = alerts.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();
+    let cells = page.lines().filter_map(|row| row.strip_prefix("| ")?.split(" | ").next());
+    let explained: Vec<&str> = cells.flat_map(|cell| cell.split(", ")).collect();
+    assert!(!names.is_empty() && names.iter().all(|name| explained.contains(name)), "{names:?}");
 }
 
 /// The first of the ports that `corelog cluster start -n 3` needs.
