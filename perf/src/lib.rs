@@ -11,6 +11,7 @@ pub mod beside;
 pub mod clock;
 pub mod cluster;
 pub mod compaction;
+pub mod console;
 pub mod end_to_end;
 pub mod endpoint;
 pub mod fetch;

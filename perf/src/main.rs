@@ -18,7 +18,7 @@ use perf::servers::{self, Server};
 use perf::sys::Cpus;
 use perf::transactions;
 use perf::work::{self, Shape, Work};
-use perf::{growth, idle, recovery, runtimes, scrape, security, share, tiered};
+use perf::{console, growth, idle, recovery, runtimes, scrape, security, share, tiered};
 
 const HELP: &str = "\
 perf headline [--quick] [--only ROW,...] [--render] [--servers bare,corelog,kafka] [--rounds N] [--seconds S]
@@ -71,6 +71,8 @@ perf runtimes [--quick] [--rounds N] [--seconds S] [--works LIST] [--binary FILE
         the works of side-by-side on the ring, on epoll and under glommio
 perf scrape [--rounds N] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
         what a scrape of 10,000 partitions costs a core, and what a client feels of it
+perf console [--rounds N] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
+        how long the web console's pages wait with 10,000 partitions and 1,000 groups, and what producers feel of them
 perf idle [--seconds S] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
         what 1,000 silent connections and the heartbeats of 200 groups cost
 perf growth [--rounds N] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
@@ -112,6 +114,7 @@ fn main() -> ExitCode {
             "security" => security(&options),
             "recovery" => recovery(&options),
             "scrape" => scrape(&options),
+            "console" => console(&options),
             "replicated" => replicated(&options),
             "failover" => failover(&options),
             "controllers" => controllers(&options),
@@ -432,6 +435,11 @@ fn recovery(options: &Options<'_>) -> io::Result<()> {
 fn scrape(options: &Options<'_>) -> io::Result<()> {
     let setup = options.setup()?;
     options.conclude(&setup, scrape::measure(&setup, options.number("--rounds")?.unwrap_or(40)))
+}
+
+fn console(options: &Options<'_>) -> io::Result<()> {
+    let setup = options.setup()?;
+    options.conclude(&setup, console::measure(&setup, options.number("--rounds")?.unwrap_or(2)))
 }
 
 fn idle(options: &Options<'_>) -> io::Result<()> {

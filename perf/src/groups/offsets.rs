@@ -117,12 +117,13 @@ pub fn find_coordinator(connection: &mut Connection) -> io::Result<()> {
 
 /// Commits every partition of a topic for so many groups.
 pub fn commit_all(connection: &mut Connection, topic: &Topic, groups: usize) -> io::Result<()> {
-    for number in 0..groups {
-        let group = held(number);
-        let request = request(&group, topic, 0, topic.partitions, number as i64);
-        check(&connection.call(&request, COMMIT_VERSION).map_err(io::Error::other)?)?;
-    }
-    Ok(())
+    (0..groups).try_for_each(|number| commit_topic(connection, &held(number), topic, number as i64))
+}
+
+/// Commits one offset for every partition of a topic.
+pub fn commit_topic(connection: &mut Connection, group: &str, topic: &Topic, offset: i64) -> io::Result<()> {
+    let request = request(group, topic, 0, topic.partitions, offset);
+    check(&connection.call(&request, COMMIT_VERSION).map_err(io::Error::other)?)
 }
 
 /// Waits until a group's coordinator says what [`commit_all`] has committed of the topic, or that there is nothing of an unknown group.
