@@ -11,7 +11,7 @@ pub fn ask(address: SocketAddr, method: &str, path: &str, body: &str) -> std::io
     let size = body.len();
     write!(
         stream,
-        "{method} {path} HTTP/1.1\r\nhost: it\r\nconnection: close\r\ncontent-length: {size}\r\n\r\n{body}"
+        "{method} {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\ncontent-length: {size}\r\n\r\n{body}"
     )?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer)?;

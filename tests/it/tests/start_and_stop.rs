@@ -106,13 +106,14 @@ fn a_directory_without_an_id_is_given_one() {
 #[test]
 fn development_mode_formats_its_folder_once_and_says_what_to_try() {
     let folder = Folder::new("develop");
-    let [broker, controller] = free_ports();
+    let [broker, controller, admin] = free_ports();
     let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{broker},CONTROLLER://127.0.0.1:{controller}");
     let quorum = format!("controller.quorum.bootstrap.servers=127.0.0.1:{controller}");
     let address = SocketAddr::from(([127, 0, 0, 1], broker));
     let start = || {
         let mut command = Command::new(binary());
         command.args(["--override", &listeners, "--override", &quorum]).current_dir(folder.path());
+        command.arg(format!("--override=corelog.admin.listener=127.0.0.1:{admin}"));
         Process::start(command.stdout(Stdio::piped()).stderr(Stdio::null()))
     };
     let serves_and_ends = |node: &mut Process| {
@@ -133,6 +134,9 @@ fn development_mode_formats_its_folder_once_and_says_what_to_try() {
     let mut said = BufReader::new(node.stdout.take().expect("it is piped"));
     let mut greeting = String::new();
     while !greeting.ends_with("Ctrl-C stops it.\n") && said.read_line(&mut greeting).is_ok_and(|n| n > 0) {}
+    assert!(greeting.contains(&format!("console      http://127.0.0.1:{admin}/console/\n")), "{greeting}");
+    let session = it::http::ask(([127, 0, 0, 1], admin).into(), "GET", "/console/api/session", "");
+    assert!(session.is_ok_and(|(_, body)| body.contains(r#""changesAllowed":true"#)));
     let cluster = serves_and_ends(&mut node);
     assert!(greeting.contains(&format!("listens on   127.0.0.1:{broker}")), "{greeting}");
     assert!(greeting.contains("data         data") && greeting.contains("uses         "), "{greeting}");

@@ -52,10 +52,11 @@ impl User {
     pub fn new(name: Option<String>, home: &Home, mut props: Props) -> Result<Self, Failure> {
         let bootstrap = &home.bootstrap;
         props.extend(CLIENT_CONFIGS.map(|(key, value)| (key.to_owned(), value.to_owned())));
-        let template = Cluster::new(bootstrap, false, props).map_err(|exception| {
+        let mut template = Cluster::new(bootstrap, false, props).map_err(|exception| {
             let cause = exception.cause.as_deref().unwrap_or(&exception).message();
             Failure::unavailable(format!("The console cannot connect to {bootstrap}: {cause}"))
         })?;
+        template.set_quiet();
         Ok(Self {
             name,
             home: home.clone(),

@@ -26,6 +26,9 @@ use std::time::Instant;
 const CONTROLLER_NOTICE: &str =
     "This node is only a controller. Topics, groups and the other nodes are in the console of any broker.";
 
+/// The keys by which the body of a change names what it changes.
+const TARGET_KEYS: [&str; 4] = ["group", "name", "topic", "broker"];
+
 /// What the console needs of the node that serves it.
 pub trait Node: Send + Sync {
     /// Serves a GET under `node/`. It may block.
@@ -298,16 +301,24 @@ impl Console {
         }))
     }
 
-    /// The broker's own log names this host as the client. The body is left out, since it may hold a record or a secret.
+    /// The broker's own log names this host as the client. Of the body only the target is logged: the rest may hold a secret.
     fn log_change(&self, job: &Job, failure: Option<&Failure>) {
         let user = job.session.as_ref().and_then(|it| it.user.name.as_deref()).unwrap_or("ANONYMOUS");
         let request = format!("{:?}", job.call.method).to_uppercase() + " " + &job.call.path.join("/");
+        let target = TARGET_KEYS.iter().find_map(|key| job.call.body.get(key));
+        let target =
+            target.map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned)).unwrap_or_default();
+        let [user, request, target] = [user, &request, &target].map(|text| format!("{text:.300}"));
         let result = failure.map_or("ok", |failure| failure.kind.code());
-        let (user, request) = (format!("{user:.200}"), format!("{request:.300}"));
-        let client = &job.peer.address;
         self.node.log(
             "console change",
-            &[("user", &user), ("client", client), ("request", &request), ("result", &result)],
+            &[
+                ("user", &user),
+                ("client", &job.peer.address),
+                ("request", &request),
+                ("target", &target),
+                ("result", &result),
+            ],
         );
     }
 }

@@ -34,6 +34,8 @@ fn a_secure_local_cluster_prints_commands_that_work_and_keeps_its_secrets_in_pri
             assert!(String::from_utf8_lossy(&done.stdout).contains(expected), "{command}: {done:?}");
         }
 
+        assert!(lines.contains(&format!("The web console is at https://127.0.0.1:{}/console/", port + 2)));
+
         let client = std::fs::read_to_string(dir.join("admin.properties")).unwrap();
         let password = client.rsplit('"').nth(1).unwrap();
         assert!(password.len() == 32 && !lines.concat().contains(password));
