@@ -14,12 +14,16 @@ const TARGET: &str = "x86_64-unknown-linux-gnu";
 /// Folders in which a crate bundles a C library.
 const BUNDLED: [&str; 2] = ["zstd", "aws-lc"];
 
+/// The console's libraries, each with a file `NAME.license.txt`.
+const VENDOR: &str = "tools/console/web/vendor";
+
 const HEAD: &str = "\
 # Third-party notices
 
 The `corelog` binary links the crates below, unmodified. The source of each is available from crates.io under its name and
 version. Where a crate offers a choice that includes the Apache License 2.0, we use it under that licence, whose text is in
-[LICENSE](LICENSE). The other licences and the crates' notices follow the table. `tests/tidy/notices.rs` generates this page.
+[LICENSE](LICENSE). The other licences and the crates' notices follow the table, and then those of the scripts that the web
+console embeds. `tests/tidy/notices.rs` generates this page.
 
 | Crate | Version | Licence |
 |---|---|---|
@@ -70,7 +74,19 @@ fn page() -> String {
     for (names, text) in sections {
         write!(page, "\n## {}\n\n````text\n{text}\n````\n", names.join(", ")).expect("a string grows");
     }
-    page
+    page + &script_notices()
+}
+
+fn script_notices() -> String {
+    let files = std::fs::read_dir(root().join(VENDOR)).expect("the console has libraries").flatten();
+    let names =
+        files.filter_map(|file| Some(file.file_name().to_str()?.strip_suffix(".license.txt")?.to_owned()));
+    let section = |name: String| {
+        let text = std::fs::read_to_string(root().join(format!("{VENDOR}/{name}.license.txt")))
+            .expect("it was listed");
+        format!("\n## {name}, in the web console\n\n````text\n{}\n````\n", text.trim().replace('\r', ""))
+    };
+    names.collect::<BTreeSet<_>>().into_iter().map(section).collect()
 }
 
 fn notice_files(folder: &Path, licence: &str) -> Vec<PathBuf> {
