@@ -76,6 +76,16 @@ impl ColdMemory {
         }
     }
 
+    /// How much one response may read from remote storage: a quarter of the free budget, so that concurrent fetches share it and a
+    /// slow store leaves some to local reads. A remote read cannot continue in pieces, so it gets a whole piece until twice the
+    /// budget is in use.
+    #[must_use]
+    pub fn remote_share(&self) -> u64 {
+        let held = self.held_by_node.load(Ordering::Relaxed);
+        let least = if held < 2 * self.most { PIECE_SIZE } else { PIECE_SIZE_MIN };
+        (self.most.saturating_sub(held) / 4).max(least.into())
+    }
+
     /// So much was asked for.
     pub fn take(&mut self, bytes: u32) {
         self.held += u64::from(bytes);
@@ -291,5 +301,18 @@ mod tests {
         assert_eq!((other.piece(0), other.piece(1)), (PIECE_SIZE_MIN, 0));
         busy.give(512 << 20);
         assert_eq!(fill(&mut other), 512 << 20);
+    }
+
+    #[test]
+    fn remote_fetches_share_the_budget_and_shrink_only_far_beyond_it() {
+        let mut memory = ColdMemory::new(Arc::default(), 4 << 30, 1);
+        let mut fetch = || {
+            let share = memory.remote_share();
+            memory.take(share as u32);
+            (share >> 10, memory.piece(1) == PIECE_SIZE)
+        };
+        let shares = Vec::from_iter((0..300).map(|_| fetch()));
+        assert_eq!(shares[..3], [(16 << 10, true), (12 << 10, true), (9 << 10, true)]);
+        assert_eq!([shares[9], shares[200], shares[299]], [(1230, true), (256, false), (16, false)]);
     }
 }
