@@ -1,11 +1,11 @@
-//! What a broker asks of the remote store (KIP-405), and what it gets back.
+//! A broker's requests to the remote store (KIP-405), and their responses.
 //!
 //! Only data: `objects` performs these requests on real stores, and the simulator on its own. Index look-ups, CRC checks, retries,
 //! caching and the node's copy and fetch quotas are all on the store's side, which also logs why a request failed.
 //!
 //! Invariants:
 //! - Every request completes exactly once. Requests complete in any order.
-//! - Records in a response are whole batches whose CRCs fit and whose offsets rise within the segment's bounds.
+//! - Records in a response are whole batches whose CRCs match and whose offsets rise within the segment's bounds.
 
 use std::sync::Arc;
 
@@ -60,7 +60,7 @@ pub struct SegmentCopy {
     pub producer_snapshot: IndexSource,
     /// `leader-epoch-checkpoint`, from the log's start to the segment's end.
     pub leader_epochs: Bytes,
-    /// Empty if no abort marker lies in the segment.
+    /// Empty if no abort marker is in the segment.
     pub txn_index: Bytes,
 }
 
@@ -111,27 +111,27 @@ pub enum StoreResponse {
     Deleted,
     /// Empty for a transaction index that does not exist.
     Index(Bytes),
-    /// `next` is the offset after the last batch. Without batches it is the offset at which to go on, beyond the segment if no
+    /// `next` is the offset after the last batch. Without batches it is the offset at which to continue, beyond the segment if no
     /// batch of it ends at or after the requested offset.
     Records {
         batches: Bytes,
         next: Offset,
     },
     Found(Option<(Offset, Timestamp, LeaderEpoch)>),
-    /// The transactions whose abort markers lie in the segment, in the order of the markers.
+    /// The transactions whose abort markers are in the segment, in the order of the markers.
     Aborted(Arc<[AbortedTxn]>),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum StoreError {
-    /// The store is down, slow, throttling or denying access, and the retries are used up. Try again later; a client gets an error
+    /// The store is down, slow, throttling or denying access, and the retries are used up. The caller retries later; a client gets an error
     /// that it retries.
     Unavailable,
     /// The fetch quota is used up, or too many requests are pending. No fault: a fetch gets no records for the partition.
     Throttled,
     /// An object does not exist. The caller checks whether the segment was deleted in the meantime.
     NotFound,
-    /// An object is damaged, or cannot be decrypted. A retry does not help.
+    /// An object is corrupt, or cannot be decrypted. A retry does not help.
     Corrupt,
     /// A local file of the copy cannot be read, or the copy was cancelled. The caller plans it again.
     Abandoned,

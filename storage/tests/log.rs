@@ -8,6 +8,7 @@ use protocol::{LeaderEpoch, Offset, Timestamp};
 use storage::batch::BatchInfo;
 use storage::checker::Checker;
 use storage::file::read_full;
+use storage::jobs::copy::{CheckResult, SegmentCheck};
 use storage::jobs::dir::create_partition;
 use storage::jobs::open::open_log;
 use storage::jobs::perform::run_lookup;
@@ -15,7 +16,7 @@ use storage::jobs::truncate::truncate_log;
 use storage::log::{Deleted, TimeAnswer};
 use storage::lookup::Outcome;
 use storage::producers::Origin;
-use storage::{Disk, Located, Log, LogConfig};
+use storage::{Disk, Located, Log, LogConfig, OpenMode, names};
 use support::mem::MemDisk;
 use support::{append, batch, close, list, log_of, now, options, perform, read, read_all};
 
@@ -436,7 +437,7 @@ fn a_follower_truncates_behind_damage_too() {
         let size = log.size_bytes() / 10;
         log.segments().next().expect("it has one");
         let path = Path::new("/data/t-0/00000000000000000000.log");
-        disk.open(path, storage::OpenMode::Write).unwrap().write_at(&[0xff; 30], damaged * size).unwrap();
+        disk.open(path, OpenMode::Write).unwrap().write_at(&[0xff; 30], damaged * size).unwrap();
         let rules = options(&config, true, log.end());
         let (loaded, _) = truncate_log(&disk, Path::new("/data/t-0"), Offset(18), &rules).unwrap();
         assert_eq!(loaded.end, Offset(end), "damage in batch {damaged}");
@@ -662,10 +663,10 @@ fn sound_batches_behind_a_hole_that_spans_two_segments_are_kept() {
         append(&mut log, &disk, 1000, &mut batch(5, 100, 1000)).unwrap();
     }
     let second = log.active_base();
-    let path = |base: Offset| storage::names::segment_path(Path::new("/data/t-0"), base, ".log");
-    let first = disk.open(&path(Offset(0)), storage::OpenMode::Write).unwrap();
+    let path = |base: Offset| names::segment_path(Path::new("/data/t-0"), base, ".log");
+    let first = disk.open(&path(Offset(0)), OpenMode::Write).unwrap();
     first.set_len(first.len().unwrap() - 10).unwrap();
-    disk.open(&path(second), storage::OpenMode::Write).unwrap().write_at(&[0; 100], 0).unwrap();
+    disk.open(&path(second), OpenMode::Write).unwrap().write_at(&[0; 100], 0).unwrap();
     let rules = storage::jobs::open::OpenRules {
         holes_above_recovery_point: true,
         ..options(&config, false, Offset(0))
@@ -688,10 +689,35 @@ fn a_segment_that_was_never_synced_may_be_torn_between_two_batches() {
         if is_synced {
             perform(&mut log, &disk).unwrap();
         }
-        let first =
-            disk.open(&storage::names::segment_path(dir, Offset(0), ".log"), storage::OpenMode::Write);
+        let first = disk.open(&names::segment_path(dir, Offset(0), ".log"), OpenMode::Write);
         first.unwrap().set_len(batch(5, 100, 1000).len() as u64).unwrap();
         let (loaded, _) = open_log(&disk, dir, &options(&config, false, Offset(0))).unwrap();
         assert_eq!((loaded.end, loaded.holes.len()), if is_synced { (log.end(), 1) } else { (Offset(5), 0) });
     }
+}
+
+#[test]
+fn the_check_before_a_copy_finds_a_corrupt_batch_in_any_slice() {
+    let (disk, config) = (MemDisk::default(), small());
+    let mut log = fresh(&disk, &config);
+    for _ in 0..30 {
+        append(&mut log, &disk, 1000, &mut batch(1, 100, 1000)).unwrap();
+        perform(&mut log, &disk).unwrap();
+    }
+    log.on_high_watermark(log.end());
+    let closed = log.closed_segment(Offset(0)).unwrap();
+    let check = || {
+        let mut check = SegmentCheck::new(&closed);
+        loop {
+            match check.run(&disk, 1_000).unwrap() {
+                CheckResult::Paused(paused) => check = paused,
+                CheckResult::Intact => return None,
+                CheckResult::Corrupt(at) => return Some(at.from),
+            }
+        }
+    };
+    assert_eq!(check(), None);
+    let file = disk.open(&names::segment_path(log.dir(), closed.base, names::LOG), OpenMode::Write).unwrap();
+    file.write_at(b"?", u64::from(closed.size_bytes) - 2).unwrap();
+    assert_eq!(check(), Some(closed.end.plus(-1)));
 }

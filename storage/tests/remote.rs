@@ -1,11 +1,14 @@
 //! The index of remote segments, the records that build it, and remote retention.
 
-use protocol::{LeaderEpoch, Offset, PartitionIndex, Rng, Timestamp, Uuid};
+use protocol::{LeaderEpoch, Mono, Now, Offset, PartitionIndex, Rng, Timestamp, Uuid};
+use storage::config::Tiering;
 use storage::epochs::{EpochStart, Epochs};
+use storage::log::RestoredEpochs;
 use storage::remote::SegmentState::{CopyFinished, DeleteFinished, DeleteStarted};
 use storage::remote::records::{Change, SegmentRecord, metadata_partition};
 use storage::remote::retention::{Lineage, SLICE_COUNT, Walked};
 use storage::remote::{RemoteLog, RemoteSegment, SegmentState};
+use storage::{Loaded, Log, LogConfig};
 
 fn id(number: u128) -> Uuid {
     Uuid(number.to_be_bytes())
@@ -76,6 +79,16 @@ fn start_by_size(
             Walked::Paused(paused) => (walk, slices) = (paused, slices + 1),
         }
     }
+}
+
+/// An empty local log at `local_start` that has lost its leader epochs.
+fn offloaded(local_start: i64) -> Log {
+    let tiering = Tiering { is_copying: true, local_retention_ms: -1, local_retention_bytes: -1 };
+    let config = LogConfig { tiering: Some(tiering), ..LogConfig::default() };
+    let now = Now { mono: Mono(0), wall: Timestamp(0) };
+    let mut loaded = Loaded::empty("/data/t-0".into(), Offset(local_start), &config, now.wall);
+    loaded.log_start = Offset::ZERO;
+    Log::new(loaded, config, now, Rng::new(1))
 }
 
 #[test]
@@ -225,6 +238,56 @@ fn a_long_log_is_sized_in_slices() {
         log.apply(update(offset as u128, CopyFinished));
     }
     assert_eq!(start_by_size(lineage(&known, 0, count), &log, &[], 10 * (count as u64 - 5)), (5, 3));
+}
+
+#[test]
+fn lost_epochs_are_restored_in_slices() {
+    let mut remote = RemoteLog::default();
+    for offset in 0..1_200 {
+        remote.apply(Change::Add(segment(offset as u128, offset, &[(offset as i32 / 500, offset)])));
+        remote.apply(update(offset as u128, CopyFinished));
+    }
+    let mut log = offloaded(1_200);
+    assert_eq!(
+        [(); 4].map(|()| log.restore_remote_epochs(&remote)),
+        [RestoredEpochs::Partly, RestoredEpochs::Partly, RestoredEpochs::Fully, RestoredEpochs::Unchanged]
+    );
+    assert_eq!(log.epochs().entries(), epochs(&[(0, 0), (1, 500), (2, 1_000)]).entries());
+}
+
+/// Any client with access may write to the metadata topic.
+#[test]
+fn records_with_extreme_values_cause_no_panic() {
+    let (mut rng, mut applied_count) = (Rng::new(1), 0);
+    for _ in 0..300 {
+        let mut remote = copied(&[(99, &[(0, 0)])]);
+        let mut value = || [i64::MIN, -1, 0, 1, 99, 100, 150, i64::MAX - 1, i64::MAX][rng.below(9) as usize];
+        for number in 1..8 {
+            let starts = Vec::from_iter((0..value().rem_euclid(4)).map(|_| EpochStart {
+                epoch: LeaderEpoch(value().clamp(i32::MIN.into(), i32::MAX.into()) as i32),
+                start: Offset(value()),
+            }));
+            let (base, last, time) = (Offset(value()), Offset(value()), Timestamp(value()));
+            let change =
+                Change::Add(RemoteSegment::new(id(number), base, last, value() as u32, time, true, starts));
+            let record =
+                SegmentRecord { topic: "t".into(), topic_id: id(9), partition: PartitionIndex(0), change };
+            if let Ok(Some(record)) = SegmentRecord::decode(&record.encode(1, time)) {
+                remote.apply(record.change);
+                remote.apply(update(number, CopyFinished));
+                applied_count += 1;
+            }
+        }
+        let mut log = offloaded(200);
+        log.restore_remote_epochs(&remote);
+        assert!(log.first_stored(&remote) <= Offset(200));
+        assert!(log.remote_spans(&remote, Offset::ZERO).count() < 100);
+        let lineage = lineage(log.epochs(), 0, 200);
+        assert!(lineage.start_by_time(&remote, Timestamp(1_000)) <= Offset(200));
+        assert!(start_by_size(lineage, &remote, &[], 10).0 <= 200);
+        assert!(lineage.expired(&remote).chain(lineage.unfinished(&remote)).count() <= 8);
+    }
+    assert!(applied_count > 300);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Prepares the copy of a closed segment to the remote store.
+//! Prepares the copy of a closed segment to the remote store: checks its batches, and gathers its files.
 //!
 //! The copy includes the producer snapshot at the segment's end. A roll writes it, but a crash, a full disk or an earlier compaction may
 //! have left none. It is then rebuilt in memory from the newest earlier snapshot and the batch headers after that.
@@ -9,12 +9,62 @@ use protocol::{Offset, Timestamp};
 
 use super::open::Files;
 use super::recover::{Noted, walk_headers};
-use crate::file::Disk;
+use crate::checker::{Checker, Unsound};
+use crate::file::{Disk, FileRef, read_full};
 use crate::log::{ClosedSegment, LoadedSegment};
 use crate::producers::Producers;
 use crate::segment::Tip;
 use crate::store::{IndexSource, SegmentCopy, StoredSegment};
 use crate::{names, snapshot};
+
+const READ_BYTES: u32 = 256 << 10;
+
+/// A check of all batches of a closed segment, which may take several jobs.
+pub struct SegmentCheck {
+    log: FileRef,
+    size_bytes: u32,
+    /// Of the next read.
+    position: u32,
+    checker: Checker,
+}
+
+pub enum CheckResult {
+    Intact,
+    Corrupt(Unsound),
+    Paused(Box<SegmentCheck>),
+}
+
+impl SegmentCheck {
+    #[must_use]
+    pub fn new(closed: &ClosedSegment) -> Box<Self> {
+        let checker = Checker::new(0, closed.base, closed.end);
+        Box::new(Self { log: closed.log.clone(), size_bytes: closed.size_bytes, position: 0, checker })
+    }
+
+    /// Reads at most `bytes_max` more.
+    pub fn run(mut self: Box<Self>, disk: &dyn Disk, bytes_max: u32) -> io::Result<CheckResult> {
+        let end = self.size_bytes.min(self.position.saturating_add(bytes_max));
+        let mut buffer = vec![0; READ_BYTES.min(end - self.position) as usize];
+        while self.position < end {
+            let piece = &mut buffer[..READ_BYTES.min(end - self.position) as usize];
+            let len = read_full(self.log.get(disk)?, piece, self.position.into())?;
+            if let Err(unsound) = self.checker.take(&piece[..len]) {
+                return Ok(CheckResult::Corrupt(unsound));
+            }
+            if len < piece.len() {
+                return Ok(CheckResult::Corrupt(self.checker.here()));
+            }
+            self.position += len as u32;
+        }
+        Ok(if end < self.size_bytes {
+            CheckResult::Paused(self)
+        } else if self.checker.position() < u64::from(end) {
+            CheckResult::Corrupt(self.checker.here())
+        } else {
+            CheckResult::Intact
+        })
+    }
+}
 
 /// Changes no file. After an error the copy is planned again.
 pub fn prepare(disk: &dyn Disk, closed: ClosedSegment, segment: StoredSegment) -> io::Result<SegmentCopy> {

@@ -53,7 +53,7 @@ impl Log {
         deleted
     }
 
-    /// Local retention: gives up the segments that are due and have a finished copy. An active segment that is due is rolled, so that
+    /// Local retention: deletes the segments that are due and have a finished copy. An active segment that is due is rolled, so that
     /// it can be copied.
     pub fn delete_copied_segments(&mut self, now: Now, remote: &RemoteLog) -> Deleted {
         let Some(tiering) = self.config.tiering.filter(|it| it.is_copying) else { return Deleted::default() };
@@ -64,7 +64,7 @@ impl Log {
         }
     }
 
-    fn is_copying(&self) -> bool {
+    pub(super) fn is_copying(&self) -> bool {
         self.config.tiering.is_some_and(|tiering| tiering.is_copying)
     }
 

@@ -37,7 +37,7 @@ use crate::work::Work;
 pub use append::{AppendError, Placement, TakeBack};
 pub use keep::{AboveHighWatermark, Deleted};
 pub use read::{Located, ReadError, ReadRange, TimeAnswer, UpperBound};
-pub use tiered::{ClosedSegment, RemoteSpan};
+pub use tiered::{ClosedSegment, RemoteSpan, RestoredEpochs};
 
 /// Part of a log that cannot be read: a gap where acknowledged records were.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

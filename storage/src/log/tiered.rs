@@ -13,9 +13,12 @@ use super::Log;
 use crate::epochs::EpochStart;
 use crate::file::FileRef;
 use crate::remote::{RemoteLog, RemoteSegment};
-use crate::segment::Stage;
+use crate::segment::{SegmentId, Stage};
 use crate::store::IndexSource;
 use crate::txn_index::AbortedTxn;
+
+/// Remote segments whose leader epochs one call restores.
+const RESTORE_COUNT_MAX: usize = 512;
 
 /// A segment that can be copied. `jobs::copy::prepare` turns it into the store's request.
 #[derive(Clone, Debug)]
@@ -31,6 +34,7 @@ pub struct ClosedSegment {
     /// Kafka's `SegmentLeaderEpochs`. Never empty.
     pub epochs: Vec<EpochStart>,
     pub is_txn_index_empty: bool,
+    pub file: SegmentId,
     pub(crate) dir: PathBuf,
     pub(crate) log: FileRef,
     pub(crate) offset_index: IndexSource,
@@ -48,6 +52,15 @@ pub struct RemoteSpan<'a> {
     pub end: Offset,
 }
 
+/// The result of [`Log::restore_remote_epochs`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum RestoredEpochs {
+    Unchanged,
+    /// The next call restores earlier ones.
+    Partly,
+    Fully,
+}
+
 impl Log {
     /// The first offset on this node's disk that is served. Above the log start only in a tiered log.
     #[must_use]
@@ -55,11 +68,10 @@ impl Log {
         self.log_start.max(self.segments[0].base)
     }
 
-    /// The first segment with records that ends after `from` and after the log start, if it is rolled and durable, and ends at or below
-    /// the last stable offset.
+    /// The first segment that ends after `from` and after the log start, if it is rolled and durable, and ends at or below the last
+    /// stable offset. One that compaction has emptied is copied too, so that the remote tier has no gap.
     pub fn closed_segment(&mut self, from: Offset) -> Option<ClosedSegment> {
-        let first = self.segment_index(from.max(self.log_start)).unwrap_or(0);
-        let at = (first..self.segments.len()).find(|at| self.segments[*at].written.size > 0)?;
+        let at = self.segment_index(from.max(self.log_start)).unwrap_or(0);
         let (base, end) = (self.segments[at].base, self.segments.get(at + 1)?.base);
         let is_busy = self.is_held || self.is_replacing || self.segments[at].stage != Stage::Finished;
         if is_busy || end > self.last_stable_offset() {
@@ -85,6 +97,7 @@ impl Log {
             bytes_after,
             epochs: epochs.entries().to_vec(),
             is_txn_index_empty: segment.aborted.is_empty(),
+            file: segment.id(),
             dir: self.dir.clone(),
             log: segment.log.clone(),
             offset_index: index(segment.index_file(), segment.written.index_entries * 8),
@@ -126,11 +139,11 @@ impl Log {
     }
 
     /// If `leader-epoch-checkpoint` was lost, the local batches give only the later epochs. Takes the earlier ones from the remote
-    /// segments, which would otherwise be unreadable and be deleted (KAFKA-15351). Returns whether it has added any.
-    pub fn restore_remote_epochs(&mut self, remote: &RemoteLog) -> bool {
+    /// segments, which would otherwise be unreadable and be deleted (KAFKA-15351).
+    pub fn restore_remote_epochs(&mut self, remote: &RemoteLog) -> RestoredEpochs {
         let unknown = EpochStart { epoch: LeaderEpoch(i32::MAX), start: self.local_start() };
         let mut first = self.epochs.entries().first().copied().unwrap_or(unknown);
-        let mut earlier: Vec<EpochStart> = Vec::new();
+        let mut restored_count = 0;
         while first.start > self.log_start {
             let offset = first.start.plus(-1);
             let segments = remote.finished_from(offset).take_while(|segment| segment.base <= offset);
@@ -138,12 +151,26 @@ impl Log {
             let Some(entry) = entries.filter(|it| it.epoch <= first.epoch).max_by_key(|it| it.epoch) else {
                 break;
             };
+            if restored_count == RESTORE_COUNT_MAX {
+                return RestoredEpochs::Partly;
+            }
             first = EpochStart { start: entry.start.max(self.log_start), ..entry };
-            earlier.pop_if(|later| later.epoch == first.epoch);
-            earlier.push(first);
+            self.epochs.prepend(first);
+            restored_count += 1;
         }
-        earlier.iter().for_each(|entry| self.epochs.prepend(*entry));
-        !earlier.is_empty()
+        if restored_count == 0 { RestoredEpochs::Unchanged } else { RestoredEpochs::Fully }
+    }
+
+    /// Remote segments are found by leader epoch, and message formats 0 and 1, or a gap that compaction has left, have none. So a
+    /// leader that copies counts local offsets before its first epoch to that epoch; followers restore it from the copies. It waits
+    /// until the epoch has a committed record, so that every replica has that epoch. Returns whether the epochs have changed.
+    pub fn maybe_extend_first_epoch(&mut self) -> bool {
+        let (start, Some(&first)) = (self.local_start(), self.epochs.entries().first()) else { return false };
+        let is_due = self.is_copying() && start < first.start && first.start < self.high_watermark;
+        if is_due {
+            self.epochs.prepend(EpochStart { start, ..first });
+        }
+        is_due
     }
 
     /// The first offset that either tier may still have. It is above the log start if this replica has missed a deletion by an

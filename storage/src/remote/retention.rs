@@ -52,7 +52,7 @@ impl Lineage<'_> {
         expired.fold(self.log_start, |start, segment| start.max(segment.last.plus(1)))
     }
 
-    /// Starts with the local segments, given as base offset and size, that lie wholly behind the last copied offset.
+    /// Starts with the local segments, given as base offset and size, that start after the last copied offset.
     #[must_use]
     pub fn begin_size_walk(
         &self,

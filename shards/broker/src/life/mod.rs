@@ -97,6 +97,8 @@ pub struct Lifecycle {
     rejected_since: Option<Mono>,
     /// See `quorum/stall.rs`.
     is_metadata_stalled: bool,
+    /// When a heartbeat response last showed the broker unfenced. Set only with tiered storage.
+    unfenced_at: Option<Mono>,
     assignments: Assignments,
 }
 
@@ -125,6 +127,7 @@ impl Lifecycle {
             silent_from: Mono::NEVER,
             rejected_since: None,
             is_metadata_stalled: false,
+            unfenced_at: None,
         }
     }
 
@@ -392,6 +395,13 @@ impl Lifecycle {
             self.await_report(now);
         }
         self.extend_session(now);
+        // A broker that reaches the controller again may not have fetched the metadata log yet. By its next heartbeat it has.
+        if self.identity.config.remote_log.is_some()
+            && !(response.is_fenced || self.is_metadata_stalled)
+            && let Some(at) = self.unfenced_at.replace(now.mono)
+        {
+            (0..self.identity.shards).for_each(|core| node.send(CoreId(core), Mesh::MetadataCurrent(at)));
+        }
         // Its first clients are to find it in the metadata.
         let is_listed = node.image.brokers.get(&self.identity.id).is_some_and(|broker| !broker.fenced);
         match self.state {

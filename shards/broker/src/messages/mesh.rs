@@ -9,7 +9,7 @@ use std::sync::Arc;
 use metadata::delta::Delta;
 use metadata::image::Image;
 use protocol::client::add_partitions_to_txn::AddPartitionsToTxnTransaction;
-use protocol::{BrokerEpoch, BrokerId, Offset};
+use protocol::{BrokerEpoch, BrokerId, Mono, Offset};
 use storage::lookup::Outcome;
 
 use super::checkpoint::CheckpointEntries;
@@ -81,6 +81,8 @@ pub enum Mesh {
     },
     /// To every shard: the controller has registered this broker.
     BrokerRegistered(BrokerEpoch),
+    /// To every shard, after a heartbeat: the new `Node::metadata_current_at`.
+    MetadataCurrent(Mono),
     /// To shard 0: whether the node is unable to follow the metadata log. While it is, the broker asks to be fenced.
     MetadataStalled(bool),
     /// The controlled shutdown is complete: close the logs.

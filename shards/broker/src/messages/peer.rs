@@ -15,7 +15,7 @@ pub enum Peer {
     Controller,
     /// An unfenced broker.
     Broker(BrokerId),
-    /// The same, as a client of `__remote_log_metadata`.
+    /// An unfenced broker, as a client of `__remote_log_metadata`.
     RemoteLogMetadata(BrokerId),
     /// A given controller, for Raft messages.
     Voter(Arc<Address>),

@@ -1,18 +1,20 @@
 //! The results of tiered storage's jobs.
 
 use protocol::{Offset, PartitionIndex};
+use storage::jobs::copy::CheckResult;
 use storage::remote::records::SegmentRecord;
 use storage::store::SegmentCopy;
 
 use super::io::IoResult;
 
 pub enum TieredJobResult {
+    Checked(IoResult<CheckResult>),
     /// The files and indexes of a segment are ready to be copied.
     Prepared(IoResult<SegmentCopy>),
     Decoded(Vec<MetadataChunk>),
 }
 
-/// What one fetch has brought of one partition of `__remote_log_metadata`.
+/// The records that one fetch has returned for one partition of `__remote_log_metadata`.
 pub struct MetadataChunk {
     pub partition: PartitionIndex,
     pub records: Vec<(Offset, SegmentRecord<'static>)>,

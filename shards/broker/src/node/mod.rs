@@ -36,7 +36,7 @@ use metadata::image::Image;
 use metadata::records::{Resource, ResourceKind};
 use protocol::compress::Compression;
 use protocol::records::ValidateRules;
-use protocol::{BrokerEpoch, BrokerId, Map, Offset, PartitionIndex, Rng, Timestamp, Uuid};
+use protocol::{BrokerEpoch, BrokerId, Map, Mono, Offset, PartitionIndex, Rng, Timestamp, Uuid};
 use storage::LogConfig;
 use storage::checkpoint::PartitionOffset;
 use storage::jobs::boot::BootNote;
@@ -290,6 +290,8 @@ pub struct Node {
     pub audit: audit::Audit,
     /// The last offset of the metadata log in `image`.
     pub metadata_offset: Offset,
+    /// `image` is taken to have everything that was committed before this time. Set only with tiered storage.
+    pub metadata_current_at: Option<Mono>,
     /// The offset at which features last changed.
     pub features_offset: Offset,
     /// The offset at which subscriptions to clients' metrics last changed.
@@ -345,6 +347,7 @@ impl Node {
                 identity.config.quotas.clone(),
             ),
             timers: Wheel::default(),
+            metadata_current_at: None,
             selects_by_rack: layers
                 .settings
                 .read::<Option<String>>("replica.selector.class")

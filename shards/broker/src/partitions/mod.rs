@@ -18,7 +18,7 @@ mod page_cache;
 pub mod partition;
 pub mod reads;
 pub mod records;
-mod remote;
+pub mod remote;
 pub mod replication;
 mod report;
 pub mod search;

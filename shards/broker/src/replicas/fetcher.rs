@@ -2,8 +2,8 @@
 //!
 //! The next fetch leaves when what the last one brought is written, since it acknowledges that. A partition that cannot go on (an error, a
 //! truncation, a throttle, a slow disk) leaves the session until it can, and holds up no other. Where the leader says that an offset is
-//! out of range, it is asked between two fetches where its log begins, and then where it ends. Where it says that the offset has
-//! moved to tiered storage, it is asked where its local log begins, and then for the leader epoch of the record before that.
+//! out of range, it is asked between two fetches where its log begins, and then where it ends. After OFFSET_MOVED_TO_TIERED_STORAGE
+//! the fetcher requests the leader's local log start offset, and then the leader epoch of the record before it.
 //!
 //! A round costs what has changed in it; only a new session names every partition.
 
@@ -315,7 +315,7 @@ impl Fetcher {
         }
         for (key, (position, wanted)) in asked {
             let Turn { partitions, node, effects, .. } = turn;
-            // What is to be asked for next, if anything.
+            // The offset to request next, if any.
             let next = match (offsets.get(&(key.topic, key.partition.0)).copied(), wanted) {
                 (Some((start, _)), Wanted::Start)
                     if start > position.offset && partitions.starts_at_last_tiered(node, key) =>
@@ -398,7 +398,7 @@ impl Fetcher {
         }
     }
 
-    /// Has a partition restart from the remote tier. It backs off in any case, since that may still fail; a new offset ends the backoff.
+    /// Restarts a partition from the remote tier. It backs off in any case, since that may still fail; a new offset ends the backoff.
     fn restore(&mut self, turn: &mut Turn<'_>, key: PartitionKey, asked: &Position, boundary: TierBoundary) {
         let error = match turn.partitions.on_tier_boundary(turn.node, key, asked, boundary, turn.effects) {
             Ok(()) => ErrorCode::None,

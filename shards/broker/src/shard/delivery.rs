@@ -248,6 +248,7 @@ impl Shard {
             Mesh::PreferLogDirs(wanted) => self.partitions.prefer(&wanted),
             Mesh::CheckpointRequest(entries) => self.dirs.merge(&mut self.node, *entries, effects),
             Mesh::BrokerRegistered(epoch) => self.node.broker_epoch = epoch,
+            Mesh::MetadataCurrent(at) => self.node.metadata_current_at = Some(at),
             Mesh::CloseLogs => self.partitions.close_all(now, &mut self.node, effects),
             Mesh::CloseDirs(epoch) => self.dirs.close(&mut self.node, epoch, effects),
             Mesh::LogsClosed => {

@@ -1,6 +1,6 @@
 //! Reads the partitions of `__remote_log_metadata` that this shard's tiered partitions map to, into their indexes.
 //!
-//! Another broker has one Fetch of a shard at a time, for all the partitions that it leads; the next leaves when a job has decoded
+//! A shard has one Fetch in flight to each other broker, for all the partitions that it leads. The next is sent when a job has decoded
 //! the response and its records are applied. A partition that this broker leads is read from its files.
 //!
 //! Invariant: a shard holds at most [`FETCH_BYTES_MAX`], or one batch, for each other broker and each partition led here.
@@ -41,7 +41,7 @@ const FETCH_WAIT_MS: i32 = 500;
 const SHORT_FETCH_WAIT_MS: i32 = 10;
 const BACKOFF_MS_MIN: i64 = 20;
 const BACKOFF_MS_MAX: i64 = 2_000;
-/// So many failures in a row are more than a change of leader, and are logged.
+/// A change of leader causes fewer consecutive failures than this, which are logged.
 const LASTING_FAILURES_COUNT: u32 = 10;
 
 #[derive(Default)]
@@ -51,7 +51,7 @@ pub struct Consumer {
     /// The fetch of each other broker, until its records are applied.
     fetches: Map<BrokerId, Token>,
     /// A cursor may have something to do.
-    is_stirred: bool,
+    is_dirty: bool,
     retry_at: Option<Mono>,
 }
 
@@ -59,11 +59,17 @@ impl Consumer {
     pub fn add(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
         turn.partitions.remote_logs.insert(key, Default::default());
         self.cursors.entry(topic::partition_of(turn.node, key)).or_default().add(key);
-        self.is_stirred = true;
+        self.is_dirty = true;
     }
 
     pub fn remove(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
-        turn.partitions.remote_logs.remove(&key);
+        if let Some(index) = turn.partitions.remote_logs.remove(&key).filter(|index| !index.is_empty()) {
+            // Freeing a million segments would stall the shard.
+            turn.effects.job(JobQueue::Compute, move |_| {
+                drop(index);
+                JobResult::Untracked
+            });
+        }
         let partition = topic::partition_of(turn.node, key);
         let Some(cursor) = self.cursors.get_mut(&partition) else { return };
         cursor.remove(key);
@@ -79,7 +85,7 @@ impl Consumer {
             .is_some_and(|cursor| cursor.has_applied(key, offset))
     }
 
-    /// The topic has come, gone, or has other leaders.
+    /// The topic was created or deleted, or its leaders have changed.
     pub fn on_topic_changed(&mut self, turn: &mut Turn<'_>) {
         let found = turn.node.topic_named(METADATA_TOPIC).map(|topic| (topic.id, topic.partitions));
         let configured = topic::partitions_count(turn.node);
@@ -97,13 +103,13 @@ impl Consumer {
             let fields = || vec![("partitions", count.to_string()), ("configured", configured.to_string())];
             turn.node.log_limiter.log(turn.now.mono, turn.effects, Level::Error, message, fields);
         }
-        (self.topic_id, self.is_stirred) = (topic_id, true);
+        (self.topic_id, self.is_dirty) = (topic_id, true);
     }
 
     /// Sends the requests that are due. Returns when to be called again.
     pub fn advance(&mut self, turn: &mut Turn<'_>) -> Option<Mono> {
         let now = turn.now.mono;
-        if !std::mem::take(&mut self.is_stirred) && self.retry_at.is_none_or(|at| now < at) {
+        if !std::mem::take(&mut self.is_dirty) && self.retry_at.is_none_or(|at| now < at) {
             return self.retry_at;
         }
         self.retry_at = None;
@@ -162,11 +168,11 @@ impl Consumer {
     pub fn on_watch_fired(&mut self, token: Token) {
         for cursor in self.cursors.values_mut().filter(|cursor| cursor.activity == Activity::Watching(token))
         {
-            (cursor.activity, self.is_stirred) = (Activity::Idle, true);
+            (cursor.activity, self.is_dirty) = (Activity::Idle, true);
         }
     }
 
-    /// From a partition that this broker leads.
+    /// A partition that this broker leads has responded.
     pub fn on_response(&mut self, turn: &mut Turn<'_>, token: Token, response: ShardResponse) {
         let Some(partition) = self.awaiting(token).next() else { return };
         match response {
@@ -182,7 +188,7 @@ impl Consumer {
                     Some(range) => read_here(turn, token, partition, cursor.next, range),
                     None if result.readiness == Readiness::Watching => {
                         (cursor.activity, cursor.failures_count) = (Activity::Watching(token), 0);
-                        self.is_stirred |= cursor.wants_pass();
+                        self.is_dirty |= cursor.wants_pass();
                     }
                     None => self.fail(turn, partition, ErrorCode::OffsetNotAvailable),
                 }
@@ -245,7 +251,7 @@ impl Consumer {
         match (result, self.cursors.get_mut(&partition)) {
             (Ok(offset), Some(cursor)) if offset >= Offset::ZERO => {
                 cursor.on_offset(offset, &mut turn.partitions.remote_logs);
-                (cursor.activity, self.is_stirred) = (Activity::Idle, true);
+                (cursor.activity, self.is_dirty) = (Activity::Idle, true);
             }
             _ => self.fail(turn, partition, result.err().unwrap_or(ErrorCode::OffsetNotAvailable)),
         }
@@ -274,7 +280,7 @@ impl Consumer {
         turn.effects.job(JobQueue::Failover, move |_| {
             let chunks = fetched.iter().map(|(partition, from, bytes)| decode(*partition, *from, bytes));
             let mut chunks: Vec<_> = chunks.collect();
-            // The first batch of a response is never cut short.
+            // The first batch of a response is never truncated.
             chunks[0].is_stuck |= chunks[0].next == fetched[0].1;
             JobResult::Tiered(token, Box::new(TieredJobResult::Decoded(chunks)))
         });
@@ -287,7 +293,7 @@ impl Consumer {
         {
             (cursor.activity, cursor.failures_count) = (Activity::Idle, 0);
         }
-        self.is_stirred = true;
+        self.is_dirty = true;
     }
 
     fn fail(&mut self, turn: &mut Turn<'_>, partition: PartitionIndex, error: ErrorCode) {
@@ -298,7 +304,7 @@ impl Consumer {
         let backoff_ms = (BACKOFF_MS_MIN << cursor.failures_count.min(16)).min(BACKOFF_MS_MAX);
         cursor.activity = Activity::BackingOff(turn.now.mono.after_ms(backoff_ms));
         cursor.failures_count = cursor.failures_count.saturating_add(1);
-        self.is_stirred = true;
+        self.is_dirty = true;
         if cursor.failures_count == LASTING_FAILURES_COUNT {
             let fields = vec![
                 ("partition", partition.to_string()),

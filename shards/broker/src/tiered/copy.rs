@@ -4,31 +4,43 @@
 //!
 //! Invariants:
 //! - No object is written before its segment is in the metadata, so each can be found and deleted.
+//! - No corrupt segment is copied while the partition has other replicas, which would then delete their intact ones.
 //! - A copy is finished only by the leader, in the epoch in which it started it.
 //! - A copy is abandoned only if it can no longer become finished.
 
-use protocol::{LeaderEpoch, Offset, Rng, Timestamp, Uuid};
+use protocol::{LeaderEpoch, Mono, Offset, Rng, Timestamp, Uuid};
+use storage::SegmentId;
+use storage::jobs::copy::{CheckResult, SegmentCheck};
 use storage::log::ClosedSegment;
 use storage::remote::records::Change;
 use storage::remote::{RemoteSegment, SegmentState};
 use storage::store::{SegmentCopy, StoreError, StoreRequest, StoreResponse, StoreResult, StoredSegment};
 
 use super::task::{Context, Outcome, Step};
+use super::topic;
 use crate::messages::log::Level;
+use crate::messages::partition::{FetchParams, FetchedBy, PartitionRequest};
 use crate::node::Node;
 use crate::partitions::partition::{Partition, Role};
+use crate::partitions::remote::NotReady;
 use crate::report::Backlog;
 
 /// With so many failed copies that cannot be deleted either, no new one starts.
 const ABANDONED_COUNT_MAX: usize = 256;
+/// If every replica's segment is corrupt, the leadership returns to this broker. It does not resign again within this time.
+const RESIGN_INTERVAL_MS: i64 = 600_000;
 
 #[derive(Default)]
 pub struct Copier {
     state: State,
-    /// In which the present copy was started.
+    /// The leader epoch in which the current copy was started.
     epoch: LeaderEpoch,
     /// As in Kafka, custom metadata that is too large stops the copying until the next leader epoch.
     stopped_in: Option<LeaderEpoch>,
+    /// The last segment that was found intact, so that the retries of its copy do not read it twice.
+    checked: Option<(LeaderEpoch, SegmentId)>,
+    /// The last resignation because of a corrupt segment.
+    resigned: Option<(LeaderEpoch, Mono)>,
     /// The closed segments that are not copied yet.
     pub lag: Backlog,
 }
@@ -37,10 +49,11 @@ pub struct Copier {
 enum State {
     #[default]
     Idle,
+    Checking(SegmentId),
     Preparing(RemoteSegment),
     Starting(Box<SegmentCopy>),
     Uploading(StoredSegment),
-    /// The objects are stored. The task rests in this state after a failed write, whose outcome is unknown.
+    /// The objects are stored. The task stays in this state after a failed write, whose outcome is unknown.
     Finishing(StoredSegment),
 }
 
@@ -50,23 +63,25 @@ impl Copier {
     }
 
     pub fn start(&mut self, cx: &mut Context<'_, '_>) -> Step {
-        match std::mem::take(&mut self.state) {
+        let step = match std::mem::take(&mut self.state) {
             State::Finishing(segment) => self.finish(cx, segment),
             _ => self.plan(cx),
-        }
+        };
+        counted(cx, step)
     }
 
     pub fn on_outcome(&mut self, cx: &mut Context<'_, '_>, outcome: Outcome) -> Step {
         let step = match (std::mem::take(&mut self.state), outcome) {
-            (State::Preparing(_), _) if !self.may_go_on(cx) => Step::Again,
+            (State::Checking(_) | State::Preparing(_), _) if !self.is_still_copying(cx) => Step::Again,
+            (State::Checking(file), Outcome::Checked(Ok(result))) => self.on_checked(cx, file, result),
             (State::Preparing(segment), Outcome::Prepared(Ok(copy))) => {
                 self.state = State::Starting(Box::new(copy));
                 Step::Write(vec![Change::Add(segment)])
             }
-            (_, Outcome::Prepared(Err(failure))) => {
+            (_, Outcome::Checked(Err(failure)) | Outcome::Prepared(Err(failure))) => {
                 Step::Failed(format!("cannot read the segment's files: {failure}"))
             }
-            (State::Starting(copy), Outcome::Written(Ok(()))) if self.may_go_on(cx) => {
+            (State::Starting(copy), Outcome::Written(Ok(()))) if self.is_still_copying(cx) => {
                 cx.counts().remote_copies += 1;
                 self.state = State::Uploading(copy.segment.clone());
                 Step::Store(vec![StoreRequest::Copy(*copy)])
@@ -84,17 +99,16 @@ impl Copier {
             }
             _ => unreachable!("each state has one kind of step in flight"),
         };
-        if let Step::Failed(_) = step {
-            cx.counts().failed_remote_copies += 1;
-        }
-        step
+        counted(cx, step)
     }
 
     fn plan(&mut self, cx: &mut Context<'_, '_>) -> Step {
         self.lag = Backlog::default();
         let turn = &mut *cx.turn;
-        let Some((partition, remote)) = turn.partitions.tiered(turn.node, cx.key, turn.effects) else {
-            return Step::Idle;
+        let (partition, remote) = match turn.partitions.tiered(turn.node, cx.key, turn.effects) {
+            Ok(tiered) => tiered,
+            Err(NotReady::RestoringEpochs) => return Step::NotBefore(turn.now.mono.after_ms(1)),
+            Err(NotReady::NotLoaded) => return Step::Idle,
         };
         let Some(epoch) = copying_epoch(partition) else { return Step::Idle };
         let log = &partition.log;
@@ -108,8 +122,18 @@ impl Copier {
         if self.stopped_in == Some(epoch) {
             return Step::Idle;
         }
-        let closed = partition.closed_segment(from).filter(|closed| is_due(partition, closed, turn.now.wall));
+        let closed =
+            partition.log.closed_segment(from).filter(|closed| is_due(partition, closed, turn.now.wall));
         let Some(closed) = closed else { return Step::Idle };
+        if !partition.may_copy(&closed) {
+            return self.on_corrupt_segment(cx, epoch, closed.base);
+        }
+        // Corrupt batches before the log start are never repaired.
+        let needs_check = partition.replica_count > 1 && closed.base >= partition.log.log_start();
+        if needs_check && self.checked != Some((epoch, closed.file)) {
+            (self.state, self.epoch) = (State::Checking(closed.file), epoch);
+            return Step::Check(SegmentCheck::new(&closed));
+        }
         if cx.abandoned.len() >= ABANDONED_COUNT_MAX {
             return Step::Failed("too many failed copies are waiting to be deleted".to_owned());
         }
@@ -131,6 +155,52 @@ impl Copier {
         Step::Prepare(closed, stored)
     }
 
+    fn on_checked(&mut self, cx: &mut Context<'_, '_>, file: SegmentId, result: CheckResult) -> Step {
+        match result {
+            CheckResult::Paused(check) => {
+                self.state = State::Checking(file);
+                Step::Check(check)
+            }
+            CheckResult::Intact => {
+                self.checked = Some((self.epoch, file));
+                self.plan(cx)
+            }
+            CheckResult::Corrupt(at) => {
+                // The partition measures the hole, which the retry then finds. Its response is ignored.
+                let params = FetchParams {
+                    offset: at.from,
+                    max_bytes: 0,
+                    leader_epoch: LeaderEpoch::NONE,
+                    last_fetched_epoch: LeaderEpoch::NONE,
+                    committed: false,
+                    watch_below: 0,
+                    by: FetchedBy::LeaderOnly,
+                };
+                let request = PartitionRequest::FetchAfterCorruption {
+                    params,
+                    segment: file,
+                    position: at.position as u32,
+                };
+                topic::ask_owner(cx.turn.node, cx.key, request);
+                Step::Failed(format!("the batch at offset {} is corrupt", at.from))
+            }
+        }
+    }
+
+    /// Later segments wait for this one, and local disks fill up meanwhile. So the leader resigns in favour of an in-sync replica.
+    fn on_corrupt_segment(&mut self, cx: &mut Context<'_, '_>, epoch: LeaderEpoch, base: Offset) -> Step {
+        let (now, turn) = (cx.turn.now, &mut *cx.turn);
+        let may_resign = self
+            .resigned
+            .is_none_or(|(last, at)| last == epoch || now.mono >= at.after_ms(RESIGN_INTERVAL_MS));
+        if may_resign && turn.partitions.resign_corrupt(now, turn.node, cx.key, turn.effects) {
+            self.resigned = Some((epoch, now.mono));
+        }
+        Step::Failed(format!(
+            "the segment at offset {base} is corrupt; another replica must lead and copy it"
+        ))
+    }
+
     fn on_uploaded(
         &mut self,
         cx: &mut Context<'_, '_>,
@@ -143,7 +213,7 @@ impl Copier {
         let size_max =
             cx.turn.node.identity.config.fixed.remote_log_metadata_custom_metadata_max_bytes as usize;
         match result {
-            _ if !self.may_go_on(cx) => abandon(cx, segment),
+            _ if !self.is_still_copying(cx) => abandon(cx, segment),
             Ok(_) if segment.custom_metadata.len() <= size_max => self.finish(cx, segment),
             Ok(_) => {
                 let message =
@@ -160,10 +230,10 @@ impl Copier {
         }
     }
 
-    /// Goes on with a segment whose objects are stored, by what the index says of it.
+    /// Continues with a segment whose objects are stored, according to its state in the index.
     fn finish(&mut self, cx: &mut Context<'_, '_>, segment: StoredSegment) -> Step {
         match cx.index().get(segment.id).map(|known| known.state) {
-            Some(SegmentState::CopyStarted) if self.may_go_on(cx) => {
+            Some(SegmentState::CopyStarted) if self.is_still_copying(cx) => {
                 let (id, custom_metadata) = (segment.id, segment.custom_metadata.to_vec());
                 self.state = State::Finishing(segment);
                 Step::Write(vec![Change::Update { id, state: SegmentState::CopyFinished, custom_metadata }])
@@ -187,7 +257,7 @@ impl Copier {
         }
     }
 
-    fn may_go_on(&self, cx: &mut Context<'_, '_>) -> bool {
+    fn is_still_copying(&self, cx: &mut Context<'_, '_>) -> bool {
         let leader = cx.turn.partitions.leader(cx.turn.node, cx.key);
         leader.is_ok_and(|(partition, _)| copying_epoch(partition) == Some(self.epoch))
     }
@@ -197,6 +267,13 @@ impl Copier {
 fn segment_id(node: &mut Node) -> Uuid {
     let run = u128::from_be_bytes(node.identity.incarnation.0);
     Uuid::random(&mut Rng::new(node.rng.next_u64() ^ run as u64 ^ (run >> 64) as u64))
+}
+
+fn counted(cx: &mut Context<'_, '_>, step: Step) -> Step {
+    if let Step::Failed(_) = step {
+        cx.counts().failed_remote_copies += 1;
+    }
+    step
 }
 
 fn abandon(cx: &mut Context<'_, '_>, segment: StoredSegment) -> Step {

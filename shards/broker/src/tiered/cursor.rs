@@ -23,7 +23,7 @@ pub struct Cursor {
     pub stage: Stage,
     pub activity: Activity,
     pub next: Offset,
-    /// In a row.
+    /// Consecutive failures.
     pub failures_count: u32,
 }
 
@@ -73,13 +73,13 @@ impl Cursor {
         self.members.get(&key).is_some_and(|from| offset < self.next.max(*from))
     }
 
-    /// The topic was created anew. The indexes keep what they know.
+    /// The topic was re-created. The indexes keep their segments.
     pub fn forget_offsets(&mut self) {
         self.members.values_mut().for_each(|from| *from = Offset::ZERO);
         (self.stage, self.activity, self.next) = (Stage::ListingStart, Activity::Idle, Offset::ZERO);
     }
 
-    /// Takes the offset that the stage has asked for.
+    /// Handles the ListOffsets response of the current stage.
     pub fn on_offset(&mut self, offset: Offset, logs: &mut Map<PartitionKey, RemoteLog>) {
         if self.stage == Stage::ListingStart {
             self.members.values_mut().for_each(|from| *from = self.next.max(*from));

@@ -1,7 +1,7 @@
 //! Fetched batches of `__remote_log_metadata` to changes of remote segments. Runs in a job.
 //!
 //! Invariant: a corrupt batch is never skipped, since the index would then lack segments that exist. A record of an intact batch
-//! that is no metadata is skipped and counted: any client may write to the topic.
+//! that is not remote log metadata is skipped and counted: any client may write to the topic.
 
 use std::borrow::Cow;
 
@@ -14,7 +14,7 @@ use crate::messages::tiered::MetadataChunk;
 
 const UNPACKED_BYTES_MAX: u64 = 64 << 20;
 
-/// Reads the records from offset `from` on. The last batch may be cut short.
+/// Reads the records from offset `from` on. The last batch may be incomplete.
 pub fn decode(partition: PartitionIndex, from: Offset, bytes: &[u8]) -> MetadataChunk {
     let mut chunk =
         MetadataChunk { partition, records: Vec::new(), next: from, is_stuck: false, malformed_count: 0 };

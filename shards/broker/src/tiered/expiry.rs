@@ -1,11 +1,13 @@
 //! Deleting remote segments, a batch at a time: DELETE_SEGMENT_STARTED, the objects, DELETE_SEGMENT_FINISHED.
 //!
 //! The leader deletes what retention has passed, and everything once `remote.storage.enable` is false. After a topic's deletion
-//! whoever `members` has chosen does. Any broker deletes the copies that it has abandoned itself.
+//! the broker that `members` has chosen does. Any broker deletes the copies that it has abandoned itself.
 //!
 //! Invariants:
 //! - It runs only on a loaded index.
 //! - The log start is durably beyond a finished segment of the log before that segment's deletion starts.
+//! - A broker deletes all segments only while its cluster metadata is current. One that is cut off from the controller might have
+//!   missed that the topic was undeleted, or tiered again.
 
 use protocol::{ErrorCode, Mono, Offset, Timestamp};
 use storage::Log;
@@ -20,6 +22,8 @@ use crate::report::Backlog;
 
 /// Segments of one partition whose deletion is in flight.
 const BATCH_COUNT_MAX: usize = 32;
+/// How often a deletion checks whether the cluster metadata is current.
+const METADATA_CHECK_MS: i64 = 250;
 
 #[derive(Default)]
 pub struct Expirer {
@@ -36,7 +40,7 @@ pub struct Expirer {
 enum State {
     #[default]
     Idle,
-    /// The task rests in this state between two slices.
+    /// The task stays in this state between two slices.
     Sizing(SizeWalk),
     RaisingLogStart(Offset),
     Starting(Vec<StoredSegment>),
@@ -53,10 +57,13 @@ impl Expirer {
             _ => None,
         };
         self.lag = Backlog::default();
-        match deleted_from {
-            Some(from) if cx.turn.now.mono < from && cx.abandoned.is_empty() => return Step::NotBefore(from),
-            Some(from) if cx.turn.now.mono >= from => return self.delete_all(cx),
-            _ => {}
+        let (now, current_at) = (cx.turn.now.mono, cx.turn.node.metadata_current_at);
+        if let Some(from) = deleted_from {
+            return if current_at >= Some(from) {
+                self.delete_all(cx)
+            } else {
+                self.await_metadata(cx, from)
+            };
         }
         let is_disabled = cx.turn.node.topic(cx.key.topic).is_some_and(|it| !it.config.remote_storage_enable);
         let Ok((partition, _)) = cx.turn.partitions.leader(cx.turn.node, cx.key) else {
@@ -70,7 +77,10 @@ impl Expirer {
         if start > self.durable_start && !cx.index().is_empty() {
             return self.raise_log_start(start);
         }
-        self.delete_all(cx)
+        // No other leader is elected within this broker's session.
+        let session_ms = cx.turn.node.identity.config.fixed.broker_session_timeout_ms;
+        let is_current = current_at.is_some_and(|at| now < at.after_ms(session_ms.into()));
+        if is_current { self.delete_all(cx) } else { self.await_metadata(cx, now) }
     }
 
     pub fn on_outcome(&mut self, cx: &mut Context<'_, '_>, outcome: Outcome) -> Step {
@@ -96,7 +106,7 @@ impl Expirer {
 
     fn apply_retention(&mut self, cx: &mut Context<'_, '_>, walk: Option<SizeWalk>) -> Step {
         let turn = &mut *cx.turn;
-        let Some((partition, remote)) = turn.partitions.tiered(turn.node, cx.key, turn.effects) else {
+        let Ok((partition, remote)) = turn.partitions.tiered(turn.node, cx.key, turn.effects) else {
             return Step::Idle;
         };
         let (log, config) = (&partition.log, &partition.config);
@@ -141,7 +151,15 @@ impl Expirer {
         Step::RaiseLogStart(start)
     }
 
-    /// Newest first: if the topic is tiered again before the end, what is left has no gap that nobody would copy.
+    /// Only abandoned copies are deleted meanwhile.
+    fn await_metadata(&mut self, cx: &mut Context<'_, '_>, not_before: Mono) -> Step {
+        if cx.abandoned.is_empty() && !cx.index().is_empty() {
+            return Step::NotBefore(not_before.max(cx.turn.now.mono.after_ms(METADATA_CHECK_MS)));
+        }
+        self.delete(cx, Vec::new())
+    }
+
+    /// Newest first: if the topic is tiered again meanwhile, the copier continues after the remaining segments and leaves no gap.
     fn delete_all(&mut self, cx: &mut Context<'_, '_>) -> Step {
         let all = || cx.index().segments().rev();
         self.lag = all().take(SLICE_COUNT).map(|segment| segment.size_bytes).collect();
@@ -150,7 +168,7 @@ impl Expirer {
         self.delete(cx, batch)
     }
 
-    /// Starts on these and on abandoned copies.
+    /// Starts to delete `batch` and the abandoned copies.
     fn delete(&mut self, cx: &mut Context<'_, '_>, mut batch: Vec<StoredSegment>) -> Step {
         self.abandoned_count = cx.abandoned.len().min(BATCH_COUNT_MAX);
         for segment in &cx.abandoned[..self.abandoned_count] {
@@ -214,9 +232,9 @@ fn lineage_of(log: &Log) -> Lineage<'_> {
 
 /// The records that take these segments to `state`. Kafka replaces a segment's custom metadata with each record's.
 fn changes(index: &RemoteLog, segments: &[StoredSegment], state: SegmentState) -> Vec<Change> {
-    let behind =
+    let pending =
         segments.iter().filter(|segment| index.get(segment.id).is_some_and(|known| known.state < state));
-    behind
+    pending
         .map(|it| Change::Update { id: it.id, state, custom_metadata: it.custom_metadata.to_vec() })
         .collect()
 }

@@ -23,7 +23,7 @@ use crate::messages::ids::PartitionKey;
 use crate::node::Node;
 use crate::turn::Turn;
 
-/// How long each broker in line leaves a deleted topic to the one before it.
+/// How long each further broker waits before it takes over the deletion of a topic's segments.
 const TAKEOVER_MS: i64 = 30_000;
 /// How long the empty index of a deleted topic is kept, for copies that another broker had in flight.
 const LINGER_MS: i64 = 60_000;
@@ -32,7 +32,7 @@ const LINGER_MS: i64 = 60_000;
 pub(super) struct Member {
     /// Empty for a deleted topic until a record names it.
     pub topic: Arc<str>,
-    pub standing: Standing,
+    pub state: MemberState,
     pub copier: Copier,
     pub expirer: Expirer,
     pub abandoned: Vec<StoredSegment>,
@@ -41,12 +41,12 @@ pub(super) struct Member {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
-pub(super) enum Standing {
+pub(super) enum MemberState {
     #[default]
     Replica,
     /// The replica has moved away, or the topic has nothing remote any more.
     Departed,
-    /// This broker deletes whatever segments are left at that time.
+    /// This broker deletes the segments that remain at that time.
     Deleted { from: Mono },
 }
 
@@ -81,7 +81,7 @@ impl Tiered {
         self.advance(turn);
     }
 
-    /// Whether nothing is left to do for a partition, whose expirer is not running.
+    /// Whether the partition can be dropped. Called only while its expirer is not running.
     pub(super) fn is_over(&mut self, turn: &Turn<'_>, key: PartitionKey) -> bool {
         let Some(member) = self.members.get_mut(&key) else { return true };
         let index = &turn.partitions.remote_logs[&key];
@@ -90,16 +90,16 @@ impl Tiered {
         } else {
             turn.node.topic_named(METADATA_TOPIC).is_none()
         };
-        if member.standing == Standing::Replica && has_nothing && !is_tiered(turn.node, key) {
-            member.standing = Standing::Departed;
+        if member.state == MemberState::Replica && has_nothing && !is_tiered(turn.node, key) {
+            member.state = MemberState::Departed;
         }
         let is_quiet = member.copier.is_idle() && member.runs[Kind::Copy as usize].due.is_some();
         let has_failed = member.runs[Kind::Expiry as usize].failures_count > 0;
-        match member.standing {
-            Standing::Replica => false,
+        match member.state {
+            MemberState::Replica => false,
             // The leader deletes the abandoned copies that this broker cannot.
-            Standing::Departed => is_quiet && (member.abandoned.is_empty() || has_failed),
-            Standing::Deleted { from } => {
+            MemberState::Departed => is_quiet && (member.abandoned.is_empty() || has_failed),
+            MemberState::Deleted { from } => {
                 is_quiet
                     && member.abandoned.is_empty()
                     && has_nothing
@@ -116,9 +116,14 @@ impl Tiered {
             .partition(key.topic, key.partition)
             .is_some_and(|it| it.replicas.contains(&node.identity.id));
         if self.members.contains_key(&key) {
-            self.enter(turn, key, &topic, if is_replica { Standing::Replica } else { Standing::Departed });
+            self.enter(
+                turn,
+                key,
+                &topic,
+                if is_replica { MemberState::Replica } else { MemberState::Departed },
+            );
         } else if is_replica && is_tiered(node, key) && node.identity.owner(key) == node.core {
-            self.enter(turn, key, &topic, Standing::Replica);
+            self.enter(turn, key, &topic, MemberState::Replica);
         }
     }
 
@@ -151,14 +156,14 @@ impl Tiered {
         }
     }
 
-    /// Adds the partition if it is new, and has its tasks look at it unless they are backing off.
-    fn enter(&mut self, turn: &mut Turn<'_>, key: PartitionKey, topic: &Arc<str>, standing: Standing) {
+    /// Adds the partition if it is new, and schedules its tasks now unless they are backing off.
+    fn enter(&mut self, turn: &mut Turn<'_>, key: PartitionKey, topic: &Arc<str>, state: MemberState) {
         let is_new = !self.members.contains_key(&key);
         if is_new {
             self.consumer.add(turn, key);
         }
         let member = self.members.entry(key).or_default();
-        (member.topic, member.standing) = (Arc::clone(topic), standing);
+        (member.topic, member.state) = (Arc::clone(topic), state);
         let wakes =
             member.runs.each_ref().map(|run| is_new || (run.due.is_some() && run.failures_count == 0));
         for kind in Kind::ALL.into_iter().filter(|kind| wakes[*kind as usize]) {
@@ -173,9 +178,9 @@ fn is_tiered(node: &Node, key: PartitionKey) -> bool {
         .is_some_and(|it| it.config.remote_storage_enable || it.config.remote_log_delete_on_disable)
 }
 
-/// The controller undeletes a topic until one session timeout before its directories are removed.
-fn deleted(node: &Node, now: Mono, rank: usize) -> Standing {
+/// The controller undeletes a topic until this margin before its directories are removed.
+fn deleted(node: &Node, now: Mono, rank: usize) -> MemberState {
     let delay_ms: i64 = node.layers.settings.read("log.segment.delete.delay.ms");
-    let margin_ms = i64::from(node.identity.config.fixed.broker_session_timeout_ms) / 2;
-    Standing::Deleted { from: now.after_ms(delay_ms - margin_ms).after_ms(rank as i64 * TAKEOVER_MS) }
+    let margin_ms = i64::from(node.identity.config.fixed.broker_session_timeout_ms).min(delay_ms / 2);
+    MemberState::Deleted { from: now.after_ms(delay_ms - margin_ms).after_ms(rank as i64 * TAKEOVER_MS) }
 }

@@ -40,15 +40,17 @@ use crate::partitions::Partitions;
 use crate::report::{PartitionReport, RemoteReport};
 use crate::turn::Turn;
 use consumer::Consumer;
-use members::{Member, Standing};
+use members::{Member, MemberState};
 use task::{Context, Outcome, Step};
 
-/// Of each kind, at once. More wait for the next millisecond.
+/// Tasks of each kind that one event starts. The others wait for the next millisecond.
 const STARTS_COUNT_MAX: usize = 8;
-/// How soon a task looks again at an index that is not loaded.
+/// How often a task checks whether its index is loaded.
 const LOADING_INTERVAL_MS: i64 = 1_000;
 /// How long a higher log start waits for the followers.
 const FOLLOWERS_WAIT_MS: i64 = 5_000;
+/// How much of a segment one job checks.
+const CHECK_BYTES_MAX: u32 = 32 << 20;
 
 #[derive(Default)]
 pub struct Tiered {
@@ -72,14 +74,14 @@ enum Kind {
     Expiry,
 }
 
-/// Where a task stands with the scheduler.
+/// A task's scheduling state.
 #[derive(Default)]
 struct Run {
     /// `None` while it is running.
     due: Option<Mono>,
-    /// In a row.
+    /// Consecutive failures.
     failures_count: u32,
-    /// Of its requests to the store, and how many of them are still in flight.
+    /// The results of its store requests, of which `pending_count` are still in flight.
     results: Vec<StoreResult>,
     pending_count: usize,
 }
@@ -112,7 +114,7 @@ impl Tiered {
         self.advance(turn);
     }
 
-    /// From a partition of this broker.
+    /// A partition of this broker has responded.
     pub fn on_response(&mut self, turn: &mut Turn<'_>, token: Token, response: ShardResponse) {
         match (self.operations.remove(&token), response) {
             (Some((key, kind, _)), ShardResponse::Produce { error, base_offset, .. }) => {
@@ -136,15 +138,14 @@ impl Tiered {
 
     pub fn on_job(&mut self, turn: &mut Turn<'_>, token: Token, result: TieredJobResult) {
         match result {
-            TieredJobResult::Prepared(result) => {
-                if let Some((key, kind, _)) = self.operations.remove(&token) {
-                    self.resume(turn, key, kind, Some(Outcome::Prepared(result)));
-                }
-            }
+            TieredJobResult::Checked(result) => self.on_task_job(turn, token, Outcome::Checked(result)),
+            TieredJobResult::Prepared(result) => self.on_task_job(turn, token, Outcome::Prepared(result)),
             TieredJobResult::Decoded(chunks) => {
                 for (_, record) in chunks.iter().flat_map(|chunk| &chunk.records) {
                     let key = PartitionKey { topic: record.topic_id, partition: record.partition };
+                    // The name goes into object keys and into this broker's records.
                     if let Some(member) = self.members.get_mut(&key).filter(|member| member.topic.is_empty())
+                        && metadata::topics::name_error(&record.topic).is_none()
                     {
                         member.topic = (*record.topic).into();
                     }
@@ -192,7 +193,7 @@ impl Tiered {
         }
     }
 
-    /// Does what is due, and sets the timer for what is next.
+    /// Runs the tasks that are due, and sets the timer for the next one.
     fn advance(&mut self, turn: &mut Turn<'_>) {
         if turn.partitions.are_closing() {
             return;
@@ -229,7 +230,7 @@ impl Tiered {
         }
     }
 
-    /// The first task of a queue, if there is room for it to run.
+    /// The first task of a queue, unless its thread pool size is reached.
     fn next_of(&self, node: &Node, kind: Kind) -> Option<(Mono, PartitionKey)> {
         let queue = &self.queues[kind as usize];
         queue.first().copied().filter(|_| self.members.len() - queue.len() < kind.running_count_max(node))
@@ -253,6 +254,12 @@ impl Tiered {
         self.schedule(key, kind, turn.now.mono.after_ms(interval_ms.min(LOADING_INTERVAL_MS)));
     }
 
+    fn on_task_job(&mut self, turn: &mut Turn<'_>, token: Token, outcome: Outcome) {
+        if let Some((key, kind, _)) = self.operations.remove(&token) {
+            self.resume(turn, key, kind, Some(outcome));
+        }
+    }
+
     fn on_produced(
         &mut self,
         turn: &mut Turn<'_>,
@@ -271,7 +278,7 @@ impl Tiered {
     /// Starts a task, or gives it an outcome, and performs its next step.
     fn resume(&mut self, turn: &mut Turn<'_>, key: PartitionKey, kind: Kind, outcome: Option<Outcome>) {
         let member = self.members.get_mut(&key).expect("a member stays while its tasks run");
-        let deleted_from = if let Standing::Deleted { from } = member.standing { Some(from) } else { None };
+        let deleted_from = if let MemberState::Deleted { from } = member.state { Some(from) } else { None };
         let cx = &mut Context { turn, key, topic: &member.topic, abandoned: &mut member.abandoned };
         let step = match (kind, outcome) {
             (Kind::Copy, None) => member.copier.start(cx),
@@ -304,6 +311,14 @@ impl Tiered {
     fn perform(&mut self, turn: &mut Turn<'_>, key: PartitionKey, kind: Kind, step: Step) {
         let now = turn.now.mono;
         let token = match step {
+            Step::Check(check) => {
+                let token = turn.node.token(Issuer::Tiered);
+                turn.effects.job(JobQueue::Long, move |disk| {
+                    let checked = io_result(check.run(disk, CHECK_BYTES_MAX));
+                    JobResult::Tiered(token, Box::new(TieredJobResult::Checked(checked)))
+                });
+                token
+            }
             Step::Prepare(closed, segment) => {
                 let token = turn.node.token(Issuer::Tiered);
                 turn.effects.job(JobQueue::Long, move |disk| {

@@ -1,9 +1,10 @@
-//! What the two tasks of a tiered partition, its copier and its expirer, have in common: each is a state machine that says what
-//! is to be done next and is told the outcome. `Tiered` does it, and decides when a task runs.
+//! What the two tasks of a tiered partition, its copier and its expirer, have in common: each is a state machine that returns its
+//! next step and receives the outcome. `Tiered` performs the steps, and schedules the tasks.
 
 use std::sync::Arc;
 
 use protocol::{ErrorCode, Mono, Offset};
+use storage::jobs::copy::{CheckResult, SegmentCheck};
 use storage::log::ClosedSegment;
 use storage::names::DirName;
 use storage::remote::RemoteLog;
@@ -17,6 +18,8 @@ use crate::metrics::{TopicCounts, TopicPlace};
 use crate::turn::Turn;
 
 pub enum Step {
+    /// Checks the next part of a segment's batches in a job.
+    Check(Box<SegmentCheck>),
     /// Gathers a segment's files in a job.
     Prepare(ClosedSegment, StoredSegment),
     /// Produces to `__remote_log_metadata`, and waits until the index has the changes.
@@ -25,7 +28,7 @@ pub enum Step {
     Store(Vec<StoreRequest>),
     /// Raises the log start, durably and on the live followers.
     RaiseLogStart(Offset),
-    /// The task gives its turn to other partitions, and has more to do.
+    /// The task has more to do, and yields to other partitions.
     Again,
     /// Nothing to do until the next interval.
     Idle,
@@ -34,8 +37,9 @@ pub enum Step {
     Failed(String),
 }
 
-/// Of the step of the same name.
+/// The result of a [`Step`].
 pub enum Outcome {
+    Checked(IoResult<CheckResult>),
     Prepared(IoResult<SegmentCopy>),
     Written(Result<(), ErrorCode>),
     /// In the order of the requests.
@@ -63,7 +67,7 @@ impl Context<'_, '_> {
         self.turn.node.metrics.topics.of(place)
     }
 
-    /// Logs with the partition as the first field. Many partitions may say the same at once.
+    /// Logs with the partition as the first field. Rate-limited, since many partitions may log the same message.
     #[track_caller]
     pub fn log(&mut self, level: Level, message: &'static str, fields: &[(&'static str, String)]) {
         let partition = ("partition", DirName::current(self.topic, self.key.partition));

@@ -1,6 +1,6 @@
 //! The local side of tiered storage: the two start offsets, local retention, and Fetch and ListOffsets below the local start.
 
-use metadata::records::Resource;
+use metadata::records::{Record, Resource};
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchResponse};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::client::write_txn_markers::{
@@ -12,7 +12,7 @@ use sim::asker::list_offsets;
 use sim::disk::Crash;
 use sim::queue::WALL_BEGIN;
 use sim::rig::Rig;
-use sim::rig::records::{config, partition_in};
+use sim::rig::records::{config, partition_in, uuid};
 use storage::store::{IndexKind, StoreError};
 use storage::{Disk, snapshot};
 
@@ -388,4 +388,80 @@ fn a_corrupt_local_batch_is_served_from_its_remote_copy() {
     rig.restart();
     rig.pass(2_000);
     assert_eq!((starts(&mut rig), fetch(&mut rig, 2)), ((0, 0), "2 3".into()));
+}
+
+#[test]
+fn a_throttled_fetch_waits_even_if_some_partitions_had_no_share() {
+    let mut rig = offloaded(3);
+    rig.bucket().faults.outage = Some(StoreError::Throttled);
+    let sent =
+        rig.send(11, &FetchRequest { max_wait_ms: 300, min_bytes: 1, ..of_partitions(&[0, 0, 0], 146) });
+    rig.pass(290);
+    assert!(rig.answer(sent).is_none());
+    rig.pass(20);
+    assert_eq!(rig.answer(sent).as_ref().map(show).as_deref(), Some("||"));
+}
+
+#[test]
+fn remote_fetches_do_not_shrink_while_others_wait_for_a_slow_store() {
+    let mut rig = offloaded(1);
+    rig.bucket().faults.delay_ms = 200;
+    (0..6).for_each(|_| _ = rig.send(11, &fetch_from(0, 1 << 20)));
+    rig.pass(201);
+    assert_eq!(Vec::from_iter(rig.bucket().reads.iter().map(|read| read.bytes_max >> 10)), [256; 6]);
+}
+
+/// The controller of this rig responds to no heartbeat. It might have undeleted the topic, or tiered it again.
+#[test]
+fn a_broker_that_is_cut_off_from_the_controller_deletes_no_whole_remote_tier() {
+    let disable = [("remote.log.delete.on.disable", "true"), ("remote.storage.enable", "false")];
+    for is_deleted in [false, true] {
+        let mut rig = offloaded(1);
+        if is_deleted {
+            rig.apply(&[Record::RemoveTopic { id: uuid(1) }])
+        } else {
+            set(&mut rig, &disable)
+        }
+        rig.pass(70_000);
+        assert_eq!(rig.bucket().objects.len(), 3, "deleted: {is_deleted}");
+    }
+}
+
+/// Seven records in segments of two, in a topic that is not tiered yet. `change` gets the files of the stopped node.
+fn tiered_after(change: impl FnOnce(&mut Rig)) -> Rig {
+    let mut rig = empty(1);
+    set(&mut rig, &[("remote.storage.enable", "false")]);
+    produce(&mut rig, 7);
+    rig.pass(200);
+    change(&mut rig);
+    set(&mut rig, &[("cleanup.policy", "delete"), ("remote.storage.enable", "true")]);
+    rig.pass(3_000);
+    rig
+}
+
+#[test]
+fn segments_that_compaction_has_emptied_do_not_block_local_retention() {
+    for (base, expected) in [(0, ["2 3", "2 3", "4 5"]), (2, ["0 1", "4 5", "4 5"])] {
+        let mut rig = tiered_after(|rig| {
+            set(rig, &[("min.compaction.lag.ms", "100000000000"), ("cleanup.policy", "compact")]);
+            rig.stop();
+            ["log", "index", "timeindex"]
+                .iter()
+                .for_each(|it| rig.write(&format!("t-0/{base:020}.{it}"), b""));
+            rig.restart();
+        });
+        assert_eq!(starts(&mut rig), (0, 6), "{base}");
+        assert_eq!([0, 2, 4].map(|offset| fetch(&mut rig, offset)), expected);
+    }
+}
+
+#[test]
+fn segments_before_the_first_leader_epoch_are_copied() {
+    let mut rig = tiered_after(|rig| {
+        rig.stop();
+        rig.write(EPOCHS, b"0\n1\n5 3\n");
+        rig.restart();
+    });
+    assert_eq!((starts(&mut rig), fetch(&mut rig, 0)), ((0, 6), "0 1".into()));
+    assert_eq!(rig.text(EPOCHS), "0\n1\n5 0\n");
 }

@@ -309,6 +309,18 @@ fn a_deleted_topic_leaves_no_object_once_it_cannot_be_undeleted() {
 }
 
 #[test]
+fn a_short_undelete_window_keeps_the_objects_to_its_end() {
+    let mut rig = node(&[("log.segment.delete.delay.ms", "6000")]);
+    create_tiered(&mut rig, "t", &[("local.retention.bytes", "1")]);
+    produce(&mut rig, "t", 5);
+    delete_topic(&mut rig);
+    rig.pass(2_900);
+    create(&mut rig, "t", -1, &[(UNDELETE, "")]);
+    rig.pass(20_000);
+    assert_eq!(offsets_from(&mut rig, 0), [0, 1, 2, 3, 4]);
+}
+
+#[test]
 fn a_copy_in_flight_does_not_outlive_its_topic() {
     let mut rig = node(&[("log.segment.delete.delay.ms", "0")]);
     create_tiered(&mut rig, "t", &[]);

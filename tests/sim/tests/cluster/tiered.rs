@@ -6,6 +6,7 @@ use protocol::{PartitionIndex, Rng};
 use sim::disk::Crash;
 use sim::seeds;
 use sim::store::StoreFaults;
+use storage::names;
 use storage::store::StoreError;
 
 use crate::audit::replica_on;
@@ -215,5 +216,21 @@ fn copying_and_local_retention_go_on_after_a_move_to_another_log_dir() {
     let (leader, _) = life.roles();
     life.inflict(leader, Harm::Crash(Crash::Process, 0), 100);
     life.pass(1_000);
+    life.check_all_served_and_offloaded(1_000);
+}
+
+/// No reader has met the corrupt batch before the copier does.
+#[test]
+fn a_leader_with_a_corrupt_segment_resigns_and_another_replica_copies_it() {
+    let mut life = Life::tiered("1", false);
+    life.on(|cluster| cluster.audit.store.bucket().faults.outage = Some(StoreError::Unavailable));
+    life.produce(20);
+    let (leader, _) = life.roles();
+    let second = |it: &Partition| it.log.segments().nth(1).expect("it has rolled").0;
+    let path = life.replica(leader, |it| names::segment_path(it.log.dir(), second(it), names::LOG));
+    life.on(|cluster| cluster.hosts[leader].disk.rot(&path, |bytes| bytes[65] ^= 1));
+    life.on(|cluster| cluster.audit.store.bucket().faults.outage = None);
+    life.pass(20_000);
+    assert_ne!(life.roles().0, leader);
     life.check_all_served_and_offloaded(1_000);
 }

@@ -73,7 +73,7 @@ impl Partitions {
     /// Deletes the segments that retention no longer keeps.
     pub(super) fn retain(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
         let is_cleaning = self.cleaner.is_cleaning(key);
-        if !is_cleaning && let Some((partition, remote)) = self.tiered(node, key, effects) {
+        if !is_cleaning && let Ok((partition, remote)) = self.tiered(node, key, effects) {
             let deleted = partition.log.delete_copied_segments(now, remote);
             partition.log_deleted_local_segments(now.mono, node, deleted, effects);
         }

@@ -1,7 +1,7 @@
 //! Reads of a partition below its local log start offset (KIP-405): `fetch` reads records, and `offsets` serves ListOffsets. This file
 //! keeps the requests that wait for the remote store. The index of remote segments is filled by `tiered/`.
 //!
-//! A pending request is no operation of its partition, since a slow store must not delay a truncation or a shutdown. So it looks the
+//! A pending request does not count as an operation in flight on its partition, since a slow store must not delay a truncation or a shutdown. So it looks the
 //! partition up again at every step.
 //!
 //! Invariants:
@@ -11,8 +11,8 @@
 mod fetch;
 mod offsets;
 
-use protocol::{ErrorCode, Map, Mono, Now, Uuid};
-use storage::log::ClosedSegment;
+use protocol::{ErrorCode, Map, Mono, Now, Offset, Uuid};
+use storage::log::{ClosedSegment, RestoredEpochs};
 use storage::remote::{RemoteLog, RemoteSegment};
 use storage::store::{StoreError, StoreRequest, StoreResult, StoredSegment};
 
@@ -29,6 +29,15 @@ use crate::report::RemoteReadsReport;
 
 /// Kafka's error while a partition's remote metadata is not read to its end. Clients retry it.
 const NOT_LOADED: ErrorCode = ErrorCode::ReplicaNotAvailable;
+
+/// Why a partition's remote tier cannot be used.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum NotReady {
+    /// The partition is not open, or not tiered, or its remote metadata is not loaded.
+    NotLoaded,
+    /// Each call of [`Partitions::tiered`] restores another slice of the lost leader epochs.
+    RestoringEpochs,
+}
 
 #[derive(Default)]
 pub(super) struct RemoteReads {
@@ -63,12 +72,20 @@ enum Step {
 }
 
 impl Partition {
-    /// The next segment to copy: see [`storage::Log::closed_segment`]. One with a hole is held back if there are other replicas, because
-    /// they would delete their good copies.
-    pub fn closed_segment(&mut self, from: protocol::Offset) -> Option<ClosedSegment> {
-        let closed = self.log.closed_segment(from)?;
-        let has_hole = self.log.holes().iter().any(|hole| hole.from < closed.end && hole.end > closed.base);
-        (!has_hole || self.replica_count == 1).then_some(closed)
+    /// A segment with a hole is not copied if there are other replicas, because they would delete their intact copies.
+    #[must_use]
+    pub fn may_copy(&self, closed: &ClosedSegment) -> bool {
+        self.replica_count == 1
+            || !self.log.holes().iter().any(|hole| hole.from < closed.end && hole.end > closed.base)
+    }
+
+    /// Whether a consumer's fetch at `offset` is served from remote storage.
+    #[must_use]
+    pub fn is_served_remotely(&self, offset: Offset) -> bool {
+        let log = &self.log;
+        log.config().tiering.is_some()
+            && offset >= log.log_start()
+            && (offset < log.local_start() || offset < self.behind_holes(offset))
     }
 
     pub(super) fn stored(&self, segment: &RemoteSegment) -> StoredSegment {
@@ -84,19 +101,23 @@ impl Partitions {
         node: &mut Node,
         key: PartitionKey,
         effects: &mut Effects,
-    ) -> Option<(&mut Partition, &RemoteLog)> {
-        let remote = self.remote_logs.get(&key).filter(|remote| remote.is_loaded())?;
-        let partition = self.entries.get_mut(&key).and_then(Entry::open)?;
-        partition.log.config().tiering?;
-        let mut is_repaired = partition.log.restore_remote_epochs(remote);
+    ) -> Result<(&mut Partition, &RemoteLog), NotReady> {
+        let remote = self.remote_logs.get(&key).filter(|it| it.is_loaded()).ok_or(NotReady::NotLoaded)?;
+        let partition = self.entries.get_mut(&key).and_then(Entry::open);
+        let partition =
+            partition.filter(|it| it.log.config().tiering.is_some()).ok_or(NotReady::NotLoaded)?;
+        let mut is_repaired = match partition.log.restore_remote_epochs(remote) {
+            RestoredEpochs::Unchanged => false,
+            RestoredEpochs::Partly => return Err(NotReady::RestoringEpochs),
+            RestoredEpochs::Fully => true,
+        };
         if is_repaired {
             let fields = vec![partition.name_field(), partition.epoch_field()];
             effects.log(Level::Warn, "restored lost leader epochs from the remote log metadata", fields);
         }
-        if matches!(partition.role, Role::Leader(_))
-            && !partition.log.is_held()
-            && partition.log.delete_records(partition.log.first_stored(remote)) == Ok(true)
-        {
+        let may_repair = matches!(partition.role, Role::Leader(_)) && !partition.log.is_held();
+        is_repaired |= may_repair && partition.log.maybe_extend_first_epoch();
+        if may_repair && partition.log.delete_records(partition.log.first_stored(remote)) == Ok(true) {
             let start = ("start", partition.log.log_start().to_string());
             let fields = vec![partition.name_field(), partition.epoch_field(), start];
             effects.log(Level::Info, "raised log start offset to the first remaining segment", fields);
@@ -107,7 +128,8 @@ impl Partitions {
             self.note_changed(key);
             self.work(node, key, effects);
         }
-        self.entries.get_mut(&key).and_then(Entry::open).zip(self.remote_logs.get(&key))
+        let partition = self.entries.get_mut(&key).and_then(Entry::open);
+        partition.zip(self.remote_logs.get(&key)).ok_or(NotReady::NotLoaded)
     }
 
     #[must_use]
@@ -193,7 +215,7 @@ impl Partitions {
     ) -> Option<ShardResponse> {
         let (key, is_running) = (pending.key, !self.are_closing());
         let is_open = is_running && self.get(key).is_some();
-        let step = match self.tiered(node, key, effects).filter(|_| is_running) {
+        let step = match self.tiered(node, key, effects).ok().filter(|_| is_running) {
             Some((partition, remote)) => pending.next_step(node, partition, remote, result),
             None if is_open => Step::Respond(pending.goal.fail(NOT_LOADED)),
             None => Step::Respond(pending.goal.fail(self.missing(node, key))),

@@ -37,9 +37,9 @@ impl Partitions {
         query: OffsetQuery,
         effects: &mut Effects,
     ) -> Option<ShardResponse> {
-        let tiered = self.tiered(node, key, effects);
+        let tiered = self.tiered(node, key, effects).ok();
+        let is_loaded = tiered.is_some();
         let copied = tiered.and_then(|(partition, remote)| remote.highest_copied(partition.log.epochs()));
-        let is_loaded = self.remote_logs.get(&key).is_some_and(RemoteLog::is_loaded);
         let deleted = self.remote_logs.get(&key).and_then(RemoteLog::highest_deleted);
         let partition = self.get(key)?;
         if let Err(error) = partition.check_lister(&query) {

@@ -63,7 +63,7 @@ impl Partitions {
             return Ok(());
         }
         // The topic's config, or the segment's metadata, may not have arrived yet.
-        let (partition, remote) = self.tiered(node, key, effects).ok_or(Setback::Retry)?;
+        let (partition, remote) = self.tiered(node, key, effects).map_err(|_| Setback::Retry)?;
         let segment = remote.segment_at(boundary.previous_epoch, boundary.offset.plus(-1));
         let segment = partition.stored(segment.ok_or(Setback::Retry)?);
         let token = node.token(Issuer::Partition);
@@ -87,7 +87,7 @@ impl Partitions {
         let Some(restore) = self.replication.restores.remove(&token) else { return };
         let (key, last, is_running) = (restore.key, restore.segment.last, !self.are_closing());
         let partition = self.entries.get_mut(&key).and_then(Entry::open);
-        // Another leader epoch has begun otherwise.
+        // A new leader epoch cancels the restore.
         let Some(partition) = partition.filter(|it| is_running && it.following.restore == Some(token)) else {
             return;
         };

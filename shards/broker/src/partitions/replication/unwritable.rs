@@ -8,7 +8,8 @@
 //! a write fails -> a leader waits for its followers -> LOST -> assigned back -> a probe succeeds -> it fetches and rejoins
 //! ```
 //!
-//! Each partition acts on its own failure: one that still has space or an open file keeps its role.
+//! Each partition acts on its own failure: one that still has space or an open file keeps its role. A leader that cannot copy a
+//! corrupt segment to remote storage resigns in the same way.
 //!
 //! Invariants:
 //! - The last in-sync replica stays. It retries every write, and serves reads and deletes.
@@ -63,6 +64,13 @@ struct Replica {
     state: State,
     /// When its timer fires.
     check_at: Mono,
+    cause: Cause,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Cause {
+    FailedWrite,
+    CorruptSegment,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -90,14 +98,43 @@ impl Partitions {
         if matches!(failure, IoFailure::Broken(_)) || image.is_none_or(|image| image.replicas.len() < 2) {
             return;
         }
+        self.set_unwritable(now, node, key, size_bytes, Cause::FailedWrite, effects);
+    }
+
+    /// Moves the leadership of a partition with a corrupt segment to another in-sync replica. Returns false if none can take over.
+    pub fn resign_corrupt(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) -> bool {
+        let image = node.image.partition(key.topic, key.partition);
+        let is_possible = node.image.metadata_version().has_directory_assignment()
+            && image.is_some_and(|image| has_successor(node, image, true));
+        if is_possible && !self.replication.unwritable.replicas.contains_key(&key) {
+            self.set_unwritable(now, node, key, 0, Cause::CorruptSegment, effects);
+        }
+        is_possible
+    }
+
+    fn set_unwritable(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        size_bytes: u64,
+        cause: Cause,
+        effects: &mut Effects,
+    ) {
         let dir = self.get(key).map(|partition| partition.dir);
         let Unwritable { replicas, probe_bytes, recoveries } = &mut self.replication.unwritable;
         let replica = replicas.entry(key).or_insert_with(|| {
             let recent = recoveries.remove(&key).filter(|(at, _)| now.mono < at.after_ms(STABLE_MS));
             let backoff_ms = recent.map_or(PROBE_INTERVAL_MS, |(_, ms)| (2 * ms).min(BACKOFF_MS_MAX));
-            Replica { dir, since: now.mono, backoff_ms, state: State::Staying, check_at: Mono::NEVER }
+            Replica { dir, since: now.mono, backoff_ms, state: State::Staying, check_at: Mono::NEVER, cause }
         });
-        replica.dir = dir;
+        (replica.dir, replica.cause) = (dir, cause);
         if let Some(dir) = dir {
             let bytes = probe_bytes.entry(dir).or_insert_with(|| {
                 node.timers.insert(now.mono.after_ms(PROBE_INTERVAL_MS), Timer::Probe(dir));
@@ -213,11 +250,13 @@ impl Partitions {
             && let Some(entry) = self.entries.get(&key)
         {
             let fields = vec![("partition", DirName::current(&entry.topic, key.partition))];
-            effects.log(
-                Level::Warn,
-                "the replica cannot write its log; leaving the ISR until it can",
-                fields,
-            );
+            let message = match self.replication.unwritable.replicas.get(&key).map(|replica| replica.cause) {
+                Some(Cause::CorruptSegment) => {
+                    "cannot copy a corrupt segment to remote storage; moving the leadership to another replica"
+                }
+                _ => "the replica cannot write its log; leaving the ISR until it can",
+            };
+            effects.log(Level::Warn, message, fields);
         }
         report_lost(node, key);
         State::Resigning { sent_at: now.mono }
