@@ -92,24 +92,22 @@ impl SharePartition {
         }
     }
 
-    /// The partition has located the records of the letters. A new leader's high watermark may still be below them.
+    /// The partition has located the records of the letters. A new leader's high watermark may still be below them, and a remote read
+    /// may have failed. Both are retried until the delivery timeout; the letters are then written without keys and values.
     pub fn on_dead_letter_plan(&mut self, turn: &mut Turn<'_>, result: FetchResult) {
-        let is_early = self.dead_letters.as_ref().is_some_and(|attempt| {
-            turn.now.mono < attempt.give_up_at
-                && result.error == ErrorCode::None
-                && attempt.letters.first().is_some_and(|letter| letter.offset >= result.hw)
-        });
-        if is_early {
-            return self.on_obstacle(turn, Obstacle::Transient("the records are above the high watermark"));
-        }
-        let first = self.dead_letters.as_ref().and_then(|it| it.letters.first()).map(|letter| letter.offset);
-        let log = turn.partitions.leader(turn.node, self.origin.key).map(|(partition, _)| &partition.log);
-        let is_remote =
-            first.zip(log.ok()).is_some_and(|(first, log)| first.max(log.log_start()) < log.local_start());
-        let is_missing = result.plan.is_none() && result.remote_records().is_none();
-        if is_remote && is_missing && (result.error == ErrorCode::None || result.error.retriable()) {
-            return self
-                .on_obstacle(turn, Obstacle::Transient("the records cannot be read from remote storage"));
+        let attempt = self.dead_letters.as_ref().filter(|attempt| turn.now.mono < attempt.give_up_at);
+        if let Some(first) = attempt.and_then(|attempt| attempt.letters.first()).map(|letter| letter.offset) {
+            if result.error == ErrorCode::None && first >= result.hw {
+                return self
+                    .on_obstacle(turn, Obstacle::Transient("the records are above the high watermark"));
+            }
+            let leader = turn.partitions.leader(turn.node, self.origin.key);
+            let is_remote = leader.is_ok_and(|(it, _)| it.is_served_remotely(first.max(it.log.log_start())));
+            let is_missing = result.plan.is_none() && result.remote_records().is_none();
+            if is_remote && is_missing && (result.error == ErrorCode::None || result.error.retriable()) {
+                let obstacle = Obstacle::Transient("the records cannot be read from remote storage");
+                return self.on_obstacle(turn, obstacle);
+            }
         }
         self.build_dead_letters(turn, Some(result));
     }

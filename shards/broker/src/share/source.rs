@@ -195,7 +195,7 @@ impl Source {
         match (from, self.range_of(result)?) {
             (Some(from), Some(range)) => self.start_scan(turn, origin, range, from),
             (Some(from), None)
-                if from < turn.partitions.leader(turn.node, origin.key)?.0.log.local_start() =>
+                if turn.partitions.leader(turn.node, origin.key)?.0.is_served_remotely(from) =>
             {
                 self.retry_at = Some(now.after_ms(REMOTE_BACKOFF_MS));
             }

@@ -69,3 +69,17 @@ fn a_dead_letter_waits_for_its_record_from_remote_storage() {
     rig.bucket().faults.outage = None;
     assert_eq!(dead_letters::written(&mut rig), ["k0 5 t 0 0 g 1 Offset rejected by client."]);
 }
+
+#[test]
+fn a_dead_letter_is_written_without_its_record_if_the_store_stays_down() {
+    let mut rig = offloaded();
+    configure(&mut rig, "errors.deadletterqueue.topic.name", "dlq.g");
+    configure(&mut rig, "errors.deadletterqueue.copy.record.enable", "true");
+    dead_letters::create_topic(&mut rig);
+    let mut member = Member::new(&mut rig, "a");
+    assert_eq!(member.fetch(&mut rig), "0-1");
+    rig.bucket().faults.outage = Some(StoreError::Unavailable);
+    assert_eq!(member.acknowledge(&mut rig, &[(0, 0, &[REJECT])]), 0);
+    rig.pass(120_000);
+    assert_eq!(dead_letters::written(&mut rig), ["- 0 t 0 0 g 1 Offset rejected by client."]);
+}
