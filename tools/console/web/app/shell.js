@@ -11,6 +11,7 @@ import { href, segments } from "./lib/location.js";
 import { escaped } from "./lib/text.js";
 import { savedTheme, setTheme } from "./lib/theme.js";
 import { a, aside, div, footer, h, img, main, nav, useErrorBoundary, useLayoutEffect, useRef, useState } from "./lib/view.js";
+import { keepSampling } from "./pages/overview/traffic.js";
 import { SECTIONS, route } from "./routes.js";
 
 /** @param {{ session: Session }} props */
@@ -27,6 +28,8 @@ export function Shell({ session }) {
     content.current?.focus({ preventScroll: true });
     if (section !== "manual" || !tab) scrollTo(0, 0);
   }, [place]);
+  const needsSamples = section !== "overview" && session.state !== "unsupported";
+  useLayoutEffect(() => (needsSamples ? keepSampling() : undefined), [needsSamples]);
 
   const links = SECTIONS.filter(({ needsBroker }) => !needsBroker || session.state !== "controller").map(({ name: to }) =>
     a({ href: href([to]), "aria-current": to === section ? "page" : undefined }, icon(to), sentence(to)),

@@ -26,6 +26,10 @@ export function Dialog({ title, submit, onSubmit, onClose, confirm, body }) {
     return () => opened?.close();
   }, []);
   const needsName = confirm !== undefined;
+  useLayoutEffect(() => {
+    // After a preview, the focus would stay on a button that is now disabled.
+    if (needsName && document.activeElement instanceof HTMLButtonElement) [...(element.current?.querySelectorAll("input") ?? [])].at(-1)?.focus();
+  }, [needsName]);
   // A name with control characters cannot be typed, so it is confirmed as it is shown.
   const isConfirmed = !needsName || typed === escaped(confirm);
   return dialog(

@@ -3,6 +3,7 @@
 /** @import { Warning } from "../../types/cluster.js" */
 /** @import { Child } from "../../types/view.js" */
 /** @import { Resource } from "../lib/poll.js" */
+import { session } from "../lib/api.js";
 import { div, strong } from "../lib/view.js";
 import { icon } from "./icon.js";
 
@@ -41,6 +42,11 @@ export function warnings(list) {
 /** @param {Child[]} children */
 export function empty(...children) {
   return div({ class: "empty" }, ...children);
+}
+
+/** @param {string} things */
+export function noneVisible(things) {
+  return session?.state === "signed_in" ? `There are no ${things} that you may describe.` : `There are no ${things}.`;
 }
 
 export function loading() {

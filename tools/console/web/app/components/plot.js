@@ -60,20 +60,22 @@ export function Plot({ title, times, series, format }) {
  */
 function options(seriesCount, format, width, onPoint) {
   const axis = { stroke: AXIS_COLOR, font: `11px ${getComputedStyle(document.body).fontFamily}`, ticks: { show: false } };
+  /** @type {uPlot.Axis.DynamicValues} A plot of zeros has no scale to label. */
+  const valueLabels = ({ series }, ticks) => ticks.map((tick) => (tick === 0 || series.slice(1).some(({ max }) => (max ?? 0) > 0) ? format(tick) : ""));
   return {
     width,
     height: HEIGHT,
     ms: 1,
-    padding: [8, 16, 0, 0],
+    padding: [8, 26, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false } },
     scales: {
-      x: { range: (_, first, last) => [Math.min(first, last - WINDOW_MS_MIN), last] },
+      x: { range: ({ data: [times] }) => timeRange(times) },
       y: { range: (_, __, top) => [0, top > 0 ? top * 1.1 : 1] },
     },
     axes: [
       { ...axis, size: 26, space: 90, grid: { show: false }, values: (_, ticks) => ticks.map(clock) },
-      { ...axis, size: 72, space: 34, grid: { stroke: GRID_COLOR, width: 1 }, values: (_, ticks) => ticks.map(format) },
+      { ...axis, size: 72, space: 34, grid: { stroke: GRID_COLOR, width: 1 }, values: valueLabels },
     ],
     series: [
       {},
@@ -86,6 +88,15 @@ function options(seriesCount, format, width, onPoint) {
     ],
     hooks: { setCursor: [({ cursor }) => onPoint(cursor.idx ?? null)] },
   };
+}
+
+/**
+ * @param {ArrayLike<number>} times
+ * @returns {[number, number]}
+ */
+function timeRange(times) {
+  const last = times[times.length - 1] ?? Date.now();
+  return [Math.min(times[0] ?? last, last - WINDOW_MS_MIN), last];
 }
 
 /**

@@ -14,6 +14,7 @@ export const PAGE_ROWS = 50;
  * @property {string} title
  * @property {(row: Row) => Child} cell
  * @property {boolean} [isNumber]
+ * @property {boolean} [isMinor] Left out on a narrow screen.
  * @property {boolean} [wraps]
  * @property {boolean} [fills] Takes the width that the other columns leave, and clips its content to it.
  * @property {string} [sort] The value of the `sort` parameter that orders by this column.
@@ -54,7 +55,8 @@ export function dataTable({ rows, total }, { label, none, key, sorted }, allColu
   const columns = allColumns.filter((column) => column !== false);
   if (rows.length === 0) return total ? empty("This page is past the end. ", a({ href: hrefWith({ skip: null }) }, "First page")) : empty(none);
   /** @param {Column<Row>} column */
-  const classOf = ({ isNumber, wraps, fills }) => (isNumber ? "number" : wraps ? "wraps" : fills ? "fills" : undefined);
+  const classOf = ({ isNumber, isMinor, wraps, fills }) =>
+    [isNumber && "number", isMinor && "minor", wraps && "wraps", fills && "fills"].filter(Boolean).join(" ");
   /** @param {Column<Row>} column */
   const heading = (column) => {
     const { title, sort, hint } = column;

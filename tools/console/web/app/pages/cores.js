@@ -61,10 +61,10 @@ function hottest({ partitions, partitionsCount }, shard) {
       { title: "Topic", cell: (row) => topicLink(row.topic) },
       { title: "Partition", isNumber: true, cell: (row) => row.partition },
       { title: "Shard", isNumber: true, cell: (row) => row.shard },
-      { title: "Role", cell: (row) => (row.isOffline ? badge("Offline", "critical") : row.isLeader ? badge("Leader", "info") : badge("Follower")) },
+      { title: "Role", isMinor: true, cell: (row) => (row.isOffline ? badge("Offline", "critical") : row.isLeader ? badge("Leader", "info") : badge("Follower")) },
       { title: "Bytes in", isNumber: true, cell: (row) => inline(byteRate(row.bytesIn), bar(row.bytesIn / top, "info")) },
-      { title: "Records in", isNumber: true, cell: (row) => rate(row.recordsIn) },
-      { title: "Size", isNumber: true, cell: (row) => bytes(row.sizeBytes) },
+      { title: "Records in", isMinor: true, isNumber: true, cell: (row) => rate(row.recordsIn) },
+      { title: "Size", isMinor: true, isNumber: true, cell: (row) => bytes(row.sizeBytes) },
     ]),
   );
 }

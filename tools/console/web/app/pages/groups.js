@@ -2,7 +2,7 @@
 import { Search } from "../components/fields.js";
 import { page, switcher, toolbar } from "../components/layout.js";
 import { badge, inline, muted, sparkline } from "../components/marks.js";
-import { loaded, warnings } from "../components/notice.js";
+import { loaded, noneVisible, warnings } from "../components/notice.js";
 import { dataTable, pageQuery, sortQuery } from "../components/table.js";
 import { count, sentence } from "../lib/format.js";
 import { observe } from "../lib/history.js";
@@ -23,7 +23,7 @@ export function GroupList({ topic }) {
   const sorted = sortQuery(/** @type {const} */ (["name", "lag", "state"]));
   const groups = useGet("groups", { ...pageQuery(), ...sorted, type, topic });
   const isFiltered = type !== undefined || param("search") !== undefined;
-  const none = isFiltered ? "No group matches." : topic ? "No group has offsets for this topic." : "There are no groups, or none that you may describe.";
+  const none = isFiltered ? "No group matches." : topic ? "No group has offsets for this topic." : noneVisible("groups");
   return div(
     { class: "stack" },
     toolbar(
@@ -37,10 +37,10 @@ export function GroupList({ topic }) {
         dataTable(data, { label: "Groups", none, key: (row) => row.id, sorted }, [
           { title: "Group", sort: "name", cell: ({ id }) => a({ class: "clipped", href: href(["groups", id]), title: id }, groupName(id)) },
           { title: "State", sort: "state", cell: (row) => inline(stateBadge(row.state), row.error && muted(row.error.message)) },
-          { title: "Type", cell: typeName },
-          { title: "Members", isNumber: true, cell: (row) => count(row.memberCount) },
-          { title: "Topics", isNumber: true, cell: (row) => count(row.topicCount) },
-          { title: "Coordinator", isNumber: true, cell: (row) => row.coordinator },
+          { title: "Type", isMinor: true, cell: typeName },
+          { title: "Members", isMinor: true, isNumber: true, cell: (row) => count(row.memberCount) },
+          { title: "Topics", isMinor: true, isNumber: true, cell: (row) => count(row.topicCount) },
+          { title: "Coordinator", isMinor: true, isNumber: true, cell: (row) => row.coordinator },
           {
             title: "Lag",
             sort: "lag",

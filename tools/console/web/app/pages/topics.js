@@ -2,7 +2,7 @@
 import { Search, changeButton, checkbox } from "../components/fields.js";
 import { page, toolbar } from "../components/layout.js";
 import { badge, inline, muted, topicLink } from "../components/marks.js";
-import { loaded, warnings } from "../components/notice.js";
+import { loaded, noneVisible, warnings } from "../components/notice.js";
 import { dataTable, pageQuery, sortQuery } from "../components/table.js";
 import { bytes, count, plural, rate } from "../lib/format.js";
 import { growth, observe } from "../lib/history.js";
@@ -36,16 +36,16 @@ export function Topics() {
  * @param {{ sort: string, order: string }} sorted
  */
 function topicTable(topics, sorted) {
-  const none = param("search") ? "No topic matches the search." : "There are no topics, or none that you may describe.";
+  const none = param("search") ? "No topic matches the search." : noneVisible("topics");
   return dataTable(topics, { label: "Topics", none, key: (row) => row.name, sorted }, [
     { title: "Name", sort: "name", cell: (row) => inline(topicLink(row.name), row.internal && badge("Internal")) },
     { title: "Health", cell: health },
     { title: "Partitions", sort: "partitions", isNumber: true, cell: (row) => count(row.partitionCount) },
-    { title: "Replication factor", isNumber: true, cell: (row) => row.replicationFactor },
-    { title: "Records", isNumber: true, hint: "End offsets minus start offsets", cell: (row) => count(row.recordCount) },
-    { title: "Records in", isNumber: true, cell: (row) => rate(growth(observe(["topic", row.name], topics.sampledMs, row.endOffsetSum))) },
+    { title: "Replication factor", isMinor: true, isNumber: true, cell: (row) => row.replicationFactor },
+    { title: "Records", isMinor: true, isNumber: true, hint: "End offsets minus start offsets", cell: (row) => count(row.recordCount) },
+    { title: "Records in", isMinor: true, isNumber: true, cell: (row) => rate(growth(observe(["topic", row.name], topics.sampledMs, row.endOffsetSum))) },
     { title: "Size", sort: "size", isNumber: true, hint: "Local bytes of one replica of each partition", cell: (row) => bytes(row.sizeBytes) },
-    { title: "All replicas", isNumber: true, cell: (row) => bytes(row.replicatedBytes) },
+    { title: "All replicas", isMinor: true, isNumber: true, cell: (row) => bytes(row.replicatedBytes) },
   ]);
 }
 

@@ -62,10 +62,10 @@ function open({ open: rows, sampledMs }) {
       { title: "State", cell: (row) => badge(row.state, row.state === "Ongoing" ? "info" : "warning") },
       { title: "Partitions", cell: (row) => partitionsByTopic(row.topics) },
       { title: "Open for", isNumber: true, cell: (row) => (row.startMs === null ? UNKNOWN : duration(sampledMs - row.startMs)) },
-      { title: "Timeout", isNumber: true, cell: (row) => duration(row.timeoutMs) },
+      { title: "Timeout", isMinor: true, isNumber: true, cell: (row) => duration(row.timeoutMs) },
       { title: "Producer id", isNumber: true, cell: (row) => row.producerId },
-      { title: "Epoch", isNumber: true, cell: (row) => row.producerEpoch },
-      { title: "Coordinator", isNumber: true, cell: (row) => row.coordinator },
+      { title: "Epoch", isMinor: true, isNumber: true, cell: (row) => row.producerEpoch },
+      { title: "Coordinator", isMinor: true, isNumber: true, cell: (row) => row.coordinator },
     ]),
   );
 }

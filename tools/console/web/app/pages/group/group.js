@@ -87,9 +87,9 @@ function partitions(group, sorted) {
   return dataTable(group.partitions, { label: "Partitions", none, key: (row) => `${row.topic} ${row.partition}`, sorted }, [
     { title: "Topic", sort: "name", cell: (row) => topicLink(row.topic) },
     { title: "Partition", isNumber: true, cell: (row) => row.partition },
-    { title: "Member", cell: owner },
+    { title: "Member", isMinor: true, cell: owner },
     { title: group.type === "share" ? "Start offset" : "Committed offset", isNumber: true, cell: position },
-    { title: "End offset", isNumber: true, cell: (row) => count(row.endOffset) },
+    { title: "End offset", isMinor: true, isNumber: true, cell: (row) => count(row.endOffset) },
     { title: "Lag", sort: "lag", isNumber: true, cell: (row) => lagCell(group, [row.topic, row.partition], row.lag) },
   ]);
 }
@@ -98,9 +98,9 @@ function partitions(group, sorted) {
 function members(group) {
   return dataTable(pageOf(group.members), { label: "Members", none: "The group has no members.", key: (row) => row.id }, [
     { title: "Client id", cell: (row) => clipped(row.clientId) },
-    { title: "Member id", cell: (row) => muted(clipped(row.id)) },
+    { title: "Member id", isMinor: true, cell: (row) => muted(clipped(row.id)) },
     group.members.some(({ instanceId }) => instanceId !== null) && { title: "Instance id", cell: (row) => clipped(row.instanceId ?? UNKNOWN) },
-    { title: "Host", cell: (row) => row.host },
+    { title: "Host", isMinor: true, cell: (row) => row.host },
     group.epoch !== null && { title: "Epoch", isNumber: true, cell: (row) => row.epoch ?? UNKNOWN },
     { title: "Assignment", cell: (row) => partitionsByTopic(row.assignment) },
     { title: "Lag", isNumber: true, cell: (row) => lagCell(group, [row.id], row.lag) },

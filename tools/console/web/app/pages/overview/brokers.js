@@ -32,11 +32,11 @@ export function Brokers({ brokers }) {
     dataTable({ rows: brokers }, { label: "Brokers", none: "No broker is registered.", key: (row) => row.id }, [
       { title: "Broker", cell: (row) => inline(strong(row.id), row.id === session?.nodeId && muted("this node")) },
       { title: "State", cell: (row) => inline(stateBadge(row), maintenanceBadge(maintenanceOf(row))) },
-      { title: "Address", cell: (row) => (row.host === null ? UNKNOWN : `${row.host}:${row.port}`) },
+      { title: "Address", isMinor: true, cell: (row) => (row.host === null ? UNKNOWN : `${row.host}:${row.port}`) },
       brokers.some(({ rack }) => rack !== null) && { title: "Rack", cell: (row) => row.rack ?? UNKNOWN },
       { title: "Leaders", isNumber: true, cell: (row) => count(row.leaderCount) },
-      { title: "Replicas", isNumber: true, cell: (row) => count(row.replicaCount) },
-      { title: "Size", isNumber: true, cell: (row) => bytes(row.logDirs?.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)) },
+      { title: "Replicas", isMinor: true, isNumber: true, cell: (row) => count(row.replicaCount) },
+      { title: "Size", isMinor: true, isNumber: true, cell: (row) => bytes(row.logDirs?.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)) },
       session?.changesAllowed === true && { title: "Maintenance", isNumber: true, cell: action },
     ]),
     maintenance

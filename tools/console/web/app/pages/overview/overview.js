@@ -95,7 +95,7 @@ function quorum({ leaderEpoch, highWatermark, replicas }) {
     dataTable({ rows: replicas }, { label: "Quorum", none: "No replicas." }, [
       { title: "Node", cell: (row) => row.id },
       { title: "Role", cell: (row) => badge(sentence(row.role), row.role === "leader" ? "info" : "neutral") },
-      { title: "Log end offset", isNumber: true, cell: (row) => count(row.logEndOffset) },
+      { title: "Log end offset", isMinor: true, isNumber: true, cell: (row) => count(row.logEndOffset) },
       { title: "Lag", isNumber: true, cell: (row) => count(row.lag) },
       {
         title: "Last fetch",

@@ -4,13 +4,28 @@
 import { muted } from "../../components/marks.js";
 import { loaded } from "../../components/notice.js";
 import { Plot } from "../../components/plot.js";
-import { get, session } from "../../lib/api.js";
+import { Failure, get, session } from "../../lib/api.js";
 import { byteRate, bytes, duration, percent, plural, rate } from "../../lib/format.js";
-import { usePoll } from "../../lib/poll.js";
+import { poll, usePoll } from "../../lib/poll.js";
 import { div, h, h2, header, section } from "../../lib/view.js";
 
 const INTERVAL_MS = 1000;
+const BACKGROUND_INTERVAL_MS = 5000;
 const WINDOW_MS = 10 * 60_000;
+
+/** Keeps the node sampling while another page is open, so that the plots have no gap. Returns the function that ends it. */
+export function keepSampling() {
+  /** @type {number | undefined} */
+  let since;
+  const stop = poll(async (signal) => {
+    try {
+      since = (await get("node/overview", { since }, signal)).samples.at(-1)?.time ?? since;
+    } catch (thrown) {
+      if (Failure.from(thrown).code === "denied") stop();
+    }
+  }, BACKGROUND_INTERVAL_MS);
+  return stop;
+}
 
 export function Traffic() {
   const node = usePoll("node/overview", loadSamples, INTERVAL_MS);

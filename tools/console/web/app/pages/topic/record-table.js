@@ -14,8 +14,8 @@ import { Fragment, a, button, code, div, h, h3, multiline, pre, span, table, tbo
 
 /** @typedef {"json" | "text" | "hex"} Format Bytes that are not UTF-8 are always shown as hex, and text that is not JSON as text. */
 
-const COLUMNS = ["Time", "Partition", "Offset", "Key", "Value", "Size"];
-const NUMBER_COLUMNS = ["Partition", "Offset", "Size"];
+/** Each title with its classes. */
+const COLUMNS = [["Time"], ["Partition", "number minor"], ["Offset", "number minor"], ["Key", "minor"], ["Value"], ["Size", "number minor"]];
 const PREVIEW_LENGTH = 240;
 const COLORED_TOKENS_MAX = 10_000;
 const PAYLOAD_BYTES_MAX = 1024 * 1024;
@@ -32,7 +32,7 @@ export function recordTable(topic, entries, format) {
     const place = `Partition ${entry.partition}, offsets ${entry.offset} to ${entry.lastOffset}: `;
     return tr({ key }, td({ colSpan: COLUMNS.length, class: "wraps" }, notice("critical", place, entry.message)));
   });
-  const headings = COLUMNS.map((title) => th({ scope: "col", class: NUMBER_COLUMNS.includes(title) ? "number" : undefined }, title));
+  const headings = COLUMNS.map(([title, classes]) => th({ scope: "col", class: classes }, title));
   return div({ class: "scrolls" }, table({ class: "records", "aria-label": "Records" }, thead(tr(headings)), tbody(rows)));
 }
 
@@ -48,9 +48,9 @@ function Row({ topic, record, format, isLinked }) {
       // The button's click bubbles here. A click that ends a selection of text does not toggle.
       { class: "opens", onClick: (event) => (event.detail === 0 || getSelection()?.isCollapsed) && setOpen(!isOpen) },
       td(button({ type: "button", class: "expander", "aria-expanded": isOpen }, icon("expand"), dateTime(record.timestamp))),
-      td({ class: "number" }, record.partition),
-      td({ class: "number" }, record.offset),
-      td({ class: "key" }, !isMarker && preview(record.key, format)),
+      td({ class: "number minor" }, record.partition),
+      td({ class: "number minor" }, record.offset),
+      td({ class: "key minor" }, !isMarker && preview(record.key, format)),
       td(
         { class: "fills" },
         inline(
@@ -58,7 +58,7 @@ function Row({ topic, record, format, isLinked }) {
           !isMarker && preview(record.value, format),
         ),
       ),
-      td({ class: "number" }, bytes((record.key?.sizeBytes ?? 0) + (record.value?.sizeBytes ?? 0))),
+      td({ class: "number minor" }, bytes((record.key?.sizeBytes ?? 0) + (record.value?.sizeBytes ?? 0))),
     ),
     isOpen && tr({ class: "details" }, td({ colSpan: COLUMNS.length }, h(Details, { topic, listed: record, format }))),
   );
@@ -90,7 +90,7 @@ function Details({ topic, listed, format }) {
       { class: "stack tight" },
       block("Key", record.key, format),
       block("Value", record.value, format),
-      isCut && record === listed && div(actionButton(`Load up to ${bytes(PAYLOAD_BYTES_MAX)}`, () => run(loadWhole), "small")),
+      isCut && record === listed && div(actionButton("Load up to 1 MiB", () => run(loadWhole), "small")),
       error && failure(error),
     ),
     div(
@@ -101,6 +101,7 @@ function Details({ topic, listed, format }) {
         : div({ class: "headers" }, headers.map(({ name, value }) => div(code({ class: "json-key" }, name), " ", inFull(value, format)))),
       h3("Details"),
       facts([
+        ["Position", `Partition ${partition}, offset ${offset}`],
         ["Timestamp", `${record.timestamp ?? "None"} (${record.timestampType === "create" ? "CreateTime" : "LogAppendTime"})`],
         ["Compression", record.compression],
         record.producerId !== null && ["Producer id", record.producerId],

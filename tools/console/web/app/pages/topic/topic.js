@@ -80,8 +80,8 @@ function partitions({ name, partitions: rows, sampledMs }) {
       { title: "Partition", cell: ({ partition }) => a({ href: href(["topics", name, "records"], { partition }) }, partition) },
       { title: "Leader", cell: (row) => row.leader ?? badge("Offline", "critical") },
       { title: "Replicas", cell: replicaList },
-      { title: "Leader epoch", isNumber: true, cell: (row) => row.leaderEpoch },
-      { title: "Start offset", isNumber: true, cell: (row) => count(row.startOffset) },
+      { title: "Leader epoch", isMinor: true, isNumber: true, cell: (row) => row.leaderEpoch },
+      { title: "Start offset", isMinor: true, isNumber: true, cell: (row) => count(row.startOffset) },
       isTiered && {
         title: "Local start offset",
         isNumber: true,
@@ -89,7 +89,7 @@ function partitions({ name, partitions: rows, sampledMs }) {
         cell: (row) => count(row.localStartOffset),
       },
       { title: "End offset", isNumber: true, cell: (row) => count(row.endOffset) },
-      { title: "Records in", isNumber: true, cell: (row) => rate(growth(observe(["topic", name, row.partition], sampledMs, row.endOffset))) },
+      { title: "Records in", isMinor: true, isNumber: true, cell: (row) => rate(growth(observe(["topic", name, row.partition], sampledMs, row.endOffset))) },
       { title: isTiered ? "Local size" : "Size", isNumber: true, cell: (row) => bytes(row.sizeBytes) },
     ]),
   );
