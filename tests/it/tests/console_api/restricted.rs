@@ -1,0 +1,89 @@
+//! Each user sees and changes only what the ACLs allow.
+
+use crate::api::{code, fields, table};
+use crate::groups::commit;
+use crate::{connect, create, produce, start};
+use serde_json::json;
+
+#[test]
+fn a_restricted_user_gets_partial_pages_and_nothing_from_anothers_cache() {
+    let jaas =
+        "org.apache.kafka.common.security.plain.PlainLoginModule required user_admin=\"a\" user_bob=\"b\";";
+    let (node, api) = start(&[
+        (
+            "listener.security.protocol.map",
+            "PLAINTEXT:PLAINTEXT,EXTERNAL:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+        ),
+        ("sasl.enabled.mechanisms", "PLAIN"),
+        ("listener.name.external.plain.sasl.jaas.config", jaas),
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("super.users", "User:ANONYMOUS;User:admin"),
+    ]);
+    let mut connection = connect(&node);
+    for name in ["open", "listed", "secret"] {
+        create(&node, name, 1);
+        produce(&mut connection, name, 0, 0..3);
+        commit(&mut connection, name, name, &[1]);
+    }
+    node.tool(
+        "configs --alter --entity-type users --entity-name eve --add-config SCRAM-SHA-256=[password=p]",
+    );
+    node.tool("configs --alter --entity-type users --entity-default --add-config request_percentage=900");
+    node.tool("acls --add --allow-principal User:bob --operation Read --topic open --group open");
+    node.tool("acls --add --allow-principal User:bob --operation Describe --topic listed");
+    let (admin, bob) = (api.sign_in("admin", "a"), api.sign_in("bob", "b"));
+
+    let access = admin.until("access", &[], |it| it["acls"]["total"] == 3);
+    assert_eq!(table(&access["users"]["rows"], "name credentials/0/mechanism"), ["eve SCRAM-SHA-256"]);
+    assert_eq!(
+        fields(&access["acls"]["rows"][0], "principal operation resourceType resourceName"),
+        "User:bob DESCRIBE TOPIC listed"
+    );
+    assert_eq!(
+        table(&access["quotas"]["rows"], "entity/0/type entity/0/name values/0/value"),
+        ["user null 900.0"]
+    );
+    assert_eq!(
+        fields(&bob.get("access", &[]).unwrap(), "users/error/kind acls/error/kind quotas/error/kind"),
+        "denied denied denied"
+    );
+
+    assert_eq!(admin.get("topics", &[]).unwrap()["total"], 3);
+    let topics = bob.get("topics", &[]).unwrap();
+    assert_eq!(table(&topics["rows"], "name recordCount sizeBytes"), ["listed 3 null", "open 3 null"]);
+    assert_eq!(table(&topics["warnings"], "kind"), ["denied"]);
+    assert_eq!(fields(&bob.get("topic", &[("name", "open")]).unwrap(), "endOffsetSum configs"), "3 null");
+    assert_eq!(admin.get("groups", &[]).unwrap()["total"], 3);
+    assert_eq!(table(&bob.get("groups", &[]).unwrap()["rows"], "id lag"), ["open 2"]);
+    let overview = bob.get("overview", &[]).unwrap();
+    assert_eq!(
+        fields(&overview, "problems quorum topicCount brokers/0/state brokers/0/error/kind"),
+        "[] null 2 up denied"
+    );
+    assert_eq!(
+        table(&bob.get("records", &[("topic", "open")]).unwrap()["entries"], "offset"),
+        ["2", "1", "0"]
+    );
+    assert_eq!(
+        bob.get("records", &[("topic", "listed")]).unwrap_err(),
+        "denied: You are not authorized to read the topic listed."
+    );
+    assert_eq!(code(bob.get("topic", &[("name", "secret")])), "denied");
+    assert_eq!(code(bob.get("group", &[("id", "secret")])), "not_found");
+    assert_eq!(code(bob.get("maintenance", &[])), "denied");
+
+    for (route, body) in [
+        ("topics/create", json!({"name": "new"})),
+        ("topics/configure", json!({"name": "open", "configs": {"segment.ms": "600000"}})),
+        ("topics/delete", json!({"name": "open", "confirm": "open"})),
+        ("records/produce", json!({"topic": "open"})),
+        (
+            "groups/reset",
+            json!({"group": "open", "confirm": "open", "rows": [{"topic": "listed", "partition": 0, "target": "0"}]}),
+        ),
+        ("brokers/drain", json!({"broker": 1, "confirm": "1"})),
+        ("brokers/restore", json!({"broker": 1})),
+    ] {
+        assert_eq!(code(bob.post(route, body)), "denied", "{route}");
+    }
+}
