@@ -28,7 +28,7 @@ fn problems(overview: &Value) -> Vec<String> {
 }
 
 #[test]
-fn a_node_drains_itself_and_is_restored_after_its_restart() {
+fn a_node_drains_itself_is_restored_after_a_restart_and_reports_a_lost_quorum() {
     let (mut cluster, admin) = start(2, &[]);
     cluster.create("t", 6, 3);
     let before = cluster.wait_for("t", "all are in sync", |partition| partition.isr.len() == 3);
@@ -47,6 +47,11 @@ fn a_node_drains_itself_and_is_restored_after_its_restart() {
     let after = cluster
         .wait_for("t", "preferred replicas lead", |partition| partition.leader == partition.replicas[0]);
     assert!(before.iter().map(|it| &it.replicas).eq(after.iter().map(|it| &it.replicas)));
+
+    cluster[1].kill();
+    let overview =
+        api.until("overview", &[], |it| problems(it) == ["quorum_no_leader", "broker_unreachable"]);
+    assert_eq!(fields(&overview, "quorum partitionCount"), "null 6");
 }
 
 #[test]
@@ -79,7 +84,7 @@ fn a_broker_that_hangs_or_dies_is_named_and_the_rest_is_shown() {
     assert_eq!(states(&overview)[2], "fenced");
     assert_eq!(
         fields(&overview, "problems/0/title problems/0/cause"),
-        "1 partition without a leader They can be neither read nor written. Broker 3 is down."
+        "1 partition without a leader Reads and writes fail. Broker 3 is down."
     );
     assert_eq!(
         fields(&overview, "offline/partitions/0/topic underMinIsr/partitions/0/topic quorum/leaderId"),

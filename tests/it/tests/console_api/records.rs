@@ -3,7 +3,9 @@
 use crate::api::{Api, fields, table};
 use crate::{HOSTILE, connect, create, produce, start};
 use client::{Connection, ProduceOptions};
-use it::cluster::eventually;
+use it::cluster::{BOTH, eventually};
+use it::node::free_ports;
+use it::tiered::{TOPIC, Tiered};
 use protocol::client::end_txn::EndTxnRequest;
 use protocol::client::find_coordinator::FindCoordinatorRequest;
 use protocol::client::init_producer_id::InitProducerIdRequest;
@@ -142,6 +144,27 @@ fn a_corrupt_range_is_an_error_between_the_records_around_it() {
         assert_eq!(table(&page["entries"], "type offset lastOffset"), expected, "{from}");
         expected.reverse();
     }
+}
+
+#[test]
+fn records_in_remote_storage_are_read_in_both_directions() {
+    let admin = format!("127.0.0.1:{}", free_ports::<1>()[0]);
+    let mut tiered = Tiered::format("console-api", &[BOTH], &[("corelog.admin.listener", &admin)]);
+    tiered.cluster.start([1]);
+    tiered.create_topic();
+    tiered.write_and_tier();
+    let api = Api::open(admin.parse().unwrap());
+    let topic = api.until("topic", &[("name", TOPIC)], |it| it["warnings"] == json!([]));
+    let offset = |name| fields(&topic["partitions"]["rows"][0], name).parse::<usize>().unwrap();
+    assert!(offset("startOffset") == 0 && offset("localStartOffset") > 0);
+    let all = |from| {
+        let query =
+            [("topic", TOPIC), ("from", from), ("uncommitted", "true"), ("limit", "5"), ("maxBytes", "0")];
+        table(&read(&api, &query), "offset transaction")
+    };
+    let oldest = all("oldest");
+    assert!(oldest.len() >= offset("endOffset") && oldest[0] == "0 aborted", "{oldest:?}");
+    assert!(all("newest").iter().rev().take(oldest.len()).eq(&oldest));
 }
 
 /// Writes one record in a transaction, and ends it unless `commit` is `None`.

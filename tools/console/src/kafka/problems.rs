@@ -161,7 +161,7 @@ fn of_partitions(health: &Health<'_>) -> Vec<Problem> {
             Severity::Critical,
             "offline_partitions",
             "without a leader",
-            "They can be neither read nor written. ",
+            "Reads and writes fail. ",
         ),
         (
             health.under_min_isr,

@@ -133,9 +133,9 @@ fn lanes(
             warnings,
         )
     };
-    // In this order no offset is above the next, although the log moves meanwhile.
-    let (starts, stables, ends) =
-        (list(EARLIEST, ReadUncommitted), list(LATEST, ReadCommitted), list(LATEST, ReadUncommitted));
+    // The last stable offset is read last, so that records written meanwhile do not look like an open transaction.
+    let (starts, ends, stables) =
+        (list(EARLIEST, ReadUncommitted), list(LATEST, ReadUncommitted), list(LATEST, ReadCommitted));
     let times = match query.start {
         Start::Time(time) if positions.contains(&None) => list(time, ReadUncommitted),
         _ => ByPartition::default(),
@@ -145,7 +145,7 @@ fn lanes(
         let of = |offsets: &ByPartition<i64>| offsets.get(name, partition.index);
         let (start, stable, high_watermark) = (of(&starts)?.max(0), of(&stables)?, of(&ends)?);
         unstable = unstable.saturating_add(high_watermark.saturating_sub(stable).max(0));
-        let end = if query.with_uncommitted { high_watermark } else { stable }.max(start);
+        let end = if query.with_uncommitted { high_watermark.max(stable) } else { stable }.max(start);
         let position = match (*position, query.start) {
             (Some(position), _) | (None, Start::Offset(position)) => position,
             (None, Start::Newest | Start::Live) => end,

@@ -28,7 +28,9 @@ const STALL_TIME_MAX: Duration = Duration::from_secs(5);
 const PAGE_BYTES_MAX: usize = 4 << 20;
 /// Of one round, over all brokers.
 const ROUND_BYTES_MAX: usize = 8 << 20;
-const MISS_COUNT_MAX: usize = 3;
+/// A broker does not wait for remote storage while another partition has records, so such a lane is then fetched alone.
+const ALONE_MISS_COUNT: usize = 2;
+const MISS_COUNT_MAX: usize = 4;
 const MISSING: &str = "Some records could not be read";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -132,7 +134,10 @@ impl<'a> Scan<'a> {
         let (mut leaders, mut size) = (BTreeMap::<i32, Vec<&mut Lane>>::new(), 0);
         for lane in waiting {
             let own = leaders.entry(lane.leader).or_default();
-            if own.first().is_none_or(|first| first.is_stable() == lane.is_stable()) {
+            let may_join = |first: &&mut Lane| {
+                first.is_stable() == lane.is_stable() && first.miss_count < ALONE_MISS_COUNT
+            };
+            if own.first().is_none_or(may_join) {
                 size += lane.fetch_bytes;
                 own.push(lane);
             }
