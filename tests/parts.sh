@@ -3,11 +3,11 @@
 
 # In the order in which they start. The slowest of those that need the binary come first.
 DEFAULT="build fmt lint test sim clippy fuzz cases smoke clients exchange it cluster tools transactions programs
-  secured mechanisms consoles answers container budgets packages"
+  secured mechanisms consoles browser answers container budgets packages"
 QUICK="fmt lint test clippy"
 CPU_BOUND="fmt lint test sim clippy fuzz"
 NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers container budgets
-  packages"
+  packages browser"
 # These have only long parts, which run when they are named or with --full.
 LONG_ONLY="prometheus quotas suites kafka-tests appliance bench memory year"
 
@@ -22,6 +22,7 @@ long_parts() {
     exchange:{untouched,groups,tiered,stop,kill-1,kill-2,older} \
     tools:{kafka,ours,cluster} \
     container:all \
+    browser:scale \
     prometheus:all quotas:all suites:{kgo,librdkafka,librdkafka-consumer} \
     kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
     kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl,tiered} \
@@ -67,12 +68,17 @@ container() {
   unshare --net --mount true 2> /dev/null || { echo "needs root and namespaces" > "$REASON_FILE"; exit 77; }
   tests/container/run "$@"
 }
+# browser ARGUMENT...: runs Node with the packages of tests/console.
+browser() {
+  need node npm "${CHROMIUM:-chromium}"
+  tests/console/install && CORELOG_BIN=$PWD/target/release/corelog node "$@"
+}
 lives() { cargo_test --profile lives -p sim --features bugs "$@"; }
 
 short_part() {
   case $1 in
     fmt) cargo fmt --all --check;;
-    lint) need shellcheck python3; tests/lint;;
+    lint) need shellcheck python3 node npm; tests/lint;;
     clippy) cargo clippy -q --workspace --all-targets --keep-going -- -D warnings;;
     test) cargo_test --workspace --exclude it --exclude sim -- --skip instructions;;
     sim)
@@ -98,6 +104,9 @@ short_part() {
       need dpkg-deb dpkg-shlibdeps strip python3 git
       [ -n "${IS_BUILT:-}" ] || build || return
       CORELOG_BIN=$PWD/target/release/corelog tests/packages/builders && tests/packages/version;;
+    browser)
+      [ -n "${IS_BUILT:-}" ] || build || return
+      browser --test --test-concurrency=1 --test-reporter=spec tests/console/*.test.js;;
     cases | answers) need python3; compat "$1";;
     clients | smoke) need python3 node npm go java javac mvn; compat "$1";;
     consoles) need go java javac mvn; compat "$1";;
@@ -112,7 +121,7 @@ short_part() {
 long_part() {
   case $1 in
     sim | packages | memory) ;;
-    it | year | container) build || return;;
+    it | year | container | browser) build || return;;
     appliance) need qemu-system-x86_64 apt-get cpio depmod mcopy mkfs.fat sfdisk xz zstd; build || return;;
     suites) need python3 go cc c++ make; build || return;;
     clients | smoke) need python3 node npm go java javac mvn; build || return;;
@@ -156,6 +165,7 @@ long_part() {
       compat tools "${scripts[@]%.txt}";;
     tools:* | suites:*) compat "$1" "$2";;
     container:*) need helm; container;;
+    browser:scale) browser tests/console/scale.js;;
     prometheus:*) need prometheus; compat dashboards;;
     packages:debian)
       need debootstrap eatmydata dpkg-shlibdeps ip systemd-analyze man groff zsh fish

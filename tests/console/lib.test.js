@@ -1,0 +1,71 @@
+// The page's modules that need no browser.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { recordsCsv } from "../../tools/console/web/app/lib/csv.js";
+import { bytes, count, dateTime, ranges } from "../../tools/console/web/app/lib/format.js";
+import { growth, observe } from "../../tools/console/web/app/lib/history.js";
+import { jsonTokens } from "../../tools/console/web/app/lib/payload.js";
+import { poll } from "../../tools/console/web/app/lib/poll.js";
+import { escaped } from "../../tools/console/web/app/lib/text.js";
+
+const indented = (text) => jsonTokens(text)?.map((token) => token.text).join("");
+
+test("JSON is indented without changing a token", () => {
+  const text = String.raw` {"a":[1E400,-0.10,{ },[]],"a":"\u00e9\",:{\\"} `;
+  assert.equal(indented(text), `{\n  "a": [\n    1E400,\n    -0.10,\n    {},\n    []\n  ],\n  "a": ${String.raw`"\u00e9\",:{\\"`}\n}`);
+  assert.equal(indented('{"cut":'), undefined);
+});
+
+test("the indentation of deeply nested JSON is bounded", () => {
+  assert.ok(indented("[".repeat(2000) + "]".repeat(2000)).length < 4000 * 70);
+});
+
+test("hidden characters are escaped, and other text is not", () => {
+  assert.equal(escaped("\u0000\u007f\u0085\u061c\u200b\u200f\u2066\ufeff\n"), String.raw`\u0000\u007f\u0085\u061c\u200b\u200f\u2066\ufeff\n`);
+  assert.equal(escaped("é 日本 שלום 👩\u200d💻"), "é 日本 שלום 👩\u200d💻");
+});
+
+test("no CSV cell starts a formula", () => {
+  for (const [data, expected] of [["=A1", "'=A1"], [" +1", "' +1"], ["＝1", "'＝1"], ["a;@b", "a;'@b"], ['a;"=b', `a;'""=b`], ["a-b", "a-b"]]) {
+    const record = { partition: 0, offset: "1", timestamp: 9e18, key: { encoding: "utf8", data }, value: null, headers: [], headerCount: 0 };
+    assert.equal(recordsCsv([record]).split("\r\n")[1], `"0","1","9000000000000000000","${expected}","utf8","","null","[]","false"`);
+  }
+});
+
+test("figures keep their digits and pick their unit", () => {
+  assert.equal(count("9223372036854775807"), "9,223,372,036,854,775,807");
+  assert.deepEqual([0, 999, 999.9, 1_250_000, null].map(bytes), ["0 B", "999 B", "1 kB", "1.25 MB", "–"]);
+  assert.equal(dateTime(9e18), "9000000000000000000");
+  assert.equal(ranges([10, 0, 2, 1, 9, 5]), "0–2, 5, 9–10");
+});
+
+test("a rate needs two samples of a counter that was not reset", () => {
+  const rates = [[1000, "10"], [1000, "10"], [3000, "50"], [4000, "0"]].map(([time, value]) => growth(observe(["t"], time, value)));
+  assert.deepEqual(rates, [null, null, 20, null]);
+});
+
+test("a poll has one request in flight, pauses in a hidden tab, and aborts when stopped", async (context) => {
+  context.mock.timers.enable({ apis: ["setTimeout"] });
+  globalThis.document = Object.assign(new EventTarget(), { hidden: false });
+  const setHidden = (hidden) => Object.assign(document, { hidden }).dispatchEvent(new Event("visibilitychange"));
+  const waitAnHour = () => new Promise(setImmediate).then(() => context.mock.timers.tick(3_600_000));
+  const calls = [];
+  const stop = poll((signal) => new Promise((respond) => calls.push({ signal, respond })), 1000);
+  await waitAnHour();
+  setHidden(false);
+  assert.equal(calls.length, 1);
+  calls[0].respond();
+  await waitAnHour();
+  assert.equal(calls.length, 2);
+  calls[1].respond();
+  setHidden(true);
+  await waitAnHour();
+  assert.equal(calls.length, 2);
+  setHidden(false);
+  assert.equal(calls.length, 3);
+  stop();
+  calls[2].respond();
+  await waitAnHour();
+  assert.deepEqual([calls.length, calls[2].signal.aborted], [3, true]);
+});
