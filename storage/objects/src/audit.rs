@@ -9,7 +9,7 @@ use crate::failure::Outcome;
 use crate::layout::Layout;
 use crate::load::Loader;
 
-/// What the state of a segment says about its objects.
+/// Which objects must exist, given a segment's state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Expected {
     /// Its copy has finished.

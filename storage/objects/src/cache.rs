@@ -1,19 +1,21 @@
 //! The store's memory: manifests, indexes and decoded blocks of segments, the least recently used evicted first.
 //!
-//! A load is a task of its own, so it finishes whether or not anyone still waits, and everyone who asks meanwhile shares it. A
-//! failure is passed to those who wait and is not kept.
+//! A load is a task of its own, so it finishes even if no request waits for it any more, and concurrent requests share it. A failure
+//! is passed to the waiting requests and is not cached.
 //!
-//! Invariant: entries, loads in flight and the parts of uploads together stay within the capacity. A single one that is larger
-//! runs alone.
+//! Invariants:
+//! - Entries, loads in flight and the parts of uploads together stay within the capacity. A single load that is larger runs alone.
+//! - Blocks that unsent responses refer to take an eighth of the capacity at most, and entries are evicted to make up for them.
 
 use std::any::Any;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use protocol::Uuid;
-use storage::store::IndexKind;
+use bytes::Bytes;
+use protocol::{PartitionIndex, Uuid};
+use storage::store::{IndexKind, StoredSegment};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 use crate::failure::{Failure, Outcome};
@@ -33,8 +35,23 @@ pub enum Part {
     Block(u32),
 }
 
-/// By segment id. The part determines the type of the value.
-pub type Key = (Uuid, Part);
+/// More than the id, which faulty metadata may give to two segments.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub struct SegmentKey {
+    id: Uuid,
+    topic_id: Uuid,
+    partition: PartitionIndex,
+    size_bytes: u32,
+}
+
+impl From<&StoredSegment> for SegmentKey {
+    fn from(&StoredSegment { id, topic_id, partition, size_bytes, .. }: &StoredSegment) -> Self {
+        Self { id, topic_id, partition, size_bytes }
+    }
+}
+
+/// The part determines the type of the value.
+pub type Key = (SegmentKey, Part);
 
 type Value = Arc<dyn Any + Send + Sync>;
 type Pending = watch::Receiver<Option<Outcome<Value>>>;
@@ -77,7 +94,7 @@ impl Allowance {
         Self { kibibytes: Arc::new(Semaphore::new(total_kibibytes)), total_kibibytes }
     }
 
-    /// More than there is waits for all of it.
+    /// A request for more than the total waits for all of it.
     pub async fn take(&self, bytes: usize) -> OwnedSemaphorePermit {
         let count = bytes.div_ceil(1024).min(self.total_kibibytes) as u32;
         Arc::clone(&self.kibibytes).acquire_many_owned(count).await.expect("it is never closed")
@@ -89,13 +106,15 @@ pub struct Cache {
     state: Mutex<State>,
     room: Allowance,
     loads: Semaphore,
+    /// The sizes of the blocks of all [`PinnedSlice`]s. A shard drops those, so this is not under the lock.
+    pinned_bytes: Arc<AtomicUsize>,
     metrics: Arc<Metrics>,
 }
 
 #[derive(Default)]
 struct State {
     pending: HashMap<Key, Pending>,
-    /// What the pending loads need, whether they have got it yet or not.
+    /// The memory of all pending loads, reserved or not.
     pending_bytes: usize,
     ready: HashMap<Key, Stored>,
     ready_bytes: usize,
@@ -114,7 +133,26 @@ struct Stored {
     used_at: Instant,
 }
 
-/// Memory that entries have made room for, until it is dropped.
+/// Records of a response, which keep their whole block in memory until the response is sent.
+struct PinnedSlice {
+    slice: Bytes,
+    block_len: usize,
+    pinned_bytes: Arc<AtomicUsize>,
+}
+
+impl AsRef<[u8]> for PinnedSlice {
+    fn as_ref(&self) -> &[u8] {
+        &self.slice
+    }
+}
+
+impl Drop for PinnedSlice {
+    fn drop(&mut self) {
+        self.pinned_bytes.fetch_sub(self.block_len, Ordering::Relaxed);
+    }
+}
+
+/// Memory that counts against the capacity until this is dropped.
 pub struct Reservation {
     cache: Arc<Cache>,
     bytes: usize,
@@ -130,7 +168,14 @@ impl Drop for Reservation {
 impl Cache {
     pub fn new(capacity: usize, metrics: Arc<Metrics>) -> Arc<Self> {
         let (room, loads) = (Allowance::new(capacity), Semaphore::new(LOADS_COUNT_MAX));
-        Arc::new(Self { capacity, state: Mutex::default(), room, loads, metrics })
+        Arc::new(Self {
+            capacity,
+            state: Mutex::default(),
+            room,
+            loads,
+            pinned_bytes: Arc::default(),
+            metrics,
+        })
     }
 
     /// `load` needs `bytes` while it runs, and returns the value with the bytes that it keeps. It must not use the cache.
@@ -176,6 +221,17 @@ impl Cache {
         Reservation { cache: Arc::clone(self), bytes, _permit: permit }
     }
 
+    /// Counts the block of `slice` until the result is dropped. `None` if too many are pinned: the caller copies the slice.
+    pub fn pin(&self, slice: &Bytes, block_len: usize) -> Option<Bytes> {
+        let before = self.pinned_bytes.fetch_add(block_len, Ordering::Relaxed);
+        let pinned =
+            PinnedSlice { slice: slice.clone(), block_len, pinned_bytes: Arc::clone(&self.pinned_bytes) };
+        (before + block_len <= self.capacity / 8).then(|| {
+            self.change(|_| ());
+            Bytes::from_owner(pinned)
+        })
+    }
+
     /// Read-ahead leaves half of the memory and of the loads to readers that wait.
     pub fn has_room_ahead(&self, bytes: usize) -> bool {
         let state = lock(&self.state);
@@ -186,9 +242,9 @@ impl Cache {
         drop(self.change(|state| state.remove(key)));
     }
 
-    /// Forgets what was loaded of a segment at least `age` ago.
+    /// Evicts the entries of a segment that were loaded at least `age` ago.
     pub fn remove_segment(&self, id: Uuid, age: Duration) {
-        self.remove_all(|key, stored| key.0 == id && stored.loaded_at.elapsed() >= age);
+        self.remove_all(|key, stored| key.0.id == id && stored.loaded_at.elapsed() >= age);
     }
 
     /// Returns whether the cache is empty.
@@ -212,7 +268,8 @@ impl Cache {
         let mut state = lock(&self.state);
         let result = change(&mut state);
         // The newest entry stays, so that one larger than the capacity is not loaded again for every read.
-        while state.ready_bytes + state.reserved_bytes > self.capacity
+        while state.ready_bytes + state.reserved_bytes + self.pinned_bytes.load(Ordering::Relaxed)
+            > self.capacity
             && state.order.len() > usize::from(state.reserved_bytes == 0)
             && let Some((_, key)) = state.order.pop_first()
         {

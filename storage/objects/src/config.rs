@@ -10,8 +10,8 @@ use metadata::config::settings::Settings;
 use metadata::config::static_config::StaticConfig;
 use object_store::path::Path;
 
-use crate::backend::{Folder, Target, Timeouts, clients};
-use crate::layout::{Aiven, Compression, CustomField, Layout};
+use crate::backend::{Folder, Target, Timeouts, clients, s3};
+use crate::layout::{Aiven, Compression, CustomField, Layout, PREFIX_LEN_MAX};
 use crate::options::Options;
 use crate::rsa::KeyRing;
 
@@ -20,6 +20,8 @@ pub const LOCAL_CLASS: &str = "org.apache.kafka.server.log.remote.storage.LocalT
 const NO_OP_CLASS: &str = "org.apache.kafka.server.log.remote.storage.NoOpRemoteStorageManager";
 const CLASS_KEY: &str = "remote.log.storage.manager.class.name";
 
+/// S3's minimum.
+pub(crate) const PART_SIZE_MIN: usize = 5 << 20;
 const PART_SIZE_DEFAULT: usize = 8 << 20;
 const CACHE_BYTES_MIN: u64 = 8 << 20;
 
@@ -129,7 +131,7 @@ fn aiven(options: &Options<'_>) -> Result<Place, String> {
     let masked_prefix = is_masked.then(|| layout.prefix.clone());
     let class = storage.required("backend.class")?;
     let target = match class.strip_prefix("io.aiven.kafka.tieredstorage.storage.") {
-        Some("s3.S3Storage") => Target::Bucket(clients::s3(&storage)?),
+        Some("s3.S3Storage") => Target::Bucket(s3::client(&storage, &s3::environment())?),
         Some("gcs.GcsStorage") => Target::Bucket(clients::google(&storage)?),
         Some("azure.AzureBlobStorage") => Target::Bucket(clients::azure(&storage)?),
         Some("filesystem.FileSystemStorage") => {
@@ -146,7 +148,9 @@ fn aiven(options: &Options<'_>) -> Result<Place, String> {
     if let Some(rate) = options.number("upload.rate.limit.bytes.per.second", 1..=i64::MAX)? {
         place.upload_bytes_per_second = rate.unsigned_abs();
     }
-    if let Some(size) = storage.number("s3.multipart.upload.part.size", 5 << 20..=i32::MAX.into())? {
+    if let Some(size) =
+        storage.number("s3.multipart.upload.part.size", PART_SIZE_MIN as i64..=i32::MAX.into())?
+    {
         place.part_size = size as usize;
     }
     let duration = |key: &str| {
@@ -164,6 +168,11 @@ fn aiven_layout(options: &Options<'_>) -> Result<Aiven, String> {
     if prefix.starts_with('/') || Path::parse(format!("{prefix}topic")).is_err() {
         let cause = "must not start with a slash, or contain an empty part, `.`, `..` or a control character";
         return Err(options.error("key.prefix", cause));
+    }
+    if prefix.len() > PREFIX_LEN_MAX {
+        return Err(
+            options.error("key.prefix", format_args!("must not be longer than {PREFIX_LEN_MAX} bytes"))
+        );
     }
     let chunk_size = options.number("chunk.size", 1..=i64::from(i32::MAX / 2))?;
     let chunk_size =

@@ -1,7 +1,8 @@
 //! Copies a segment to the store: the log as a stream of parts, then its indexes, and in Aiven's layout the manifest last.
 //!
 //! Invariants:
-//! - The parts in memory, of all copies together, take a quarter of the cache at most, or one part.
+//! - The parts and indexes of all copies together take a quarter of the cache at most. A single one that is larger runs alone, and
+//!   leaves the rest of the cache to reads.
 //! - A copy ends only when none of its requests is in flight, so that a deletion after it leaves no object.
 
 use std::pin::pin;
@@ -26,6 +27,7 @@ use crate::load::{INDEX_BYTES_MAX, Loader};
 use crate::manifest::{CHUNKS_COUNT_MAX, Manifest, StoredSizes};
 use crate::monitor::{Metrics, add};
 use crate::quota::Quota;
+use crate::slices::slices;
 use crate::transform::{Cipher, ENCRYPTION_OVERHEAD, Transform};
 
 /// The log is read, transformed and counted against the quota in steps of about this size.
@@ -47,7 +49,7 @@ pub struct Copier {
     pub metrics: Arc<Metrics>,
 }
 
-/// Becomes true when the copy is to be given up.
+/// Becomes true when the copy is cancelled.
 #[derive(Clone)]
 pub struct Cancel(pub watch::Receiver<bool>);
 
@@ -67,15 +69,28 @@ impl Copier {
     /// Returns the custom metadata.
     pub async fn copy(&self, copy: &SegmentCopy, cancel: &Cancel) -> Outcome<Bytes> {
         let Loader { layout, backend, .. } = &*self.loader;
-        let Layout::Aiven(aiven) = layout else {
-            self.upload_log(copy, Arc::default(), 1, cancel).await?;
-            for (kind, index) in INDEX_KINDS.into_iter().zip(self.read_indexes(copy).await?) {
-                if kind != IndexKind::Transactions || !index.is_empty() {
-                    backend.put(&layout.key(&copy.segment, local_suffix(kind))?, &[index]).await?;
-                }
-            }
-            return Ok(Bytes::new());
+        let custom_metadata = match layout {
+            Layout::Local => self.copy_files(copy, cancel).await.map(|()| Bytes::new())?,
+            Layout::Aiven(aiven) => self.copy_chunks(copy, aiven, cancel).await?,
         };
+        backend.sync_names(&layout.key(&copy.segment, names::LOG)?).await?;
+        Ok(custom_metadata)
+    }
+
+    async fn copy_files(&self, copy: &SegmentCopy, cancel: &Cancel) -> Outcome<()> {
+        let Loader { layout, backend, .. } = &*self.loader;
+        self.upload_log(copy, Arc::default(), 1, cancel).await?;
+        let _memory = self.reserve(index_files_len(copy), cancel).await?;
+        for (kind, index) in INDEX_KINDS.into_iter().zip(self.read_indexes(copy).await?) {
+            if kind != IndexKind::Transactions || !index.is_empty() {
+                backend.put(&layout.key(&copy.segment, local_suffix(kind))?, &[index]).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn copy_chunks(&self, copy: &SegmentCopy, aiven: &Aiven, cancel: &Cancel) -> Outcome<Bytes> {
+        let Loader { layout, backend, .. } = &*self.loader;
         let file_size = copy.segment.size_bytes;
         let is_compressed = self.is_to_be_compressed(copy, aiven).await?;
         let count = file_size.div_ceil(aiven.chunk_size);
@@ -103,6 +118,7 @@ impl Copier {
             is_compressed,
             encryption,
         };
+        let _memory = self.reserve(index_files_len(copy), cancel).await?;
         let mut indexes = self.read_indexes(copy).await?;
         let mut indexes_len = 0;
         for (index, range) in indexes.iter_mut().zip(&mut manifest.indexes) {
@@ -118,6 +134,13 @@ impl Copier {
         backend.put(&layout.key(&copy.segment, MANIFEST)?, &[text]).await?;
         let custom_metadata = aiven.custom_metadata(&copy.segment, remote_size);
         custom_metadata.map_err(|_| Failure::unavailable("key.prefix is too long for the custom metadata"))
+    }
+
+    async fn reserve(&self, bytes: usize, cancel: &Cancel) -> Outcome<Memory> {
+        let cache = &self.loader.cache;
+        cancel
+            .or(async { (self.parts.take(bytes).await, cache.reserve(bytes.min(cache.capacity / 4)).await) })
+            .await
     }
 
     async fn is_to_be_compressed(&self, copy: &SegmentCopy, aiven: &Aiven) -> Outcome<bool> {
@@ -229,8 +252,11 @@ impl Copier {
 /// One part of an upload, and the memory that it may use.
 struct Part {
     pieces: Vec<Bytes>,
-    _room: (OwnedSemaphorePermit, Reservation),
+    _memory: Memory,
 }
+
+/// A share of the copies' memory, and the same in the cache.
+type Memory = (OwnedSemaphorePermit, Reservation);
 
 /// The stored form of a log, cut into parts of equal size.
 struct LogParts<'a> {
@@ -241,7 +267,7 @@ struct LogParts<'a> {
     chunk_size: u32,
     /// How far the log has been read.
     position: u32,
-    /// What the last part had no room for.
+    /// The bytes that did not fit into the previous part.
     rest: Bytes,
     ends: Vec<u64>,
 }
@@ -252,14 +278,12 @@ impl LogParts<'_> {
     }
 
     async fn next(&mut self) -> Outcome<Part> {
-        let Copier { parts, loader, part_size, .. } = self.copier;
+        let part_size = self.copier.part_size;
         let left = (self.copy.segment.size_bytes - self.position) as usize + self.rest.len();
         let scratch = if self.transform.is_identity() { 0 } else { 2 * self.piece_len() as usize };
-        let bytes = left.min(*part_size) + scratch;
-        let room =
-            self.cancel.or(async { (parts.take(bytes).await, loader.cache.reserve(bytes).await) }).await?;
+        let memory = self.copier.reserve(left.min(part_size) + scratch, self.cancel).await?;
         let (mut pieces, mut len) = (Vec::new(), 0);
-        while len < *part_size && !self.is_done() {
+        while len < part_size && !self.is_done() {
             if self.rest.is_empty() {
                 self.rest = self.next_piece().await?;
             }
@@ -267,7 +291,7 @@ impl LogParts<'_> {
             len += piece.len();
             pieces.push(piece);
         }
-        Ok(Part { pieces, _room: room })
+        Ok(Part { pieces, _memory: memory })
     }
 
     /// A whole number of chunks, or the rest of the log.
@@ -317,11 +341,21 @@ impl LogParts<'_> {
     }
 }
 
+/// The indexes that are read from files, as far as their lengths are known.
+fn index_files_len(copy: &SegmentCopy) -> usize {
+    let len = |source: &IndexSource| match source {
+        IndexSource::File { len: Some(len), .. } => *len as usize,
+        _ => 0,
+    };
+    [&copy.offset_index, &copy.time_index, &copy.producer_snapshot].into_iter().map(len).sum()
+}
+
 fn read(disk: &dyn Disk, file: &FileRef, position: u64, len: usize) -> Outcome<Buffer> {
     let mut buffer = Buffer::new(len);
-    if len > 0 {
-        let read = file.get(disk).and_then(|open| read_full(open, &mut buffer, position));
-        if read.map_err(|error| unreadable(file, error))? < len {
+    for slice in slices(len) {
+        let (at, buffer) = (position + slice.start as u64, &mut buffer[slice]);
+        let read = file.get(disk).and_then(|open| read_full(open, buffer, at));
+        if read.map_err(|error| unreadable(file, error))? < buffer.len() {
             return Err(unreadable(file, "the file is shorter than the segment"));
         }
     }

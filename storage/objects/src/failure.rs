@@ -1,4 +1,4 @@
-//! A failure inside the store: what the caller is told, and the cause for the log.
+//! A failure inside the store: the error for the caller, and the cause for the log.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -31,7 +31,7 @@ impl Failure {
     }
 }
 
-/// Runs file I/O or a long computation beside the threads that serve sockets.
+/// Runs file I/O or a long computation on a blocking thread, not on one that serves sockets.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Outcome<T> + Send + 'static) -> Outcome<T> {
     tokio::task::spawn_blocking(work).await.unwrap_or_else(|_| Err(Failure::stopping()))
 }

@@ -14,6 +14,11 @@ pub const INDEXES: &str = ".indexes";
 pub const MANIFEST: &str = ".rsm-manifest";
 const LEADER_EPOCHS: &str = ".leader_epoch_checkpoint";
 
+/// The limit of all three clouds. `object_store` panics on a URL above 64 KiB.
+const KEY_LEN_MAX: usize = 1024;
+/// The rest of a key has up to 340 bytes.
+pub const PREFIX_LEN_MAX: usize = KEY_LEN_MAX - 340;
+
 /// In the order of `.indexes`.
 pub const INDEX_KINDS: [IndexKind; 5] = [
     IndexKind::Offset,
@@ -77,7 +82,8 @@ impl Layout {
             }
         };
         // Among other things this keeps a key from leaving a folder.
-        Path::parse(key).map_err(|_| Failure::corrupt("the segment's metadata gives an invalid object key"))
+        let path = Path::parse(&key).ok().filter(|_| key.len() <= KEY_LEN_MAX);
+        path.ok_or_else(|| Failure::corrupt("the segment's metadata gives an invalid object key"))
     }
 
     /// The suffixes of a segment's objects, in the order in which they are written. All but `.txnindex` must exist.
@@ -97,7 +103,7 @@ impl Layout {
 }
 
 impl Aiven {
-    /// Empty if no field is asked for.
+    /// Empty if no field is configured.
     pub fn custom_metadata(&self, segment: &StoredSegment, remote_size: u64) -> Result<Bytes, EncodeError> {
         let mut out = Vec::new();
         if !self.custom_fields.is_empty() {

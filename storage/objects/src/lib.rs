@@ -25,6 +25,7 @@ mod quota;
 mod read;
 mod read_ahead;
 mod rsa;
+mod slices;
 mod store;
 mod transform;
 

@@ -3,6 +3,7 @@
 //! A block is the unit of a request to the store: some megabytes of the log as it was on the broker, and a whole number of chunks
 //! if those are compressed or encrypted. Knows nothing of batches.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -20,7 +21,7 @@ use crate::transform::{Cipher, Transform};
 
 /// Kafka's default is 10 MiB; a producer snapshot of five million producers fits.
 pub const INDEX_BYTES_MAX: u64 = 256 << 20;
-/// What is reserved for an object of unknown size.
+/// The reservation for an object of unknown size.
 const SMALL_OBJECT_BYTES: usize = 64 << 10;
 
 /// How one segment is stored.
@@ -38,7 +39,19 @@ impl Format {
 
     /// The memory that the load of a block needs.
     pub fn load_bytes(&self, block: u32) -> usize {
-        self.block_len(block) as usize * if self.transform.is_identity() { 1 } else { 2 }
+        let stored = if self.transform.is_identity() { 0..0 } else { self.stored_range(block) };
+        self.block_len(block) as usize + (stored.end - stored.start) as usize
+    }
+
+    fn chunks(&self, block: u32) -> Range<u32> {
+        let (start, chunk_size) = (block * self.block_size, self.manifest.chunk_size);
+        start / chunk_size..(start + self.block_len(block)).div_ceil(chunk_size)
+    }
+
+    /// The block's chunks in `.log`.
+    fn stored_range(&self, block: u32) -> Range<u64> {
+        let chunks = self.chunks(block);
+        self.manifest.stored_position(chunks.start)..self.manifest.stored_position(chunks.end)
     }
 
     fn block_len(&self, block: u32) -> u32 {
@@ -60,7 +73,7 @@ impl Loader {
             return Entry::Ready(Arc::new(Format::new(manifest, Transform::default(), self.block_size)));
         }
         let load = || Arc::clone(self).load_format(segment.clone());
-        self.cache.get((segment.id, Part::Format), SMALL_OBJECT_BYTES, load)
+        self.cache.get((segment.into(), Part::Format), SMALL_OBJECT_BYTES, load)
     }
 
     /// `block` must start within the segment.
@@ -71,13 +84,13 @@ impl Loader {
         block: u32,
     ) -> Entry<Bytes> {
         let load = || Arc::clone(self).load_block(segment.clone(), Arc::clone(format), block);
-        self.cache.get((segment.id, Part::Block(block)), format.load_bytes(block), load)
+        self.cache.get((segment.into(), Part::Block(block)), format.load_bytes(block), load)
     }
 
     pub async fn index(self: &Arc<Self>, segment: &StoredSegment, kind: IndexKind) -> Outcome<Bytes> {
         let format = self.format(segment).value().await?;
         let bytes = self.index_bytes(segment, &format, kind);
-        let entry = self.cache.get((segment.id, Part::Index(kind)), bytes, || {
+        let entry = self.cache.get((segment.into(), Part::Index(kind)), bytes, || {
             let (loader, segment) = (Arc::clone(self), segment.clone());
             async move {
                 let index = loader.load_index(&segment, &format, kind).await?;
@@ -91,7 +104,7 @@ impl Loader {
     pub async fn aborted(self: &Arc<Self>, segment: &StoredSegment) -> Outcome<Arc<[AbortedTxn]>> {
         let format = self.format(segment).value().await?;
         let bytes = 2 * self.index_bytes(segment, &format, IndexKind::Transactions);
-        let entry = self.cache.get((segment.id, Part::Aborted), bytes, || {
+        let entry = self.cache.get((segment.into(), Part::Aborted), bytes, || {
             let (loader, segment) = (Arc::clone(self), segment.clone());
             async move {
                 let index = loader.load_index(&segment, &format, IndexKind::Transactions).await?;
@@ -131,15 +144,14 @@ impl Loader {
             let range = u64::from(start)..u64::from(start + len);
             return Ok((self.backend.get(&key, Extent::Range(range)).await?.freeze(), len as usize));
         }
-        let chunk_size = format.manifest.chunk_size;
-        let (first, end) = (start / chunk_size, (start + len).div_ceil(chunk_size));
-        let origin = format.manifest.stored_position(first);
-        let mut stored =
-            self.backend.get(&key, Extent::Range(origin..format.manifest.stored_position(end))).await?;
+        let range = format.stored_range(block);
+        let origin = range.start;
+        let mut stored = self.backend.get(&key, Extent::Range(range)).await?;
         blocking(move || {
             let mut out = Buffer::new(len as usize);
             let at = |chunk| (format.manifest.stored_position(chunk) - origin) as usize;
-            for (chunk, out) in (first..end).zip(out.chunks_mut(chunk_size as usize)) {
+            for (chunk, out) in format.chunks(block).zip(out.chunks_mut(format.manifest.chunk_size as usize))
+            {
                 format.transform.decode(&mut stored[at(chunk)..at(chunk + 1)], out)?;
             }
             Ok((out.freeze(), len as usize))
@@ -160,10 +172,10 @@ impl Loader {
         if let Layout::Local = self.layout {
             let key = self.layout.key(segment, local_suffix(kind))?;
             return match self.backend.get(&key, Extent::Whole { len_max: INDEX_BYTES_MAX }).await {
-                // It is optional, but a segment that is gone must not pass for one without aborted transactions.
+                // It is optional, but a deleted segment must not look like one without aborted transactions.
                 Err(failure) if failure.error == StoreError::NotFound && kind == IndexKind::Transactions => {
-                    self.backend.get(&self.layout.key(segment, names::LOG)?, Extent::Range(0..1)).await?;
-                    Ok(Bytes::new())
+                    let log_size = self.backend.size(&self.layout.key(segment, names::LOG)?).await?;
+                    log_size.map(|_| Bytes::new()).ok_or(failure)
                 }
                 index => Ok(index?.freeze()),
             };

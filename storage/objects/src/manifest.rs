@@ -1,4 +1,4 @@
-//! `.rsm-manifest` of Aiven's plugin: where a segment's chunks and indexes lie, and how they are stored (`storage/FORMAT.md`).
+//! `.rsm-manifest` of Aiven's plugin: where a segment's chunks and indexes are, and how they are encoded (`storage/FORMAT.md`).
 //!
 //! Invariant: a parsed manifest has one stored size for each chunk of the segment, and none is larger than that chunk can become.
 
@@ -26,7 +26,7 @@ pub struct Manifest {
     pub file_size: u32,
     pub chunk_size: u32,
     pub stored: StoredSizes,
-    /// Where each index lies in `.indexes`.
+    /// The range of each index in `.indexes`.
     pub indexes: [Range<u64>; 5],
     pub is_compressed: bool,
     pub encryption: Option<Encryption>,
@@ -100,7 +100,7 @@ impl Manifest {
         };
         let mut indexes: [Range<u64>; 5] = Default::default();
         for (range, name) in indexes.iter_mut().zip(INDEX_NAMES) {
-            // A missing member must not pass for "no aborted transactions".
+            // A missing member must not be read as "no aborted transactions".
             let index = root["segmentIndexes"].get(name).ok_or_else(|| invalid("segmentIndexes"))?;
             if name != "transaction" || !index.is_null() {
                 let position = u64::from(int(index, "position")?);

@@ -1,4 +1,4 @@
-//! What operators see of the store: its metrics, and log messages of which each is written once in ten seconds at most.
+//! The store's metrics and log. Each message is written once in ten seconds at most.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -36,9 +36,7 @@ impl<'a> Options<'a> {
     /// A value that goes into an HTTP header.
     pub fn token(&self, key: &str) -> Result<Option<&'a str>, String> {
         match self.text(key) {
-            Some(text) if !text.bytes().all(|byte| byte.is_ascii_graphic()) => {
-                Err(self.error(key, "must be printable ASCII without spaces"))
-            }
+            Some(text) if !is_token(text) => Err(self.error(key, "must be printable ASCII without spaces")),
             text => Ok(text),
         }
     }
@@ -69,6 +67,10 @@ impl<'a> Options<'a> {
             _ => Err(self.error(key, format_args!("must be a number from {min} to {max}"))),
         }
     }
+}
+
+pub fn is_token(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
 pub fn is_name(text: &str) -> bool {

@@ -1,4 +1,5 @@
-//! A limit on bytes per second for the whole node. Bytes are counted after the fact, and the next ones wait until the debt is paid.
+//! A limit on bytes per second for the whole node. Bytes are counted after they are transferred, and the next transfer is throttled until
+//! the balance is no longer negative.
 
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
@@ -9,7 +10,7 @@ pub struct Quota(Mutex<Balance>);
 
 struct Balance {
     bytes_per_second: f64,
-    /// Negative for a debt. The credit is one second's worth at most.
+    /// Negative while the quota is exceeded, and one second's worth at most.
     bytes: f64,
     at: Instant,
 }
@@ -28,7 +29,7 @@ impl Quota {
         self.update(|balance| balance.bytes -= bytes as f64);
     }
 
-    /// The time until the debt is paid; `None` without one.
+    /// The throttle time; `None` within the quota.
     pub fn delay(&self) -> Option<Duration> {
         let seconds = self.update(|balance| -balance.bytes / balance.bytes_per_second);
         (seconds > 0.0).then(|| Duration::from_secs_f64(seconds))

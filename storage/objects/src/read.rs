@@ -1,8 +1,8 @@
 //! Finds batches in a remote segment, by offset or by timestamp, and checks them.
 //!
 //! Invariants:
-//! - An index entry is believed only if the log agrees with it; otherwise the segment is walked from its start.
-//! - No batch is returned unless its CRC fits, and none is skipped because of a damaged header.
+//! - An index entry is trusted only if the log agrees with it; otherwise the segment is walked from its start.
+//! - No batch is returned unless its CRC matches, and none is skipped because of a corrupt header.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -13,11 +13,12 @@ use storage::batch::{HEADER_BYTES, Header, Place};
 use storage::checker::Checker;
 use storage::index::{Entry, OffsetEntry, TimeEntry};
 use storage::search::find_record;
-use storage::store::{IndexKind, StoreError, StoredSegment};
+use storage::store::{IndexKind, StoredSegment};
 
 use crate::buffer::Buffer;
 use crate::failure::{Failure, Outcome, blocking};
 use crate::load::{Format, Loader};
+use crate::slices::slices;
 
 /// A read returns no more, unless one batch is larger.
 pub const READ_BYTES_MAX: u32 = 16 << 20;
@@ -35,7 +36,7 @@ pub struct Batches {
     pub bytes: Bytes,
     pub start: Mark,
     pub end: Mark,
-    /// Where the reader goes on.
+    /// The reader's next fetch offset.
     pub next: Offset,
 }
 
@@ -46,7 +47,7 @@ pub struct SegmentLog<'a> {
     pub format: Arc<Format>,
     /// The block that was used last.
     block: Option<(u32, Bytes)>,
-    /// Whether the request had to wait for the store.
+    /// Whether the request needed anything that was not cached.
     pub has_waited: bool,
 }
 
@@ -73,7 +74,7 @@ impl<'a> SegmentLog<'a> {
         }
     }
 
-    /// Whole batches from the one that holds `offset`, which lies at or after `from`.
+    /// Whole batches from the one that holds `offset`, which is at or after `from`.
     pub async fn batches(
         &mut self,
         from: Mark,
@@ -84,7 +85,7 @@ impl<'a> SegmentLog<'a> {
         let (start, first) = self.locate(from, offset).await?;
         let none = |next| Ok(Batches { bytes: Bytes::new(), start, end: start, next });
         let Some(first) = first else { return none(offset.max(self.segment.last.plus(1))) };
-        // A damaged length must not cause a large allocation, nor a damaged offset look like the end of what may be read.
+        // A corrupt length must not cause a large allocation, nor a corrupt offset look like the end of what may be read.
         if first.size > READ_BYTES_MAX || first.last >= end {
             self.verify(start, &first).await?;
         }
@@ -92,13 +93,7 @@ impl<'a> SegmentLog<'a> {
             return none(offset);
         }
         let len = bytes_max.min(READ_BYTES_MAX).min(self.segment.size_bytes - start.position).max(first.size);
-        let mut bytes = match self.bytes(start.position, len).await {
-            // A later block is damaged.
-            Err(failure) if failure.error == StoreError::Corrupt => {
-                self.bytes(start.position, first.size).await?
-            }
-            bytes => bytes?,
-        };
+        let mut bytes = self.bytes(start.position, first.size, len).await?;
         let (mut len, mut floor, mut ends_with_gap) = (0, start.floor, false);
         while let Ok(place) = Place::parse(&bytes[len..])
             && place.size as usize <= bytes.len() - len
@@ -108,7 +103,7 @@ impl<'a> SegmentLog<'a> {
             (len, floor) = (len + place.size as usize, place.last.plus(1));
         }
         let mut checker = self.checker(start);
-        let mut checked = checker.take(&bytes[..len]);
+        let mut checked = slices(len).try_for_each(|slice| checker.take(&bytes[slice]));
         if checked.is_ok() && ends_with_gap {
             checked = checker.confirm(&self.head(start.position + len as u32).await?);
         }
@@ -116,7 +111,7 @@ impl<'a> SegmentLog<'a> {
             (len, floor) = ((unsound.position - u64::from(start.position)) as usize, unsound.from);
         }
         if len == 0 {
-            return Err(damaged(start.position));
+            return Err(corrupt_batch(start.position));
         }
         bytes.truncate(len);
         Ok(Batches { bytes, start, end: Mark { position: start.position + len as u32, floor }, next: floor })
@@ -132,7 +127,13 @@ impl<'a> SegmentLog<'a> {
         if !self.is_one_block() {
             let index = self.loader.index(self.segment, IndexKind::Time).await?;
             let entry = entry_below::<TimeEntry>(&index, self.segment.base, timestamp);
-            offset = entry.filter(|it| it.offset <= self.segment.last).map_or(from, |it| it.offset.max(from));
+            if let Some(entry) = entry.filter(|it| from < it.offset && it.offset <= self.segment.last) {
+                let mark = self.seek(entry.offset).await?;
+                let (_, header) = self.locate(mark, entry.offset).await?;
+                if header.is_some_and(|header| header.max_timestamp == entry.timestamp) {
+                    offset = entry.offset;
+                }
+            }
         }
         let mut mark = self.seek(offset).await?;
         loop {
@@ -167,14 +168,14 @@ impl<'a> SegmentLog<'a> {
             }
             let header = self.header(at.position).await?;
             let header =
-                header.filter(|header| header.base >= at.floor).ok_or_else(|| damaged(at.position))?;
+                header.filter(|header| header.base >= at.floor).ok_or_else(|| corrupt_batch(at.position))?;
             if header.last >= offset {
                 break Some(header);
             }
             skipped = Some((at, header));
             at = Mark { position: at.position + header.size, floor: header.last.plus(1) };
         };
-        // Either compaction left the offset out, or the header of the batch before is damaged.
+        // Either compaction left the offset out, or the header of the batch before is corrupt.
         if found.is_none_or(|header| header.base > offset)
             && let Some((mark, header)) = skipped
         {
@@ -189,10 +190,10 @@ impl<'a> SegmentLog<'a> {
         let (mut position, end) = (at.position, at.position + header.size);
         while position < end {
             let piece = self.piece(position, end).await?;
-            checker.take(&piece).map_err(|_| damaged(at.position))?;
+            checker.take(&piece).map_err(|_| corrupt_batch(at.position))?;
             position += piece.len() as u32;
         }
-        checker.confirm(&self.head(end).await?).map_err(|_| damaged(at.position))
+        checker.confirm(&self.head(end).await?).map_err(|_| corrupt_batch(at.position))
     }
 
     fn checker(&self, at: Mark) -> Checker {
@@ -209,27 +210,42 @@ impl<'a> SegmentLog<'a> {
     async fn head(&mut self, position: u32) -> Outcome<Bytes> {
         match self.segment.size_bytes.saturating_sub(position).min(HEADER_BYTES as u32) {
             0 => Ok(Bytes::new()),
-            len => self.bytes(position, len).await,
+            len => self.bytes(position, len, len).await,
         }
     }
 
-    /// A range within the segment.
-    async fn bytes(&mut self, position: u32, len: u32) -> Outcome<Bytes> {
-        let end = position + len;
-        let mut piece = self.piece(position, end).await?;
+    /// A range within the segment: `len_min` bytes, and up to `len_max` as far as their blocks are cached.
+    ///
+    /// Nothing is allocated while the store is awaited. A client retries a fetch that timed out, so many reads may be waiting.
+    async fn bytes(&mut self, position: u32, len_min: u32, len_max: u32) -> Outcome<Bytes> {
+        let (block_size, mut pieces, mut len) = (self.format.block_size, Vec::new(), 0);
+        while len < len_max {
+            if len >= len_min
+                && !self.loader.block(self.segment, &self.format, (position + len) / block_size).is_ready()
+            {
+                self.has_waited = true;
+                break;
+            }
+            let piece = self.piece(position + len, position + len_max).await?;
+            len += piece.len() as u32;
+            pieces.push(piece);
+        }
         // A slice keeps its whole block in memory until the response is sent, so a small one is copied.
-        if piece.len() == len as usize && len >= self.format.block_size.min(self.segment.size_bytes) / 8 {
-            return Ok(piece);
+        let block_len = block_size.min(self.segment.size_bytes);
+        if let [piece] = &pieces[..]
+            && len >= block_len / 8
+            && let Some(slice) = self.loader.cache.pin(piece, block_len as usize)
+        {
+            return Ok(slice);
         }
         let (mut buffer, mut filled) = (Buffer::new(len as usize), 0);
-        loop {
-            buffer[filled..filled + piece.len()].copy_from_slice(&piece);
-            filled += piece.len();
-            if filled == len as usize {
-                return Ok(buffer.freeze());
+        for piece in pieces {
+            for slice in slices(piece.len()) {
+                buffer[filled..][slice.clone()].copy_from_slice(&piece[slice]);
             }
-            piece = self.piece(position + filled as u32, end).await?;
+            filled += piece.len();
         }
+        Ok(buffer.freeze())
     }
 
     /// From `position` to `end` or to the end of its block.
@@ -250,8 +266,8 @@ impl<'a> SegmentLog<'a> {
     }
 }
 
-fn damaged(position: u32) -> Failure {
-    Failure::corrupt(format_args!("the batch at position {position} is damaged"))
+fn corrupt_batch(position: u32) -> Failure {
+    Failure::corrupt(format_args!("the batch at position {position} is corrupt"))
 }
 
 /// The last entry whose key is below `key`.

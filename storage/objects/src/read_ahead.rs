@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use protocol::{Offset, PartitionIndex, Uuid};
 use storage::store::{FOLLOWING_COUNT_MAX, READ_AHEAD_BYTES_MAX, SegmentRead, StoredSegment};
 
-use crate::cache::{Entry, Part};
+use crate::cache::{Entry, Part, SegmentKey};
 use crate::failure::Outcome;
 use crate::load::{Format, Loader};
 use crate::lock;
@@ -26,8 +26,8 @@ const READERS_COUNT_MAX: usize = 8192;
 const READER_IDLE: Duration = Duration::from_secs(10);
 const FIRST_WINDOW_BLOCKS: u64 = 4;
 const WINDOW_GROWTH: u64 = 4;
-/// A folder responds quickly, and a short window keeps blocks in the CPU's cache.
-const FOLDER_WINDOW_BYTES_MAX: u64 = 16 << 20;
+/// A folder responds quickly, and the kernel reads ahead too.
+const FOLDER_WINDOW_BYTES_MAX: u64 = 4 << 20;
 
 #[derive(Default)]
 pub struct Readers(Mutex<Table>);
@@ -43,11 +43,11 @@ struct Table {
 struct Reader {
     offset: Offset,
     next: Offset,
-    segment: Uuid,
+    segment: SegmentKey,
     start: Mark,
     end: Mark,
     blocks: Range<u32>,
-    /// 0 until it has read on once.
+    /// 0 until its second sequential read.
     window_bytes: u64,
     at: Instant,
 }
@@ -56,11 +56,11 @@ impl Readers {
     /// Also returns whether the read had to wait for the store.
     pub async fn read(&self, loader: &Arc<Loader>, read: &SegmentRead) -> Outcome<(Batches, bool)> {
         let SegmentRead { segment, offset, .. } = read;
-        let mut log = SegmentLog::open(loader, segment).await?;
+        let (key, mut log) = (SegmentKey::from(segment), SegmentLog::open(loader, segment).await?);
         let (last, readers_count) = self.find(read);
         let mark = match &last {
-            Some(last) if last.segment == segment.id && last.next == *offset => last.end,
-            Some(last) if last.segment == segment.id => last.start,
+            Some(last) if last.segment == key && last.next == *offset => last.end,
+            Some(last) if last.segment == key => last.start,
             _ => log.seek(*offset).await?,
         };
         let kind_max =
@@ -86,7 +86,7 @@ impl Readers {
         let reader = Reader {
             offset: *offset,
             next: batches.next,
-            segment: segment.id,
+            segment: key,
             start: batches.start,
             end: batches.end,
             blocks: log.blocks_of(&batches),
@@ -96,7 +96,7 @@ impl Readers {
         let first_block = reader.blocks.start;
         let is_alone = self.record(read, reader);
         if let Some(last) = last.filter(|_| is_alone) {
-            for block in last.blocks.filter(|block| last.segment != segment.id || *block < first_block) {
+            for block in last.blocks.filter(|block| last.segment != key || *block < first_block) {
                 loader.cache.remove((last.segment, Part::Block(block)));
             }
         }
@@ -135,7 +135,7 @@ impl Readers {
             None => *count += 1,
         }
         let is_alone = readers.is_empty();
-        // It goes on in the local log.
+        // The reader continues in the local log.
         if reader.next > read.segment.last && read.following.is_empty() {
             *count -= 1;
             if is_alone {
@@ -148,7 +148,7 @@ impl Readers {
     }
 }
 
-/// A client may have got only a part of its last read, or none of it.
+/// A client may have received only a part of its last read, or none of it.
 fn position(readers: &[Reader], offset: Offset) -> Option<usize> {
     let continued = readers.iter().position(|reader| reader.next == offset);
     continued.or_else(|| readers.iter().position(|reader| (reader.offset..reader.next).contains(&offset)))

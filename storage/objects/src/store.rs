@@ -1,6 +1,6 @@
-//! The running store: takes requests from any thread, runs each as a task, logs failures and hands back the result.
+//! The running store: takes requests from any thread, runs each as a task, logs failures and returns the result.
 //!
-//! Invariant: the number of pending requests is bounded, for reads and for writes apart, so that neither starves the other.
+//! Invariant: the number of pending requests is bounded, separately for reads and writes, so that neither starves the other.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,7 +18,7 @@ use crate::audit::{self, Audit, Expected};
 use crate::backend::{Backend, Target};
 use crate::buffer::Buffer;
 use crate::cache::{Allowance, Cache};
-use crate::config::{Config, Limits, Place};
+use crate::config::{Config, Limits, PART_SIZE_MIN, Place};
 use crate::copy::{Cancel, Copier};
 use crate::failure::{Failure, Outcome};
 use crate::load::Loader;
@@ -33,10 +33,10 @@ const PENDING_WRITES_MAX: u64 = 16_384;
 const DELETES_IN_FLIGHT_MAX: usize = 16;
 const CACHE_IDLE: Duration = Duration::from_secs(60);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
-/// A segment that looks corrupt is loaded again after this time, in case it was damaged in transit or has been restored.
+/// A segment that looks corrupt is loaded again after this time, in case it was corrupted in transit or has been restored.
 const CORRUPT_RELOAD_AGE: Duration = Duration::from_secs(10);
 
-/// What the store gets from the process that it runs in.
+/// The store's dependencies on the process that it runs in.
 pub struct Host {
     /// Opens the local files of copies.
     pub disk: Arc<dyn Disk>,
@@ -76,7 +76,7 @@ impl Store {
         Self::open(config, host)
     }
 
-    /// The same without making a folder.
+    /// Like [`Self::start`], but creates no folder.
     pub fn open(config: Config, host: Host) -> Result<Self, String> {
         let Some(place) = config.place else { return Ok(Self { running: None, metrics: Arc::default() }) };
         let on_thread_start = Arc::clone(&host.on_thread_start);
@@ -165,7 +165,7 @@ impl Store {
 
 impl Drop for Store {
     fn drop(&mut self) {
-        // A stop does not wait for a store that is down. The metadata shows a copy that was cut short as unfinished.
+        // A stop does not wait for a store that is down. The metadata shows an interrupted copy as unfinished.
         if let Some((runtime, _)) = self.running.take() {
             runtime.shutdown_background();
         }
@@ -178,17 +178,21 @@ impl Shared {
         let metrics = Arc::clone(&monitor.metrics);
         let capacity =
             place.cache_bytes.unwrap_or((host.memory_bytes / 16).clamp(64 << 20, 1 << 30)) as usize;
+        // Large blocks save requests to a bucket. From a folder they would only lengthen the store's bursts of CPU time.
+        let is_folder = matches!(place.target, Target::Folder(_));
+        let block_size = if is_folder { 1 << 20 } else { ((capacity >> 26).clamp(1, 4) as u32) << 20 };
         let loader = Arc::new(Loader {
             layout: place.layout,
             backend: Backend::new(place.target, place.timeouts, Arc::clone(&monitor)),
             cache: Cache::new(capacity, Arc::clone(&metrics)),
-            block_size: ((capacity >> 26).clamp(1, 4) as u32) << 20,
+            block_size,
         });
         Self {
             copier: Copier {
                 loader: Arc::clone(&loader),
                 disk: host.disk,
-                part_size: place.part_size,
+                // Two parts fit into the copies' share of the cache. The objects do not depend on their size.
+                part_size: place.part_size.min(capacity / 8).max(PART_SIZE_MIN),
                 parts: Allowance::new(capacity / 4),
                 quota: Quota::new(limits.copy_bytes_per_second),
                 upload_quota: Quota::new(place.upload_bytes_per_second),
@@ -309,7 +313,7 @@ impl Shared {
         }
     }
 
-    /// Gives the memory of finished readers back.
+    /// Frees the memory of idle readers.
     async fn sweep(self: Arc<Self>) {
         loop {
             tokio::time::sleep(SWEEP_INTERVAL).await;

@@ -72,7 +72,7 @@ impl Transform {
 }
 
 impl Cipher {
-    /// A fresh key, and what the manifest says of it.
+    /// A fresh key, and its entry for the manifest.
     pub fn generate(keys: &KeyRing) -> Outcome<(Self, Encryption)> {
         let (key, aad) = (random::<32>()?, random::<32>()?.to_vec());
         let data_key =
@@ -97,7 +97,7 @@ impl Cipher {
         Ok(chunk)
     }
 
-    /// Encrypts in place what lies between the room for the nonce and that for the tag.
+    /// Encrypts in place. `chunk` has space for the nonce at its start and for the tag at its end.
     fn seal(&self, chunk: &mut [u8]) -> Outcome<()> {
         let nonce = random::<NONCE_LEN>()?;
         let tag_at = chunk.len() - TAG_LEN;

@@ -12,8 +12,11 @@ use super::{Extent, not_found, too_short};
 use crate::audit::Listing;
 use crate::buffer::Buffer;
 use crate::failure::{Failure, Outcome};
+use crate::slices::yield_between;
 
 const LIST_PAGE_TIMEOUT: Duration = Duration::from_secs(60);
+/// The id goes into URLs, and `object_store` panics on one above 64 KiB.
+const UPLOAD_ID_LEN_MAX: usize = 8 << 10;
 
 trait Client: ObjectStore + MultipartStore {}
 
@@ -44,6 +47,7 @@ impl Bucket {
         while let Some(piece) = body.next().await {
             let piece = piece.map_err(|error| failure(key, &error))?;
             buffer.get_mut(filled..filled + piece.len()).ok_or_else(wrong_length)?.copy_from_slice(&piece);
+            yield_between(filled, filled + piece.len());
             filled += piece.len();
         }
         if filled == buffer.len() { Ok(buffer) } else { Err(wrong_length()) }
@@ -60,7 +64,10 @@ impl Bucket {
 
     pub(super) async fn begin_upload(&self, key: &Path) -> Outcome<String> {
         let upload = self.client.create_multipart_opts(key, self.attributes.clone().into()).await;
-        upload.map_err(|error| failure(key, &error))
+        let upload = upload.map_err(|error| failure(key, &error))?;
+        (upload.len() <= UPLOAD_ID_LEN_MAX)
+            .then_some(upload)
+            .ok_or_else(|| Failure::unavailable("the upload id is too long"))
     }
 
     pub(super) async fn put_part(

@@ -1,4 +1,4 @@
-//! Builds the client of a bucket from the keys under `rsm.config.storage.`, as Aiven's plugin reads them.
+//! Builds the clients of Google and Azure from the keys under `rsm.config.storage.`, as Aiven's plugin reads them.
 //!
 //! `object_store` panics on a request that cannot be written, so every value that goes into a URL or a header is checked here.
 //! The environment and the cloud's instance metadata are used only where no credentials are configured.
@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use hyper::Uri;
 use metadata::config::Props;
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::gcp::{GcpCredential, GoogleCloudStorageBuilder};
 use object_store::{RetryConfig, StaticCredentialProvider};
@@ -18,98 +17,25 @@ use super::credentials::{self, CredentialsFile};
 use super::http::Http;
 use crate::options::{Options, is_name};
 
-pub fn s3(storage: &Options<'_>) -> Result<Bucket, String> {
-    let (s3, aws) = (storage.under("s3."), storage.under("aws."));
-    let (bucket, region) = (s3.name("bucket.name")?, s3.name("region")?);
-    let mut builder = s3_credentials(&aws)?.with_bucket_name(bucket).with_region(region);
-    // As in Amazon's clients, the bucket goes into the host name where that is possible.
-    let is_label =
-        bucket.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-');
-    let mut is_in_host = is_label && s3.flag("path.style.access.enabled")? != Some(true);
-    if let Some(mut endpoint) = endpoint(&s3, "endpoint.url")? {
-        is_in_host &= Url::parse(&endpoint).is_ok_and(|url| url.domain().is_some());
-        if is_in_host {
-            endpoint = endpoint.replacen("://", &format!("://{bucket}."), 1);
-        }
-        // This key wins over any endpoint in the environment.
-        builder = builder.with_config(AmazonS3ConfigKey::S3Endpoint, endpoint);
-    }
-    let client = builder
-        .with_virtual_hosted_style_request(is_in_host)
-        // Not every store that speaks S3 has DeleteObjects.
-        .with_disable_bulk_delete(true)
-        .with_retry(no_retries())
-        .with_http_connector(Http::new(aws.flag("certificate.check.enabled")? != Some(false))?)
-        .build()
-        .map_err(|error| s3.error("*", error))?;
-    Ok(Bucket::new(client, s3.token("storage.class")?))
-}
-
-fn s3_credentials(aws: &Options<'_>) -> Result<AmazonS3Builder, String> {
-    const CLASS: &str = "credentials.provider.class";
-    let builder = AmazonS3Builder::new();
-    let class = match (credentials::keys(aws)?, aws.text("credentials.file"), aws.text(CLASS)) {
-        (Some(keys), None, None) => {
-            return Ok(builder.with_credentials(Arc::new(StaticCredentialProvider::new(keys))));
-        }
-        (None, Some(path), None) => {
-            let file = CredentialsFile::open(path).map_err(|cause| aws.error("credentials.file", cause))?;
-            return Ok(builder.with_credentials(Arc::new(file)));
-        }
-        (None, None, class) => class,
-        _ => {
-            return Err(aws.error(
-                "*",
-                "set only one of access.key.id, credentials.file and credentials.provider.class",
-            ));
-        }
-    };
-    match class.map(|class| class.trim_start_matches("software.amazon.awssdk.auth.credentials.")) {
-        Some("AnonymousCredentialsProvider") => return Ok(builder.with_skip_signature(true)),
-        None
-        | Some(
-            "DefaultCredentialsProvider"
-            | "EnvironmentVariableCredentialsProvider"
-            | "WebIdentityTokenFileCredentialsProvider"
-            | "ContainerCredentialsProvider"
-            | "InstanceProfileCredentialsProvider",
-        ) => {}
-        Some(class) => return Err(aws.error(CLASS, format_args!("{class} cannot be loaded"))),
-    }
-    let builder = AmazonS3Builder::from_env();
-    for key in [AmazonS3ConfigKey::AccessKeyId, AmazonS3ConfigKey::Token] {
-        if builder
-            .get_config_value(&key)
-            .is_some_and(|value| !value.bytes().all(|byte| byte.is_ascii_graphic()))
-        {
-            return Err(format!("{} must be printable ASCII without spaces", key.as_ref().to_uppercase()));
-        }
-    }
-    let has = |key| builder.get_config_value(&key).is_some();
-    let needs_instance_metadata = !(has(AmazonS3ConfigKey::AccessKeyId)
-        || has(AmazonS3ConfigKey::ContainerCredentialsRelativeUri)
-        || (has(AmazonS3ConfigKey::WebIdentityTokenFile) && has(AmazonS3ConfigKey::RoleArn))
-        || (has(AmazonS3ConfigKey::ContainerCredentialsFullUri)
-            && has(AmazonS3ConfigKey::ContainerAuthorizationTokenFile)));
-    let is_off =
-        std::env::var("AWS_EC2_METADATA_DISABLED").is_ok_and(|value| value.eq_ignore_ascii_case("true"));
-    if needs_instance_metadata && is_off {
-        return Err(
-            aws.error("access.key.id", "no credentials are set, and AWS_EC2_METADATA_DISABLED is true")
-        );
-    }
-    Ok(builder)
-}
-
 pub fn google(storage: &Options<'_>) -> Result<Bucket, String> {
     let gcs = storage.under("gcs.");
     let builder = GoogleCloudStorageBuilder::new();
     let sources =
         (gcs.text("credentials.json"), gcs.text("credentials.path"), gcs.flag("credentials.default")?);
     let mut builder = match sources {
-        (Some(json), None, None) => builder.with_service_account_key(json),
-        // It takes a service account's file and a user's alike.
-        (None, Some(path), None) => builder.with_application_credentials(path),
+        (Some(json), None, None) => {
+            match credentials::access_token(json.as_bytes())
+                .map_err(|cause| gcs.error("credentials.json", cause))?
+            {
+                Some(token) => builder.with_credentials(Arc::new(StaticCredentialProvider::new(token))),
+                None => builder.with_service_account_key(json),
+            }
+        }
+        (None, Some(path), None) => match CredentialsFile::open(path, credentials::read_access_token) {
+            Ok(file) => builder.with_credentials(Arc::new(file)),
+            // This accepts the files of service accounts and of users.
+            Err(_) => builder.with_application_credentials(path),
+        },
         (None, None, Some(true)) => GoogleCloudStorageBuilder::from_env(),
         (None, None, Some(false)) => {
             let none = StaticCredentialProvider::new(GcpCredential { bearer: String::new() });
@@ -202,7 +128,7 @@ fn account_of(endpoint: Option<&str>) -> &str {
 }
 
 /// An HTTP or HTTPS URL without user, query or a slash at its end.
-fn endpoint(options: &Options<'_>, key: &str) -> Result<Option<String>, String> {
+pub(super) fn endpoint(options: &Options<'_>, key: &str) -> Result<Option<String>, String> {
     let Some(text) = options.text(key) else { return Ok(None) };
     let is_valid = |uri: Uri| {
         matches!(uri.scheme_str(), Some("http" | "https"))
@@ -216,6 +142,6 @@ fn endpoint(options: &Options<'_>, key: &str) -> Result<Option<String>, String> 
 }
 
 /// The backend retries, so that it can count and log every attempt.
-fn no_retries() -> RetryConfig {
+pub(super) fn no_retries() -> RetryConfig {
     RetryConfig { max_retries: 0, ..RetryConfig::default() }
 }

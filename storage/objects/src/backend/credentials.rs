@@ -1,4 +1,4 @@
-//! Static keys for S3, and the file of `aws.credentials.file`, which is read again every second while requests are sent.
+//! Static keys for S3, access tokens for Google, and files with either, which are reloaded every second while requests are sent.
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -7,9 +7,11 @@ use async_trait::async_trait;
 use metadata::config::properties;
 use object_store::CredentialProvider;
 use object_store::aws::AwsCredential;
+use object_store::gcp::GcpCredential;
+use serde_json::Value;
 
 use crate::lock;
-use crate::options::Options;
+use crate::options::{Options, is_token};
 
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -25,19 +27,36 @@ pub fn keys(options: &Options<'_>) -> Result<Option<AwsCredential>, String> {
     }
 }
 
-pub struct CredentialsFile {
-    path: String,
-    /// The last valid content, and when the file was last read.
-    current: Mutex<(Arc<AwsCredential>, Instant)>,
-}
-
-impl CredentialsFile {
-    pub fn open(path: &str) -> Result<Self, String> {
-        Ok(Self { path: path.to_owned(), current: Mutex::new((Arc::new(read(path)?), Instant::now())) })
+/// `None` unless `json` is the plugin's own form, which has an `access_token` and no `type`.
+pub fn access_token(json: &[u8]) -> Result<Option<GcpCredential>, String> {
+    let root: Value = serde_json::from_slice(json).unwrap_or_default();
+    match root["access_token"].as_str().filter(|_| root.get("type").is_none()) {
+        Some(token) if !is_token(token) => {
+            Err("access_token must be printable ASCII without spaces".to_owned())
+        }
+        token => Ok(token.map(|token| GcpCredential { bearer: token.to_owned() })),
     }
 }
 
-fn read(path: &str) -> Result<AwsCredential, String> {
+pub struct CredentialsFile<T> {
+    path: String,
+    read: fn(&str) -> Result<T, String>,
+    /// The last valid content, and when the file was last read.
+    current: Mutex<(Arc<T>, Instant)>,
+}
+
+impl<T> CredentialsFile<T> {
+    pub fn open(path: &str, read: fn(&str) -> Result<T, String>) -> Result<Self, String> {
+        Ok(Self { path: path.to_owned(), read, current: Mutex::new((Arc::new(read(path)?), Instant::now())) })
+    }
+}
+
+pub fn read_access_token(path: &str) -> Result<GcpCredential, String> {
+    let json = std::fs::read(path).map_err(|error| format!("{path}: {error}"))?;
+    access_token(&json)?.ok_or_else(|| format!("{path} has no access_token"))
+}
+
+pub fn read_keys(path: &str) -> Result<AwsCredential, String> {
     let text = std::fs::read(path).map_err(|error| format!("{path}: {error}"))?;
     let props = properties::into_props(properties::parse(&text).map_err(|error| format!("{path}: {error}"))?);
     for prefix in ["rsm.config.storage.aws.", "aws."] {
@@ -49,20 +68,21 @@ fn read(path: &str) -> Result<AwsCredential, String> {
 }
 
 #[async_trait]
-impl CredentialProvider for CredentialsFile {
-    type Credential = AwsCredential;
+impl<T: Send + Sync> CredentialProvider for CredentialsFile<T> {
+    type Credential = T;
 
-    async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {
+    async fn get_credential(&self) -> object_store::Result<Arc<T>> {
         let mut current = lock(&self.current);
         if current.1.elapsed() >= RELOAD_INTERVAL {
             // The file may be half written.
-            *current = (read(&self.path).map_or_else(|_| Arc::clone(&current.0), Arc::new), Instant::now());
+            *current =
+                ((self.read)(&self.path).map_or_else(|_| Arc::clone(&current.0), Arc::new), Instant::now());
         }
         Ok(Arc::clone(&current.0))
     }
 }
 
-impl std::fmt::Debug for CredentialsFile {
+impl<T> std::fmt::Debug for CredentialsFile<T> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.path)
     }

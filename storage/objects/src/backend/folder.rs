@@ -3,7 +3,7 @@
 //! Files are written in place, since only the metadata says that a copy is complete.
 //!
 //! Invariants:
-//! - A write returns when the file and its name are durable.
+//! - A write returns when the file's content is durable. Its name is durable after [`Folder::sync_names`].
 //! - While the root is missing, as when a volume is not mounted, every request fails as unavailable: none reports a missing object
 //!   or a deletion.
 
@@ -19,11 +19,12 @@ use super::{Extent, not_found};
 use crate::audit::Listing;
 use crate::buffer::Buffer;
 use crate::failure::{Failure, Outcome, blocking};
+use crate::slices::slices;
 
 #[derive(Clone)]
 pub struct Folder {
     root: PathBuf,
-    /// As `LocalTieredStorage` does, the start makes the root and empty folders stay. Aiven's plugin does the opposite.
+    /// As `LocalTieredStorage` does, the start creates the root and empty folders stay. Aiven's plugin does the opposite.
     keeps_folders: bool,
 }
 
@@ -53,7 +54,9 @@ impl Folder {
                 Err(failure) => return Ok(Err(failure)),
             };
             let mut buffer = Buffer::new((range.end - range.start) as usize);
-            file.read_exact_at(&mut buffer, range.start)?;
+            for slice in slices(buffer.len()) {
+                file.read_exact_at(&mut buffer[slice.clone()], range.start + slice.start as u64)?;
+            }
             Ok(Ok(buffer))
         })
         .await?
@@ -70,10 +73,18 @@ impl Folder {
             let create = || {
                 fs::metadata(&folder.root)?;
                 make_folder(parent(path))?;
-                write(&File::create(path)?, 0, &pieces)?;
-                File::open(parent(path))?.sync_all()
+                write(&File::create(path)?, 0, &pieces)
             };
             create().map_err(io::Error::other)
+        })
+        .await
+    }
+
+    /// Syncs every folder from the key's up to the root. Another copy or broker may have created one and not synced it.
+    pub(super) async fn sync_names(&self, key: &Path) -> Outcome<()> {
+        let depth = key.parts().count();
+        self.run(key, move |_, path| {
+            path.ancestors().skip(1).take(depth).try_for_each(|it| File::open(it)?.sync_all())
         })
         .await
     }
@@ -130,7 +141,8 @@ impl Folder {
         let (folder, key) = (self.clone(), key.clone());
         blocking(move || {
             work(&folder, &folder.root.join(key.as_ref())).map_err(|error| match error.kind() {
-                ErrorKind::NotFound if folder.root.is_dir() => not_found(&key),
+                // No object has a name that is too long, so the deletion of a copy that failed for that reason succeeds.
+                ErrorKind::NotFound | ErrorKind::InvalidFilename if folder.root.is_dir() => not_found(&key),
                 _ => Failure::unavailable(format_args!("{}: {error}", folder.root.display())),
             })
         })
@@ -140,13 +152,15 @@ impl Folder {
 
 fn write(file: &File, mut position: u64, pieces: &[Bytes]) -> io::Result<()> {
     for piece in pieces {
-        file.write_all_at(piece, position)?;
+        for slice in slices(piece.len()) {
+            file.write_all_at(&piece[slice.clone()], position + slice.start as u64)?;
+        }
         position += piece.len() as u64;
     }
     file.sync_data()
 }
 
-/// With the folders above it, durably.
+/// Also creates the missing parents, durably.
 fn make_folder(path: &FilePath) -> io::Result<()> {
     if path.is_dir() || parent(path) == path {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Objects by key, in a bucket or a folder. Every request is counted, and retried with back-off until its time is up.
+//! Objects by key, in a bucket or a folder. Every request is counted, and retried with back-off until it times out.
 //!
 //! Knows nothing of segments. A store that denies access is retried like one that is down, since credentials are rotated.
 
@@ -7,6 +7,7 @@ pub mod clients;
 mod credentials;
 mod folder;
 mod http;
+pub mod s3;
 
 use std::ops::Range;
 use std::pin::pin;
@@ -27,7 +28,7 @@ use crate::transform::random;
 use bucket::Bucket;
 pub use folder::Folder;
 
-/// No attempt starts later than this after the first.
+/// Retries end this long after the first attempt began.
 const RETRY_TIME_DEFAULT: Duration = Duration::from_secs(30);
 const BACKOFF_MIN: Duration = Duration::from_millis(50);
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
@@ -46,6 +47,13 @@ pub struct Timeouts {
     /// For a request with all its retries.
     pub call: Option<Duration>,
     pub attempt: Option<Duration>,
+}
+
+impl Timeouts {
+    /// One attempt of a large request can outlast the default retry time, and one stalled connection must not fail a whole copy.
+    fn allows_retry(&self, attempts_count: u32, elapsed: Duration) -> bool {
+        self.call.map_or(attempts_count < 2 || elapsed < RETRY_TIME_DEFAULT, |call| elapsed < call)
+    }
 }
 
 #[derive(Clone)]
@@ -157,7 +165,20 @@ impl Backend {
         // A store may take long to join the parts, so the attempt gets the time of one more.
         let joined =
             self.call(Operation::Put, key, 16 << 20, || bucket.complete_upload(key, upload, tags)).await;
-        joined.map_err(|failure| Failure::unavailable(failure.cause))
+        match joined {
+            // The upload is gone if an attempt succeeded and its response was lost. No other upload has this key.
+            Err(failure) if failure.error == StoreError::NotFound && self.size(key).await?.is_some() => {
+                Ok(())
+            }
+            joined => joined.map_err(|failure| Failure::unavailable(failure.cause)),
+        }
+    }
+
+    /// Makes the names of the objects that were written beside `key` durable.
+    pub async fn sync_names(&self, key: &Path) -> Outcome<()> {
+        let Target::Folder(folder) = &self.target else { return Ok(()) };
+        // Not retried: a second fsync can succeed although the first one lost data.
+        folder.sync_names(key).await.map_err(|failure| Failure::unavailable(failure.cause))
     }
 
     pub async fn abort_upload(&self, key: &Path, upload: &str) -> Outcome<()> {
@@ -191,7 +212,7 @@ impl Backend {
         F: Future<Output = Outcome<T>>,
     {
         let len = pieces.iter().map(Bytes::len).sum::<usize>() as u64;
-        // What a write does not find is its bucket or its upload.
+        // A 404 for a write means that the bucket or the upload is missing, not an object.
         let written = self
             .call(Operation::Put, key, len, attempt)
             .await
@@ -214,7 +235,9 @@ impl Backend {
             (self.monitor.metrics.of(operation), &self.is_failing[operation as usize]);
         let fields = || vec![("operation", operation.name().to_owned()), ("key", key.to_string())];
         let (began, mut backoff) = (Instant::now(), BACKOFF_MIN);
+        let mut attempts_count = 0;
         loop {
+            attempts_count += 1;
             let (attempt_began, limit) = (Instant::now(), self.attempt_time(began, len));
             let mut pending = pin!(attempt());
             let mut outcome = timeout(limit.min(SLOW), &mut pending).await;
@@ -238,7 +261,7 @@ impl Backend {
             is_failing.store(true, Ordering::Relaxed);
             let [jitter] = random::<1>()?;
             let delay = backoff / 2 + backoff * u32::from(jitter) / 512;
-            if began.elapsed() + delay >= self.timeouts.call.unwrap_or(RETRY_TIME_DEFAULT) {
+            if !self.timeouts.allows_retry(attempts_count, began.elapsed() + delay) {
                 return Err(failure);
             }
             let mut fields = fields();
@@ -257,5 +280,19 @@ impl Backend {
         let default = ATTEMPT_TIME_DEFAULT + Duration::from_secs(len / BYTES_PER_SECOND_MIN);
         let left = self.timeouts.call.map_or(Duration::MAX, |call| call.saturating_sub(began.elapsed()));
         self.timeouts.attempt.unwrap_or(default).min(left)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn attempt_that_outlasts_the_retry_time_is_retried_unless_a_call_timeout_is_set() {
+        let seconds = Duration::from_secs;
+        let default = Timeouts::default();
+        assert!(default.allows_retry(1, seconds(47)) && default.allows_retry(9, seconds(29)));
+        assert!(!default.allows_retry(2, seconds(30)));
+        assert!(!Timeouts { call: Some(seconds(40)), ..default }.allows_retry(1, seconds(47)));
     }
 }

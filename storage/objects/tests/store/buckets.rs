@@ -75,3 +75,24 @@ fn unknown_certificate_is_rejected_unless_the_check_is_off() {
     assert_eq!(mock.count(&[]), 0);
     Rig::new(&(settings + ".storage.aws.certificate.check.enabled=false")).round_trip(&segment);
 }
+
+#[test]
+fn google_access_token_is_reloaded_from_its_file() {
+    let (mock, folder, segment) = (Mock::start(), Scratch::new(), Segment::new(0, 1000, 100));
+    let file = folder.0.join("credentials");
+    fs::write(&file, r#"{"access_token":"first"}"#).unwrap();
+    let rig = Rig::new(&format!(
+        "{}.storage.gcs.bucket.name=bucket\n.storage.gcs.endpoint.url=http://127.0.0.1:{}\n.storage.gcs.credentials.path={}",
+        aiven("gcs.GcsStorage"),
+        mock.port,
+        file.display()
+    ));
+    rig.copy(&segment);
+    assert_eq!(mock.count(&["PUT ", "authorization: Bearer first"]), 3);
+    fs::write(&file, r#"{"access_token":"second"}"#).unwrap();
+    wait_until("the new token is used", || {
+        std::thread::sleep(std::time::Duration::from_millis(100));
+        rig.call(StoreRequest::Delete(segment.stored.clone())).unwrap();
+        mock.count(&["authorization: Bearer second"]) > 0
+    });
+}

@@ -23,6 +23,7 @@ fn setting_that_cannot_be_honoured_is_named() {
         (".storage.proxy.host=localhost", "rsm.config.storage.proxy.host"),
         (".chunk.size=0", "rsm.config.chunk.size: must be a number from 1"),
         (".key.prefix=a//b", "rsm.config.key.prefix"),
+        (&format!(".key.prefix={}", "p".repeat(700)), "rsm.config.key.prefix"),
         (".compression.enabled=yes", "must be true or false"),
         (".compression.heuristic.enabled=true", "needs compression.enabled"),
         (".custom.metadata.fields.include=SIZE", "may list REMOTE_SIZE"),
@@ -39,6 +40,10 @@ fn setting_that_cannot_be_honoured_is_named() {
         (&format!("{azure}.storage.azure.account.key={SECRET}"), "the account key"),
         (&format!("{azure}.storage.azure.connection.string=AccountKey={SECRET}"), "AccountName: must be set"),
         (&format!("{google}.storage.gcs.credentials.json=\"{SECRET}\""), "are not Google's JSON"),
+        (
+            &format!(r#"{google}.storage.gcs.credentials.json={{"access_token":"{SECRET}\n"}}"#),
+            "must be printable",
+        ),
         (&google, "set exactly one of"),
     ] {
         let error = config(&(s3(1) + change)).err().unwrap_or_else(|| panic!("{change} is accepted"));

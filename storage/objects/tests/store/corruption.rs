@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use protocol::Offset;
-use storage::store::{StoreError, StoreRequest, StoredSegment};
+use protocol::{Offset, PartitionIndex, Timestamp};
+use storage::store::{StoreError, StoreRequest, StoreResponse, StoredSegment};
 
 use crate::mock::Mock;
 use crate::rig::{COMPRESSED, MIB, Rig, Scratch, Segment, aiven_folder, encrypted, local, new_id, read, s3};
@@ -146,4 +146,38 @@ fn metadata_cannot_name_a_file_outside_the_folder() {
         assert_eq!(rig.call(StoreRequest::Delete(stored)), Err(StoreError::Corrupt));
     }
     assert_eq!(folder.files(), ["other.log"]);
+}
+
+#[test]
+fn wrong_time_index_does_not_change_the_result_of_a_search() {
+    let (folder, segment) = (Scratch::new(), Segment::new(0, MIB + 1, 20_000));
+    let rig = Rig::new(&local(&folder));
+    let stored = rig.copy(&segment);
+    // Claims that no record up to offset 41 is newer than 1001.
+    fs::write(folder.file(".timeindex"), [&1001_i64.to_be_bytes()[..], &41_i32.to_be_bytes()].concat())
+        .unwrap();
+    let found =
+        rig.call(StoreRequest::Search { segment: stored, timestamp: Timestamp(1100), from: Offset(0) });
+    assert!(matches!(found, Ok(StoreResponse::Found(Some((Offset(10), ..))))), "{found:?}");
+}
+
+#[test]
+fn metadata_that_reuses_a_segment_id_is_not_served_from_the_cache() {
+    let (folder, segment) = (Scratch::new(), Segment::new(0, 1000, 100));
+    let rig = Rig::new(&aiven_folder(&folder));
+    let stored = rig.copy(&segment);
+    assert_eq!(rig.log_of(&stored), segment.log);
+    let elsewhere = StoredSegment { partition: PartitionIndex(9), ..stored.clone() };
+    assert_eq!(rig.records(read(&elsewhere, Offset(0), MIB)), Err(StoreError::NotFound));
+    let larger = StoredSegment { size_bytes: 1 << 30, ..stored };
+    assert_eq!(rig.records(read(&larger, Offset(0), 8 * MIB)), Err(StoreError::Corrupt));
+}
+
+#[test]
+fn metadata_with_an_overlong_key_sends_no_request() {
+    let (mock, segment) = (Mock::start(), Segment::new(0, 1000, 100));
+    let rig = Rig::new(&s3(mock.port));
+    let stored = StoredSegment { topic: "ä".repeat(16_000).into(), ..segment.stored.clone() };
+    assert_eq!(rig.records(read(&stored, Offset(0), 1)), Err(StoreError::Corrupt));
+    assert_eq!(mock.count(&[]), 0);
 }

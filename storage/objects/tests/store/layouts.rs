@@ -5,11 +5,14 @@ use std::fs;
 use aws_lc_rs::digest::{SHA256, digest};
 use bytes::Bytes;
 use objects::Expected;
-use protocol::{Offset, PartitionIndex, Uuid};
+use protocol::{Offset, PartitionIndex, Timestamp, Uuid};
 use serde_json::Value;
 use storage::store::{IndexKind, StoreError, StoreRequest, StoreResponse, StoredSegment};
 
-use crate::rig::{COMPRESSED, KINDS, MIB, Rig, Scratch, Segment, aiven_folder, data, encrypted, local};
+use crate::mock::Mock;
+use crate::rig::{
+    COMPRESSED, KINDS, MIB, Rig, Scratch, Segment, aiven_folder, data, encrypted, local, read, s3,
+};
 
 const PLUGIN_FOLDER: &str = "pre/golden-fvi3NBWuS4iUaThMKBJn6w/0";
 const PLUGIN_SETTINGS: &str = ".key.prefix=pre/\n.compression.enabled=true\n.compression.heuristic.enabled=true\n\
@@ -196,4 +199,40 @@ fn audit_lists_missing_and_orphaned_objects() {
     assert!(matches!(&audit.wrong_size[..], [(_, 5, size)] if *size == u64::from(damaged.size_bytes)));
     assert_eq!(audit.orphaned.len(), 6);
     assert!(audit.orphaned.iter().all(|(key, _)| key.contains(&orphan.id.to_string())));
+}
+
+/// Compaction before a topic was tiered can leave one, and it still covers offsets.
+#[test]
+fn empty_segment_round_trips() {
+    let (whole, mock, folders) = (Segment::new(100, 1, 1), Mock::start(), [(); 4].map(|()| Scratch::new()));
+    let [_, _, snapshot, epochs, _] = whole.indexes.clone();
+    let indexes = [Bytes::new(), Bytes::new(), snapshot, epochs, Bytes::new()];
+    let segment = Segment::of(StoredSegment { size_bytes: 0, ..whole.stored.clone() }, Bytes::new(), indexes);
+    for settings in [
+        local(&folders[0]),
+        aiven_folder(&folders[1]),
+        aiven_folder(&folders[2]) + COMPRESSED + ".compression.heuristic.enabled=true",
+        aiven_folder(&folders[3]) + &encrypted(),
+        s3(mock.port) + COMPRESSED + &encrypted(),
+    ] {
+        let rig = Rig::new(&settings);
+        let stored = rig.copy(&segment);
+        assert_eq!(
+            rig.records(read(&stored, Offset(101), MIB)),
+            Ok((Bytes::new(), Offset(102))),
+            "{settings}"
+        );
+        assert_eq!(KINDS.map(|kind| rig.index(&stored, kind)), segment.indexes);
+        let search =
+            StoreRequest::Search { segment: stored.clone(), timestamp: Timestamp(0), from: stored.base };
+        assert_eq!(rig.call(search), Ok(StoreResponse::Found(None)));
+        assert_eq!(rig.call(StoreRequest::Aborted(stored.clone())), Ok(StoreResponse::Aborted([].into())));
+        let audit = rig.store.audit(|| Ok(vec![(stored.clone(), Expected::All)])).unwrap();
+        assert!(
+            audit.missing.is_empty() && audit.wrong_size.is_empty() && audit.orphaned.is_empty(),
+            "{audit:?}"
+        );
+        assert_eq!(rig.call(StoreRequest::Delete(stored)), Ok(StoreResponse::Deleted));
+        assert_eq!(rig.store.audit(|| Ok(Vec::new())).unwrap().objects_count, 0);
+    }
 }

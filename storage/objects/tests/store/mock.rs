@@ -23,6 +23,8 @@ pub enum Fault {
     LoseResponse,
     /// Closes the connection in the middle of the body.
     CutBody,
+    /// Succeeds with this body.
+    Body(&'static str),
     /// Never responds.
     Hang,
 }
@@ -110,6 +112,7 @@ fn serve(socket: impl Read + Write, state: &Mutex<State>) -> io::Result<()> {
         let fault = state.faults.pop_front().flatten().or(lasting);
         let (status, headers, body) = match fault {
             Some(Fault::Status(status, code)) => error(status, code),
+            Some(Fault::Body(body)) => ok(body),
             Some(Fault::Hang) => continue,
             _ => state.perform(&head, body),
         };

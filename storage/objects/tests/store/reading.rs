@@ -7,7 +7,7 @@ use objects::Limits;
 use protocol::Offset;
 use storage::store::{SegmentRead, StoreError, StoreRequest, StoreResponse};
 
-use crate::mock::Mock;
+use crate::mock::{Fault, Mock};
 use crate::rig::{DEADLINE, MIB, Rig, Scratch, Segment, local, read, s3, wait_until};
 
 #[test]
@@ -124,4 +124,30 @@ fn fetch_quota_rejects_reads_until_it_is_raised() {
         copies_count: 1,
     });
     wait_until("the new quota holds", || fetch().is_ok());
+}
+
+#[test]
+fn read_returns_its_records_without_waiting_for_a_later_block() {
+    let (mock, segment) = (Mock::start(), Segment::new(0, 2 * MIB, 20_000));
+    let rig = Rig::new(&(s3(mock.port) + ".storage.s3.api.call.attempt.timeout=1000000"));
+    let stored = rig.copy(&segment);
+    mock.state().lasting_fault = Some(("bytes=1048576-", Fault::Hang));
+    let (batches, next) = rig.records(read(&stored, Offset(0), 2 * MIB)).unwrap();
+    assert!(batches == segment.log[..segment.position_of(next)]);
+    assert!((MIB - 50_000..=MIB).contains(&batches.len()), "{}", batches.len());
+}
+
+#[test]
+fn unsent_responses_keep_only_a_share_of_the_cache_alive() {
+    let (folder, segment) = (Scratch::new(), Segment::new(0, MIB, 20_000));
+    let rig = Rig::new(&(local(&folder) + ".fetch.chunk.cache.size=16777216"));
+    let stored = rig.copy(&segment);
+    let respond = || rig.records(read(&stored, Offset(0), MIB / 4)).unwrap().0;
+    // A slice of the cached block has the block's address, and a copy has its own.
+    let unsent = [respond(), respond(), respond()];
+    let block = unsent[0].as_ptr();
+    assert_eq!(unsent.each_ref().map(|batches| batches.as_ptr() == block), [true, true, false]);
+    assert!(unsent[2] == unsent[0]);
+    drop(unsent);
+    assert_eq!(respond().as_ptr(), block);
 }

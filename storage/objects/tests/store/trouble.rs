@@ -7,7 +7,7 @@ use objects::{Limits, Operation};
 use storage::store::{StoreError, StoreRequest, StoreResponse};
 
 use crate::mock::{Fault, Mock};
-use crate::rig::{DEADLINE, MIB, Rig, SECRET, Scratch, Segment, aiven_folder, read, s3, wait_until};
+use crate::rig::{DEADLINE, MIB, Rig, SECRET, Scratch, Segment, aiven_folder, local, read, s3, wait_until};
 
 const IMPATIENT: &str = ".storage.s3.api.call.timeout=2000\n";
 
@@ -138,4 +138,49 @@ fn folder_that_is_not_mounted_is_waited_for() {
     fs::rename(&aside.0, &folder.0).unwrap();
     assert_eq!(deletion.recv_timeout(DEADLINE), Ok(Ok(StoreResponse::Deleted)));
     assert!(folder.files().is_empty());
+}
+
+#[test]
+fn upload_whose_completion_loses_its_response_is_not_repeated() {
+    let (mock, segment) = (Mock::start(), Segment::new(0, 6 * MIB, 100_000));
+    let rig = Rig::new(&s3(mock.port));
+    mock.state().faults = [None, None, None, Some(Fault::LoseResponse)].into();
+    assert!(rig.log_of(&rig.copy(&segment)) == segment.log);
+    assert_eq!(mock.count(&["POST ", "uploadId="]), 2);
+}
+
+#[test]
+fn overlong_upload_id_is_a_failed_request() {
+    let (mock, segment) = (Mock::start(), Segment::new(0, 6 * MIB, 100_000));
+    let rig = Rig::new(&s3(mock.port));
+    let body = format!("<Result><UploadId>{}</UploadId></Result>", "x".repeat(70_000));
+    mock.state().faults = [Some(Fault::Body(body.leak()))].into();
+    assert!(rig.log_of(&rig.copy(&segment)) == segment.log);
+}
+
+#[test]
+fn throttled_copy_with_huge_parts_leaves_memory_for_reads() {
+    let (mock, small, large) = (Mock::start(), Segment::new(0, 1000, 100), Segment::new(0, 9 * MIB, 100_000));
+    let stored = Rig::new(&s3(mock.port)).copy(&small);
+    let settings = ".fetch.chunk.cache.size=8388608\n.storage.s3.multipart.upload.part.size=2000000000\n\
+                    remote.log.manager.copy.max.bytes.per.second=1";
+    let rig = Rig::new(&(s3(mock.port) + settings));
+    let copy = rig.submit(large.copy());
+    wait_until("the copy is throttled", || rig.store.metrics().copy_throttle_ms.load(Relaxed) > 0);
+    assert_eq!(rig.log_of(&stored), small.log);
+    rig.store.set_limits(Limits {
+        copy_bytes_per_second: 1 << 30,
+        fetch_bytes_per_second: 1,
+        copies_count: 1,
+    });
+    assert!(matches!(copy.recv_timeout(DEADLINE), Ok(Ok(StoreResponse::Copied { .. }))));
+    assert_eq!(mock.count(&["partNumber="]), 2);
+}
+
+#[test]
+fn segment_whose_folder_name_is_too_long_can_be_deleted() {
+    let (folder, mut segment) = (Scratch::new(), Segment::new(0, 1000, 100));
+    segment.stored.topic = "t".repeat(249).into();
+    let deletion = StoreRequest::Delete(segment.stored.clone());
+    assert_eq!(Rig::new(&local(&folder)).call(deletion), Ok(StoreResponse::Deleted));
 }

@@ -1,0 +1,238 @@
+//! Builds the S3 client from the keys under `rsm.config.storage.` and from the environment, as Amazon's Java SDK would.
+//!
+//! `object_store` panics on a request that cannot be written, so every value that goes into a URL or a header is checked here.
+//! Instance metadata is used only if no other credentials are configured.
+
+use std::sync::Arc;
+
+use metadata::config::Props;
+use object_store::StaticCredentialProvider;
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
+use url::Url;
+
+use super::bucket::Bucket;
+use super::clients::{endpoint, no_retries};
+use super::credentials::{self, CredentialsFile};
+use super::http::Http;
+use crate::options::Options;
+
+const CLASS: &str = "credentials.provider.class";
+
+/// A credentials provider of Amazon's SDK, and its environment variables without `AWS_`.
+struct Provider {
+    class: &'static str,
+    required: &'static [&'static str],
+    optional: &'static [&'static str],
+}
+
+/// In the order of the default chain.
+const PROVIDERS: [Provider; 5] = [
+    Provider {
+        class: "EnvironmentVariableCredentialsProvider",
+        required: &["ACCESS_KEY_ID", "SECRET_ACCESS_KEY"],
+        optional: &["SESSION_TOKEN"],
+    },
+    Provider {
+        class: "WebIdentityTokenFileCredentialsProvider",
+        required: &["WEB_IDENTITY_TOKEN_FILE", "ROLE_ARN"],
+        optional: &["ROLE_SESSION_NAME", "ENDPOINT_URL_STS"],
+    },
+    Provider {
+        class: "ContainerCredentialsProvider",
+        required: &["CONTAINER_CREDENTIALS_RELATIVE_URI"],
+        optional: &[],
+    },
+    Provider {
+        class: "ContainerCredentialsProvider",
+        required: &["CONTAINER_CREDENTIALS_FULL_URI", "CONTAINER_AUTHORIZATION_TOKEN_FILE"],
+        optional: &[],
+    },
+    Provider { class: "InstanceProfileCredentialsProvider", required: &[], optional: &[] },
+];
+
+/// The variables of this process that are valid UTF-8.
+pub fn environment() -> Props {
+    std::env::vars_os()
+        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
+        .collect()
+}
+
+pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, String> {
+    let (s3, aws, variables) =
+        (storage.under("s3."), storage.under("aws."), Options::new(environment, "AWS_"));
+    let (endpoint, is_bucket_in_host) = bucket_endpoint(&s3, &variables)?;
+    let client = with_credentials(&aws, &variables)?
+        .with_bucket_name(s3.name("bucket.name")?)
+        .with_region(s3.name("region")?)
+        .with_endpoint(endpoint)
+        .with_virtual_hosted_style_request(is_bucket_in_host)
+        // Not every S3-compatible store has DeleteObjects.
+        .with_disable_bulk_delete(true)
+        .with_retry(no_retries())
+        .with_http_connector(Http::new(aws.flag("certificate.check.enabled")? != Some(false))?)
+        .build()
+        .map_err(|error| s3.error("*", error))?;
+    Ok(Bucket::new(client, s3.token("storage.class")?))
+}
+
+/// Also returns whether the bucket is part of the host name, which Amazon's clients prefer.
+fn bucket_endpoint(s3: &Options<'_>, variables: &Options<'_>) -> Result<(String, bool), String> {
+    let (bucket, region) = (s3.name("bucket.name")?, s3.name("region")?);
+    let sources = [(s3, "endpoint.url"), (variables, "ENDPOINT_URL_S3"), (variables, "ENDPOINT_URL")];
+    let named =
+        sources.into_iter().find_map(|(options, key)| endpoint(options, key).transpose()).transpose()?;
+    let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
+    let url = named.unwrap_or_else(|| format!("https://s3.{region}.{domain}"));
+    let has_domain =
+        Url::parse(&url).map_err(|_| s3.error("region", "is not valid in a host name"))?.domain().is_some();
+    let is_label =
+        bucket.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-');
+    let hosted = url.replacen("://", &format!("://{bucket}."), 1);
+    let is_hosted = s3.flag("path.style.access.enabled")? != Some(true)
+        && has_domain
+        && is_label
+        && Url::parse(&hosted).is_ok();
+    Ok((if is_hosted { hosted } else { url }, is_hosted))
+}
+
+fn with_credentials(aws: &Options<'_>, variables: &Options<'_>) -> Result<AmazonS3Builder, String> {
+    let builder = AmazonS3Builder::new();
+    match (credentials::keys(aws)?, aws.text("credentials.file"), aws.text(CLASS)) {
+        (Some(keys), None, None) => {
+            Ok(builder.with_credentials(Arc::new(StaticCredentialProvider::new(keys))))
+        }
+        (None, Some(path), None) => {
+            let file = CredentialsFile::open(path, credentials::read_keys);
+            Ok(builder
+                .with_credentials(Arc::new(file.map_err(|cause| aws.error("credentials.file", cause))?)))
+        }
+        (None, None, class) => {
+            match class.map(|it| it.trim_start_matches("software.amazon.awssdk.auth.credentials.")) {
+                Some("AnonymousCredentialsProvider") => Ok(builder.with_skip_signature(true)),
+                class => {
+                    let provider =
+                        provider(aws, class.filter(|it| *it != "DefaultCredentialsProvider"), variables)?;
+                    provider.configure(builder, variables)
+                }
+            }
+        }
+        _ => {
+            Err(aws
+                .error("*", "set only one of access.key.id, credentials.file and credentials.provider.class"))
+        }
+    }
+}
+
+/// The first provider of this class, or of any, whose variables are set. A named one never falls back to another identity.
+fn provider(
+    aws: &Options<'_>,
+    class: Option<&str>,
+    variables: &Options<'_>,
+) -> Result<&'static Provider, String> {
+    let candidates = || PROVIDERS.iter().filter(|it| class.is_none_or(|class| class == it.class));
+    let is_instance_disabled =
+        variables.text("EC2_METADATA_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true"));
+    match candidates().find(|it| it.required.iter().all(|name| variables.text(name).is_some())) {
+        Some(provider) if provider.required.is_empty() && is_instance_disabled => {
+            Err(aws.error("access.key.id", "no credentials are set, and AWS_EC2_METADATA_DISABLED is true"))
+        }
+        Some(provider) => Ok(provider),
+        None => Err(match candidates().next() {
+            Some(it) => {
+                aws.error(CLASS, format_args!("{} needs AWS_{}", it.class, it.required.join(" and AWS_")))
+            }
+            None => aws.error(CLASS, format_args!("{} cannot be loaded", class.unwrap_or_default())),
+        }),
+    }
+}
+
+impl Provider {
+    fn configure(
+        &self,
+        mut builder: AmazonS3Builder,
+        variables: &Options<'_>,
+    ) -> Result<AmazonS3Builder, String> {
+        for &name in self.required.iter().chain(self.optional) {
+            let value = match name {
+                "ENDPOINT_URL_STS" | "CONTAINER_CREDENTIALS_FULL_URI" => endpoint(variables, name)?,
+                "ACCESS_KEY_ID" | "SESSION_TOKEN" | "CONTAINER_CREDENTIALS_RELATIVE_URI" => {
+                    variables.token(name)?.map(str::to_owned)
+                }
+                _ => variables.text(name).map(str::to_owned),
+            };
+            if let Some(value) = value {
+                let key = format!("aws_{}", name.to_ascii_lowercase()).parse::<AmazonS3ConfigKey>();
+                builder = builder.with_config(key.map_err(|error| variables.error(name, error))?, value);
+            }
+        }
+        Ok(builder)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // These tests build no client, so they send no request.
+
+    fn props(text: &str) -> Props {
+        let pairs = text.split_whitespace().map(|pair| pair.split_once('=').unwrap());
+        pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+    }
+
+    #[test]
+    fn bucket_is_in_the_host_name_or_in_the_path_of_every_endpoint() {
+        for (settings, url, is_hosted) in [
+            ("", "https://b.s3.r.amazonaws.com", true),
+            ("bucket.name=a.b", "https://s3.r.amazonaws.com", false),
+            ("region=cn-north-1", "https://b.s3.cn-north-1.amazonaws.com.cn", true),
+            ("AWS_ENDPOINT_URL=http://127.0.0.1:9", "http://127.0.0.1:9", false),
+            ("AWS_ENDPOINT_URL=http://any AWS_ENDPOINT_URL_S3=http://s3/", "http://b.s3", true),
+            (
+                "AWS_ENDPOINT_URL_S3=? endpoint.url=http://own path.style.access.enabled=true",
+                "http://own",
+                false,
+            ),
+        ] {
+            let all = props(&format!("bucket.name=b region=r {settings}"));
+            let found = bucket_endpoint(&Options::new(&all, ""), &Options::new(&all, "AWS_"));
+            assert_eq!(found, Ok((url.to_owned(), is_hosted)), "{settings}");
+        }
+    }
+
+    #[test]
+    fn named_credentials_provider_uses_no_other_identity() {
+        const KEYS: &str = "AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=secret AWS_SESSION_TOKEN=token";
+        const WEB: &str = "AWS_WEB_IDENTITY_TOKEN_FILE=f AWS_ROLE_ARN=role AWS_ROLE_SESSION_NAME=s AWS_ENDPOINT_URL_STS=http://sts";
+        const POD: &str =
+            "AWS_CONTAINER_CREDENTIALS_FULL_URI=http://agent/v1 AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE=f";
+        let identity = |class: &str, variables: &[&str]| {
+            let all =
+                props(&format!("{CLASS}={class} AWS_EC2_METADATA_DISABLED=true {}", variables.join(" ")));
+            let builder = with_credentials(&Options::new(&all, ""), &Options::new(&all, "AWS_"))?;
+            let keys = [
+                AmazonS3ConfigKey::AccessKeyId,
+                AmazonS3ConfigKey::RoleArn,
+                AmazonS3ConfigKey::ContainerCredentialsRelativeUri,
+                AmazonS3ConfigKey::ContainerCredentialsFullUri,
+            ];
+            Ok::<_, String>(keys.iter().filter_map(|key| builder.get_config_value(key)).collect::<String>())
+        };
+        assert_eq!(identity("", &[KEYS, WEB, POD]).unwrap(), "id");
+        assert_eq!(identity("DefaultCredentialsProvider", &[POD]).unwrap(), "http://agent/v1");
+        assert_eq!(identity("", &["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI=/task"]).unwrap(), "/task");
+        assert_eq!(identity("WebIdentityTokenFileCredentialsProvider", &[KEYS, WEB]).unwrap(), "role");
+        for (class, variables, expected) in [
+            (
+                "EnvironmentVariableCredentialsProvider",
+                WEB,
+                "needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+            ),
+            ("InstanceProfileCredentialsProvider", KEYS, "AWS_EC2_METADATA_DISABLED is true"),
+            ("com.example.Vault", KEYS, "com.example.Vault cannot be loaded"),
+            ("", &POD.replace("http://", ""), "AWS_CONTAINER_CREDENTIALS_FULL_URI: must be a URL"),
+        ] {
+            assert!(identity(class, &[variables]).unwrap_err().contains(expected), "{class}");
+        }
+    }
+}
