@@ -1,4 +1,4 @@
-//! Starts the remote store of tiered storage beside the shards: at a low priority, and off their CPUs if there are others.
+//! Starts the remote store of tiered storage at a low priority, so that it yields to the shards.
 
 use std::sync::Arc;
 
@@ -13,7 +13,8 @@ use crate::sys;
 /// `None` if tiered storage is off.
 pub fn start(config: &StaticConfig, setup: &Setup) -> Result<Option<Arc<Store>>, String> {
     let Some(config) = Config::read(config)? else { return Ok(None) };
-    let (notify, cpus) = (Arc::clone(&setup.notify), setup.others.clone());
+    // All of the node's CPUs, as for long jobs: pinned shards leave only one core, too little for TLS, zstd and CRCs.
+    let (notify, cpus) = (Arc::clone(&setup.notify), [&setup.others[..], &setup.pinned].concat());
     let host = Host {
         disk: Arc::clone(&setup.disk),
         log: Arc::new(move |severity, message, fields| {
@@ -25,11 +26,11 @@ pub fn start(config: &StaticConfig, setup: &Setup) -> Result<Option<Arc<Store>>,
             notify(CoreId(0), LogLine::new(level, message, fields).into());
         }),
         memory_bytes: crate::memory::available(),
-        cpus_count: if cpus.is_empty() { sys::thread::cpu_count() } else { cpus.len() },
+        cpus_count: sys::thread::cpu_count().min(if cpus.is_empty() { usize::MAX } else { cpus.len() }),
         on_thread_start: Arc::new(move || {
             sys::thread::run_in_background();
             if !cpus.is_empty() {
-                // A CPU that was taken away meanwhile is not worth failing for.
+                // If a CPU has been removed from the process, the thread keeps its inherited affinity.
                 let _ = sys::thread::keep_on(&cpus);
             }
         }),
