@@ -14,6 +14,7 @@ use storage::checker::{Checker, Unsound};
 use storage::lookup::Outcome;
 use storage::{FileRef, ReadRange, SegmentId};
 
+use super::stream::PIECE_SIZE;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::io::IoResult;
@@ -70,7 +71,10 @@ impl ColdRange {
     /// Records from remote storage.
     #[must_use]
     pub fn in_memory(key: PartitionKey, batches: Bytes) -> Box<Self> {
-        let end = batches.len() as u64;
+        let (end, size) = (batches.len() as u64, PIECE_SIZE as usize);
+        // One send of a megabyte would hold up the shard's other connections.
+        let pieces =
+            batches.chunks(size).map(|piece| (Token::NONE, Piece::Checked(batches.slice_ref(piece))));
         Box::new(Self {
             key,
             segment: SegmentId { base: Offset::NONE, copy: 0 },
@@ -81,7 +85,7 @@ impl ColdRange {
             end,
             first_len: 0,
             checker: Checker::new(0, Offset::ZERO, Offset::ZERO),
-            pieces: VecDeque::from([(Token::NONE, Piece::Checked(batches))]),
+            pieces: pieces.collect(),
             is_cut: false,
         })
     }
