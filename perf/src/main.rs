@@ -387,7 +387,7 @@ fn tiered(options: &Options<'_>) -> io::Result<()> {
     let is_quick = options.has("--quick");
     let run = tiered::Run {
         setup: options.setup()?,
-        baseline: options.baseline(if is_quick { 1.0 } else { 50.0 })?,
+        baseline: options.baseline(if is_quick { 1.0 } else { 160.0 })?,
         rounds: options.positive("--rounds", if is_quick { 1 } else { 3 })?,
         seconds: options.positive("--seconds", if is_quick { 0.5 } else { 1.5 })?,
         segment_size: if is_quick { 4 << 20 } else { 32 << 20 },

@@ -45,6 +45,8 @@ pub struct Tiered {
 pub struct Beside {
     pub quiet: Outcome,
     pub busy: Outcome,
+    /// Whether the producer had real-time priority.
+    pub has_priority: bool,
     pub read_bytes_per_second: f64,
     pub copied_bytes: f64,
 }
@@ -206,13 +208,13 @@ impl Tiered {
             rate: Some(PRODUCES_PER_SECOND),
             until: Until::Time { warm: counted / 8, counted },
         };
-        let quiet = produce::run(&small)?;
+        let (quiet, has_priority) = probe(&small)?;
         small.until = Until::Time { warm: counted / 30, counted };
         start_copying(at, &backlog)?;
         let is_over = AtomicBool::new(false);
         let (busy, read) = std::thread::scope(|scope| {
             let reader = scope.spawn(|| self.read_until(at, &is_over));
-            let busy = produce::run(&small);
+            let busy = probe(&small);
             is_over.store(true, Ordering::Relaxed);
             (busy, reader.join().expect("the reader does not panic"))
         });
@@ -223,8 +225,18 @@ impl Tiered {
         for topic in [&backlog, &small.topic] {
             connection.delete_topic(&topic.name).map_err(io::Error::other)?;
         }
-        Ok(Beside { quiet, busy: busy?, read_bytes_per_second: read?, copied_bytes })
+        Ok(Beside { quiet, busy: busy?.0, has_priority, read_bytes_per_second: read?, copied_bytes })
     }
+}
+
+/// The producer shares its CPU with the remote reader. It runs at real-time priority, or the reader's time slices would count as the
+/// broker's latency. Also returns whether that was permitted.
+fn probe(load: &Producing) -> io::Result<(Outcome, bool)> {
+    let produce = || {
+        let has_priority = sys::go_first().is_ok();
+        Ok((produce::run_sleeping(load, &mut |_| {})?, has_priority))
+    };
+    std::thread::scope(|scope| scope.spawn(produce).join().expect("the producer does not panic"))
 }
 
 /// A topic with closed segments that is not tiered yet.

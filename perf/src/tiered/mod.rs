@@ -45,6 +45,7 @@ struct Sample {
     catch_up_mb_per_second: f64,
     quiet_p99_us: f64,
     busy_p99_us: f64,
+    has_priority: bool,
     read_mb_per_second: f64,
     copied_mb: f64,
 }
@@ -84,31 +85,34 @@ pub fn compare(run: &Run) -> io::Result<Report> {
         brokers.push((running, tiered, warmed));
     }
     Cpus::one(GENERATOR_CPU).enter()?;
+    let mut speeds: Vec<(Server, f64)> = Vec::new();
     for _ in 0..run.rounds {
         for (running, tiered, warmed) in &mut brokers {
             sys::sync_filesystem(&fs::File::open(&store)?)?;
-            let catch_up = warmed.during(|| tiered.catch_up(running.at, |_| true))?;
-            let beside = warmed.during(|| tiered.beside(run, running, run.seconds))?;
-            let sample = Sample {
-                server: running.server(),
-                catch_up_mb_per_second: catch_up.megabytes_per_second(),
-                quiet_p99_us: beside.quiet.quantile(0.99) as f64,
-                busy_p99_us: beside.busy.quantile(0.99) as f64,
-                read_mb_per_second: beside.read_bytes_per_second / 1e6,
-                copied_mb: beside.copied_bytes / 1e6,
-            };
-            println!(
-                "{:<8} catch-up {:.0} MB/s, produce p99 {} us quiet and {} us busy",
-                sample.server.name(),
-                sample.catch_up_mb_per_second,
-                sample.quiet_p99_us,
-                sample.busy_p99_us
-            );
-            report.samples.push(sample);
+            let speed = warmed.during(|| tiered.catch_up(running.at, |_| true))?.megabytes_per_second();
+            println!("{:<8} catch-up: {speed:.0} MB/s", running.server().name());
+            speeds.push((running.server(), speed));
         }
         brokers.reverse();
     }
-    for (running, _, warmed) in brokers {
+    // Kafka goes first and is then stopped: even when idle, its background tasks would be in the other broker's p99.
+    brokers.sort_by_key(|(running, ..)| running.server() != Server::Kafka);
+    for (running, tiered, mut warmed) in brokers {
+        for &(server, catch_up_mb_per_second) in speeds.iter().filter(|it| it.0 == running.server()) {
+            let beside = warmed.during(|| tiered.beside(run, &running, run.seconds))?;
+            let sample = Sample {
+                server,
+                catch_up_mb_per_second,
+                quiet_p99_us: beside.quiet.quantile(0.99) as f64,
+                busy_p99_us: beside.busy.quantile(0.99) as f64,
+                has_priority: beside.has_priority,
+                read_mb_per_second: beside.read_bytes_per_second / 1e6,
+                copied_mb: beside.copied_bytes / 1e6,
+            };
+            let Sample { quiet_p99_us, busy_p99_us, .. } = sample;
+            println!("{:<8} produce p99: {quiet_p99_us} us quiet, {busy_p99_us} us busy", server.name());
+            report.samples.push(sample);
+        }
         report.warm_ups.extend(warmed.warm_up());
         let dir = running.plan().dir.clone();
         running.kill()?;
@@ -221,8 +225,8 @@ impl report::Report for Report {
         let Run { rounds, seconds, segment_size, segments_count, .. } = &self.run;
         writeln!(
             out,
-            "Both brokers on `LocalTieredStorage` in the page cache; broker on one CPU, generator on the other; medians of {rounds} rounds \
-             in alternating order. One consumer catches up on {PARTITIONS_COUNT} partitions of {segments_count} remote segments of {} MiB, \
+            "Both brokers on `LocalTieredStorage` in the page cache; broker on one CPU, generator on the other; medians of {rounds} rounds. \
+             In alternating order, one consumer catches up on {PARTITIONS_COUNT} partitions of {segments_count} remote segments of {} MiB, \
              with batches of {} KiB and 1 MiB for each partition in a Fetch. Then {PRODUCES_PER_SECOND} small produces a second run for \
              {seconds} s alone, and again while another topic is copied and that consumer is held to {} MB/s.\n",
             segment_size >> 20,
@@ -246,6 +250,12 @@ impl report::Report for Report {
             writeln!(out, "| {} | {} |", server.name(), cells.join(" | "))?;
         }
         self.put_goals(out)?;
+        if self.samples.iter().any(|sample| !sample.has_priority) {
+            writeln!(
+                out,
+                "\n**The producer was denied real-time priority, so its p99 includes waiting for the generator's CPU.**"
+            )?;
+        }
         writeln!(
             out,
             "\nLatency and memory are measured in Aiven's layout, without compression or encryption, on an S3 server inside the generator \
