@@ -34,7 +34,7 @@ async function manual(tab) {
   await startWorkload();
   await show(tab, "overview", PLOT_MS);
   await save("overview");
-  await show(tab, DETAILS[0]);
+  await show(tab, DETAILS[0], 6000);
   await save("records");
   await tab.page.emulateMedia({ colorScheme: "dark" });
   await show(tab, "groups/billing", PLOT_MS);

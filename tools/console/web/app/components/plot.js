@@ -10,6 +10,7 @@ const AXIS_COLOR = "#7c8594";
 const GRID_COLOR = "#7c859426";
 const HEIGHT = 150;
 const WINDOW_MS_MIN = 30_000;
+const TICKS_MS = [5, 10, 15, 30, 60, 120, 300, 600].map((seconds) => seconds * 1000);
 
 /**
  * @param {object} props
@@ -65,16 +66,15 @@ function options(seriesCount, format, width, onPoint) {
   return {
     width,
     height: HEIGHT,
-    ms: 1,
     padding: [8, 26, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false } },
     scales: {
-      x: { range: ({ data: [times] }) => timeRange(times) },
+      x: { time: false, range: ({ data: [times] }) => timeRange(times) },
       y: { range: (_, __, top) => [0, top > 0 ? top * 1.1 : 1] },
     },
     axes: [
-      { ...axis, size: 26, space: 90, grid: { show: false }, values: (_, ticks) => ticks.map(clock) },
+      { ...axis, size: 26, space: 72, incrs: TICKS_MS, grid: { show: false }, values: (_, ticks) => ticks.map(clock) },
       { ...axis, size: 72, space: 34, grid: { stroke: GRID_COLOR, width: 1 }, values: valueLabels },
     ],
     series: [

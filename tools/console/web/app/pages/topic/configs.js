@@ -22,7 +22,7 @@ const SOURCES = {
 };
 
 /** The server requires the topic's name for these. */
-const DELETES_RECORDS = /retention|remote|^cleanup\.policy$/;
+const DELETES_RECORDS = /cleanup\.policy|retention|remote|compaction|unclean/;
 
 /** @param {{ topic: string, configs: Config[] | null }} props */
 export function Configs({ topic, configs }) {
