@@ -32,10 +32,12 @@ const PRESETS: [(&str, &str); 13] = [
 
 /// Added if this key names a folder, so that one setting turns tiered storage on.
 const REMOTE_DIR: &str = "rsm.config.dir";
-const TIERED_PRESETS: [(&str, &str); 6] = [
+const TIERED_PRESETS: [(&str, &str); 8] = [
     ("remote.log.storage.system.enable", "true"),
     ("remote.log.storage.manager.class.name", objects::LOCAL_CLASS),
     ("remote.log.manager.task.interval.ms", "1000"),
+    ("log.retention.check.interval.ms", "1000"),
+    ("log.initial.task.delay.ms", "1000"),
     ("rlmm.config.remote.log.metadata.topic.num.partitions", "1"),
     ("rlmm.config.remote.log.metadata.topic.replication.factor", "1"),
     ("rlmm.config.remote.log.metadata.topic.min.isr", "1"),

@@ -155,6 +155,7 @@ long_part() {
     clients:* | programs:* | cluster:*) compat "$1" "$2" --full;;
     exchange:untouched) compat untouched;;
     exchange:groups) compat share-streams handover;;
+    kafka-tests:tiered) compat kafka-tests own @tiered;;
     exchange:tiered) compat tiered handover --full;;
     exchange:stop) compat rounds stop --full;;
     exchange:kill-*) ROUNDS_SEED=$((5 * ${2#kill-} - 3)) ROUNDS_SEEDS=5 compat rounds kill --full;;

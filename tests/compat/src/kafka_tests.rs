@@ -20,7 +20,7 @@ use crate::programs;
 use crate::report::Report;
 
 /// The groups of tests that are run by default: those about what is built.
-const GROUPS: [&str; 16] = [
+const GROUPS: [&str; 15] = [
     "@produce-fetch",
     "@requests",
     "@quorum",
@@ -36,7 +36,6 @@ const GROUPS: [&str; 16] = [
     "@tools",
     "@acl",
     "@sasl-ssl",
-    "@tiered",
 ];
 const PAGE: &str = "../../docs/reference/kafka-tests.md";
 const CLUSTER_PAGE: &str = "../../docs/reference/kafka-tests-cluster.md";
@@ -88,7 +87,7 @@ type Results = BTreeMap<(String, String, String), Outcome>;
 pub fn run(only: &[&str]) -> u32 {
     let mut report = Report::new("kafka-tests");
     let shape = SHAPES.iter().find(|shape| only.first() == Some(&shape.word));
-    let all: Vec<&str> = GROUPS.into_iter().chain(shape.map(|_| "@cluster")).collect();
+    let all: Vec<&str> = GROUPS.into_iter().chain(shape.into_iter().flat_map(|_| ["@cluster", "@tiered"])).collect();
     let only = &only[usize::from(shape.is_some())..];
     let wanted = if only.is_empty() { &all[..] } else { only };
     report.check(&wanted.join(" "), || {

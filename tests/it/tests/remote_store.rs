@@ -26,8 +26,6 @@ fn one_setting_tiers_a_development_node_and_inspect_checks_its_store() {
         format!("listeners=PLAINTEXT://{broker},CONTROLLER://{controller}"),
         format!("controller.quorum.bootstrap.servers={controller}"),
         format!("corelog.admin.listener={admin}"),
-        "log.retention.check.interval.ms=200".to_owned(),
-        "log.initial.task.delay.ms=100".to_owned(),
         format!("rsm.config.dir={}", folder.join("store").display()),
     ];
     let mut command = Command::new(binary());

@@ -178,3 +178,17 @@ fn a_broker_whose_metadata_manager_names_another_broker_of_its_cluster_starts() 
     tiered.reassign(TOPIC, &[2]);
     tiered.write_and_tier();
 }
+
+#[test]
+fn a_broker_with_a_tiered_topic_does_not_start_without_tiered_storage() {
+    let mut tiered = Tiered::format("tiered-disabled", &[BOTH], &[]);
+    tiered.cluster.start([1]);
+    tiered.create_topic();
+    let node = &mut tiered.cluster[1];
+    node.stop();
+    node.start_with(|command| {
+        command.args(["--override", "remote.log.storage.system.enable=false"]);
+    });
+    assert_eq!(node.wait().code(), Some(1));
+    assert!(node.log().contains("The topics are tiered"), "{}", node.log());
+}

@@ -1,4 +1,4 @@
-//! Runs every `sh` block of the README, the quick start and the pages on queues and migration, in order.
+//! Runs every `sh` block of the README, the quick start and the pages on queues, tiered storage and migration, in order.
 //!
 //! A `text` block after it is the expected output: its lines must appear in that order, and `...` matches anything. Ports and
 //! Kafka's paths are replaced, the built binary stands in for `cargo run --release`, and `tests/run` only lists its parts.
@@ -33,6 +33,12 @@ fn the_queue_example_runs_as_printed() {
 }
 
 #[test]
+fn the_tiered_storage_example_runs_as_printed() {
+    Reader::new(consecutive_ports(), None)
+        .follow_until("docs/tiered-storage.md", Some("## Set up a cluster"));
+}
+
+#[test]
 fn the_migration_page_takes_over_a_directory_that_kafka_wrote() {
     let kafka = archive::unpacked("static-clean");
     let output = Reader::new(kafka.address().port(), Some(&kafka)).follow("docs/migrate.md");
@@ -40,8 +46,10 @@ fn the_migration_page_takes_over_a_directory_that_kafka_wrote() {
 }
 
 #[test]
-fn the_messages_that_the_recovery_page_quotes_are_in_the_binary() {
-    let page = read(&repository().join("docs/recovery.md"));
+fn the_messages_that_the_manual_quotes_are_in_the_binary() {
+    let tiered = read(&repository().join("docs/tiered-storage.md"));
+    let table = tiered.split("\n\n").find(|it| it.starts_with("| Log message")).expect("it has the table");
+    let page = read(&repository().join("docs/recovery.md")) + table;
     let cells = page.lines().filter_map(|row| row.strip_prefix("| ")?.split(" | ").next());
     let quoted =
         cells.flat_map(|cell| cell.split(if cell.starts_with("``") { "``" } else { "`" }).skip(1).step_by(2));
@@ -123,8 +131,13 @@ impl Reader {
     }
 
     /// Returns everything that was printed.
-    fn follow(mut self, page: &str) -> String {
+    fn follow(self, page: &str) -> String {
+        self.follow_until(page, None)
+    }
+
+    fn follow_until(mut self, page: &str, heading: Option<&str>) -> String {
         let mut text = std::fs::read_to_string(repository().join(page)).expect("the page exists");
+        text.truncate(heading.map_or(text.len(), |it| text.find(it).expect("the page has the heading")));
         for (from, to) in &self.replacements {
             text = text.replace(from, to);
         }
@@ -163,7 +176,7 @@ impl Reader {
     fn run(&mut self, command: &str) -> String {
         let port = self.port;
         match command.split(' ').collect::<Vec<_>>()[..] {
-            ["corelog" | "target/release/corelog"] => self.start(
+            ["corelog" | "target/release/corelog"] | ["corelog", "--override", _] => self.start(
                 &format!(
                     "{command} --override listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{0} \
                      --override controller.quorum.bootstrap.servers=127.0.0.1:{0} --override corelog.admin.listener=",
