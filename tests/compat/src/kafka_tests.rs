@@ -87,7 +87,8 @@ type Results = BTreeMap<(String, String, String), Outcome>;
 pub fn run(only: &[&str]) -> u32 {
     let mut report = Report::new("kafka-tests");
     let shape = SHAPES.iter().find(|shape| only.first() == Some(&shape.word));
-    let all: Vec<&str> = GROUPS.into_iter().chain(shape.into_iter().flat_map(|_| ["@cluster", "@tiered"])).collect();
+    let all: Vec<&str> =
+        GROUPS.into_iter().chain(shape.into_iter().flat_map(|_| ["@cluster", "@tiered"])).collect();
     let only = &only[usize::from(shape.is_some())..];
     let wanted = if only.is_empty() { &all[..] } else { only };
     report.check(&wanted.join(" "), || {

@@ -143,8 +143,10 @@ fn start(tiered: &mut Tiered, id: i32, broker: Broker) {
 
 /// The jar with `LocalTieredStorage`, which comes with Kafka's own tests.
 fn plugin_jar() -> Result<String, String> {
-    let output =
-        Command::new(here().join("peer/kafka-tests/run")).arg("plugin").output().map_err(|e| e.to_string())?;
+    let output = Command::new(here().join("peer/kafka-tests/run"))
+        .arg("plugin")
+        .output()
+        .map_err(|e| e.to_string())?;
     if !output.status.success() {
         return Err(String::from_utf8_lossy(&output.stderr).into_owned());
     }
