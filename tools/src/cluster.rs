@@ -95,6 +95,8 @@ pub struct Cluster {
     /// Servers that were said to be unreachable.
     unreachable: Vec<String>,
     is_quiet: bool,
+    /// Used instead of the advertised addresses of these nodes.
+    addresses: BTreeMap<i32, String>,
 }
 
 const BOOTSTRAP: i32 = -1;
@@ -136,6 +138,7 @@ impl Cluster {
             connections: BTreeMap::new(),
             unreachable: Vec::new(),
             is_quiet: false,
+            addresses: BTreeMap::new(),
         })
     }
 
@@ -171,6 +174,7 @@ impl Cluster {
             coordinators: BTreeMap::new(),
             connections: BTreeMap::new(),
             unreachable: self.unreachable.clone(),
+            addresses: self.addresses.clone(),
             ..*self
         }
     }
@@ -178,6 +182,11 @@ impl Cluster {
     /// How long a question may take with all its tries.
     pub fn set_timeout(&mut self, timeout: Duration) {
         self.api_timeout = timeout;
+    }
+
+    /// Connects to a node at this `host:port` instead of its advertised one.
+    pub fn set_address(&mut self, node: i32, address: String) {
+        self.addresses.insert(node, address);
     }
 
     /// Stops the warnings about unreachable brokers, for a process whose standard error is its log.
@@ -413,6 +422,8 @@ impl Cluster {
     fn open(&mut self, name: &str, node: i32, timeout: Duration) -> Result<bool, Exception> {
         let servers = if node == BOOTSTRAP {
             self.bootstrap.clone()
+        } else if let Some(address) = self.addresses.get(&node) {
+            vec![address.clone()]
         } else {
             self.learn(name)?;
             self.nodes.get(&node).map(|node| format!("{}:{}", node.host, node.port)).into_iter().collect()

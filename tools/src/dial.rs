@@ -27,12 +27,16 @@ pub fn first(
     let (sender, results) = mpsc::channel();
     let mut failed = Vec::new();
     for server in servers {
-        let (sender, server, client_id) = (sender.clone(), server.clone(), client_id.to_owned());
+        let (sender, own, client_id) = (sender.clone(), server.clone(), client_id.to_owned());
         let security = security.clone();
         // A connection that comes too late is closed with the channel.
-        std::thread::spawn(move || {
-            drop(sender.send(greet(&server, &client_id, timeout, &security).map_err(|error| (server, error))))
+        let thread = std::thread::Builder::new().spawn(move || {
+            drop(sender.send(greet(&own, &client_id, timeout, &security).map_err(|error| (own, error))))
         });
+        if let Err(error) = thread {
+            failed.push((server.clone(), Error::Io(error)));
+            continue;
+        }
         match results.recv_timeout(STAGGER) {
             Ok(Ok(connection)) => return (Some(connection), failed),
             Ok(Err(failure)) => failed.push(failure),

@@ -93,8 +93,13 @@ impl Described {
         }
     }
 
+    /// The group's leader writes the assignments and no broker checks them, so `keep` chooses which partitions are copied.
     #[must_use]
-    pub fn of_classic(group: &describe_groups::DescribedGroup<'_>, coordinator: i32) -> Self {
+    pub fn of_classic(
+        group: &describe_groups::DescribedGroup<'_>,
+        coordinator: i32,
+        keep: &dyn Fn(&str, i32) -> bool,
+    ) -> Self {
         // Other protocols, such as Connect's, have assignments of their own format.
         let has_consumers = matches!(&*group.protocol_type, "" | "consumer");
         let members = group.members.iter().map(|member| Member {
@@ -104,7 +109,7 @@ impl Described {
             host: member.client_host.to_string(),
             epoch: None,
             is_upgraded: None,
-            assignment: if has_consumers { assigned(&member.member_assignment) } else { Vec::new() },
+            assignment: if has_consumers { assigned(&member.member_assignment, keep) } else { Vec::new() },
             target: Vec::new(),
         });
         Self {
@@ -182,7 +187,7 @@ impl Cluster {
                 let why = format!("GroupId {id} is not a consumer group ({}).", group.protocol_type);
                 return Ok(Err(Exception::argument(why)));
             }
-            Ok(Ok(Described::of_classic(group, coordinator)))
+            Ok(Ok(Described::of_classic(group, coordinator, &|_, _| true)))
         })?
     }
 
@@ -374,12 +379,16 @@ fn capitalised(text: &str) -> String {
 }
 
 /// What the leader of a classic group has given a member; nothing where that cannot be read.
-fn assigned(bytes: &[u8]) -> Vec<PartitionName> {
+fn assigned(bytes: &[u8], keep: &dyn Fn(&str, i32) -> bool) -> Vec<PartitionName> {
     let Some((version, body)) = bytes.split_first_chunk::<2>() else { return Vec::new() };
     let version = i16::from_be_bytes(*version).min(ConsumerProtocolAssignment::MAX_VERSION);
     let Ok(assignment) = ConsumerProtocolAssignment::decode(&mut Reader::new(body), version) else {
         return Vec::new();
     };
     let topics = assignment.assigned_partitions.iter();
-    topics.flat_map(|topic| topic.partitions.iter().map(|index| (topic.topic.to_string(), *index))).collect()
+    let partitions = topics.flat_map(|topic| topic.partitions.iter().map(|index| (&*topic.topic, *index)));
+    partitions
+        .filter(|(topic, index)| keep(topic, *index))
+        .map(|(topic, index)| (topic.to_owned(), index))
+        .collect()
 }

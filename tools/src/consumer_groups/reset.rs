@@ -317,7 +317,9 @@ fn within(cluster: &mut Cluster, wanted: Plan, streams: &mut Streams<'_>) -> Res
     let ends: BTreeMap<PartitionName, i64> = found(cluster, at(LATEST))?.into_iter().collect();
     let mut out = Plan::new();
     for (name, offset) in wanted {
-        let (start, end) = (starts[&name], ends[&name]);
+        let (Some(&start), Some(&end)) = (starts.get(&name), ends.get(&name)) else {
+            return Err(crate::cluster::exception_of(&client::Error::Missing("partition")).into());
+        };
         let (kept, what) = match offset {
             _ if offset > end => (end, "higher than latest"),
             _ if offset < start => (start, "lower than earliest"),

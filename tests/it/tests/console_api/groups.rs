@@ -7,10 +7,13 @@ use it::cluster::eventually;
 use it::members::Members;
 use it::node::SHARE_STATE_ON_ONE_NODE;
 use protocol::client::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
+use protocol::client::consumer_protocol_assignment::{ConsumerProtocolAssignment, TopicPartition};
 use protocol::client::find_coordinator::FindCoordinatorRequest;
+use protocol::client::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
 use protocol::client::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
+use protocol::client::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
 use serde_json::json;
 
 /// Commits an offset for each of the first partitions, from outside the group.
@@ -138,4 +141,48 @@ fn a_reset_commits_what_was_previewed_or_nothing() {
     );
     let group = api.get("group", &[("id", HOSTILE)]).unwrap();
     assert_eq!(table(&group["partitions"]["rows"], "offset lag"), ["10 4", "3 0"]);
+
+    create(&node, "u", 1);
+    produce(&mut connection, "u", 0, 0..2);
+    commit(&mut connection, HOSTILE, "u", &[0]);
+    api.until("groups", &[], |it| it["rows"][0]["lag"] == "6");
+    api.until("groups", &[("topic", "u")], |it| it["rows"][0]["lag"] == "2");
+    let offsets = json!({"name": "__consumer_offsets", "partitions": 9, "confirm": "__consumer_offsets"});
+    assert_eq!(code(api.post("topics/configure", offsets)), "invalid");
+}
+
+#[test]
+fn a_classic_group_shows_only_assigned_partitions_that_exist() {
+    let (node, api) = start(&[]);
+    create(&node, "t", 1);
+    let mut connection = connect(&node);
+    commit(&mut connection, "g", "t", &[0]);
+    let join = JoinGroupRequest {
+        group_id: "g".into(),
+        session_timeout_ms: 600_000,
+        rebalance_timeout_ms: 600_000,
+        protocol_type: "consumer".into(),
+        protocols: vec![JoinGroupRequestProtocol { name: "range".into(), ..Default::default() }],
+        ..Default::default()
+    };
+    let joined = connection.call(&join, 3).unwrap().into_owned();
+    let absent = TopicPartition { topic: "x".repeat(30_000).into(), partitions: (0..1_000).collect() };
+    let assigned_partitions = vec![absent, TopicPartition { topic: "t".into(), partitions: vec![0, 0, 1] }];
+    let mut bytes = vec![0, 0];
+    ConsumerProtocolAssignment { assigned_partitions, ..Default::default() }.encode(&mut bytes, 0).unwrap();
+    let sync = SyncGroupRequest {
+        group_id: "g".into(),
+        generation_id: joined.generation_id,
+        member_id: joined.member_id.clone(),
+        assignments: vec![SyncGroupRequestAssignment {
+            member_id: joined.member_id,
+            assignment: bytes.into(),
+        }],
+        ..Default::default()
+    };
+    assert_eq!(connection.call(&sync, 3).unwrap().error_code, 0);
+    let group = api.until("group", &[("id", "g")], |it| it["state"] == "Stable");
+    assert_eq!(fields(&group, "type assignor members/0/lag"), "classic range 0");
+    assert_eq!(group["members"][0]["assignment"], json!([{"topic": "t", "partitions": [0]}]));
+    api.until("groups", &[], |it| it["rows"][0]["memberCount"] == 1);
 }

@@ -86,4 +86,9 @@ fn a_restricted_user_gets_partial_pages_and_nothing_from_anothers_cache() {
     ] {
         assert_eq!(code(bob.post(route, body)), "denied", "{route}");
     }
+    let row = |topic, current| json!({"topic": topic, "partition": 0, "current": current, "target": "0"});
+    let half =
+        json!({"group": "open", "confirm": "open", "rows": [row("open", Some("1")), row("listed", None)]});
+    let error = bob.post("groups/reset", half).unwrap_err();
+    assert_eq!(error, "denied: Topic authorization failed. Only 1 of the 2 offsets changed.");
 }

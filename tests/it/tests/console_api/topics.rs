@@ -91,3 +91,14 @@ fn bad_input_is_rejected_and_changes_nothing() {
     let topics = api.until("topics", &[], |it| it["warnings"] == json!([]));
     assert_eq!(table(&topics["rows"], "name partitionCount recordCount"), ["t 2 0"]);
 }
+
+#[test]
+fn the_node_need_not_reach_its_own_advertised_address() {
+    // As in a container whose port is mapped to another.
+    let [mapped, external] = it::node::free_ports();
+    let advertised = format!("PLAINTEXT://127.0.0.1:{mapped},EXTERNAL://127.0.0.1:{external}");
+    let (_node, api) = start(&[("advertised.listeners", &advertised)]);
+    api.post("topics/create", json!({"name": "t"})).unwrap();
+    api.post("records/produce", json!({"topic": "t"})).unwrap();
+    api.until("topics", &[], |it| it["rows"][0]["recordCount"] == "1");
+}

@@ -87,11 +87,13 @@ pub struct Brokers {
     pub registry: Arc<Registry>,
     pool: Arc<Pool>,
     security: Security,
+    /// This node's id and bound address. Its advertised one may be reachable only from outside a container.
+    home: (i32, String),
 }
 
 impl Brokers {
-    pub fn new(registry: Arc<Registry>, pool: Arc<Pool>, security: Security) -> Self {
-        Self { registry, pool, security }
+    pub fn new(registry: Arc<Registry>, pool: Arc<Pool>, security: Security, home: (i32, String)) -> Self {
+        Self { registry, pool, security, home }
     }
 
     /// Runs `request` on every unfenced broker.
@@ -100,16 +102,16 @@ impl Brokers {
         request: impl Fn(&mut Connection) -> Result<T, Error> + Sync,
     ) -> BTreeMap<i32, Result<T, Failure>> {
         let ids = self.registry.brokers.keys().filter(|id| self.registry.is_unfenced(**id));
-        self.each(&ids.map(|id| (*id, ())).collect(), |connection, _, ()| request(connection))
+        self.each(&ids.map(|id| (*id, ())).collect(), |connection, ()| request(connection))
     }
 
-    /// Runs `request` on each of these brokers in parallel, with the broker's id and its share of the work.
+    /// Runs `request` on each of these brokers in parallel, with its share of the work.
     pub fn each<W: Sync, T: Send>(
         &self,
         work: &BTreeMap<i32, W>,
-        request: impl Fn(&mut Connection, i32, &W) -> Result<T, Error> + Sync,
+        request: impl Fn(&mut Connection, &W) -> Result<T, Error> + Sync,
     ) -> BTreeMap<i32, Result<T, Failure>> {
-        let run = |id: i32, share: &W| self.call(id, |connection| request(connection, id, share));
+        let run = |id: i32, share: &W| self.call(id, |connection| request(connection, share));
         thread::scope(|scope| {
             let mut work = work.iter();
             let own = work.next();
@@ -137,6 +139,7 @@ impl Brokers {
             return Err(Failure::unavailable(format!("Broker {id} is not running.")));
         };
         let address = match &broker.host {
+            _ if id == self.home.0 => self.home.1.clone(),
             host if host.contains(':') => format!("[{host}]:{}", broker.port),
             host => format!("{host}:{}", broker.port),
         };
@@ -233,7 +236,8 @@ mod tests {
         let broker =
             DescribeClusterBroker { broker_id: 1, host: "127.0.0.1".into(), port, ..Default::default() };
         let registry = Registry { cluster_id: String::new(), brokers: [(1, broker)].into(), operations: 0 };
-        let brokers = Brokers::new(Arc::new(registry), Arc::default(), Security::default());
+        let brokers =
+            Brokers::new(Arc::new(registry), Arc::default(), Security::default(), (0, String::new()));
         let requests = AtomicUsize::new(0);
         for _ in 0..3 {
             let result = brokers.call::<()>(1, |_| {

@@ -79,7 +79,9 @@ impl<'a> Context<'a> {
 
     /// For requests to this node, and for changes. It retries, so reads from other brokers use `brokers` instead.
     pub fn cluster(&mut self) -> &mut Cluster {
+        let (id, address) = self.home();
         let cluster = self.access.cluster();
+        cluster.set_address(id, address);
         cluster.set_quiet();
         cluster
     }
@@ -87,7 +89,12 @@ impl<'a> Context<'a> {
     pub fn brokers(&mut self) -> Result<Brokers, Failure> {
         let state = Arc::clone(&self.state);
         let registry = state.registry.get(Duration::from_secs(1), || Registry::load(self.cluster()))?;
-        Ok(Brokers::new(registry, Arc::clone(&state.pool), self.cluster().security().clone()))
+        let security = self.cluster().security().clone();
+        Ok(Brokers::new(registry, Arc::clone(&state.pool), security, self.home()))
+    }
+
+    fn home(&self) -> (i32, String) {
+        (self.access.node_id(), self.access.bootstrap().to_owned())
     }
 
     pub fn topics(&mut self) -> Result<Arc<Topics>, Failure> {

@@ -61,7 +61,7 @@ pub fn list<'a>(
     warnings: &mut Warnings,
 ) -> ByPartition<i64> {
     const MISSING: &str = "Some offsets are unknown";
-    let results = brokers.each(&by_leader(partitions, MISSING, warnings), |connection, _, partitions| {
+    let results = brokers.each(&by_leader(partitions, MISSING, warnings), |connection, partitions| {
         let mut rows = Vec::new();
         for slice in partitions.chunks(SLICE_COUNT_MAX) {
             let slice: Vec<_> =

@@ -119,7 +119,7 @@ fn find_hanging(
     let mut warnings = Warnings::default();
     let leaders = by_leader(topics.partitions(), MISSING, &mut warnings);
     let results =
-        brokers.each(&leaders, |connection, _, partitions| {
+        brokers.each(&leaders, |connection, partitions| {
             let mut rows = Vec::new();
             for slice in partitions.chunks(SLICE_COUNT_MAX) {
                 let topics = slice.chunk_by(|a, b| a.0 == b.0).map(|topic| TopicRequest {

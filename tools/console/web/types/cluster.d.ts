@@ -251,7 +251,7 @@ export type GroupType = "classic" | "consumer" | "share" | "streams";
 export interface GroupsQuery extends PageQuery {
   sort?: "name" | "lag" | "state";
   type?: GroupType;
-  /** Keeps the groups with offsets for this topic. */
+  /** Keeps the groups with offsets for this topic, and counts only their lag on it. */
   topic?: string;
 }
 
@@ -392,7 +392,7 @@ export interface TopicCreated { name: string; partitions: number | null; replica
 /**
  * POST topics/configure; responds with `{}`. A `null` value deletes the override.
  * `confirm` is needed to add partitions, and for configs that can delete records: `cleanup.policy` and those with
- * `retention` or `remote` in their name.
+ * `retention`, `remote`, `compaction` or `unclean` in their name.
  */
 export interface ConfigureTopic { name: string; configs?: Record<string, string | null>; partitions?: number; confirm?: string }
 

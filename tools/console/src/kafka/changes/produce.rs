@@ -1,6 +1,6 @@
 //! Produces one record, with `acks=all`.
 //!
-//! Invariant: the record is sent again only after a broker has rejected it, so it is never written twice.
+//! Invariant: the record is sent once and never retried, so it is never written twice.
 
 use super::{integer, name, optional, required};
 use crate::call::{Call, Failure};
@@ -12,14 +12,14 @@ use client::{Error, ProduceOptions};
 use protocol::records::{BatchBuilder, Header};
 use protocol::{ErrorCode, Offset, Timestamp};
 use serde_json::{Value, json};
-use std::time::{Duration, Instant};
+use tools::admin::offsets::LATEST;
 use tools::calendar;
 use tools::cluster::{At, Partition, Topic, exception_of};
+use tools::consumer_groups::reset::found;
 use tools::producer::partition_of_key;
 
 /// Less than the connection's timeout, so that the broker's own error arrives.
 const ACKS_TIMEOUT_MS: i32 = 2_500;
-const RETRY_TIME_MAX: Duration = Duration::from_secs(2);
 
 pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let body = &call.body;
@@ -35,40 +35,26 @@ pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     batch.append(Timestamp(calendar::now()), key.as_deref(), value.as_deref(), headers);
     let batch = batch.finish();
     let options = ProduceOptions { timeout_ms: ACKS_TIMEOUT_MS, ..ProduceOptions::default() };
-    let deadline = Instant::now() + RETRY_TIME_MAX;
-    loop {
-        let topic = context.topic(name)?;
-        let partition = choose(&topic, index, key.as_deref())?;
-        let mut connection = context.cluster().beside(&[]).connect(At::Broker(partition.leader))?;
-        let error = match connection.produce(name, partition.index, &batch, &options) {
-            Ok(produced) => {
-                return Ok(json!({"partition": partition.index, "offset": int64(produced.base_offset.0)}));
-            }
-            Err(error) => error,
-        };
-        let is = |code: ErrorCode| error.code() == Some(code.code());
-        // The leader of a new topic may not have opened its log yet. NOT_LEADER_OR_FOLLOWER can also follow an append, but
-        // then the leader epoch has changed.
-        let is_rejected = (is(ErrorCode::UnknownTopicOrPartition) || is(ErrorCode::NotLeaderOrFollower))
-            && choose(&context.topic(name)?, Some(partition.index), None)?.leader_epoch
-                == partition.leader_epoch;
-        if is_rejected && Instant::now() < deadline {
-            std::thread::sleep(Duration::from_millis(50));
-            continue;
-        }
-        let mut failure = Failure::from(exception_of(&error));
+    let topic = context.topic(name)?;
+    let partition = choose(&topic, index, key.as_deref())?;
+    // It retries until the leader serves the partition, which that of a new topic may not do yet.
+    found(context.cluster(), vec![((name.to_owned(), partition.index), LATEST)])?;
+    let mut connection = context.cluster().beside(&[]).connect(At::Broker(partition.leader))?;
+    let produced = connection.produce(name, partition.index, &batch, &options).map_err(|error| {
         let in_doubt = [
             ErrorCode::RequestTimedOut,
             ErrorCode::NotEnoughReplicasAfterAppend,
             ErrorCode::NotLeaderOrFollower,
         ];
+        let mut failure = Failure::from(exception_of(&error));
         if matches!(error, Error::Timeout | Error::Closed | Error::Io(_))
-            || (!is_rejected && in_doubt.into_iter().any(is))
+            || in_doubt.iter().any(|code| error.code() == Some(code.code()))
         {
             failure.message += " The record may have been written.";
         }
-        return Err(failure);
-    }
+        failure
+    })?;
+    Ok(json!({"partition": partition.index, "offset": int64(produced.base_offset.0)}))
 }
 
 fn choose<'a>(topic: &'a Topic, index: Option<i32>, key: Option<&[u8]>) -> Result<&'a Partition, Failure> {

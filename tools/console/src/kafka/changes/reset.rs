@@ -90,11 +90,21 @@ pub fn apply(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let cluster = context.cluster();
     reset::check(cluster, &targets.keys().cloned().collect::<Vec<_>>())?;
     let plan: Plan = targets.into_iter().collect();
-    match group.kind {
-        GroupType::Share => cluster.alter_share_offsets(id, &plan)?,
-        _ => cluster.commit(id, &plan)?,
+    let result = match group.kind {
+        GroupType::Share => cluster.alter_share_offsets(id, &plan),
+        _ => cluster.commit(id, &plan),
+    };
+    let Err(exception) = result else { return Ok(json!({})) };
+    // A coordinator accepts or rejects each partition on its own.
+    let mut failure = Failure::from(exception);
+    let changed = load(context, id)
+        .map(|(_, now)| plan.iter().filter(|(name, _)| now.get(name) != current.get(name)).count());
+    match changed {
+        Ok(0) => {}
+        Ok(count) => failure.message += &format!(" Only {count} of the {} offsets changed.", plan.len()),
+        Err(_) => failure.message += " Some offsets may have changed.",
     }
-    Ok(json!({}))
+    Err(failure)
 }
 
 fn target(call: &Call) -> Result<Target, Failure> {

@@ -34,10 +34,16 @@ pub fn create(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> 
 
 pub fn configure(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let (name, configs) = (name(&call.body, "name")?, configs(&call.body)?);
-    let current = context.topic(name)?.partitions.len();
+    let topic = context.topic(name)?;
+    let current = topic.partitions.len();
     let count = integer(&call.body, "partitions", 1, i32::MAX)?.filter(|count| *count as usize != current);
     if count.is_some_and(|count| (count as usize) < current) {
         return Err(Failure::invalid(format!("The topic has {current} partitions, and cannot have fewer.")));
+    }
+    if count.is_some() && topic.is_internal {
+        return Err(Failure::invalid(format!(
+            "{name} is an internal topic. More partitions would separate its keys from their state."
+        )));
     }
     if count.is_some() || configs.iter().any(|(key, _)| can_delete_records(key)) {
         confirm(&call.body, "topic's name", name)?;
@@ -94,7 +100,7 @@ pub fn delete(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> 
 }
 
 fn can_delete_records(key: &str) -> bool {
-    key == "cleanup.policy" || key.contains("retention") || key.contains("remote")
+    ["cleanup.policy", "retention", "remote", "compaction", "unclean"].iter().any(|part| key.contains(part))
 }
 
 /// A value of `None` deletes the override.

@@ -3,53 +3,84 @@
 use super::listing::{ByGroup, Group, GroupType, in_batches, only};
 use crate::call::Failure;
 use crate::kafka::brokers::Brokers;
+use crate::kafka::context::Topics;
 use crate::kafka::warnings::checked;
-use protocol::client::consumer_group_describe::ConsumerGroupDescribeRequest;
-use protocol::client::describe_groups::DescribeGroupsRequest;
+use protocol::client::consumer_group_describe::{self, ConsumerGroupDescribeRequest};
+use protocol::client::describe_groups::{self, DescribeGroupsRequest};
 use protocol::client::share_group_describe::{self, ShareGroupDescribeRequest};
 use protocol::client::streams_group_describe::{self, StreamsGroupDescribeRequest};
+use std::cell::Cell;
 use tools::admin::groups::{Described, Member};
 use tools::admin::streams_groups::active_partitions;
 
-pub fn one(brokers: &Brokers, group: &Group) -> Result<Described, Failure> {
-    only(all(brokers, [group]))
+/// Assigned partitions that are copied from one classic group, whose leader may name a partition any number of times.
+const ASSIGNED_COUNT_MAX: usize = 100_000;
+
+pub fn one(brokers: &Brokers, topics: &Topics, group: &Group) -> Result<Described, Failure> {
+    let coordinator = group.coordinator;
+    only(each(brokers, [group], |response| match response {
+        Response::Classic(group) => {
+            let count = Cell::new(0);
+            Described::of_classic(group, coordinator, &|topic, index| {
+                topics.partition(topic, index).is_some()
+                    && count.replace(count.get() + 1) < ASSIGNED_COUNT_MAX
+            })
+        }
+        Response::Consumer(group) => Described::of_consumer(group, coordinator),
+        Response::Share(group) => of_share(group, coordinator),
+        Response::Streams(group) => of_streams(group, coordinator),
+    }))
 }
 
-pub fn all<'a>(brokers: &Brokers, groups: impl IntoIterator<Item = &'a Group>) -> ByGroup<Described> {
-    in_batches(brokers, groups, |connection, coordinator, kind, ids| {
+pub fn member_counts<'a>(brokers: &Brokers, groups: impl IntoIterator<Item = &'a Group>) -> ByGroup<usize> {
+    each(brokers, groups, |response| match response {
+        Response::Classic(group) => group.members.len(),
+        Response::Consumer(group) => group.members.len(),
+        Response::Share(group) => group.members.len(),
+        Response::Streams(group) => group.members.len(),
+    })
+}
+
+enum Response<'a> {
+    Classic(&'a describe_groups::DescribedGroup<'a>),
+    Consumer(&'a consumer_group_describe::DescribedGroup<'a>),
+    Share(&'a share_group_describe::DescribedGroup<'a>),
+    Streams(&'a streams_group_describe::DescribedGroup<'a>),
+}
+
+fn each<'a, T: Send>(
+    brokers: &Brokers,
+    groups: impl IntoIterator<Item = &'a Group>,
+    read: impl Fn(Response<'_>) -> T + Sync,
+) -> ByGroup<T> {
+    in_batches(brokers, groups, |connection, kind, ids| {
         let group_ids = ids.iter().map(|&id| id.into()).collect();
         // The four responses are of different types with the same fields.
         macro_rules! describe {
-            ($request:expr, $convert:path) => {
+            ($request:expr, $variant:ident) => {
                 connection
                     .call_highest(&$request)?
                     .groups
                     .iter()
                     .map(|group| {
                         let result = checked(group.error_code, group.error_message.as_deref());
-                        (group.group_id.to_string(), result.map(|()| $convert(group, coordinator)))
+                        (group.group_id.to_string(), result.map(|()| read(Response::$variant(group))))
                     })
                     .collect()
             };
         }
         Ok(match kind {
             GroupType::Classic => {
-                describe!(
-                    DescribeGroupsRequest { groups: group_ids, ..Default::default() },
-                    Described::of_classic
-                )
+                describe!(DescribeGroupsRequest { groups: group_ids, ..Default::default() }, Classic)
             }
             GroupType::Consumer => {
-                describe!(
-                    ConsumerGroupDescribeRequest { group_ids, ..Default::default() },
-                    Described::of_consumer
-                )
+                describe!(ConsumerGroupDescribeRequest { group_ids, ..Default::default() }, Consumer)
             }
             GroupType::Share => {
-                describe!(ShareGroupDescribeRequest { group_ids, ..Default::default() }, of_share)
+                describe!(ShareGroupDescribeRequest { group_ids, ..Default::default() }, Share)
             }
             GroupType::Streams => {
-                describe!(StreamsGroupDescribeRequest { group_ids, ..Default::default() }, of_streams)
+                describe!(StreamsGroupDescribeRequest { group_ids, ..Default::default() }, Streams)
             }
         })
     })

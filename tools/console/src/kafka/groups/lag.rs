@@ -34,7 +34,7 @@ pub fn committed_by(brokers: &Brokers, group: &Group) -> Result<Positions, Failu
 
 /// Without end offsets.
 pub fn committed(brokers: &Brokers, groups: &[Group]) -> ByGroup<Positions> {
-    in_batches(brokers, groups, |connection, _, kind, ids| {
+    in_batches(brokers, groups, |connection, kind, ids| {
         if kind == GroupType::Share {
             return start_offsets(connection, ids);
         }

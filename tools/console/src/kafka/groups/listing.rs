@@ -89,17 +89,17 @@ pub fn find(brokers: &Brokers, topics: &Topics, id: &str) -> Result<Group, Failu
 pub fn in_batches<'a, T: Send>(
     brokers: &Brokers,
     groups: impl IntoIterator<Item = &'a Group>,
-    request: impl Fn(&mut Connection, i32, GroupType, &[&str]) -> Result<ByGroup<T>, Error> + Sync,
+    request: impl Fn(&mut Connection, GroupType, &[&str]) -> Result<ByGroup<T>, Error> + Sync,
 ) -> ByGroup<T> {
     let mut work: BTreeMap<i32, BTreeMap<GroupType, Vec<&str>>> = BTreeMap::new();
     for group in groups {
         work.entry(group.coordinator).or_default().entry(group.kind).or_default().push(&group.id);
     }
-    let results = brokers.each(&work, |connection, coordinator, kinds| {
+    let results = brokers.each(&work, |connection, kinds| {
         let mut rows = ByGroup::new();
         for (kind, ids) in kinds {
             for ids in ids.chunks(SLICE_COUNT_MAX) {
-                rows.extend(request(connection, coordinator, *kind, ids)?);
+                rows.extend(request(connection, *kind, ids)?);
             }
         }
         Ok(rows)

@@ -36,9 +36,11 @@ pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let mut positions = lag::committed(&brokers, &groups);
     if let Some(topic) = topic {
         positions.retain(|_, positions| {
-            let positions =
-                warnings.ok("Some groups may be missing", positions.as_ref().map_err(Failure::clone));
-            positions.is_some_and(|positions| positions.iter().any(|((name, _), _)| name == topic))
+            match positions {
+                Ok(positions) => positions.retain(|((name, _), _)| name == topic),
+                Err(failure) => warnings.add("Some groups may be missing", failure),
+            }
+            positions.as_ref().is_ok_and(|positions| !positions.is_empty())
         });
         groups.retain(|group| positions.contains_key(&group.id));
         count = groups.len();
@@ -51,16 +53,15 @@ pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     if needs_all {
         groups = page.select(groups);
     }
-    let described = describe::all(&brokers, groups.iter().filter(|group| !group.is_empty()));
+    let counts = describe::member_counts(&brokers, groups.iter().filter(|group| !group.is_empty()));
     let rows = groups.iter().map(|group| {
-        let (described, own) = (described.get(&group.id), positions_of(group));
+        let (count, own) = (counts.get(&group.id), positions_of(group));
         let errors = [
             positions.get(&group.id).and_then(|positions| positions.as_ref().err()),
-            described.and_then(|described| described.as_ref().err()),
+            count.and_then(|count| count.as_ref().err()),
         ];
         let mut row = summary(group, own);
-        row["memberCount"] =
-            described.map_or(Some(0), |described| Some(described.as_ref().ok()?.members.len())).into();
+        row["memberCount"] = count.map_or(Some(0), |count| count.as_ref().ok().copied()).into();
         row["topicCount"] = own.map(|positions| by_topic(positions).count()).into();
         row["error"] = errors.into_iter().flatten().next().map(warning).into();
         row
@@ -78,7 +79,7 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let (brokers, topics) = (context.brokers()?, context.topics()?);
     let mut group = listing::find(&brokers, &topics, call.required("id")?)?;
     let mut warnings = Warnings::default();
-    let described = warnings.ok("The members are unknown", describe::one(&brokers, &group));
+    let described = warnings.ok("The members are unknown", describe::one(&brokers, &topics, &group));
     let mut members: Vec<Member> =
         described.as_ref().map(|described| described.members.clone()).unwrap_or_default();
     members.sort_by(|a, b| a.id.cmp(&b.id));

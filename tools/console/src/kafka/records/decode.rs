@@ -67,6 +67,8 @@ pub struct Scanned {
     pub records: usize,
     /// After decompression.
     pub bytes: usize,
+    /// The memory of the matches, which for many small headers is far more than their bytes.
+    pub held_bytes: usize,
 }
 
 pub struct Decoder<'a> {
@@ -115,6 +117,7 @@ impl<'a> Decoder<'a> {
             matches.push(Entry { partition: wanted.partition, offsets, content: Err(message) });
         }
         self.scanned.records += matches.record_count;
+        self.scanned.held_bytes += matches.entries.iter().map(Entry::size).sum::<usize>();
         self.scanned.bytes += batch.content.as_ref().map_or(0, MixedBatch::total_len).max(self.buffer.len());
         matches.entries
     }

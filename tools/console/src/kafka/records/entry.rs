@@ -47,11 +47,12 @@ impl Entry {
         self.content.as_ref().ok().map(|record| record.timestamp)
     }
 
-    /// The bytes of its payloads.
+    /// The memory that it takes, in bytes.
     pub fn size(&self) -> usize {
-        let Ok(record) = &self.content else { return 0 };
+        let Ok(record) = &self.content else { return size_of::<Self>() };
         let headers = record.headers.iter().flat_map(|(name, value)| std::iter::once(name).chain(value));
-        headers.chain(&record.key).chain(&record.value).map(|payload| payload.bytes.len()).sum()
+        let payloads = headers.chain(&record.key).chain(&record.value).map(|payload| payload.bytes.len());
+        size_of::<Self>() + size_of_val(record.headers.as_slice()) + payloads.sum::<usize>()
     }
 
     pub fn to_json(&self) -> Value {

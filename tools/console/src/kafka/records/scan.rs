@@ -146,7 +146,7 @@ impl<'a> Scan<'a> {
             }
         }
         let topic = self.topic;
-        let responses = self.brokers.each(&leaders, |connection, _, lanes| {
+        let responses = self.brokers.each(&leaders, |connection, lanes| {
             let parts = lanes.iter().map(|lane| (lane.partition, lane.wanted().start, lane.fetch_bytes));
             fetch(connection, topic, parts, lanes[0].is_stable())
         });
@@ -231,7 +231,8 @@ impl<'a> Scan<'a> {
 }
 
 fn has_budget(decoder: &Decoder<'_>, started: Instant) -> bool {
-    decoder.scanned.bytes < SCAN_BYTES_MAX && started.elapsed() < SCAN_TIME_MAX
+    decoder.scanned.bytes.max(decoder.scanned.held_bytes) < SCAN_BYTES_MAX
+        && started.elapsed() < SCAN_TIME_MAX
 }
 
 /// Whether two entries are the same error at adjacent offsets.
