@@ -9,11 +9,9 @@
 //! - a lane of one thread runs its jobs in the order in which they were given;
 //! - a panic inside a job ends the process, since what it was working on is in an unknown state.
 
-use std::collections::VecDeque;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::thread::JoinHandle;
 
 use broker::messages::job::{Job, JobQueue};
 use protocol::compress::Scratch;
@@ -21,6 +19,7 @@ use storage::Disk;
 
 use crate::inbox::{Command, Inbox};
 use crate::sys;
+use crate::workers::{Tasks, Workers};
 
 /// How much lower than a core the threads for files stand with the scheduler, and those of the long pool.
 const FILE_NICE: i32 = 5;
@@ -37,75 +36,21 @@ struct Order {
     current: Arc<AtomicU64>,
 }
 
-#[derive(Default)]
-struct Queue {
-    orders: VecDeque<Order>,
-    closed: bool,
-}
+type Pool = Workers<Order>;
 
-#[derive(Default)]
-struct Shared {
-    queue: Mutex<Queue>,
-    filled: Condvar,
-}
-
-impl Shared {
-    fn queue(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn next(&self) -> Option<Order> {
-        let mut queue = self.queue();
-        loop {
-            if let Some(order) = queue.orders.pop_front() {
-                return Some(order);
+/// Starts `count` threads that stand `nice` below the caller with the scheduler, on `cpus` or, without any, on the caller's.
+fn start_pool(name: &str, count: usize, nice: i32, cpus: &[usize], disk: &Arc<dyn Disk>) -> io::Result<Pool> {
+    let mut pool = Pool::new();
+    for _ in 0..count {
+        let (cpus, disk) = (cpus.to_vec(), Arc::clone(disk));
+        pool.spawn(name.to_owned(), move |orders| {
+            if !cpus.is_empty() {
+                let _ = sys::thread::keep_on(&cpus);
             }
-            if queue.closed {
-                return None;
-            }
-            queue = self.filled.wait(queue).unwrap_or_else(PoisonError::into_inner);
-        }
+            work(orders, nice, &*disk);
+        })?;
     }
-}
-
-/// Threads that take jobs out of one queue.
-struct Pool {
-    shared: Arc<Shared>,
-    threads: Vec<JoinHandle<()>>,
-}
-
-impl Pool {
-    /// Starts `count` threads that stand `nice` below the caller with the scheduler, on `cpus` or, without any, on the caller's.
-    fn start(name: &str, count: usize, nice: i32, cpus: &[usize], disk: &Arc<dyn Disk>) -> io::Result<Self> {
-        let mut pool = Self { shared: Arc::default(), threads: Vec::new() };
-        for _ in 0..count {
-            let (shared, disk) = (Arc::clone(&pool.shared), Arc::clone(disk));
-            let thread = std::thread::Builder::new().name(name.to_owned());
-            let cpus = cpus.to_vec();
-            pool.threads.push(thread.spawn(move || {
-                if !cpus.is_empty() {
-                    let _ = sys::thread::keep_on(&cpus);
-                }
-                work(&shared, nice, &*disk);
-            })?);
-        }
-        Ok(pool)
-    }
-
-    fn put(&self, order: Order) {
-        self.shared.queue().orders.push_back(order);
-        self.shared.filled.notify_one();
-    }
-}
-
-impl Drop for Pool {
-    fn drop(&mut self) {
-        self.shared.queue().closed = true;
-        self.shared.filled.notify_all();
-        for thread in self.threads.drain(..) {
-            let _ = thread.join();
-        }
-    }
+    Ok(pool)
 }
 
 /// The pools that all cores share.
@@ -120,8 +65,8 @@ impl NodePools {
     /// Long jobs get a thread for each CPU, and one more for a job that waits for a disk.
     pub fn start(disk: &Arc<dyn Disk>, cpus: Vec<usize>, cpus_count: usize) -> io::Result<Arc<Self>> {
         Ok(Arc::new(Self {
-            failover: Pool::start("jobs-failover", 1 + cpus_count.div_ceil(4), FILE_NICE, &cpus, disk)?,
-            long: Pool::start("jobs-long", 1 + cpus_count.clamp(1, LONG_CPUS_MAX), LONG_NICE, &cpus, disk)?,
+            failover: start_pool("jobs-failover", 1 + cpus_count.div_ceil(4), FILE_NICE, &cpus, disk)?,
+            long: start_pool("jobs-long", 1 + cpus_count.clamp(1, LONG_CPUS_MAX), LONG_NICE, &cpus, disk)?,
             cpus,
         }))
     }
@@ -148,8 +93,8 @@ impl Jobs {
         node: Arc<NodePools>,
     ) -> io::Result<Self> {
         Ok(Self {
-            compute: Pool::start(&format!("compute-{core}"), 1, 0, &node.cpus, disk)?,
-            files: Pool::start(&format!("files-{core}"), 1, FILE_NICE, &[], disk)?,
+            compute: start_pool(&format!("compute-{core}"), 1, 0, &node.cpus, disk)?,
+            files: start_pool(&format!("files-{core}"), 1, FILE_NICE, &[], disk)?,
             node,
             sasl: Vec::new(),
             disk: Arc::clone(disk),
@@ -171,7 +116,7 @@ impl Jobs {
             JobQueue::Long => self.node.long.put(order),
             JobQueue::Sasl(_) => {
                 if self.sasl.iter().all(|(known, _)| *known != lane) {
-                    let started = Pool::start("jobs-sasl", SASL_THREADS_COUNT, FILE_NICE, &[], &self.disk);
+                    let started = start_pool("jobs-sasl", SASL_THREADS_COUNT, FILE_NICE, &[], &self.disk);
                     self.sasl.extend(started.map(|pool| (lane, pool)));
                 }
                 let pool = self.sasl.iter().find(|(known, _)| *known == lane);
@@ -200,7 +145,7 @@ impl Drop for Jobs {
     fn drop(&mut self) {
         self.cancel();
         // They write no file, and a stop must not wait for an identity provider or a KDC.
-        self.sasl.iter_mut().for_each(|(_, pool)| pool.threads.clear());
+        self.sasl.iter_mut().for_each(|(_, pool)| pool.detach());
     }
 }
 
@@ -215,7 +160,7 @@ impl Drop for Fuse {
     }
 }
 
-fn work(shared: &Shared, nice: i32, disk: &dyn Disk) {
+fn work(orders: Tasks<Order>, nice: i32, disk: &dyn Disk) {
     let _fuse = Fuse;
     if nice > 0 {
         sys::thread::set_low_priority(nice);
@@ -223,7 +168,7 @@ fn work(shared: &Shared, nice: i32, disk: &dyn Disk) {
         sys::thread::run_as_soon_as_awake();
     }
     let mut scratch = Scratch::new();
-    while let Some(Order { job, inbox, epoch, current }) = shared.next() {
+    for Order { job, inbox, epoch, current } in orders {
         let is_current = current.load(Ordering::Relaxed) == epoch;
         inbox.put(Command::JobDone(is_current.then(|| job(disk, &mut scratch))));
     }

@@ -37,6 +37,7 @@ mod stats;
 mod sys;
 mod table;
 mod volume;
+mod workers;
 
 pub use backend::Calls;
 pub use backend::ring::{RingRefused, RingSize, probe_ring};

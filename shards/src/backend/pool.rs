@@ -6,10 +6,10 @@
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
-use std::thread::JoinHandle;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use super::{Bell, FileOp, FileTask, gather};
+use crate::workers::{Tasks, Workers};
 use crate::{disk, sys};
 
 /// Where finished operations wait for their core.
@@ -49,25 +49,18 @@ impl Finished {
     }
 }
 
-struct Shared {
-    queue: Mutex<Queue>,
-    more: Condvar,
-}
+/// An operation, and where its result goes.
+type Order = (FileTask, Arc<Finished>);
 
-#[derive(Default)]
-struct Queue {
-    waiting: std::collections::VecDeque<(FileTask, Arc<Finished>)>,
-    closed: bool,
-}
-
-/// The pools that a core uses, by device. The first also serves files on other devices.
-pub struct FilePools(Vec<(u64, FilePool)>);
+/// The pools that a core uses, by device. The first also serves files on other devices. Dropping them waits for the
+/// operations that they have.
+pub struct FilePools(Vec<(u64, Workers<Order>)>);
 
 impl FilePools {
     /// Starts `count` threads for each distinct device, or for one pool if no device is named.
     pub fn new(devices: &[u64], count: usize) -> io::Result<Arc<Self>> {
         let devices = disk::distinct_devices(devices);
-        let pools = devices.into_iter().map(|device| Ok((device, FilePool::new(count)?)));
+        let pools = devices.into_iter().map(|device| Ok((device, start_pool(count)?)));
         Ok(Arc::new(Self(pools.collect::<io::Result<_>>()?)))
     }
 
@@ -78,61 +71,19 @@ impl FilePools {
             _ => disk::device_of(&task.file),
         };
         let (_, pool) = self.0.iter().find(|(other, _)| *other == device).unwrap_or(&self.0[0]);
-        pool.start(task, finished);
+        pool.put((task, finished));
     }
 }
 
-/// The threads. Dropping it waits until they have done what was given to them.
-struct FilePool {
-    shared: Arc<Shared>,
-    threads: Vec<JoinHandle<()>>,
+fn start_pool(count: usize) -> io::Result<Workers<Order>> {
+    let mut pool = Workers::new();
+    (0..count).try_for_each(|index| pool.spawn(format!("file-{index}"), work))?;
+    Ok(pool)
 }
 
-impl FilePool {
-    fn new(count: usize) -> io::Result<Self> {
-        let shared = Arc::new(Shared { queue: Mutex::default(), more: Condvar::new() });
-        let mut pool = Self { shared, threads: Vec::with_capacity(count) };
-        for index in 0..count {
-            let shared = pool.shared.clone();
-            pool.threads.push(
-                std::thread::Builder::new().name(format!("file-{index}")).spawn(move || work(&shared))?,
-            );
-        }
-        Ok(pool)
-    }
-
-    fn start(&self, task: FileTask, finished: Arc<Finished>) {
-        let mut queue = self.shared.queue.lock().unwrap_or_else(PoisonError::into_inner);
-        queue.waiting.push_back((task, finished));
-        drop(queue);
-        self.shared.more.notify_one();
-    }
-}
-
-impl Drop for FilePool {
-    fn drop(&mut self) {
-        self.shared.queue.lock().unwrap_or_else(PoisonError::into_inner).closed = true;
-        self.shared.more.notify_all();
-        for thread in self.threads.drain(..) {
-            let _ = thread.join();
-        }
-    }
-}
-
-fn work(shared: &Shared) {
+fn work(orders: Tasks<Order>) {
     sys::thread::run_as_soon_as_awake();
-    loop {
-        let mut queue = shared.queue.lock().unwrap_or_else(PoisonError::into_inner);
-        let (mut task, finished) = loop {
-            if let Some(next) = queue.waiting.pop_front() {
-                break next;
-            }
-            if queue.closed {
-                return;
-            }
-            queue = shared.more.wait(queue).unwrap_or_else(PoisonError::into_inner);
-        };
-        drop(queue);
+    for (mut task, finished) in orders {
         let result = perform(&mut task).map_err(|error| errno(&error));
         finished.put(task, result);
     }

@@ -6,13 +6,13 @@
 //! Invariant: no caller waits for a queue. If one is full, write-back is left to the kernel and the caller closes the file itself.
 
 use std::cell::OnceCell;
-use std::collections::VecDeque;
 use std::ops::Range;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::{fs, io};
 
 use storage::FileRef;
 
+use crate::workers::{Tasks, Workers};
 use crate::{disk, sys};
 
 const QUEUE_COUNT_MAX: usize = 256;
@@ -22,33 +22,8 @@ pub(super) enum Task {
     Close(fs::File),
 }
 
-/// Not a channel of the standard library: that wakes the receiver with its lock held, and a core that is preempted by the wake-up
-/// blocks the other cores.
-#[derive(Default)]
-struct Queue {
-    state: Mutex<State>,
-    changed: Condvar,
-}
-
-#[derive(Default)]
-struct State {
-    tasks: VecDeque<Task>,
-    is_closed: bool,
-}
-
-impl Queue {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn next(&self) -> Option<Task> {
-        let state = self.changed.wait_while(self.lock(), |state| state.tasks.is_empty() && !state.is_closed);
-        state.unwrap_or_else(PoisonError::into_inner).tasks.pop_front()
-    }
-}
-
 /// The queues by device. The first also serves files on other devices. The threads end with it and are not waited for.
-pub struct Background(Vec<(u64, Arc<Queue>)>);
+pub struct Background(Vec<(u64, Workers<Task>)>);
 
 thread_local! {
     /// Set on the threads of cores.
@@ -57,23 +32,23 @@ thread_local! {
 
 impl Background {
     pub fn start(devices: &[u64]) -> io::Result<Arc<Self>> {
-        let queues = disk::distinct_devices(devices).into_iter().map(|device| (device, Arc::default()));
-        let background = Self(queues.collect());
-        for (_, queue) in &background.0 {
-            let queue = Arc::clone(queue);
-            std::thread::Builder::new().name("write-back".to_owned()).spawn(move || work(&queue))?;
-        }
-        Ok(Arc::new(background))
+        let start = |device| {
+            let mut queue = Workers::new();
+            queue.spawn("write-back".to_owned(), work)?;
+            queue.detach();
+            Ok((device, queue))
+        };
+        Ok(Arc::new(Self(disk::distinct_devices(devices).into_iter().map(start).collect::<io::Result<_>>()?)))
     }
 
     #[cfg(test)]
     pub(super) fn without_thread() -> Arc<Self> {
-        Arc::new(Self(vec![(0, Arc::default())]))
+        Arc::new(Self(vec![(0, Workers::new())]))
     }
 
     #[cfg(test)]
-    pub(super) fn take_tasks(&self) -> VecDeque<Task> {
-        std::mem::take(&mut self.0[0].1.lock().tasks)
+    pub(super) fn take_tasks(&self) -> std::collections::VecDeque<Task> {
+        self.0[0].1.take_queued()
     }
 
     /// Takes over the closes of the calling thread.
@@ -87,24 +62,7 @@ impl Background {
 
     fn offer(&self, device: u64, task: Task) {
         let (_, queue) = self.0.iter().find(|(other, _)| *other == device).unwrap_or(&self.0[0]);
-        let mut state = queue.lock();
-        if state.tasks.len() == QUEUE_COUNT_MAX {
-            // Dropping the task may close a file, which comes here again.
-            drop(state);
-            return;
-        }
-        state.tasks.push_back(task);
-        drop(state);
-        queue.changed.notify_one();
-    }
-}
-
-impl Drop for Background {
-    fn drop(&mut self) {
-        for (_, queue) in &self.0 {
-            queue.lock().is_closed = true;
-            queue.changed.notify_one();
-        }
+        queue.put_or_drop(task, QUEUE_COUNT_MAX);
     }
 }
 
@@ -118,10 +76,10 @@ pub fn close(device: u64, file: fs::File) {
     });
 }
 
-fn work(queue: &Queue) {
+fn work(tasks: Tasks<Task>) {
     // At a lower priority it could be preempted for long while it holds a lock that an append needs.
     sys::thread::run_without_preempting();
-    while let Some(task) = queue.next() {
+    for task in tasks {
         match task {
             Task::WriteBack(file, range) => {
                 if let Some(fd) = file.get_if_open().and_then(storage::File::raw_fd) {
