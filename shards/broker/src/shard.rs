@@ -374,6 +374,8 @@ impl Machine for Shard {
                     let (requests, mut turn) = self.requests(now, effects);
                     requests.unmuted(&mut turn, conn);
                 }
+                // The end of this pass cancels the move.
+                Timer::ConnectionMove => {}
                 Timer::RetryShareState(number) => {
                     self.coordinators.persister.attempt(now.mono, &mut self.node, number)
                 }

@@ -59,6 +59,8 @@ pub enum Timer {
     Tiered,
     /// A connection's throttle time has passed.
     Unmute(ConnId),
+    /// The deadline of a connection's pending move to another shard.
+    ConnectionMove,
 }
 
 /// A periodic task over a shard's partitions.

@@ -16,6 +16,7 @@ use protocol::{ApiKey, Mono};
 use super::Node;
 use crate::messages::ids::{ConnId, CoreId};
 use crate::messages::moves::{Affinity, MoveReason};
+use crate::messages::timer::Timer;
 
 /// The votes of a request to a partition or a coordinator.
 pub const REQUEST_VOTES: u32 = 1;
@@ -108,7 +109,9 @@ impl Node {
     pub fn request_move(&mut self, now: Mono, conn: ConnId, to: CoreId, reason: MoveReason) {
         let pending = &mut self.pending_moves;
         if pending.len() < PENDING_COUNT_MAX && pending.iter().all(|other| other.conn != conn) {
-            pending.push(PendingMove { conn, to, reason, deadline: now.after_ms(PENDING_MS_MAX) });
+            let deadline = now.after_ms(PENDING_MS_MAX);
+            pending.push(PendingMove { conn, to, reason, deadline });
+            self.timers.insert(deadline, Timer::ConnectionMove);
         }
     }
 

@@ -110,6 +110,19 @@ fn a_move_is_given_up_behind_slow_requests_and_the_connection_is_read_again() {
 }
 
 #[test]
+fn a_move_is_cancelled_at_its_deadline_on_a_shard_where_nothing_else_happens() {
+    let (mut rig, conn) = node(&[]);
+    // No periodic task falls on the deadline.
+    rig.pass(137);
+    rig.hold().appends = true;
+    (0..=WINDOW).for_each(|_| _ = send(&mut rig, conn, 0));
+    rig.pass(1_998);
+    let messages_count = rig.seen().messages_count;
+    rig.pass(4);
+    assert_eq!(rig.seen().messages_count, messages_count + 1, "the last Produce was sent to its owner");
+}
+
+#[test]
 fn a_producer_that_changes_its_partition_in_bursts_moves_ever_more_seldom() {
     let (mut rig, conn) = node(&[]);
     for burst in 0..40 {

@@ -170,6 +170,7 @@ impl Partitions {
             // Not of a partition.
             Timer::Request(_)
             | Timer::Unmute(_)
+            | Timer::ConnectionMove
             | Timer::Coordinator(_)
             | Timer::RetryShareState(_)
             | Timer::SharePartition(_)
