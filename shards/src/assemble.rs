@@ -131,6 +131,12 @@ impl Machine for Core {
         }
     }
 
+    fn on_turn(&mut self, began: Mono) {
+        if let Self::Shard(shard) = self {
+            shard.on_turn(began);
+        }
+    }
+
     fn look(&self, question: &Question) -> Option<Report> {
         match self {
             Self::Shard(shard) => shard.look(question),

@@ -173,6 +173,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
     fn turn(&mut self) {
         self.turns += 1;
         self.now = self.backend.now();
+        self.machine.on_turn(self.now.mono);
         self.spin.woke(self.now.mono);
         self.take_ready();
         if !self.channels.is_backed_up() {
@@ -335,6 +336,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             return Wait::No;
         }
         self.spin.sleeps(self.now.mono);
+        self.machine.on_turn(Mono::NEVER);
         Wait::Until(until)
     }
 

@@ -29,6 +29,9 @@ pub trait Machine {
     /// The last pass took so long.
     fn worked(&mut self, _now: Now, _time: Duration) {}
 
+    /// The loop begins a turn at this time, or, with [`Mono::NEVER`], goes to sleep.
+    fn on_turn(&mut self, _began: Mono) {}
+
     /// Answers whoever looks at the node, if it has something to tell.
     fn look(&self, _question: &Question) -> Option<Report> {
         None

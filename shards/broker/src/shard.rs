@@ -454,6 +454,10 @@ impl Machine for Shard {
         Some(report)
     }
 
+    fn on_turn(&mut self, began: Mono) {
+        self.node.identity.loads.set_turn(self.node.core, began);
+    }
+
     fn worked(&mut self, now: Now, time: Duration) {
         self.requests.worked(now.mono, &mut self.node, time);
     }

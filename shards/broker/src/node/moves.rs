@@ -6,6 +6,7 @@
 //!
 //! Invariants:
 //! - each move doubles the connection's window, and the time until it may follow its votes again;
+//! - no move is requested to a shard that is stalled;
 //! - at most `PENDING_COUNT_MAX` moves are pending, since every pass looks at them.
 
 use std::sync::atomic::AtomicU64;
@@ -36,6 +37,10 @@ const PENDING_MS_MAX: i64 = 2_000;
 const SATURATED_PERCENT_MIN: u8 = 90;
 /// A shard that is not idle takes connections only from shards that are at most this much less busy.
 const LOAD_TOLERANCE_PERCENT: u8 = 10;
+/// A shard whose turn lasts this long is stalled, for example by a disk. It uses no CPU and reports nothing.
+const STALL_MS: i64 = 100;
+/// The load of a stalled shard, which is above that of any other.
+const STALLED: u8 = u8::MAX;
 
 /// A move that waits until its connection has no request in flight.
 pub struct PendingMove {
@@ -45,8 +50,17 @@ pub struct PendingMove {
     pub deadline: Mono,
 }
 
-/// The last `Event::Load` of each shard, shared by all: its time in milliseconds, and the percentage in the lowest byte.
-pub struct Loads(Box<[AtomicU64]>);
+/// The load of each shard, shared by all.
+pub struct Loads(Box<[Load]>);
+
+/// On cache lines of its own, since its shard writes it in every turn.
+#[repr(align(128))]
+struct Load {
+    /// The last `Event::Load`: its time in milliseconds, and the percentage in the lowest byte.
+    report: AtomicU64,
+    /// `Mono::NEVER` while the shard sleeps.
+    turn_began: AtomicU64,
+}
 
 /// The votes of a request to a coordinator.
 #[must_use]
@@ -64,16 +78,26 @@ pub fn votes_of(key: ApiKey) -> u32 {
 impl Loads {
     #[must_use]
     pub fn new(shards: u16) -> Self {
-        Self((0..shards).map(|_| AtomicU64::new(0)).collect())
+        Self((0..shards).map(|_| Load { report: 0.into(), turn_began: Mono::NEVER.0.into() }).collect())
     }
 
     pub fn set(&self, core: CoreId, now: Mono, busy_percent: u8) {
-        self.0[usize::from(core.0)].store((now.0 / 1_000_000) << 8 | u64::from(busy_percent), Relaxed);
+        self.0[usize::from(core.0)].report.store((now.0 / 1_000_000) << 8 | u64::from(busy_percent), Relaxed);
     }
 
-    /// A shard that has stopped reporting is idle.
+    /// See `Machine::on_turn`.
+    pub fn set_turn(&self, core: CoreId, began: Mono) {
+        self.0[usize::from(core.0)].turn_began.store(began.0, Relaxed);
+    }
+
+    /// A shard that has stopped reporting is idle, unless it is stalled.
     fn get(&self, core: CoreId, now: Mono) -> u8 {
-        let report = self.0[usize::from(core.0)].load(Relaxed);
+        let load = &self.0[usize::from(core.0)];
+        let turn_began = Mono(load.turn_began.load(Relaxed));
+        if turn_began != Mono::NEVER && turn_began.after_ms(STALL_MS) <= now {
+            return STALLED;
+        }
+        let report = load.report.load(Relaxed);
         let at = Mono((report >> 8) * 1_000_000);
         if now < at.after_ms(3 * LOAD_INTERVAL_MS) { report as u8 } else { 0 }
     }

@@ -9,7 +9,7 @@ use protocol::client::get_telemetry_subscriptions::GetTelemetrySubscriptionsRequ
 use protocol::client::heartbeat::HeartbeatRequest;
 use protocol::client::metadata::MetadataRequest;
 use protocol::client::produce::ProduceResponse;
-use protocol::{ErrorCode, PartitionIndex};
+use protocol::{ErrorCode, Mono, PartitionIndex};
 use sim::assemble::Shape;
 use sim::rig::Rig;
 use sim::rig::clients::{ConnRef, PLAIN, Sent};
@@ -250,6 +250,26 @@ fn a_busy_owner_takes_no_connection_of_an_idle_shard_but_one_of_an_equally_busy_
     produce_to(&mut rig, conn, [0; WINDOW]);
     assert_eq!(rig.core_of(conn), here);
     rig.tell(here, Event::Load { busy_percent: 75 });
+    produce_to(&mut rig, conn, [0; WINDOW]);
+    assert_eq!(rig.core_of(conn), there);
+}
+
+#[test]
+fn a_stalled_shard_takes_no_connection_until_its_turn_has_ended() {
+    let (mut rig, conn) = node(&[]);
+    let (there, here) = (owner(&rig, 0), owner(&rig, 1));
+    let other = rig.connect(here, PLAIN);
+    let stall = |rig: &Rig, began| {
+        let others = (0..SHARDS).filter(|core| *core != here);
+        others.for_each(|core| rig.running().identity.loads.set_turn(CoreId(core), began));
+    };
+    stall(&rig, rig.now().mono);
+    rig.pass(100);
+    produce_to(&mut rig, conn, [0; WINDOW]);
+    produce_to(&mut rig, other, [1]);
+    rig.tell(here, Event::Load { busy_percent: 100 });
+    assert_eq!(rig.seen().moves_count, 0);
+    stall(&rig, Mono::NEVER);
     produce_to(&mut rig, conn, [0; WINDOW]);
     assert_eq!(rig.core_of(conn), there);
 }
