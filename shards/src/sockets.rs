@@ -216,20 +216,19 @@ impl Sockets {
         now: Mono,
         backend: &mut B,
     ) -> Option<ConnId> {
-        self.register(|id| Conn::new(id, transport, listener, address, frame_size_max, now), now, backend)
-    }
-
-    fn register<B: Backend>(
-        &mut self,
-        make: impl FnOnce(ConnId) -> Conn,
-        now: Mono,
-        backend: &mut B,
-    ) -> Option<ConnId> {
-        let id = self.table.insert(make);
-        let conn = self.table.get(id).expect("inserted in the line above");
-        if backend.watch(WatchKey(id.0), conn.transport.socket.as_fd()).is_err() {
+        let id = self.table.insert(|id| Conn::new(id, transport, listener, address, frame_size_max, now));
+        if !self.watch(id, now, backend) {
             self.table.remove(id);
             return None;
+        }
+        Some(id)
+    }
+
+    /// Starts to serve a connection that was just put into the table. False where the kernel will not watch it.
+    fn watch<B: Backend>(&mut self, id: ConnId, now: Mono, backend: &mut B) -> bool {
+        let conn = self.table.get(id).expect("the caller has inserted it");
+        if backend.watch(WatchKey(id.0), conn.transport.socket.as_fd()).is_err() {
+            return false;
         }
         if conn.wants_read() {
             conn.to_read = true;
@@ -243,7 +242,7 @@ impl Sockets {
             }
             self.idle.push(Reverse((now.after(idle), id)));
         }
-        Some(id)
+        true
     }
 
     /// The number of a listener belongs to another name from now on.

@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! - the old shard has stopped watching the socket before the new one begins;
-//! - the acceptor counts the connection all the time, and is notified of its close once.
+//! - the acceptor counts the connection all the time, and is notified of its close once;
+//! - the machine gets its state back in `Moved` even if the connection is closed on arrival, and releases it on `Closed`.
 
 use std::os::fd::AsFd;
 
@@ -20,12 +21,17 @@ const INPUT_SIZE_MAX: usize = 2 << 20;
 
 /// A connection on its way to another shard.
 pub struct Moving {
+    socket: Detached,
+    moved: Box<MovedConnection>,
+}
+
+/// The loop's part of it.
+pub(super) struct Detached {
     conn: Conn,
     listener: ListenerId,
     input: Vec<u8>,
     /// How often the old shard had closed the listener.
     closures_count: u32,
-    moved: Box<MovedConnection>,
 }
 
 impl Sockets {
@@ -37,6 +43,21 @@ impl Sockets {
         backend: &mut B,
         events: &mut Vec<Event>,
     ) -> Option<Box<Moving>> {
+        self.table.get(id)?;
+        let Some(socket) = self.detach(id, backend) else {
+            events.push(Event::Moved { conn: id, moved });
+            return None;
+        };
+        Some(Box::new(Moving { socket, moved }))
+    }
+
+    /// Takes a connection of another shard in.
+    pub fn adopt<B: Backend>(&mut self, moving: Moving, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
+        let announce = |conn| Event::Moved { conn, moved: moving.moved };
+        self.attach(moving.socket, announce, now, backend, events);
+    }
+
+    pub(super) fn detach<B: Backend>(&mut self, id: ConnId, backend: &mut B) -> Option<Detached> {
         let conn = self.table.get(id)?;
         let listener = conn.listener?;
         let is_tied = conn.closing
@@ -46,7 +67,6 @@ impl Sockets {
             || conn.output.is_loading()
             || !self.leaving.is_empty();
         if is_tied || backend.release(WatchKey(id.0), conn.transport.socket.as_fd()).is_err() {
-            events.push(Event::Moved { conn: id, moved });
             return None;
         }
         let mut conn = self.table.remove(id)?;
@@ -55,29 +75,33 @@ impl Sockets {
         self.load.left(self.limits.inter_broker != Some(listener));
         self.traffic_of(listener).moved_out += 1;
         let closures_count = *self.closures_of(listener);
-        Some(Box::new(Moving { conn, listener, input, closures_count, moved }))
+        Some(Detached { conn, listener, input, closures_count })
     }
 
-    /// Takes a connection of another shard in.
-    pub fn adopt<B: Backend>(&mut self, moving: Moving, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
-        let Moving { conn, listener, input, closures_count, moved } = moving;
-        let address = conn.address.ip();
+    pub(super) fn attach<B: Backend>(
+        &mut self,
+        Detached { conn, listener, input, closures_count }: Detached,
+        announce: impl FnOnce(ConnId) -> Event,
+        now: Mono,
+        backend: &mut B,
+        events: &mut Vec<Event>,
+    ) {
         self.load.joined(self.limits.inter_broker != Some(listener));
-        if closures_count < *self.closures_of(listener) {
-            // Its listener was closed while it was on its way.
-            return self.release(listener, address);
-        }
-        let here = |id| Conn { id, to_read: false, to_flush: false, is_bulky: false, ..conn };
-        let Some(id) = self.register(here, now, backend) else { return self.release(listener, address) };
         self.traffic_of(listener).moved_in += 1;
-        let conn = self.table.get(id).expect("it was registered above");
+        let id =
+            self.table.insert(|id| Conn { id, to_read: false, to_flush: false, is_bulky: false, ..conn });
+        events.push(announce(id));
+        let is_listener_closed = closures_count < *self.closures_of(listener);
+        if is_listener_closed || !self.watch(id, now, backend) {
+            return self.close(id, backend, events);
+        }
+        let conn = self.table.get(id).expect("it was inserted above");
         conn.input.restore(id, &input, &mut self.buffers);
         self.pressure.note_queued(conn);
         if conn.backlog().1 > 0 {
             conn.to_flush = true;
             self.to_flush.push(id);
         }
-        events.push(Event::Moved { conn: id, moved });
     }
 
     pub(super) fn closures_of(&mut self, listener: ListenerId) -> &mut u32 {

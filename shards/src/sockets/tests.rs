@@ -317,3 +317,20 @@ fn beginnings_of_large_frames_do_not_keep_the_budget_from_a_smaller_one() {
     assert_eq!(sockets.closed_stalled, 71 - 32, "half of the budget is left to them");
     assert!(brings(&mut sockets, &mut backend, ids[70].0, ApiKey::Produce, &mut events));
 }
+
+#[test]
+fn a_connection_whose_listener_closed_during_its_move_is_announced_and_closed() {
+    let (mut old, mut backend, ids, mut clients) = connected(1);
+    let (mut new, ..) = connected(0);
+    let detached = old.detach(ids[0].0, &mut backend).expect("nothing ties it");
+    new.leave(ListenerId(0));
+    let mut events = Vec::new();
+    new.attach(detached, |conn| Event::Drained { conn }, Mono(0), &mut backend, &mut events);
+    assert!(
+        matches!(events[..], [Event::Drained { conn }, Event::Closed { conn: closed }] if conn == closed)
+    );
+    let mut released = Vec::new();
+    new.releases.take(false, &mut released);
+    assert_eq!((new.len(), released.len()), (0, 1));
+    assert_eq!(io::Read::read(&mut clients[0], &mut [0]).ok(), Some(0));
+}
