@@ -1,7 +1,6 @@
 //! The real disk behind the file trait, for jobs and for opening what the loop then works on by descriptor.
 //!
-//! Everything here may block. It runs on job threads, on file threads and at startup; a shard only reopens a recently written
-//! segment for `sendfile`.
+//! Everything here may block. It runs on job threads, on file threads and at startup.
 
 use std::any::Any;
 use std::fs;

@@ -116,9 +116,14 @@ impl Files {
         }
     }
 
-    /// The descriptor of a file. Only `sendfile` comes with one that is not open: it was written lately, so its inode is in memory.
-    pub fn descriptor(&self, file: &FileRef) -> io::Result<i32> {
+    /// The descriptor of a file that is open.
+    fn descriptor(&self, file: &FileRef) -> io::Result<i32> {
         file.get(&*self.disk)?.raw_fd().ok_or_else(|| io::Error::from_raw_os_error(libc::EBADF))
+    }
+
+    /// Has a file opened, unless it is open. That begins with [`Files::write_out`].
+    pub fn open(&mut self, file: &FileRef) {
+        self.opens.queue_of(file);
     }
 
     /// Takes an append; it is written by [`Files::write_out`].
@@ -304,7 +309,10 @@ impl Files {
 
     /// Takes a read; it begins with [`Files::start_reads`].
     pub fn read(&mut self, token: Token, file: FileRef, position: u64, len: u32) {
-        let read = Read { token, conn: None, file, position, len: len as usize };
+        self.take_read(Read { token, conn: None, file, position, len: len as usize });
+    }
+
+    fn take_read(&mut self, read: Read) {
         match self.opens.queue_of(&read.file) {
             Some(queue) => queue.push(Pending::Read(read)),
             None => self.reads.take(read),
@@ -319,7 +327,7 @@ impl Files {
 
     /// Takes a read that replaces a `sendfile`; its result comes from [`Files::take_loaded`].
     pub fn load(&mut self, FileLoad { conn, file, position, len }: FileLoad) {
-        self.reads.take(Read { token: Token::NONE, conn: Some(conn), file, position, len });
+        self.take_read(Read { token: Token::NONE, conn: Some(conn), file, position, len });
     }
 
     /// The results of [`Files::load`].
@@ -329,6 +337,7 @@ impl Files {
 
     /// Begins reads. Called once a turn.
     pub fn start_reads<B: Backend>(&mut self, backend: &mut B, events: &mut Vec<Event>) {
+        self.opens.start(&self.disk, backend);
         self.reads.start(&*self.disk, backend, events);
     }
 
@@ -440,8 +449,8 @@ impl Files {
                 (Pending::Sync(token), Some(failure)) => {
                     events.push(Event::Synced { token, result: Err(failure) })
                 }
-                (Pending::Read(Read { token, .. }), Some(failure)) => {
-                    events.push(Event::Read { token, result: Err(failure) });
+                (Pending::Read(Read { token, conn, .. }), Some(failure)) => {
+                    self.reads.ended(token, conn, Err(failure), events);
                 }
             }
         }

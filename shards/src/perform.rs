@@ -50,11 +50,10 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.sockets.queue_copy(conn, &self.effects.bytes[from..from + len as usize], now);
             }
             Effect::SendBytes { conn, bytes } => self.sockets.queue_shared(conn, bytes, now),
-            Effect::SendFile { conn, file, position, len } => match self.files.descriptor(&file) {
-                Ok(fd) => self.sockets.queue_file(conn, file, fd, position, len as usize, now),
-                // Its length has been announced, so nothing can be sent in its place.
-                Err(_) => self.sockets.close_when_flushed(conn, now),
-            },
+            Effect::SendFile { conn, file, position, len } => {
+                self.files.open(&file);
+                self.sockets.queue_file(conn, file, position, len as usize, now);
+            }
             Effect::Close { conn } => self.sockets.close_when_flushed(conn, now),
             Effect::Move { conn, to, moved } => {
                 if let Some(moving) = self.sockets.depart(conn, moved, &mut self.backend, &mut self.events) {

@@ -94,7 +94,7 @@ impl Reads {
         }
     }
 
-    fn ended(
+    pub fn ended(
         &mut self,
         token: Token,
         conn: Option<ConnId>,

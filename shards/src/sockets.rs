@@ -386,9 +386,9 @@ impl Sockets {
     }
 
     /// Queues a range of a file to be sent.
-    pub fn queue_file(&mut self, id: ConnId, file: FileRef, fd: i32, position: u64, len: usize, now: Mono) {
+    pub fn queue_file(&mut self, id: ConnId, file: FileRef, position: u64, len: usize, now: Mono) {
         if let Some(conn) = self.table.get(id) {
-            conn.output.queue_file(file, fd, position, len);
+            conn.output.queue_file(file, position, len);
             queued(conn, now, &mut self.to_flush);
         }
     }

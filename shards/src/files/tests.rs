@@ -137,6 +137,17 @@ impl Drop for Core {
     }
 }
 
+/// A connection and its client's end.
+fn connection() -> (Conn, UnixStream) {
+    let (here, there) = UnixStream::pair().unwrap();
+    let transport = std::os::fd::OwnedFd::from(here).into();
+    (Conn::new(ConnId(1), transport, None, ([127, 0, 0, 1], 1).into(), 100, Mono(0)), there)
+}
+
+fn flush(conn: &mut Conn, core: &mut Core) -> Flushed {
+    conn.flush(&mut core.backend, &mut 1000, &mut Vec::new())
+}
+
 #[test]
 fn a_stalled_append_detours_every_file_of_its_device_and_no_other() {
     let mut core = Core::new("stall", EXT4);
@@ -192,20 +203,10 @@ fn sendfile_is_replaced_by_a_read_while_a_write_holds_the_xfs_lock() {
         core.files.allocate(file.clone(), 7, 4096);
         core.files.write_out(&mut core.backend, &mut core.events);
         let _stuck = core.backend.started.pop_front().expect("the allocation is in flight");
-        let (here, there) = UnixStream::pair().unwrap();
-        let mut conn = Conn::new(
-            ConnId(1),
-            std::os::fd::OwnedFd::from(here).into(),
-            None,
-            ([127, 0, 0, 1], 1).into(),
-            100,
-            Mono(0),
-        );
+        let (mut conn, there) = connection();
         conn.output.queue_copy(b"<");
-        conn.output.queue_file(file.clone(), core.files.descriptor(&file).unwrap(), 2, 4);
+        conn.output.queue_file(file.clone(), 2, 4);
         conn.output.queue_copy(b">");
-        let flush =
-            |conn: &mut Conn, core: &mut Core| conn.flush(&mut core.backend, &mut 1000, &mut Vec::new());
         if kind == XFS {
             assert_eq!(flush(&mut conn, &mut core), Flushed::Locked);
             core.files.load(conn.output.begin_load(conn.id));
@@ -219,6 +220,35 @@ fn sendfile_is_replaced_by_a_read_while_a_write_holds_the_xfs_lock() {
         let mut received = bytes::BytesMut::with_capacity(100);
         sys::net::recv(there.as_fd(), &mut received, 100).unwrap();
         assert_eq!((&received[..], core.backend.calls.sendfile), (&b"<cord>"[..], sendfiles));
+    }
+}
+
+#[test]
+fn a_closed_segment_is_opened_for_sendfile_off_the_core() {
+    for exists in [true, false] {
+        let mut core = Core::new("reopen", EXT4);
+        let file = FileHandle::existing(core.dir.join("a/0"));
+        if exists {
+            std::fs::write(file.path(), b"records").unwrap();
+        }
+        let (mut conn, there) = connection();
+        conn.output.queue_file(file.clone(), 2, 4);
+        assert_eq!(flush(&mut conn, &mut core), Flushed::Locked);
+        core.files.load(conn.output.begin_load(conn.id));
+        core.files.start_reads(&mut core.backend, &mut core.events);
+        assert!(file.get_if_open().is_none());
+        while !core.backend.started.is_empty() {
+            core.complete();
+            core.files.start_reads(&mut core.backend, &mut core.events);
+        }
+        let (_, result) = core.files.take_loaded().next().expect("the read has ended");
+        assert_eq!((conn.output.end_load(result.ok()).is_ok(), core.events.len()), (exists, 0));
+        if exists {
+            assert_eq!(flush(&mut conn, &mut core), Flushed::All);
+            let mut received = bytes::BytesMut::with_capacity(100);
+            sys::net::recv(there.as_fd(), &mut received, 100).unwrap();
+            assert_eq!(&received[..], b"cord");
+        }
     }
 }
 

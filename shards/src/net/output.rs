@@ -42,8 +42,8 @@ enum Piece {
     Copied(usize),
     /// A reference-counted buffer, sent without a copy.
     Shared(Bytes),
-    /// A range of a file, which the reference keeps open.
-    File { file: FileRef, fd: i32, position: u64, len: usize },
+    /// A range of a file, which may not be open yet.
+    File { file: FileRef, position: u64, len: usize },
 }
 
 /// A connection's send queue.
@@ -77,7 +77,7 @@ pub enum Flushed {
     Blocked,
     /// A [`FileLoad`] is in flight.
     Loading,
-    /// `sendfile` would wait for a write that holds the file's lock: continue with [`Output::begin_load`].
+    /// The file is not open yet, or `sendfile` would wait for a write that holds its lock: continue with [`Output::begin_load`].
     Locked,
     /// This turn's send budget is spent.
     More,
@@ -127,11 +127,11 @@ impl Output {
         }
     }
 
-    /// Queues a range of an open file.
-    pub fn queue_file(&mut self, file: FileRef, fd: i32, position: u64, len: usize) {
+    /// Queues a range of a file.
+    pub fn queue_file(&mut self, file: FileRef, position: u64, len: usize) {
         if len > 0 {
             self.in_files += len;
-            self.pieces.push_back(Piece::File { file, fd, position, len });
+            self.pieces.push_back(Piece::File { file, position, len });
         }
     }
 
@@ -212,11 +212,9 @@ impl Output {
             let bytes = match front {
                 _ if room == 0 => return Flushed::More,
                 Piece::File { .. } if self.is_loading => return Flushed::Loading,
-                Piece::File { file, .. } if disk::is_locked_for(file, Access::Write) => {
-                    return Flushed::Locked;
-                }
-                Piece::File { fd, position, len, .. } => {
-                    match sys::file::pread(*fd, plaintext, room.min(*len), *position) {
+                Piece::File { file, position, len } => {
+                    let Some(fd) = readable_descriptor(file) else { return Flushed::Locked };
+                    match sys::file::pread(fd, plaintext, room.min(*len), *position) {
                         Ok(0) => return Flushed::Over(Ended::ShortFile),
                         Ok(size) => self.consume_file(size),
                         Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -246,11 +244,9 @@ impl Output {
             let step = match front {
                 _ if want == 0 => return Flushed::More,
                 Piece::File { .. } if self.is_loading => return Flushed::Loading,
-                Piece::File { file, .. } if disk::is_locked_for(file, Access::Write) => {
-                    return Flushed::Locked;
-                }
-                Piece::File { fd, position, len, .. } => {
-                    match backend.sendfile(socket, *fd, *position, want.min(*len)) {
+                Piece::File { file, position, len } => {
+                    let Some(fd) = readable_descriptor(file) else { return Flushed::Locked };
+                    match backend.sendfile(socket, fd, *position, want.min(*len)) {
                         Ok(0) => return Flushed::Over(Ended::ShortFile),
                         Ok(sent) => {
                             *share -= sent;
@@ -387,4 +383,9 @@ impl Output {
             self.pieces.pop_front();
         }
     }
+}
+
+/// `None` if a read on the shard would wait in the file system.
+fn readable_descriptor(file: &FileRef) -> Option<i32> {
+    file.get_if_open().filter(|_| !disk::is_locked_for(file, Access::Write))?.raw_fd()
 }
