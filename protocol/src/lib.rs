@@ -6,6 +6,7 @@
 pub mod api;
 mod base64;
 pub mod compress;
+pub mod crc;
 pub mod enums;
 pub mod errors;
 mod framing;

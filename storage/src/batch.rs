@@ -252,7 +252,7 @@ impl Header {
     /// The checksum of bytes that follow those with the checksum `crc`; 0 for none.
     #[must_use]
     pub fn crc_append(&self, crc: u32, bytes: &[u8]) -> u32 {
-        if self.magic == 2 { crc32c::crc32c_append(crc, bytes) } else { crc32_append(crc, bytes) }
+        if self.magic == 2 { protocol::crc::crc32c_append(crc, bytes) } else { crc32_append(crc, bytes) }
     }
 
     /// The checksum that the batch bears; `batch` holds its header at least.

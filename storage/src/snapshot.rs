@@ -33,7 +33,7 @@ pub fn encode(producers: &Producers) -> Vec<u8> {
         bytes.extend_from_slice(&entry.coordinator_epoch.to_be_bytes());
         bytes.extend_from_slice(&entry.txn_first.map_or(-1, |first| first.0).to_be_bytes());
     }
-    let crc = crc32c::crc32c(&bytes[COUNT_AT..]);
+    let crc = protocol::crc::crc32c(&bytes[COUNT_AT..]);
     bytes[CRC_AT..CRC_AT + 4].copy_from_slice(&crc.to_be_bytes());
     bytes
 }
@@ -44,7 +44,7 @@ pub fn decode(bytes: &[u8]) -> Option<Vec<(ProducerId, ProducerEntry)>> {
     let version = i16::from_be_bytes(bytes.get(..CRC_AT)?.try_into().ok()?);
     let crc = u32::from_be_bytes(bytes.get(CRC_AT..COUNT_AT)?.try_into().ok()?);
     let count = i32::from_be_bytes(bytes.get(COUNT_AT..ENTRIES_AT)?.try_into().ok()?);
-    if version != VERSION || crc != crc32c::crc32c(&bytes[COUNT_AT..]) {
+    if version != VERSION || crc != protocol::crc::crc32c(&bytes[COUNT_AT..]) {
         return None;
     }
     let (entries, _) = bytes[ENTRIES_AT..].as_chunks::<ENTRY_BYTES>();

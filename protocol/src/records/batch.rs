@@ -290,7 +290,7 @@ impl<'a> BatchView<'a> {
 
     /// Computes the checksum and compares.
     pub fn check_crc(&self) -> Result<(), BatchError> {
-        let (stored, computed) = (self.crc(), crc32c::crc32c(&self.bytes[ATTRIBUTES_AT..]));
+        let (stored, computed) = (self.crc(), crate::crc::crc32c(&self.bytes[ATTRIBUTES_AT..]));
         if stored == computed { Ok(()) } else { Err(BatchError::Crc { stored, computed }) }
     }
 
@@ -423,7 +423,7 @@ pub fn set_producer(bytes: &mut [u8], id: ProducerId, epoch: ProducerEpoch, base
 /// The checksum that the one batch that `bytes` is should carry; 0 for what is shorter than a header.
 #[must_use]
 pub fn batch_crc(bytes: &[u8]) -> u32 {
-    if bytes.len() < BATCH_OVERHEAD { 0 } else { crc32c::crc32c(&bytes[ATTRIBUTES_AT..]) }
+    if bytes.len() < BATCH_OVERHEAD { 0 } else { crate::crc::crc32c(&bytes[ATTRIBUTES_AT..]) }
 }
 
 /// The fields of a header that is written, not read. Length and checksum follow from the bytes.
@@ -492,7 +492,7 @@ fn timestamp_bit(timestamp_type: TimestampType) -> u8 {
 }
 
 fn put_crc(batch: &mut [u8]) {
-    let crc = crc32c::crc32c(&batch[ATTRIBUTES_AT..]);
+    let crc = crate::crc::crc32c(&batch[ATTRIBUTES_AT..]);
     batch[CRC_AT..CRC_AT + 4].copy_from_slice(&crc.to_be_bytes());
 }
 

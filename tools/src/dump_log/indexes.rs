@@ -324,7 +324,7 @@ pub fn dump_producers(path: &Path, out: &mut dyn Write) -> Result<Result<(), Str
         Err(why) => return Ok(schema(why.to_string())),
     };
     let stored = u32::from_be_bytes(bytes[CRC_AT..COUNT_AT].try_into().expect("it was read whole"));
-    let computed = crc32c::crc32c(&bytes[COUNT_AT..]);
+    let computed = protocol::crc::crc32c(&bytes[COUNT_AT..]);
     if stored != computed {
         return Ok(Err(format!(
             "Snapshot is corrupt (CRC is no longer valid). Stored crc: {stored}. Computed crc: {computed}"

@@ -146,7 +146,7 @@ impl FileBatch<'_> {
         while at < self.size {
             let size = (self.size - at).min(piece.len() as u64) as usize;
             self.segment.read(&mut piece[..size], self.position + at)?;
-            crc = crc32c::crc32c_append(crc, &piece[..size]);
+            crc = protocol::crc::crc32c_append(crc, &piece[..size]);
             at += size as u64;
         }
         Ok(crc == self.header().crc())
