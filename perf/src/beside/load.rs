@@ -62,6 +62,8 @@ pub struct Seen {
     pub undisturbed: Outcome,
     /// Those of these that did not stand behind one that was: what is due during an absence comes all at once after it.
     pub unqueued: Outcome,
+    /// How long after they were due the generator sent them. This is part of their latency.
+    pub send_delays: Outcome,
     /// See [`absence::Watched::late_p99_us`].
     pub probe_p99_us: Option<u64>,
     /// Bytes a second that the readers got.
@@ -281,6 +283,7 @@ pub fn run_between(load: &Beside, edge: &mut dyn FnMut(bool)) -> io::Result<Seen
                             let now = clock::now();
                             let latency = now.saturating_sub(slot.since);
                             small_times.push(slot.since..now);
+                            seen.send_delays.count(0, 0, slot.mark.saturating_sub(slot.since));
                             let (records, bytes) = (slot.frame.record_count(), slot.frame.batch_size());
                             seen.small.count(u64::from(records), bytes as u64, latency);
                         }
@@ -343,7 +346,7 @@ fn send_due(
     while !late.is_empty()
         && let Some(slot) = pipe.queue()
     {
-        slot.since = late.pop_front().unwrap_or_default();
+        (slot.since, slot.mark) = (late.pop_front().unwrap_or_default(), clock::now());
         *sent = sent.wrapping_add(1);
         slot.frame.patch(*sent, &Patch { timestamp: clock::wall_ms(), producer: (-1, -1, -1), stamp: None });
     }

@@ -166,7 +166,9 @@ impl Subject {
         let readers = cold(&running, run.cold_mib)?;
         let warmed = run.baseline.warm_on(&[&running], || {
             let seconds = run.baseline.work_seconds(run.cases.len()).min(run.seconds);
-            let run_case = |case: &Case| one_case(&running, *case, &readers, Pace::default(), seconds, None);
+            let run_case = |case: &Case| {
+                one_case(&running, *case, &readers, Pace::default(), seconds, None, &mut |_| {})
+            };
             run.cases.iter().try_for_each(|case| run_case(case).map(drop))
         })?;
         Ok(Self { running, warmed, readers, idle_kib })
@@ -181,8 +183,16 @@ impl Subject {
         cache: Option<&mut PageCache>,
     ) -> io::Result<Sample> {
         machine::forget_peak(self.running.pid)?;
-        let (seen, cpu) =
-            self.warmed.during(|| one_case(&self.running, case, &self.readers, pace, run.seconds, cache))?;
+        let mut edge = |_| {};
+        let (seen, cpu) = one_case(
+            &self.running,
+            case,
+            &self.readers,
+            pace,
+            run.seconds,
+            cache,
+            &mut self.warmed.along_with(&mut edge),
+        )?;
         let memory_kib = machine::peak_kib(self.running.pid).saturating_sub(self.idle_kib);
         let (server, is_paced) = (self.running.server(), pace.read.is_some());
         Ok(Sample { round, server, case, is_paced, seen, cpu, memory_kib })
@@ -223,6 +233,7 @@ pub(crate) fn one_case(
     pace: Pace,
     seconds: f64,
     cache: Option<&mut PageCache>,
+    edge: &mut dyn FnMut(bool),
 ) -> io::Result<(Seen, CpuTime)> {
     let mut connection = connect(running.at)?;
     let small = create_topic(&mut connection, "small", PARTITIONS)?;
@@ -249,7 +260,12 @@ pub(crate) fn one_case(
         stuck_count: case.stuck_count,
         time: (counted / 4, counted),
     };
-    let outcome = measured(running, |edge| load::run_between(&load, edge));
+    let outcome = measured(running, |cpu_edge| {
+        load::run_between(&load, &mut |is_end| {
+            cpu_edge(is_end);
+            edge(is_end);
+        })
+    });
     if let Some((topic, _)) = &load.filler {
         let files = fs::read_dir(running.data().join(format!("{}-0", topic.name)))?.flatten();
         let has_rolled =

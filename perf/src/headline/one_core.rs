@@ -177,7 +177,16 @@ fn warm(kafka: &Running, row: Row, baseline: &Baseline, size: Size, is_new: bool
     let size = Size { seconds: 3.0 * size.seconds, compacted_mib, ..size };
     let cold = || {
         let pace = Pace { read: Some((COLD_MIB << 20) as f64 / (1.5 * size.seconds)), fill: None };
-        beside::one_case(kafka, CASES[2], &beside::cold(kafka, COLD_MIB)?, pace, size.seconds, None).map(drop)
+        beside::one_case(
+            kafka,
+            CASES[2],
+            &beside::cold(kafka, COLD_MIB)?,
+            pace,
+            size.seconds,
+            None,
+            &mut |_| {},
+        )
+        .map(drop)
     };
     if row == Row::Cold {
         grow_thread_pools(kafka, baseline.tuning)?;
@@ -292,25 +301,28 @@ fn cold_rounds(
     let server = running.server();
     let readers = beside::cold(running, size.cold_mib)?;
     let kafka_rate = recorder.median(Row::Cold, "kafka.read_mb_per_s").map(|rate| rate * 1e6);
-    let mut case = |case, read| {
+    let mut case = |case, read, edge: &mut dyn FnMut(bool)| {
         let pace = Pace { read, fill: None };
-        beside::one_case(running, case, &readers, pace, size.seconds, cache.as_deref_mut())
-            .map(|(seen, _)| seen)
+        beside::one_case(running, case, &readers, pace, size.seconds, cache.as_deref_mut(), edge)
     };
     for _ in 0..stand.run.rounds {
         recorder.round(Row::Cold, server, || {
             with_compiler(running, |edge| {
-                edge(false);
-                let mut beside = case(CASES[2], None)?;
-                edge(true);
-                let mut figures = vec![("read_mb_per_s", beside.read_rate / 1e6)];
+                let (mut beside, cpu) = case(CASES[2], None, edge)?;
+                let busy_share = 1e9 * cpu.server / beside.small.elapsed as f64;
+                let mut figures =
+                    vec![("read_mb_per_s", beside.read_rate / 1e6), ("server_percent", 100.0 * busy_share)];
                 if server == Server::Corelog {
-                    figures.push(("quiet_p99_ms", case(CASES[0], None)?.small.quantile(0.99) as f64 / 1e3));
+                    let (quiet, _) = case(CASES[0], None, edge)?;
+                    figures.push(("quiet_p99_ms", quiet.small.quantile(0.99) as f64 / 1e3));
                     if kafka_rate.is_some() {
                         figures.push(("unpaced_p99_ms", beside.small.quantile(0.99) as f64 / 1e3));
-                        beside = case(CASES[2], kafka_rate)?;
+                        (beside, _) = case(CASES[2], kafka_rate, edge)?;
+                        figures.push(("paced_read_mb_per_s", beside.read_rate / 1e6));
                     }
                 }
+                figures.push(("p50_ms", beside.small.quantile(0.5) as f64 / 1e3));
+                figures.push(("send_delay_p99_ms", beside.send_delays.quantile(0.99) as f64 / 1e3));
                 figures.push(("p99_ms", beside.small.quantile(0.99) as f64 / 1e3));
                 figures.push(("requests_per_s", beside.small.requests_per_second()));
                 figures.extend(beside.probe_p99_us.map(|late| ("probe_p99_ms", late as f64 / 1e3)));
