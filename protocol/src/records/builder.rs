@@ -259,7 +259,8 @@ impl BatchBuilder {
         epoch: ProducerEpoch,
         marker: EndTxnMarker,
     ) -> Vec<u8> {
-        let mut batch = Self::new(Offset::ZERO).producer(id, epoch, -1).transactional(true).control(true);
+        let batch = Self::with_buffer(Offset::ZERO, Vec::with_capacity(2 * BATCH_OVERHEAD));
+        let mut batch = batch.producer(id, epoch, -1).transactional(true).control(true);
         batch.append_control(timestamp, marker.control_type(), &marker.value());
         batch.finish()
     }

@@ -14,7 +14,7 @@ use bytes::{Bytes, BytesMut};
 use coordinator::ask::{Kind, LogRecord, Write};
 use coordinator::{Asker, WriteId};
 use protocol::compress::{Codec, Compression};
-use protocol::records::{BatchBuilder, EndTxnMarker};
+use protocol::records::{BATCH_OVERHEAD, BatchBuilder, EndTxnMarker};
 use protocol::{ErrorCode, Mono, Offset, ProducerId, Timestamp};
 
 use super::any::AnyResponse;
@@ -22,6 +22,9 @@ use super::markers::PendingMarker;
 
 /// More than a record needs beside its key and its value.
 const RECORD_OVERHEAD: usize = 40;
+/// Most records are encoded within these sizes, and so without a reallocation.
+const KEY_SIZE_USUAL: usize = 64;
+const VALUE_SIZE_USUAL: usize = 128;
 
 /// A batch that is to be appended, or is in the log and not committed yet.
 struct Batch<B> {
@@ -93,7 +96,8 @@ impl Journal {
     pub fn write(&mut self, now: Timestamp, write: &Write<impl LogRecord>) -> Result<(), ErrorCode> {
         let (mut records, mut size) = (Vec::with_capacity(write.records.len()), 0);
         for record in &write.records {
-            let (mut key, mut value) = (Vec::new(), Vec::new());
+            let (mut key, mut value) =
+                (Vec::with_capacity(KEY_SIZE_USUAL), Vec::with_capacity(VALUE_SIZE_USUAL));
             let has_value =
                 record.encode_to(&mut key, &mut value).map_err(|_| ErrorCode::UnknownServerError)?;
             size += key.len() + value.len() + RECORD_OVERHEAD;
@@ -120,7 +124,8 @@ impl Journal {
             self.close();
         }
         let mut batch = self.growing.take().unwrap_or_else(|| {
-            let body = BatchBuilder::new(Offset::ZERO).compression(self.compression);
+            let buffer = Vec::with_capacity(BATCH_OVERHEAD + size);
+            let body = BatchBuilder::with_buffer(Offset::ZERO, buffer).compression(self.compression);
             let body = match kind {
                 Kind::OfTransaction(producer, epoch) => {
                     body.producer(producer, epoch, -1).transactional(true)

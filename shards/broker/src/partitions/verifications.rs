@@ -62,8 +62,9 @@ impl Verifications {
         let id = request.transactional_id.into_owned();
         let key = (id, request.producer_id, request.producer_epoch, request.verify_only);
         let unsent = self.unsent.entry(key).or_default();
-        let AddPartitionsToTxnTopic { name, partitions } = &request.topics[0];
-        unsent.waiting.push(Waiting { token, topic: name.to_string(), partition: partitions[0] });
+        for AddPartitionsToTxnTopic { name, partitions } in request.topics {
+            unsent.waiting.push(Waiting { token, topic: name.into_owned(), partition: partitions[0] });
+        }
         unsent.produces.push(produce);
     }
 

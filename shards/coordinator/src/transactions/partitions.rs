@@ -99,7 +99,7 @@ impl Transactions {
             return;
         }
         let version = if client.version >= VERSION_OF_LEADERS { 2 } else { 0 };
-        let step = held.with(&partitions, version, world.now.wall);
+        let step = held.with(partitions, version, world.now.wall);
         self.write(world, id, step, out);
     }
 }

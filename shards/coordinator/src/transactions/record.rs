@@ -31,7 +31,8 @@ impl Record {
 impl LogRecord for Record {
     fn encode_to(&self, key_out: &mut Vec<u8>, value_out: &mut Vec<u8>) -> Result<bool, EncodeError> {
         let Self::Transaction(key, value, version) = self;
-        Key::from(key.clone()).encode_framed(key_out)?;
+        Key::from(TransactionLogKey { transactional_id: (*key.transactional_id).into() })
+            .encode_framed(key_out)?;
         if let Some(value) = value {
             value_out.extend_from_slice(&version.to_be_bytes());
             value.encode(value_out, *version)?;

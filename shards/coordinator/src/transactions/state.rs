@@ -143,13 +143,22 @@ impl Transaction {
     }
 
     fn step(&self, state: State, now: Timestamp) -> Self {
-        Self { state, previous_producer_id: self.producer_id, updated: now, ..self.clone() }
+        Self { partitions: self.partitions.clone(), ..self.step_without_partitions(state, now) }
+    }
+
+    fn step_without_partitions(&self, state: State, now: Timestamp) -> Self {
+        Self {
+            state,
+            previous_producer_id: self.producer_id,
+            updated: now,
+            partitions: BTreeMap::new(),
+            ..*self
+        }
     }
 
     fn begin_anew(&self, timeout_ms: i32, now: Timestamp) -> Self {
         assert!(self.state.is_idle(), "a producer begins anew when its transaction is over");
-        let step = self.step(State::Empty, now);
-        Self { timeout_ms, partitions: BTreeMap::new(), started: Timestamp::NONE, ..step }
+        Self { timeout_ms, started: Timestamp::NONE, ..self.step_without_partitions(State::Empty, now) }
     }
 
     /// Gives out the next epoch. Whoever has had one says which (KIP-360): if it is the one before the newest, its answer was lost, and it
@@ -197,15 +206,18 @@ impl Transaction {
 
     /// The transaction writes to these partitions too. The first ones begin it.
     #[must_use]
-    pub fn with(&self, partitions: &BTreeMap<String, BTreeSet<i32>>, version: i16, now: Timestamp) -> Self {
+    pub fn with(&self, partitions: BTreeMap<String, BTreeSet<i32>>, version: i16, now: Timestamp) -> Self {
         assert!(!self.state.is_prepared(), "what is decided grows no more");
         let mut step = self.step(State::Ongoing, now);
         step.version = version;
         if self.state != State::Ongoing {
             step.started = now;
         }
+        if step.partitions.is_empty() {
+            return Self { partitions, ..step };
+        }
         for (topic, added) in partitions {
-            step.partitions.entry(topic.clone()).or_default().extend(added);
+            step.partitions.entry(topic).or_default().extend(added);
         }
         step
     }
@@ -251,8 +263,7 @@ impl Transaction {
             State::PrepareAbort => State::CompleteAbort,
             _ => unreachable!("only what is decided can be completed"),
         };
-        let mut step = self.step(state, now);
-        step.partitions.clear();
+        let mut step = self.step_without_partitions(state, now);
         if self.version >= 2 && self.next_producer_id != ProducerId::NONE {
             step.producer_id = self.next_producer_id;
             step.producer_epoch = ProducerEpoch(0);
