@@ -44,7 +44,7 @@ impl Access {
             Self::Monitoring if users.is_empty() => Ok(()),
             Self::Monitoring => {
                 let header = authorization.ok_or(Denial::NoCredentials)?;
-                if users.has(header) { Ok(()) } else { Err(Denial::WrongCredentials) }
+                users.find(header).map(drop).ok_or(Denial::WrongCredentials)
             }
         }
     }
@@ -72,12 +72,14 @@ impl Users {
         self.0.is_empty()
     }
 
-    /// Takes the same time whichever user matches.
-    fn has(&self, header: &[u8]) -> bool {
-        let Some((scheme, token)) = header.split_at_checked("Basic ".len()) else { return false };
-        let Ok(credentials) = STANDARD.decode(token.trim_ascii()).map(Secret::new) else { return false };
-        scheme.eq_ignore_ascii_case(b"Basic ")
-            & (self.0.iter().filter(|user| **user == credentials).count() > 0)
+    /// The name of the user that an `Authorization` header authenticates. Takes the same time whichever user matches.
+    pub fn find(&self, header: &[u8]) -> Option<String> {
+        let (scheme, token) = header.split_at_checked("Basic ".len())?;
+        let credentials = Secret::new(STANDARD.decode(token.trim_ascii()).ok()?);
+        let is_known = scheme.eq_ignore_ascii_case(b"Basic ")
+            & (self.0.iter().filter(|user| **user == credentials).count() > 0);
+        let name = credentials.expose().split(|byte| *byte == b':').next().filter(|_| is_known)?;
+        Some(String::from_utf8_lossy(name).into_owned())
     }
 }
 

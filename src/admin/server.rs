@@ -145,7 +145,10 @@ impl Plane {
                 if console.is_some_and(Service::has_sign_in) { Access::SignIn } else { Access::of(path) };
             let authorization = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes);
             Ok::<_, Infallible>(match (access.check(&self.users, lacks_tls, authorization), console) {
-                (Ok(()), Some(console)) => console.serve(request, peer).await.map(Full::new),
+                (Ok(()), Some(console)) => {
+                    let user = authorization.and_then(|header| self.users.find(header));
+                    console.serve(request, peer, user).await.map(Full::new)
+                }
                 (Ok(()), None) => self.answer(request).await,
                 (Err(denial), _) => self.deny(&denial, client),
             })

@@ -2,11 +2,11 @@
 //!
 //! Invariant: a topic or group is named only to a user who may describe it.
 
-use super::readings::{Counters, Interval, Replica, Replicas, ShardCounters, query, round};
+use super::readings::{Counters, Interval, Replica, Replicas, ShardCounters, image, query, round};
 use crate::admin::Life;
 use crate::admin::view::{Facts, State};
 use crate::log;
-use console::call::{Call, Failure};
+use console::call::{Call, Failure, Kind};
 use console::permissions::Permissions;
 use serde_json::{Map, Value, json};
 use shards::Observer;
@@ -138,6 +138,11 @@ impl Figures {
 
     fn topics(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {
         let (only, visible) = (call.param("topic"), permissions.topics()?);
+        // As in DescribeLogDirs.
+        let shows_sizes = match permissions.check_cluster() {
+            Err(failure) if failure.kind != Kind::Denied => return Err(failure),
+            checked => checked.is_ok(),
+        };
         let Readings { counters, replicas, samples } = &mut *self.readings();
         let counters = self.sample(counters, samples)?;
         let replicas = Interval::refresh(replicas, || Replicas::read(&self.observer))?;
@@ -150,16 +155,18 @@ impl Figures {
             let [before, after] = [&counters.before, &counters.after]
                 .map(|it| it.topics.get(name).copied().unwrap_or_default());
             let (new, led) = (after.since(before), || own.iter().map(|it| &it.report).filter(|it| it.is_led));
+            let remote_bytes =
+                led().filter_map(|it| Some(it.remote?.size_bytes)).reduce(|sum, size| sum + size);
             topics.push(json!({
                 "name": name,
                 "bytesIn": counters.per_second(new.bytes_in),
                 "bytesOut": counters.per_second(new.bytes_out),
                 "recordsIn": counters.per_second(new.records_in),
                 "leaders": led().count(),
-                "localBytes": led().map(|it| it.size_bytes).sum::<u64>(),
-                "remoteBytes": led().filter_map(|it| Some(it.remote?.size_bytes)).reduce(|sum, size| sum + size),
+                "localBytes": shows_sizes.then(|| led().map(|it| it.size_bytes).sum::<u64>()),
+                "remoteBytes": remote_bytes.filter(|_| shows_sizes),
             }));
-            if only.is_some() {
+            if only.is_some() && shows_sizes {
                 partitions.extend(own.iter().map(|replica| partition(replicas, replica)));
             }
         }
@@ -171,22 +178,28 @@ impl Figures {
 
     fn rebalances(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {
         let group = call.required("group")?;
-        let coordinator = permissions.coordinator(group)?;
-        let mut events = Vec::new();
-        for shard in 0..self.observer.cores_count() - 1 {
-            let question = Question::GroupEvents(group.into());
-            if let Report::GroupEvents(of_shard) = query(&self.observer, shard, question)?.report {
-                events.extend(of_shard);
+        let (mut coordinator, mut events) = (None, Vec::new());
+        if image(&self.observer)?.topic_named("__consumer_offsets").is_some() {
+            coordinator = permissions.coordinator(group)?;
+            for shard in 0..self.observer.cores_count() - 1 {
+                let question = Question::GroupEvents(group.into());
+                if let Report::GroupEvents(of_shard) = query(&self.observer, shard, question)?.report {
+                    events.extend(of_shard);
+                }
             }
         }
-        let notice = (coordinator != self.facts.node_id).then(|| {
-            format!("Broker {coordinator} coordinates this group. Its console shows the recent rebalances.")
-        });
+        let notice = match coordinator {
+            None => Some("This group has no coordinator at the moment.".to_owned()),
+            Some(id) if id == self.facts.node_id => None,
+            Some(id) => {
+                Some(format!("Broker {id} coordinates this group. Its console shows the recent rebalances."))
+            }
+        };
         Ok(json!({
             "nodeId": self.facts.node_id,
             "coordinator": coordinator,
             "notice": notice,
-            "events": events.iter().rev().map(group_event).collect::<Value>(),
+            "events": events.iter().rev().map(|event| group_event(event, permissions.has_acls())).collect::<Value>(),
         }))
     }
 
@@ -256,7 +269,7 @@ fn partition(interval: &Interval<Replicas>, replica: &Replica) -> Value {
     })
 }
 
-fn group_event(event: &GroupEvent) -> Value {
+fn group_event(event: &GroupEvent, hides_topics: bool) -> Value {
     let kind = match event.message {
         "group rebalance started" => "rebalance_started",
         "group rebalance completed" => "rebalance_completed",
@@ -264,6 +277,29 @@ fn group_event(event: &GroupEvent) -> Value {
     };
     let mut fields: Map<_, _> =
         event.fields.iter().map(|(name, value)| ((*name).to_owned(), json!(value))).collect();
-    let reason = fields.remove("reason");
+    let mut reason = fields.remove("reason");
+    if hides_topics {
+        fields.remove("topics");
+        // It names the topics that are missing.
+        reason.take_if(|_| event.message.starts_with("streams group is not ready"));
+    }
     json!({"time": event.at.0, "kind": kind, "message": event.message, "reason": reason, "fields": fields})
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn with_acls_a_group_event_names_no_topic() {
+        for (message, field) in [
+            ("committed offsets deleted", "topics"),
+            ("streams group is not ready; assigning no tasks", "reason"),
+        ] {
+            let event =
+                GroupEvent { at: protocol::Timestamp(0), message, fields: vec![(field, "private".into())] };
+            let names_it = |hides_topics| group_event(&event, hides_topics).to_string().contains("private");
+            assert!(names_it(false) && !names_it(true), "{message}");
+        }
+    }
 }

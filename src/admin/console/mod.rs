@@ -76,7 +76,12 @@ impl Service {
         self.console.config().has_sign_in()
     }
 
-    pub async fn serve(&self, request: Request<Incoming>, peer: Peer) -> Response {
+    pub async fn serve(
+        &self,
+        request: Request<Incoming>,
+        peer: Peer,
+        admin_user: Option<String>,
+    ) -> Response {
         let (head, body) = request.into_parts();
         let route = self.console.route(&head, peer);
         let Ok(permit) = Arc::clone(&self.requests).try_acquire_owned() else {
@@ -84,7 +89,10 @@ impl Service {
         };
         let response = match route {
             Route::Done(response) => response,
-            Route::Job(job) => self.run(job, body).await.unwrap_or_else(|failure| console::failure(&failure)),
+            Route::Job(mut job) => {
+                job.admin_user = admin_user;
+                self.run(job, body).await.unwrap_or_else(|failure| console::failure(&failure))
+            }
         };
         response.map(|body| Bytes::from_owner(Counted { body, _permit: permit }))
     }

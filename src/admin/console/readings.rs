@@ -6,6 +6,7 @@
 use crate::admin::process::Process;
 use crate::settings::wall_clock;
 use console::call::Failure;
+use metadata::image::Image;
 use protocol::ApiKey;
 use shards::metrics::Histogram;
 use shards::report::{CoreReport, PartitionReport, Question, Report};
@@ -170,12 +171,8 @@ impl TopicCounters {
 
 impl Replicas {
     pub fn read(observer: &Observer) -> Result<Self, Failure> {
-        let quorum = observer.cores_count() - 1;
-        let Report::Core(core) = query(observer, quorum, Question::Core)?.report else {
-            return Err(silent(quorum));
-        };
         let mut replicas = Vec::new();
-        for (shard, question) in observer.partitions_of(&core.image) {
+        for (shard, question) in observer.partitions_of(&*image(observer)?) {
             if let Report::Partitions(reports) = query(observer, shard, question)?.report {
                 replicas.extend(reports.into_iter().map(|report| Replica { shard, report }));
             }
@@ -202,6 +199,15 @@ pub fn query(observer: &Observer, core: usize, question: Question) -> Result<See
     let (sender, result) = mpsc::sync_channel(1);
     observer.ask(core, question, move |seen| drop(sender.try_send(seen)));
     result.recv_timeout(QUERY_TIMEOUT).map_err(|_| silent(core))
+}
+
+/// The committed metadata.
+pub fn image(observer: &Observer) -> Result<Arc<Image>, Failure> {
+    let quorum = observer.cores_count() - 1;
+    match query(observer, quorum, Question::Core)?.report {
+        Report::Core(core) => Ok(core.image),
+        _ => Err(silent(quorum)),
+    }
 }
 
 /// Keeps the JSON short.

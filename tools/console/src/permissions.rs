@@ -3,6 +3,7 @@
 
 use crate::access::{Access, lock};
 use crate::call::Failure;
+use protocol::ErrorCode;
 use protocol::client::describe_cluster::DescribeClusterRequest;
 use protocol::client::find_coordinator::FindCoordinatorRequest;
 use std::collections::BTreeSet;
@@ -33,9 +34,10 @@ pub(crate) struct Grants {
 }
 
 impl Permissions<'_> {
-    /// Fails without Describe on the cluster.
+    /// Fails without Describe on the cluster, and when the user's credentials are no longer valid.
     pub fn check_cluster(&mut self) -> Result<(), Failure> {
-        let Some(access) = self.access.as_mut().filter(|_| self.has_authorizer) else { return Ok(()) };
+        let access = self.access.as_mut().filter(|access| self.has_authorizer || access.user().is_some());
+        let Some(access) = access else { return Ok(()) };
         if lock(&access.user.grants).cluster.is_some_and(|at| at.elapsed() < GRANT_AGE_MAX) {
             return Ok(());
         }
@@ -65,15 +67,26 @@ impl Permissions<'_> {
         Ok(Topics(Some(names)))
     }
 
-    /// The broker that coordinates the group now. Fails without Describe on the group.
-    pub fn coordinator(&mut self, group: &str) -> Result<i32, Failure> {
+    /// Whether ACLs may hide a topic from the user.
+    #[must_use]
+    pub fn has_acls(&self) -> bool {
+        self.has_authorizer
+    }
+
+    /// The broker that coordinates the group now, if any. Fails without Describe on the group. The broker creates
+    /// `__consumer_offsets` if it is missing.
+    pub fn coordinator(&mut self, group: &str) -> Result<Option<i32>, Failure> {
         let access =
             self.access.as_mut().ok_or_else(|| Failure::unavailable("A controller has no groups."))?;
         let request = FindCoordinatorRequest { coordinator_keys: vec![group.into()], ..Default::default() };
         Ok(access.cluster().ask("findCoordinator", At::Any, |connection| {
             let response = connection.call_highest(&request)?;
             let found = response.coordinators.first().ok_or(client::Error::Missing("coordinator"))?;
-            checked(found.error_code, found.error_message.as_deref()).map(|()| found.node_id)
+            // A retry would hold a thread that the plots need during an outage.
+            if found.error_code == ErrorCode::CoordinatorNotAvailable.code() {
+                return Ok(None);
+            }
+            checked(found.error_code, found.error_message.as_deref()).map(|()| Some(found.node_id))
         })?)
     }
 }

@@ -26,8 +26,9 @@ use std::time::Instant;
 const CONTROLLER_NOTICE: &str =
     "This node is only a controller. Topics, groups and the other nodes are in the console of any broker.";
 
-/// The keys by which the body of a change names what it changes.
-const TARGET_KEYS: [&str; 4] = ["group", "name", "topic", "broker"];
+/// For the first segment of a route, the key by which the body of a change names what it changes.
+const TARGET_KEYS: [(&str, &str); 4] =
+    [("topics", "name"), ("records", "topic"), ("groups", "group"), ("brokers", "broker")];
 
 /// What the console needs of the node that serves it.
 pub trait Node: Send + Sync {
@@ -66,6 +67,8 @@ pub struct Job {
     call: Call,
     peer: Peer,
     session: Option<Session>,
+    /// The user of `corelog.admin.users` that the caller has authenticated, for the log.
+    pub admin_user: Option<String>,
 }
 
 impl Job {
@@ -178,7 +181,7 @@ impl Console {
                 Kind::ReadOnly,
                 format!("Changes are off. Set {CHANGES}=true to allow them."),
             )),
-            _ => Ok(Route::Job(Job { call, peer, session })),
+            _ => Ok(Route::Job(Job { call, peer, session, admin_user: None })),
         }
     }
 
@@ -303,9 +306,12 @@ impl Console {
 
     /// The broker's own log names this host as the client. Of the body only the target is logged: the rest may hold a secret.
     fn log_change(&self, job: &Job, failure: Option<&Failure>) {
-        let user = job.session.as_ref().and_then(|it| it.user.name.as_deref()).unwrap_or("ANONYMOUS");
+        let user = job.session.as_ref().and_then(|it| it.user.name.as_deref());
+        let user = user.or(job.admin_user.as_deref()).unwrap_or("ANONYMOUS");
         let request = format!("{:?}", job.call.method).to_uppercase() + " " + &job.call.path.join("/");
-        let target = TARGET_KEYS.iter().find_map(|key| job.call.body.get(key));
+        let key =
+            TARGET_KEYS.iter().find(|(route, _)| job.call.path.first().is_some_and(|first| first == route));
+        let target = key.and_then(|(_, key)| job.call.body.get(key));
         let target =
             target.map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned)).unwrap_or_default();
         let [user, request, target] = [user, &request, &target].map(|text| format!("{text:.300}"));

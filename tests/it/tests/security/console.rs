@@ -169,9 +169,12 @@ fn settings_admit_other_hosts_and_changes_behind_the_admin_password() {
     assert_eq!(browser.send("POST", "/console/api/no%0Aroute", "{").error(), "400 invalid");
     assert_eq!(browser.send("POST", "/console/api/no%0Aroute", "{}").error(), "404 not_found");
     wait_for_line(&mut node, &["console change", "client=127.0.0.1:", "route", "result=not_found"]);
-    let topic = json!({"name": "orders", "partitions": 1, "replicationFactor": 1});
+    let topic = json!({"group": "other", "name": "orders", "partitions": 1, "replicationFactor": 1});
     browser.send("POST", "/console/api/topics/create", &topic.to_string()).json();
-    wait_for_line(&mut node, &["console change", "POST topics/create", "target=orders", "result=ok"]);
+    wait_for_line(
+        &mut node,
+        &["console change", "POST topics/create", "user=ops", "target=orders", "result=ok"],
+    );
 }
 
 #[test]
@@ -233,6 +236,8 @@ fn the_hottest_partition_comes_first_and_a_rebalance_has_its_reason() {
     assert_eq!(browser.get(&format!("node/overview?since={}", i64::MAX)).json()["samples"], json!([]));
 
     assert_eq!(browser.get("node/rebalances?group=%3Cb%3E+%26").json()["events"], json!([]));
+    assert_eq!(node.tool("topics --list").trim(), "orders");
+    node.tool("topics --create --topic __consumer_offsets");
     let join = JoinGroupRequest {
         group_id: "<b> &".into(),
         session_timeout_ms: 60_000,
@@ -272,6 +277,7 @@ fn a_user_signs_in_over_tls_and_sees_what_the_acls_allow() {
     for words in [
         "topics --create --topic public",
         "topics --create --topic private",
+        "topics --create --topic __consumer_offsets",
         "acls --add --allow-principal User:ops --operation Describe --cluster",
         "acls --add --allow-principal User:* --operation Describe --topic public --group public",
         "configs --alter --user app --add-config SCRAM-SHA-256=[password=app-secret]",
@@ -304,7 +310,9 @@ fn a_user_signs_in_over_tls_and_sees_what_the_acls_allow() {
         assert_eq!(app.get(route).error(), "403 denied", "{route}");
     }
     assert_eq!(names(&app.get("node/topics").json()["topics"], "name"), ["public"]);
-    assert_eq!(app.get("node/topics?topic=private").json()["partitions"], json!([]));
+    assert_eq!(ops.get("node/topics?topic=private").json()["partitions"], json!([]));
+    let sizes = [&app, &ops].map(|it| it.get("node/topics").json()["topics"][0]["localBytes"].as_u64());
+    assert_eq!(sizes, [None, Some(0)]);
     assert_eq!(names(&ops.get("node/cores").json()["partitions"], "topic"), ["public"]);
     assert_eq!(app.get("node/rebalances?group=public").json()["coordinator"], 1);
 

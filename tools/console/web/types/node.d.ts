@@ -156,7 +156,8 @@ export interface TopicLoad {
   bytesOut: number;
   recordsIn: number;
   leaders: number;
-  localBytes: number;
+  /** This and `remoteBytes` are null, and `partitions` is empty, without Describe on the cluster. */
+  localBytes: number | null;
   /** Null unless the topic is tiered. */
   remoteBytes: number | null;
 }
@@ -184,9 +185,9 @@ export interface GroupEvent {
 /** `GET node/rebalances?group=ID`. Needs Describe on the group. */
 export interface Rebalances {
   nodeId: number;
-  /** The broker that coordinates the group now. */
-  coordinator: number;
-  /** Set if another broker coordinates the group: a sentence that says so. `events` then has only what this node saw earlier. */
+  /** The broker that coordinates the group now, if any. */
+  coordinator: number | null;
+  /** Set unless this node coordinates the group: a sentence that says so. `events` then has only what this node saw earlier. */
   notice: string | null;
   /** Newest first. */
   events: GroupEvent[];
