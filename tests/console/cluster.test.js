@@ -1,7 +1,7 @@
 // Daily work in the console, on a cluster without sign-in.
 
 import assert from "node:assert/strict";
-import { open, readFile } from "node:fs/promises";
+import { open, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { eventually } from "./support/browser.js";
 import { suite } from "./support/suite.js";
@@ -44,7 +44,7 @@ test("a record is found by time, and its link shows it again", async (tab) => {
   await tab.field("Start at").selectOption("time");
   await tab.field("Local time").fill("2020-02-03T13:27:30");
   await tab.click("button", "Find");
-  await tab.seeRows("Records", ["Time", "Key"], [["2020-02-03 13:28:00.000", "order-88"], ["2020-02-03 13:29:00.000", "order-89"]]);
+  await tab.seeRecords(["Time", "Key"], [["2020-02-03 13:28:00.000", "order-88"], ["2020-02-03 13:29:00.000", "order-89"]]);
   await tab.click("button", "2020-02-03 13:29:00.000");
   await tab.click("link", "Link to this record");
   await tab.page.reload();
@@ -56,14 +56,64 @@ test("a record is found by time, and its link shows it again", async (tab) => {
 
 test("records are paged, and filtered by key, header and text", async (tab) => {
   await tab.go("topics/orders");
-  await tab.click("button", "Load more");
-  await tab.seeRows("Records", ["Key"], Array.from({ length: 90 }, (_, index) => [`order-${89 - index}`]));
+  await tab.page.getByRole("table").waitFor();
+  assert.ok((await tab.rows("Records", ["Key"])).length <= 50);
+  await tab.seeRecords(["Key"], Array.from({ length: 90 }, (_, index) => [`order-${89 - index}`]));
   for (const [label, text, key] of [["Key contains", "er-77", "order-77"], ["Header", "region=south", "order-41"], ["Anything contains", '"id":5,', "order-5"]]) {
     await tab.field(label).fill(text);
     await tab.page.keyboard.press("Enter");
-    await tab.seeRows("Records", ["Key"], [[key]]);
+    await tab.seeRecords(["Key"], [[key]]);
+    assert.ok(await tab.field(label).evaluate((input) => input === document.activeElement), `${label} keeps the focus`);
     await tab.field(label).fill("");
   }
+  await tab.page.goBack();
+  await eventually(async () => assert.equal(await tab.field("Header").inputValue(), "region=south"));
+});
+
+test("a link to a deleted record says so", async (tab, cluster) => {
+  await cluster.createTopic("trimmed");
+  await cluster.produce("trimmed", [{ value: "gone" }, { value: "kept" }]);
+  const offsets = join(cluster.dir, "offsets.json");
+  await writeFile(offsets, JSON.stringify({ version: 1, partitions: [{ topic: "trimmed", partition: 0, offset: 1 }] }));
+  await cluster.tool("delete-records --offset-json-file", offsets);
+  await tab.go("topics/trimmed?from=offset&partition=0&offset=0&open=0:0");
+  await tab.seeRecords(["Value"], [["kept"]]);
+  await tab.see("no record to show at offset 0");
+  await tab.go("topics/trimmed?from=offset&partition=0&offset=1&open=0:1");
+  await tab.page.getByRole("group", { name: "Value" }).waitFor();
+  assert.equal(await tab.page.getByText("no record to show").count(), 0);
+});
+
+test("a change in flight keeps its dialog open for its error", async (tab) => {
+  tab.expectFailureOf("topics/create");
+  await tab.go("topics");
+  await tab.click("button", "Create topic");
+  await tab.field("Name").fill("orders");
+  let hold;
+  const held = new Promise((resolve) => (hold = resolve));
+  await tab.page.route("**/api/topics/create", hold);
+  await tab.submit("Create");
+  const route = await held;
+  await eventually(async () => assert.ok(await tab.page.getByRole("button", { name: "Cancel" }).isDisabled()));
+  await tab.page.keyboard.press("Escape");
+  await route.continue();
+  await tab.page.getByRole("dialog").getByText(/already exists/).waitFor();
+});
+
+// As when a tunnel is opened to another cluster while the page stays open.
+test("a change is not sent to another cluster than the one that was shown", async (tab, cluster) => {
+  await tab.go("topics/orders");
+  await tab.click("button", "Delete");
+  await tab.field(/to confirm/).fill("orders");
+  const session = await (await fetch(`${tab.url}api/session`)).json();
+  // One step, so that no poll sees the other cluster before the change does.
+  await tab.page.evaluate((other) => {
+    const send = globalThis.fetch;
+    globalThis.fetch = async (url, options) => (url === "api/session" ? Response.json(other) : send(url, options));
+    document.querySelector("dialog form").requestSubmit();
+  }, { ...session, clusterId: "other" });
+  await tab.page.getByRole("alert").getByText("The change was not made").waitFor();
+  assert.match(await cluster.tool("topics --list"), /^orders$/m);
 });
 
 test("a topic is created, configured, written to, followed live and deleted", async (tab, cluster) => {
@@ -92,12 +142,12 @@ test("a topic is created, configured, written to, followed live and deleted", as
   await tab.field("Key").fill("first");
   await tab.field("Value").fill("from the console");
   await tab.submit("Produce");
-  await tab.seeRows("Records", ["Key", "Value"], [["first", "from the console"]]);
+  await tab.seeRecords(["Key", "Value"], [["first", "from the console"]]);
 
   await tab.go("topics/returns?from=live");
   await tab.see("Waiting for new records");
   await cluster.produce("returns", [{ key: "second", value: "from a client" }]);
-  await tab.seeRows("Records", ["Key", "Value"], [["second", "from a client"]]);
+  await tab.seeRecords(["Key", "Value"], [["second", "from a client"]]);
 
   await tab.click("button", "Delete");
   await tab.field(/to confirm/).fill("return");
@@ -115,12 +165,14 @@ test("offsets are reset only after a preview and the typed name", async (tab, cl
   await tab.click("button", "Reset offsets");
   await tab.submit("Preview");
   await tab.seeRows("Preview", ["Current", "New"], Array(3).fill(["25", "0"]));
+  await tab.field(/to confirm/).fill("shipping");
   await tab.field("Reset to").selectOption("time");
   await tab.seeRows("Preview", ["New"], []);
   await tab.field("Local time").fill("2020-02-03T12:30");
   await tab.submit("Preview");
   await tab.seeRows("Preview", ["Current", "New", "Change"], Array(3).fill(["25", "10", "-15"]));
   assert.deepEqual(await committed(), ["25", "25", "25"]);
+  assert.equal(await tab.field(/to confirm/).inputValue(), "");
   await tab.field(/to confirm/).fill("shipping");
   await tab.submit("Reset offsets");
   await tab.seeFigure("Lag", "60");
@@ -160,7 +212,7 @@ test("an open transaction is listed, and its records are marked", async (tab, cl
   await tab.see("An open transaction holds back 1 offset");
   await tab.field("Uncommitted").check();
   await tab.click("button", "Find");
-  await tab.seeRows("Records", ["Value"], [["Opendebit"]]);
+  await tab.seeRecords(["Value"], [["Opendebit"]]);
   await transaction.abort();
 });
 
@@ -171,7 +223,7 @@ test("a hanging transaction stands on top, with a link to its first record", asy
   await tab.go("transactions");
   await tab.page.getByRole("alert").getByText("corelog transactions abort").waitFor();
   await tab.click("link", "29");
-  await tab.seeRows("Records", ["Key"], [["order-89"]]);
+  await tab.seeRecords(["Key"], [["order-89"]]);
 });
 
 test("a corrupt batch shows in place, and a large record loads on request", async (tab, cluster) => {
@@ -181,7 +233,7 @@ test("a corrupt batch shows in place, and a large record loads on request", asyn
   await segment.write("C", (await segment.readFile()).indexOf("corrupt"));
   await segment.close();
   await tab.go("topics/damaged?from=oldest&open=0:2");
-  await tab.seeRows("Records", ["Offset"], [["0"], ["2"]]);
+  await tab.seeRecords(["Offset"], [["0"], ["2"]]);
   await tab.page.getByRole("alert").getByText("Partition 0, offsets 1 to 1").waitFor();
   await tab.click("button", "Load up to 1 MiB");
   await tab.page.getByRole("group", { name: "Value" }).getByText(/xend$/).waitFor();
@@ -202,7 +254,7 @@ test("markup, formulas and control characters stay text in the page and in CSV",
   const injected = () => tab.page.locator("main img, main script").count();
 
   await tab.go("topics/hostile?from=oldest&open=0:0");
-  await tab.seeRows("Records", ["Key", "Value"], [
+  await tab.seeRecords(["Key", "Value"], [
     [markup, `{"a":${JSON.stringify(markup)}}`],
     ["=1+1", '@SUM(A1);-2,"x"'],
     ["\\t+1", "a\\u0000b\\u202ec\\r\\nd"],
@@ -306,7 +358,7 @@ test("a killed broker appears as a problem, and recovers", async (tab, cluster) 
   await tab.page.getByRole("heading", { name: "Failover" }).waitFor();
 
   await tab.go("topics/orders?key=order-77");
-  await tab.seeRows("Records", ["Key"], [["order-77"]]);
+  await tab.seeRecords(["Key"], [["order-77"]]);
 
   await tab.go("overview");
   cluster.restart(3);

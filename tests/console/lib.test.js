@@ -23,6 +23,7 @@ test("the indentation of deeply nested JSON is bounded", () => {
 
 test("hidden characters are escaped, and other text is not", () => {
   assert.equal(escaped("\u0000\u007f\u0085\u061c\u200b\u200f\u2066\ufeff\n"), String.raw`\u0000\u007f\u0085\u061c\u200b\u200f\u2066\ufeff\n`);
+  assert.equal(escaped("\u115f\u180e\u206a\u3164\uffa0"), String.raw`\u115f\u180e\u206a\u3164\uffa0`);
   assert.equal(escaped("é 日本 שלום 👩\u200d💻"), "é 日本 שלום 👩\u200d💻");
 });
 

@@ -46,7 +46,7 @@ test("a restricted user sees what the ACLs allow, and a message for the rest", a
   await tab.click("button", "Cancel");
 
   await tab.click("link", "public");
-  await tab.seeRows("Records", ["Value"], [["0"]]);
+  await tab.seeRecords(["Value"], [["0"]]);
   for (const address of ["topics/listed", "topics/private", "cores", "access", "overview"]) {
     await tab.go(address);
     await tab.settled();
@@ -64,4 +64,18 @@ test("an ended session returns to the sign-in, and then to the same view", async
   await tab.page.context().clearCookies();
   await tab.signIn("alice", "alice-secret");
   await tab.seeRows("Topics", ["Name"], [["public"]]);
+});
+
+test("a sign-in in another tab replaces the user and all that the page has loaded", async (tab, cluster) => {
+  tab.expectFailureOf("topic", "node/");
+  await tab.go("topics/private");
+  await tab.signIn("admin", cluster.adminPassword);
+  await tab.seeFigure("Partitions", "1");
+  await tab.page.evaluate(async (credentials) => {
+    const { csrfToken } = await (await fetch("api/session")).json();
+    const headers = { "Content-Type": "application/json", "X-CSRF-Token": csrfToken };
+    await fetch("api/session", { method: "POST", headers, body: JSON.stringify(credentials) });
+  }, { mechanism: "SCRAM-SHA-512", username: "alice", password: "alice-secret" });
+  await tab.page.locator(".user").getByText("alice").waitFor();
+  await tab.see("Not authorized.");
 });

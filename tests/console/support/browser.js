@@ -106,6 +106,14 @@ export class Tab {
     await eventually(async () => assert.deepEqual(await this.rows(label, columns), expected));
   }
 
+  /** Like `seeRows`, and continues the scan to its end: on a loaded machine, its time limit can stop it anywhere. */
+  async seeRecords(columns, expected) {
+    await eventually(async () => {
+      await this.page.getByRole("button", { name: /^(Keep searching|Load more)$/ }).evaluateAll((buttons) => buttons[0]?.click());
+      assert.deepEqual(await this.rows("Records", columns), expected);
+    });
+  }
+
   rows(label, columns) {
     return this.page.evaluate(([label, columns]) => {
       const table = document.querySelector(`table[aria-label="${label}"]`);

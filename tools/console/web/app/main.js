@@ -1,8 +1,8 @@
-// Starts the page: gets the session, and renders again whenever it or the address changes.
+// Starts the page: polls the session, and renders again whenever it or the address changes.
 
 import { render } from "../vendor/preact.js";
 import { failure, loading } from "./components/notice.js";
-import { Failure, events, refreshSession, session } from "./lib/api.js";
+import { Failure, events, identity, refreshSession, session } from "./lib/api.js";
 import { forgetHistory } from "./lib/history.js";
 import { poll } from "./lib/poll.js";
 import { savedTheme, setTheme } from "./lib/theme.js";
@@ -10,7 +10,7 @@ import { div, h } from "./lib/view.js";
 import { SignIn } from "./pages/sign-in.js";
 import { Shell } from "./shell.js";
 
-const RETRY_MS = 2000;
+const SESSION_INTERVAL_MS = 5000;
 
 /** @type {Failure | undefined} */
 let startFailure;
@@ -23,8 +23,8 @@ function show() {
 function view() {
   if (!session) return div({ class: "centered" }, startFailure ? failure(startFailure) : loading());
   if (session.state === "signed_out") return h(SignIn, { session });
-  // The key drops what an earlier user has loaded.
-  return h(Shell, { key: session.user, session });
+  // The key drops what was loaded for another user or from another cluster.
+  return h(Shell, { key: identity(), session });
 }
 
 setTheme(savedTheme());
@@ -34,12 +34,11 @@ events.addEventListener("session", () => {
   show();
 });
 show();
-const stop = poll(async () => {
+poll(async () => {
   try {
     await refreshSession();
-    stop();
   } catch (thrown) {
     startFailure = Failure.from(thrown);
-    show();
+    if (!session) show();
   }
-}, RETRY_MS);
+}, SESSION_INTERVAL_MS);

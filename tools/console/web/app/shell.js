@@ -5,7 +5,7 @@ import { actionButton, choice, useAction } from "./components/fields.js";
 import { icon } from "./components/icon.js";
 import { badge, clipped, inline, muted } from "./components/marks.js";
 import { failure, notice } from "./components/notice.js";
-import { signOut } from "./lib/api.js";
+import { events, signOut } from "./lib/api.js";
 import { sentence } from "./lib/format.js";
 import { href, segments } from "./lib/location.js";
 import { escaped } from "./lib/text.js";
@@ -31,6 +31,8 @@ export function Shell({ session }) {
   const needsSamples = section !== "overview" && session.state !== "unsupported";
   useLayoutEffect(() => (needsSamples ? keepSampling() : undefined), [needsSamples]);
 
+  const isChangeDropped = useDroppedChange(place);
+
   const links = SECTIONS.filter(({ needsBroker }) => !needsBroker || session.state !== "controller").map(({ name: to }) =>
     a({ href: href([to]), "aria-current": to === section ? "page" : undefined }, icon(to), sentence(to)),
   );
@@ -44,10 +46,26 @@ export function Shell({ session }) {
     ),
     main(
       { ref: content, tabIndex: -1, class: "stack" },
+      isChangeDropped && notice("critical", "The change was not made, because this page now shows another user or another cluster."),
       session.notice && notice("info", session.notice),
       session.state !== "unsupported" && h(Boundary, { key: place, section, name, tab }),
     ),
   );
+}
+
+/**
+ * Whether the last change on this page was not sent. Its dialog is gone by then, and cannot say so.
+ * @param {string} place
+ */
+function useDroppedChange(place) {
+  const [isDropped, setDropped] = useState(false);
+  useLayoutEffect(() => {
+    const stop = new AbortController();
+    setDropped(false);
+    for (const type of ["dropped", "change"]) events.addEventListener(type, () => setDropped(type === "dropped"), { signal: stop.signal });
+    return () => stop.abort();
+  }, [place]);
+  return isDropped;
 }
 
 /**

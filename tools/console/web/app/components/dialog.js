@@ -3,7 +3,7 @@
 /** @import { Child } from "../../types/view.js" */
 import { escaped } from "../lib/text.js";
 import { button, code, dialog, div, footer, form, h2, useId, useLayoutEffect, useRef } from "../lib/view.js";
-import { actionButton, field, textInput, useAction, useFields } from "./fields.js";
+import { field, textInput, useAction, useFields } from "./fields.js";
 import { failure } from "./notice.js";
 
 /**
@@ -18,7 +18,7 @@ import { failure } from "./notice.js";
 export function Dialog({ title, submit, onSubmit, onClose, confirm, body }) {
   const element = useRef(/** @type {HTMLDialogElement | null} */ (null));
   const titleId = useId();
-  const [{ typed }, bind] = useFields({ typed: "" });
+  const [{ typed }, bind, setFields] = useFields({ typed: "" });
   const { isPending, error, run } = useAction();
   useLayoutEffect(() => {
     const opened = element.current;
@@ -27,13 +27,17 @@ export function Dialog({ title, submit, onSubmit, onClose, confirm, body }) {
   }, []);
   const needsName = confirm !== undefined;
   useLayoutEffect(() => {
+    // A name that was typed for one preview does not confirm the next.
+    setFields({ typed: "" });
     // After a preview, the focus would stay on a button that is now disabled.
     if (needsName && document.activeElement instanceof HTMLButtonElement) [...(element.current?.querySelectorAll("input") ?? [])].at(-1)?.focus();
   }, [needsName]);
-  // A name with control characters cannot be typed, so it is confirmed as it is shown.
-  const isConfirmed = !needsName || typed === escaped(confirm);
+  // A name that is empty or has control characters cannot be typed, so it is confirmed as it is shown.
+  const name = confirm || "(empty id)";
+  const isConfirmed = !needsName || typed === escaped(name);
   return dialog(
-    { ref: element, "aria-labelledby": titleId, onClose },
+    // A change in flight cannot be cancelled, and its error needs a place.
+    { ref: element, "aria-labelledby": titleId, onClose, onCancel: (event) => isPending && event.preventDefault() },
     form(
       {
         onSubmit: (event) => {
@@ -45,12 +49,12 @@ export function Dialog({ title, submit, onSubmit, onClose, confirm, body }) {
       div(
         { class: "stack" },
         body,
-        needsName && field(["Type ", code(confirm), " to confirm"], textInput(bind("typed"))),
+        needsName && field(["Type ", code(name), " to confirm"], textInput(bind("typed"))),
         error && failure(error),
       ),
       footer(
         { class: "actions" },
-        actionButton("Cancel", onClose),
+        button({ type: "button", class: "button", disabled: isPending, onClick: onClose }, "Cancel"),
         button({ class: `button ${needsName ? "danger" : "primary"}`, disabled: !isConfirmed, "aria-busy": isPending }, submit),
       ),
     ),

@@ -11,10 +11,10 @@ const SEARCH_DELAY_MS = 200;
 /** @typedef {{ value: string, onInput: (event: { currentTarget: { value: string } }) => void }} Binding */
 
 /**
- * The text of a form's fields, and a function that binds a control to one of them.
+ * The text of a form's fields, a function that binds a control to one of them, and one that replaces them all.
  * @template {Record<string, string>} Values
  * @param {Values} initial
- * @returns {[Values, (name: keyof Values) => Binding]}
+ * @returns {[Values, (name: keyof Values) => Binding, (values: Values) => void]}
  */
 export function useFields(initial) {
   const [values, setValues] = useState(initial);
@@ -24,6 +24,7 @@ export function useFields(initial) {
       value: values[name],
       onInput: ({ currentTarget: { value } }) => setValues((earlier) => ({ ...earlier, [name]: value })),
     }),
+    setValues,
   ];
 }
 

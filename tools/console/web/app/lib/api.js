@@ -5,11 +5,16 @@
 
 const TIMEOUT_MS = 30_000;
 
-/** Dispatches `session` when the session has changed, and `change` when this page has changed the cluster. */
+/**
+ * Dispatches `session` when the session has changed, `change` when this page has changed the cluster, and `dropped` when a change
+ * was not sent.
+ */
 export const events = new EventTarget();
 
 /** @type {Session | null} */
 export let session = null;
+/** Counts sign-ins and sign-outs. */
+let sessionEpoch = 0;
 
 export class Failure extends Error {
   /**
@@ -50,20 +55,41 @@ export function get(route, query, signal) {
  */
 export async function post(route, body) {
   // A restart of the node, or a sign-in in another tab, changes the CSRF token.
+  const shown = identity();
   await refreshSession();
+  if (route !== "session" && identity() !== shown) {
+    events.dispatchEvent(new Event("dropped"));
+    throw new Failure("conflict", "The user or the cluster has changed.");
+  }
   const response = await request("POST", route, body);
-  if (route === "session") setSession(response);
+  if (route === "session") replaceSession(response);
   else events.dispatchEvent(new Event("change"));
   return response;
 }
 
+/** Whose view of which cluster the page shows. Another tab can sign in as another user, and a tunnel can lead to another cluster. */
+export function identity() {
+  return JSON.stringify([session?.clusterId, session?.user]);
+}
+
 export async function refreshSession() {
-  setSession(await get("session", {}));
+  const epoch = sessionEpoch;
+  const next = await get("session", {});
+  if (epoch === sessionEpoch) setSession(next);
 }
 
 export async function signOut() {
   await refreshSession();
-  setSession(await request("DELETE", "session", {}));
+  replaceSession(await request("DELETE", "session", {}));
+}
+
+/**
+ * Outdates the refreshes that are in flight.
+ * @param {Session} next
+ */
+function replaceSession(next) {
+  sessionEpoch++;
+  setSession(next);
 }
 
 /** @param {Session} next */
@@ -82,6 +108,7 @@ function setSession(next) {
  */
 async function request(method, url, body, signal) {
   const timeout = AbortSignal.timeout(TIMEOUT_MS);
+  const doubt = body && url !== "session" ? " The change may or may not have been made." : "";
   let response, text;
   try {
     response = await fetch(`api/${url}`, {
@@ -92,7 +119,6 @@ async function request(method, url, body, signal) {
     });
     text = await response.text();
   } catch {
-    const doubt = body && url !== "session" ? " The change may or may not have been made." : "";
     throw new Failure("unavailable", `The node that serves this console does not respond.${doubt}`);
   }
   /** @type {Partial<ErrorResponse> | undefined} */
@@ -106,6 +132,6 @@ async function request(method, url, body, signal) {
     if (parsed.error.code === "unauthenticated" && url !== "session") await refreshSession();
     throw new Failure(parsed.error.code, parsed.error.message);
   }
-  if (!response.ok || !parsed) throw new Failure("unavailable", `Unexpected response with HTTP status ${response.status}.`);
+  if (!response.ok || !parsed) throw new Failure("unavailable", `Unexpected response with HTTP status ${response.status}.${doubt}`);
   return parsed;
 }

@@ -1,7 +1,7 @@
 // Makes control, bidirectional and zero-width characters visible, so that no name or record can pose as another.
 
 /** Joiners are left alone, because emoji and several scripts need them. */
-const HIDDEN = /([\p{Cc}\p{Bidi_Control}\u00ad\u200b\u2028\u2029\u2060-\u2064\ufeff]+)/u;
+const HIDDEN = /([\p{Cc}\p{Bidi_Control}\u00ad\u115f\u1160\u180e\u200b\u2028\u2029\u2060-\u206f\u3164\ufeff\uffa0]+)/u;
 /** @type {Record<string, string>} */
 const SHORT_ESCAPES = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 

@@ -1,6 +1,7 @@
 // A topic's records: the query, which is in the address, and its results.
 
 /** @import { RecordsQuery } from "../../../types/cluster.js" */
+/** @import { Scan } from "./scan.js" */
 import { actionButton, checkbox, choice, field, numberInput, textInput, timeInput, useFields } from "../../components/fields.js";
 import { card, switcher } from "../../components/layout.js";
 import { badge } from "../../components/marks.js";
@@ -8,7 +9,7 @@ import { empty, failure, loading, notice, warnings } from "../../components/noti
 import { recordsCsv } from "../../lib/csv.js";
 import { count, dateTime, plural } from "../../lib/format.js";
 import { choiceParam, hrefWith, numberParam, param } from "../../lib/location.js";
-import { button, div, form, h, span, useState } from "../../lib/view.js";
+import { button, div, form, h, span, useLayoutEffect, useState } from "../../lib/view.js";
 import { recordTable } from "./record-table.js";
 import { useScan } from "./scan.js";
 
@@ -36,14 +37,14 @@ export function Records({ topic, partitionCount }) {
   const [repeats, setRepeats] = useState(0);
   return div(
     { class: "stack" },
-    h(QueryForm, { key, query, partitionCount, onRepeat: () => setRepeats(repeats + 1) }),
+    h(QueryForm, { query, partitionCount, onRepeat: () => setRepeats(repeats + 1) }),
     h(Results, { key: `${repeats} ${key}`, query }),
   );
 }
 
-/** @param {{ query: RecordsQuery, partitionCount: number, onRepeat: () => void }} props */
-function QueryForm({ query, partitionCount, onRepeat }) {
-  const [values, bind] = useFields({
+/** @param {RecordsQuery} query */
+function fieldsOf(query) {
+  return {
     from: String(query.from),
     partition: String(query.partition ?? ""),
     offset: query.offset ?? "",
@@ -51,8 +52,18 @@ function QueryForm({ query, partitionCount, onRepeat }) {
     key: query.key ?? "",
     header: query.header ?? "",
     text: query.text ?? "",
-  });
+  };
+}
+
+/** @param {{ query: RecordsQuery, partitionCount: number, onRepeat: () => void }} props */
+function QueryForm({ query, partitionCount, onRepeat }) {
+  const [values, bind, setValues] = useFields(fieldsOf(query));
   const [isUncommitted, setUncommitted] = useState(query.uncommitted === true);
+  // The form follows the address in place, which keeps the focus.
+  useLayoutEffect(() => {
+    setValues(fieldsOf(query));
+    setUncommitted(query.uncommitted === true);
+  }, [JSON.stringify(query)]);
   const submit = () => {
     const next = hrefWith({
       ...values,
@@ -103,6 +114,8 @@ function Results({ query }) {
     { class: "stack", "aria-busy": !scan && !error },
     error && failure(error),
     scan && warnings(scan.warnings),
+    scan && lacksLinkedRecord(query, scan) &&
+      notice("warning", `Partition ${query.partition} has no record to show at offset ${query.offset}. Retention or compaction may have deleted it.`),
     scan && scan.unstableRecords > 0 &&
       notice("info", `An open transaction holds back ${plural(scan.unstableRecords, "offset")}. Select Uncommitted to read them.`),
     (scan || !error) && card(
@@ -120,6 +133,18 @@ function Results({ query }) {
       ),
     ),
   );
+}
+
+/**
+ * Whether the address links to one record, and the scan has passed its offset without finding it.
+ * @param {RecordsQuery} query
+ * @param {Scan} scan
+ */
+function lacksLinkedRecord({ partition, offset, key, header, text }, scan) {
+  if (param("open") !== `${partition}:${offset}` || key || header || text || scan.isTrimmed) return false;
+  const [first] = scan.entries;
+  if (first) return first.type === "record" && first.offset !== offset;
+  return scan.cursor === null && scan.unstableRecords === 0 && scan.warnings.length === 0;
 }
 
 /**
