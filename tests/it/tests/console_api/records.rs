@@ -168,7 +168,7 @@ fn records_in_remote_storage_are_read_in_both_directions() {
 }
 
 /// Writes one record in a transaction, and ends it unless `commit` is `None`.
-fn transact(connection: &mut Connection, id: &str, commit: Option<bool>) {
+pub fn transact(connection: &mut Connection, id: &str, commit: Option<bool>) {
     let request = InitProducerIdRequest {
         transactional_id: Some(id.into()),
         transaction_timeout_ms: 600_000,

@@ -1,15 +1,17 @@
 //! Each user sees and changes only what the ACLs allow.
 
-use crate::api::{code, fields, table};
+use crate::api::{Api, code, fields, table};
 use crate::groups::commit;
+use crate::records::transact;
 use crate::{connect, create, produce, start};
+use it::node::Node;
 use serde_json::json;
 
-#[test]
-fn a_restricted_user_gets_partial_pages_and_nothing_from_anothers_cache() {
+/// With the super user `admin`, and `bob`.
+fn start_secured() -> (Node, Api) {
     let jaas =
         "org.apache.kafka.common.security.plain.PlainLoginModule required user_admin=\"a\" user_bob=\"b\";";
-    let (node, api) = start(&[
+    start(&[
         (
             "listener.security.protocol.map",
             "PLAINTEXT:PLAINTEXT,EXTERNAL:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
@@ -18,7 +20,12 @@ fn a_restricted_user_gets_partial_pages_and_nothing_from_anothers_cache() {
         ("listener.name.external.plain.sasl.jaas.config", jaas),
         ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
         ("super.users", "User:ANONYMOUS;User:admin"),
-    ]);
+    ])
+}
+
+#[test]
+fn a_restricted_user_gets_partial_pages_and_nothing_from_anothers_cache() {
+    let (node, api) = start_secured();
     let mut connection = connect(&node);
     for name in ["open", "listed", "secret"] {
         create(&node, name, 1);
@@ -91,4 +98,27 @@ fn a_restricted_user_gets_partial_pages_and_nothing_from_anothers_cache() {
         json!({"group": "open", "confirm": "open", "rows": [row("open", Some("1")), row("listed", None)]});
     let error = bob.post("groups/reset", half).unwrap_err();
     assert_eq!(error, "denied: Topic authorization failed. Only 1 of the 2 offsets changed.");
+}
+
+/// The page advises to abort a hanging transaction. Records with old timestamps make every open one look overdue.
+#[test]
+fn a_transaction_that_has_just_ended_or_has_a_hidden_id_is_not_hanging() {
+    let (node, api) = start_secured();
+    create(&node, "t", 1);
+    let mut connection = connect(&node);
+    transact(&mut connection, "busy", Some(true));
+    std::thread::scope(|scope| {
+        let producer = scope.spawn(|| (0..100).for_each(|_| transact(&mut connection, "busy", Some(true))));
+        while !producer.is_finished() {
+            // A new session has nothing cached.
+            assert_eq!(api.sign_in("admin", "a").get("transactions", &[]).unwrap()["hanging"], json!([]));
+        }
+    });
+
+    transact(&mut connection, "hidden", None);
+    node.tool("acls --add --allow-principal User:bob --operation Read --topic t");
+    let bob = api.sign_in("bob", "b");
+    bob.until("topic", &[("name", "t")], |_| true);
+    let transactions = bob.get("transactions", &[]).unwrap();
+    assert_eq!(fields(&transactions, "hanging open/total warnings/0/kind"), "[] 0 denied");
 }

@@ -6,6 +6,7 @@ use super::offsets::{SLICE_COUNT_MAX, by_leader};
 use super::page::{Page, int64, known};
 use super::warnings::{Warnings, checked};
 use crate::call::{Call, Failure, Kind};
+use protocol::ErrorCode;
 use protocol::client::describe_producers::{DescribeProducersRequest, ProducerState, TopicRequest};
 use protocol::client::describe_transactions::{self, DescribeTransactionsRequest};
 use protocol::client::list_transactions::ListTransactionsRequest;
@@ -14,12 +15,14 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
 use tools::admin::offsets::PartitionName;
+use tools::calendar;
+use tools::cluster::{self, At, Cluster, Partition};
 use tools::transactions::hanging::{TIMEOUT_MS_MAX, hanging, is_overdue};
-use tools::{calendar, cluster};
 
 /// The search reads the producers of every partition, so its result is kept longer than others.
 const HANGING_AGE_MAX: Duration = Duration::from_secs(10);
 const HANGING_COUNT_MAX: usize = 1_000;
+const HANGING_MISSING: &str = "Hanging transactions may be missing";
 const OPEN_STATES: [TransactionState; 4] = [
     TransactionState::Ongoing,
     TransactionState::PrepareCommit,
@@ -109,15 +112,44 @@ fn open(
     open
 }
 
+/// Records with old timestamps make any open transaction look overdue, and the page advises to abort a hanging one. So it
+/// lists only those that no coordinator knows and that are still open afterwards.
 fn find_hanging(
     context: &mut Context<'_>,
     brokers: &Brokers,
     are_coordinators_up: bool,
 ) -> Result<Hanging, Failure> {
-    const MISSING: &str = "Hanging transactions may be missing";
-    let (topics, now) = (context.topics()?, calendar::now());
-    let mut warnings = Warnings::default();
-    let leaders = by_leader(topics.partitions(), MISSING, &mut warnings);
+    let (topics, mut warnings) = (context.topics()?, Warnings::default());
+    let mut rows = overdue(brokers, topics.partitions(), &mut warnings);
+    rows.truncate(HANGING_COUNT_MAX);
+    if rows.is_empty() {
+        return Ok(Hanging { rows, warnings });
+    }
+    let unknown = if are_coordinators_up {
+        check_all_ids_visible(context.cluster()).and_then(|()| Ok(hanging(context.cluster(), rows)?))
+    } else {
+        Err(Failure::unavailable("Some transactions are overdue, but not every coordinator responds."))
+    };
+    let mut rows = warnings.ok(HANGING_MISSING, unknown).unwrap_or_default();
+    let partitions = rows.chunk_by(|a, b| a.0 == b.0).filter_map(|rows| {
+        let (topic, index) = &rows[0].0;
+        Some((topic.as_str(), topics.partition(topic, *index)?))
+    });
+    let still_open = overdue(brokers, partitions, &mut warnings);
+    rows.retain(|(name, producer)| {
+        let start = producer.current_txn_start_offset;
+        still_open.iter().any(|(other, now)| now.current_txn_start_offset == start && other == name)
+    });
+    Ok(Hanging { rows, warnings })
+}
+
+/// The open transactions without a recent write, in the order of their partitions.
+fn overdue<'a>(
+    brokers: &Brokers,
+    partitions: impl IntoIterator<Item = (&'a str, &'a Partition)>,
+    warnings: &mut Warnings,
+) -> Vec<(PartitionName, ProducerState)> {
+    let (leaders, now) = (by_leader(partitions, HANGING_MISSING, warnings), calendar::now());
     let results =
         brokers.each(&leaders, |connection, partitions| {
             let mut rows = Vec::new();
@@ -143,23 +175,32 @@ fn find_hanging(
         });
     let mut overdue = Vec::new();
     for result in results.into_values() {
-        for row in warnings.ok(MISSING, result).into_iter().flatten() {
+        for row in warnings.ok(HANGING_MISSING, result).into_iter().flatten() {
             match row {
                 Ok(row) => overdue.push(row),
                 Err(failure) if failure.kind == Kind::Denied => {
                     warnings
                         .add("Only topics that you may read are searched for hanging transactions", &failure);
                 }
-                Err(failure) => warnings.add(MISSING, &failure),
+                Err(failure) => warnings.add(HANGING_MISSING, &failure),
             }
         }
     }
     overdue.sort_by(|a, b| a.0.cmp(&b.0));
-    overdue.truncate(HANGING_COUNT_MAX);
-    let rows = if are_coordinators_up || overdue.is_empty() {
-        hanging(context.cluster(), overdue).map_err(Failure::from)
-    } else {
-        Err(Failure::unavailable("Some transactions are overdue, but not every coordinator responds."))
-    };
-    Ok(Hanging { rows: warnings.ok(MISSING, rows).unwrap_or_default(), warnings })
+    overdue
+}
+
+/// ListTransactions silently omits the ids that the user may not describe. The id `*` is allowed by a wildcard ACL.
+fn check_all_ids_visible(cluster: &mut Cluster) -> Result<(), Failure> {
+    let request = DescribeTransactionsRequest { transactional_ids: vec!["*".into()] };
+    let is_denied = cluster.ask("describeTransactions", At::Any, |connection| {
+        let rows = connection.call_highest(&request)?.transaction_states;
+        Ok(rows.iter().any(|row| row.error_code == ErrorCode::TransactionalIdAuthorizationFailed.code()))
+    })?;
+    if is_denied {
+        return Err(Failure::denied(
+            "Some transactions are overdue. Checking them needs the Describe operation on all transactional ids.",
+        ));
+    }
+    Ok(())
 }

@@ -128,4 +128,14 @@ mod tests {
         assert_eq!(shown(b"a\xc3", 2), r#""base64" "YcM=" false"#);
         assert_eq!(shown(b"", 0), r#""utf8" "" false"#);
     }
+
+    #[test]
+    fn empty_headers_count_towards_the_size() {
+        let origin = Origin { is_append_time: false, codec: Codec::None, producer_id: -1, transaction: None };
+        let headers = (0..100).map(|_| (Payload::new(b"", 0), None)).collect();
+        let record = Record { timestamp: 0, key: None, value: None, headers, header_count: 100, origin };
+        assert!(
+            Entry { partition: 0, offsets: 0..1, content: Ok(record) }.size() > 100 * size_of::<Payload>()
+        );
+    }
 }
