@@ -52,8 +52,8 @@ fn cluster_of(remote: &RemoteLogConfig) -> Option<String> {
     properties.entry("security.protocol".to_owned()).or_insert_with(|| remote.protocol.name().to_owned());
     let security = Security::from_properties(&properties).ok()?;
     let (sender, ids) = channel();
-    for server in remote.other_servers.iter().take(SERVERS_COUNT_MAX).cloned() {
-        let (sender, security) = (sender.clone(), security.clone());
+    for server in remote.other_servers.iter().take(SERVERS_COUNT_MAX) {
+        let (server, sender, security) = (server.clone(), sender.clone(), security.clone());
         // A name lookup has no timeout of its own.
         let _ = std::thread::Builder::new().spawn(move || {
             let mut connection = Connection::connect_with(&server, "corelog", TIMEOUT, &security).ok()?;

@@ -36,7 +36,7 @@ enum Remote {
     /// A broker in one of its runs, by its broker epoch.
     Broker(BrokerId, BrokerEpoch),
     /// The same for `__remote_log_metadata`, whose fetches must not wait behind those of replicas.
-    RemoteLogMetadata(BrokerId, BrokerEpoch),
+    TierMetadata(BrokerId, BrokerEpoch),
     Voter,
     ActiveController,
 }
@@ -151,7 +151,7 @@ impl Links {
     pub fn on_brokers_changed(&mut self, node: &Node, effects: &mut Effects) {
         self.close(effects, |route| match route.remote {
             Remote::Broker(id, _) => broker(node, id).is_none_or(|(remote, _)| remote != route.remote),
-            Remote::RemoteLogMetadata(id, _) => {
+            Remote::TierMetadata(id, _) => {
                 remote_log_broker(node, id).is_none_or(|(remote, _)| remote != route.remote)
             }
             Remote::Voter | Remote::ActiveController => false,
@@ -220,7 +220,7 @@ impl Links {
         let link = self.links.entry(route).or_insert_with_key(|route| {
             let kind = match route.remote {
                 Remote::Broker(..) => LinkKind::Broker,
-                Remote::RemoteLogMetadata(..) => LinkKind::RemoteLogMetadata,
+                Remote::TierMetadata(..) => LinkKind::RemoteLogMetadata,
                 Remote::Voter | Remote::ActiveController => LinkKind::Controller,
             };
             Link::new(
@@ -264,7 +264,7 @@ fn broker(node: &Node, id: BrokerId) -> Option<(Remote, Arc<Address>)> {
 
 fn remote_log_broker(node: &Node, id: BrokerId) -> Option<(Remote, Arc<Address>)> {
     let (epoch, address) = endpoint(node, id, &node.identity.config.remote_log.as_ref()?.listener)?;
-    Some((Remote::RemoteLogMetadata(id, epoch), address))
+    Some((Remote::TierMetadata(id, epoch), address))
 }
 
 fn endpoint(node: &Node, id: BrokerId, listener: &str) -> Option<(BrokerEpoch, Arc<Address>)> {

@@ -105,12 +105,8 @@ fn fetch_committed(rig: &mut Rig, offset: i64) -> String {
 
 fn of_partitions(offsets: &[i64], max_bytes: i32) -> FetchRequest<'static> {
     let mut request = FetchRequest { max_bytes, ..fetch_from(0, 146) };
-    let first = request.topics[0].partitions[0].clone();
-    let row = |(partition, offset): (i32, &i64)| FetchPartition {
-        partition,
-        fetch_offset: *offset,
-        ..first.clone()
-    };
+    let first = request.topics[0].partitions[0];
+    let row = |(partition, offset): (i32, &i64)| FetchPartition { partition, fetch_offset: *offset, ..first };
     request.topics[0].partitions = (0..).zip(offsets).map(row).collect();
     request
 }
@@ -296,7 +292,8 @@ fn log_start_and_leader_epochs_describe_the_whole_log_after_every_kind_of_start(
     produce(&mut rig, 4);
     rig.pass(6_000);
     let lose = |rig: &mut Rig, name: &str| rig.disk().remove_file(&rig.path(name)).expect("it exists");
-    let starts_after: [(&str, &dyn Fn(&mut Rig)); 5] = [
+    type End<'a> = &'a dyn Fn(&mut Rig);
+    let starts_after: [(&str, End<'_>); 5] = [
         ("a clean stop", &Rig::stop),
         ("a kill", &|_| {}),
         ("a loss of power", &|rig| rig.restart_after(Crash::Machine)),

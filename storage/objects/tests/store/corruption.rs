@@ -100,7 +100,7 @@ fn damaged_manifest_or_chunk_gives_an_error_or_the_right_records() {
         rig.copy(&segment);
         let manifest = fs::read_to_string(folder.file(".rsm-manifest")).unwrap();
         let fails = |suffix: &str, object: &[u8]| check(&rig, &folder, &segment, (suffix, object), &[0]);
-        for (at, _) in manifest.match_indices(|c: char| c == ':' || c == 'A') {
+        for (at, _) in manifest.match_indices([':', 'A']) {
             let rest = manifest[at + 1..].trim_start_matches(|c: char| c.is_ascii_digit());
             for number in ["0", "1", "-1", "2147483647", "9999999999"] {
                 fails(".rsm-manifest", format!("{}{number}{rest}", &manifest[..=at]).as_bytes());

@@ -215,7 +215,6 @@ impl Rig {
     }
 
     /// The remote store, which stays over restarts.
-    #[must_use]
     pub fn bucket(&self) -> std::sync::MutexGuard<'_, crate::store::Bucket> {
         self.stage.store.bucket()
     }
