@@ -232,6 +232,10 @@ impl FileHandle {
             return Err(io::ErrorKind::NotFound.into());
         }
         let opened = disk.open(&self.path, if self.is_new { OpenMode::Create } else { OpenMode::Write })?;
+        // The cleaner may have swapped in its segment while this thread was opening the path.
+        if self.is_gone() {
+            return self.get_if_open().ok_or_else(|| io::ErrorKind::NotFound.into());
+        }
         Ok(&**self.slot.get_or_init(|| opened))
     }
 
