@@ -10,7 +10,7 @@ import { Cluster, ROOT } from "./support/cluster.js";
 
 const LISTS = ["overview", "cores", "topics", "groups", "transactions", "access"];
 const DETAILS = [
-  "topics/orders?open=0:0&from=oldest", "topics/orders/partitions", "topics/orders/configs", "groups/billing", "groups/billing/members",
+  "topics/orders?from=oldest&partition=0&open=0:1", "topics/orders/partitions", "topics/orders/configs", "groups/billing", "groups/billing/members",
   "groups/billing/rebalances", "manual/recovery.md",
 ];
 const PLOT_MS = 35_000;
