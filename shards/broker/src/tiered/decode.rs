@@ -13,8 +13,10 @@ use storage::remote::records::SegmentRecord;
 use crate::messages::tiered::MetadataChunk;
 
 const UNPACKED_BYTES_MAX: u64 = 64 << 20;
+/// One turn applies a chunk, and a compressed batch may have a million records. The next fetch returns the batch again.
+const RECORDS_COUNT_MAX: usize = 2048;
 
-/// Reads the records from offset `from` on. The last batch may be incomplete.
+/// Reads the records from offset `from` on, at most [`RECORDS_COUNT_MAX`]. The last batch may be incomplete.
 pub fn decode(partition: PartitionIndex, from: Offset, bytes: &[u8]) -> MetadataChunk {
     let mut chunk =
         MetadataChunk { partition, records: Vec::new(), next: from, is_stuck: false, malformed_count: 0 };
@@ -24,6 +26,10 @@ pub fn decode(partition: PartitionIndex, from: Offset, bytes: &[u8]) -> Metadata
             Ok(batch) if batch.check_crc().is_ok() => {
                 if !batch.is_control() {
                     read_batch(&batch, &mut chunk);
+                }
+                if let Some((last, _)) = chunk.records.get(RECORDS_COUNT_MAX - 1) {
+                    chunk.next = last.plus(1);
+                    break;
                 }
                 chunk.next = chunk.next.max(batch.next_offset());
             }
@@ -59,9 +65,44 @@ fn read_batch(batch: &BatchView<'_>, chunk: &mut MetadataChunk) {
             Some(Ok(Some(SegmentRecord { topic, topic_id, partition, change }))) => {
                 let topic = Cow::Owned(topic.into_owned());
                 chunk.records.push((offset, SegmentRecord { topic, topic_id, partition, change }));
+                if chunk.records.len() == RECORDS_COUNT_MAX {
+                    return;
+                }
             }
             Some(Err(_)) => chunk.malformed_count += 1,
             Some(Ok(None)) | None => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::compress::{Codec, Compression};
+    use protocol::records::BatchBuilder;
+    use protocol::{Timestamp, Uuid};
+    use storage::remote::SegmentState;
+    use storage::remote::records::Change;
+
+    use super::*;
+
+    #[test]
+    fn a_large_compressed_batch_is_read_in_chunks_that_have_each_record_once() {
+        let (id, partition) = (Uuid([1; 16]), PartitionIndex(0));
+        let change = Change::Update { id, state: SegmentState::DeleteStarted, custom_metadata: Vec::new() };
+        let value =
+            SegmentRecord { topic: "t".into(), topic_id: id, partition, change }.encode(1, Timestamp(1));
+        let batch = |base, count| {
+            let mut batch = BatchBuilder::new(Offset(base)).compression(Compression::new(Codec::Zstd));
+            for _ in 0..count {
+                batch.append(Timestamp(1), None, Some(&value), []);
+            }
+            batch.finish()
+        };
+        let bytes = [batch(0, 5_000), batch(5_000, 10)].concat();
+        for (from, next) in [(0, 2_048), (2_048, 4_096), (4_096, 5_010)] {
+            let chunk = decode(partition, Offset(from), &bytes);
+            assert_eq!((chunk.next, chunk.is_stuck, chunk.malformed_count), (Offset(next), false, 0));
+            assert!(chunk.records.iter().map(|(offset, _)| offset.0).eq(from..next));
         }
     }
 }
