@@ -135,7 +135,8 @@ impl Log {
     /// Whether every offset of a range that is still in the log has a finished copy.
     pub(super) fn is_copied(&self, remote: &RemoteLog, range: Range<Offset>) -> bool {
         let from = range.start.max(self.log_start);
-        from >= range.end || self.remote_spans(remote, from).any(|span| span.end >= range.end)
+        from >= range.end
+            || (!remote.may_lack_deletions() && self.remote_spans(remote, from).any(|it| it.end >= range.end))
     }
 
     /// If `leader-epoch-checkpoint` was lost, the local batches give only the later epochs. Takes the earlier ones from the remote

@@ -32,6 +32,7 @@ pub struct RemoteLog {
     /// The highest `last` of the finished segments whose deletion has started.
     highest_deleted: Option<Offset>,
     is_loaded: bool,
+    may_lack_deletions: bool,
 }
 
 /// A segment's base offset and id: its place in the index.
@@ -55,6 +56,17 @@ impl RemoteLog {
 
     pub fn set_loaded(&mut self) {
         self.is_loaded = true;
+    }
+
+    /// Whether records that delete finished segments may still be in flight. Local retention then relies on no segment.
+    #[must_use]
+    pub fn may_lack_deletions(&self) -> bool {
+        self.may_lack_deletions
+    }
+
+    /// Tiering was disabled or enabled. The deletions of a disabled tier precede the next finished copy in the metadata topic.
+    pub fn on_tiering_switched(&mut self) {
+        self.may_lack_deletions = true;
     }
 
     /// Applies the next record. As in Kafka, one that names an unknown segment or an impossible transition is ignored.
@@ -162,6 +174,7 @@ impl RemoteLog {
         match (entry.segment.state, state) {
             (SegmentState::CopyStarted, SegmentState::CopyFinished) => {
                 self.copies_count += 1;
+                self.may_lack_deletions = false;
                 entry.copy_number = self.copies_count;
                 self.finished_bytes += size_bytes;
                 self.unfinished.remove(&position);

@@ -9,12 +9,12 @@
 //! - A copy is abandoned only if it can no longer become finished.
 
 use protocol::{LeaderEpoch, Mono, Offset, Rng, Timestamp, Uuid};
-use storage::SegmentId;
 use storage::jobs::copy::{CheckResult, SegmentCheck};
 use storage::log::ClosedSegment;
 use storage::remote::records::Change;
-use storage::remote::{RemoteSegment, SegmentState};
+use storage::remote::{RemoteLog, RemoteSegment, SegmentState};
 use storage::store::{SegmentCopy, StoreError, StoreRequest, StoreResponse, StoreResult, StoredSegment};
+use storage::{Log, SegmentId};
 
 use super::task::{Context, Outcome, Step};
 use super::topic;
@@ -81,7 +81,9 @@ impl Copier {
             (_, Outcome::Checked(Err(failure)) | Outcome::Prepared(Err(failure))) => {
                 Step::Failed(format!("cannot read the segment's files: {failure}"))
             }
-            (State::Starting(copy), Outcome::Written(Ok(()))) if self.is_still_copying(cx) => {
+            (State::Starting(copy), Outcome::Written(Ok(())))
+                if self.is_still_copying(cx) && leaves_no_gap(cx, copy.segment.base) =>
+            {
                 cx.counts().remote_copies += 1;
                 self.state = State::Uploading(copy.segment.clone());
                 Step::Store(vec![StoreRequest::Copy(*copy)])
@@ -112,10 +114,7 @@ impl Copier {
         };
         let Some(epoch) = copying_epoch(partition) else { return Step::Idle };
         let log = &partition.log;
-        let from = remote
-            .highest_copied(log.epochs())
-            .map_or(Offset::ZERO, |last| last.plus(1))
-            .max(log.log_start());
+        let from = first_uncopied(log, remote);
         let ends = log.segments().skip(1).map(|(base, ..)| base);
         let uncopied = log.segments().zip(ends).filter(|(_, end)| *end > from);
         self.lag = uncopied.map(|((_, size_bytes, _), _)| size_bytes).collect();
@@ -261,6 +260,19 @@ impl Copier {
         let leader = cx.turn.partitions.leader(cx.turn.node, cx.key);
         leader.is_ok_and(|(partition, _)| copying_epoch(partition) == Some(self.epoch))
     }
+}
+
+fn first_uncopied(log: &Log, remote: &RemoteLog) -> Offset {
+    remote.highest_copied(log.epochs()).map_or(Offset::ZERO, |last| last.plus(1)).max(log.log_start())
+}
+
+/// If tiering was disabled for a moment, earlier segments may have been deleted since the copy at `base` was planned. They would
+/// never be copied again after it.
+fn leaves_no_gap(cx: &mut Context<'_, '_>, base: Offset) -> bool {
+    let turn = &mut *cx.turn;
+    turn.partitions.tiered(turn.node, cx.key, turn.effects).is_ok_and(|(partition, remote)| {
+        base <= first_uncopied(&partition.log, remote).max(partition.log.local_start())
+    })
 }
 
 /// A repeated id would overwrite a finished copy, so it depends on this run's id as well as on the shard's generator.

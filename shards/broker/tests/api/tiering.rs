@@ -9,6 +9,7 @@ use protocol::client::incremental_alter_configs::{
 };
 use protocol::records::Batches;
 use sim::assemble::Shape;
+use sim::faults::Kind;
 use sim::rig::Rig;
 use storage::remote::records::{Change, METADATA_TOPIC, SegmentRecord};
 use storage::store::StoreError;
@@ -286,6 +287,21 @@ fn disabling_deletes_all_remote_segments_and_enabling_copies_the_local_ones_agai
     rig.pass(ROUNDS_MS);
     assert_eq!((remote(&rig), local(&rig)), (vec![2, 3], vec![4]));
     assert_eq!(offsets_from(&mut rig, 2), [2, 3, 4]);
+}
+
+#[test]
+fn enabling_while_deletion_records_are_in_flight_loses_no_local_segment_and_leaves_no_gap() {
+    let mut rig = tiered(&[("local.retention.bytes", &(3 * SEGMENT_BYTES).to_string())]);
+    // The broker writes the records, and cannot read them back.
+    rig.refuse(Kind::Read, &format!("{METADATA_TOPIC}-0"));
+    alter(&mut rig, &[("remote.storage.enable", "false"), ("remote.log.delete.on.disable", "true")]);
+    alter(&mut rig, &[("remote.storage.enable", "true"), ("local.retention.bytes", "1")]);
+    produce(&mut rig, "t", 1);
+    assert_eq!((remote(&rig), local(&rig)), (vec![0, 1, 2, 3], vec![2, 3, 4, 5]));
+    rig.heal();
+    rig.pass(2 * ROUNDS_MS);
+    assert_eq!((remote(&rig), local(&rig)), (vec![2, 3, 4], vec![5]));
+    assert_eq!(offsets_from(&mut rig, 2), [2, 3, 4, 5]);
 }
 
 #[test]

@@ -166,6 +166,9 @@ impl Partitions {
                         self.lead(now, node, key, effects);
                     }
                     if is_switched {
+                        if let Some(remote) = self.remote_logs.get_mut(&key) {
+                            remote.on_tiering_switched();
+                        }
                         // The log start offset enters its checkpoint, or rises to the local one.
                         self.settle_leader(now, node, key);
                         self.work(node, key, effects);
