@@ -94,8 +94,15 @@ fn layer(rows: &[Row], kind: &str, source: &str) -> Props {
         .filter(|row| row.kind == kind)
         .flat_map(|row| &row.synonyms)
         .filter(|(_, _, from)| from == source)
-        .map(|(name, value, _)| (name.clone(), value.clone().unwrap_or_else(|| "User:secret".to_string())))
+        .map(|(name, value, _)| {
+            (name.clone(), value.clone().unwrap_or_else(|| hidden_value(name).to_string()))
+        })
         .collect()
+}
+
+/// A valid value for a key whose value Kafka did not return.
+fn hidden_value(name: &str) -> &'static str {
+    if name.starts_with("rlmm.config.") { "1" } else { "User:secret" }
 }
 
 #[track_caller]

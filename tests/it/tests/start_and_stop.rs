@@ -202,6 +202,7 @@ fn what_is_set_without_effect_is_named_at_the_start() {
         ("num.io.threads", "9"),
         ("remote.log.storage.manager.class.path", "libs"),
         ("sasl.kerberos.kinit.cmd", "kinit"),
+        ("super.users", "User:admin"),
         ("my.key", "1"),
     ];
     let mut node = Node::format("no-effect", &settings);
@@ -210,8 +211,8 @@ fn what_is_set_without_effect_is_named_at_the_start() {
     assert!(node.stop().success());
     let log = node.log();
     for said in [
-        "msg=\"settings have no effect in Corelog\" keys=num.io.threads,sasl.kerberos.kinit.cmd",
-        "msg=\"settings have no effect: their feature is not implemented\" keys=remote.log.storage.manager.class.path",
+        "msg=\"settings have no effect in Corelog\" keys=num.io.threads,remote.log.storage.manager.class.path,sasl.kerberos.kinit.cmd",
+        "msg=\"settings have no effect: their feature is not implemented\" keys=super.users",
         "msg=\"unknown setting\" key=my.key",
     ] {
         assert!(log.contains(said), "{said}: {log}");
