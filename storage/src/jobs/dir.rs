@@ -274,6 +274,13 @@ pub fn remove_partition(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     ignore_missing(disk.remove_dir_all(dir))
 }
 
+/// Frees the space of such a directory, and keeps the file that names its topic id.
+pub fn empty_partition(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+    let entries = disk.list(dir)?;
+    let mut files = entries.iter().filter(|it| !it.is_dir && it.name != names::PARTITION_METADATA);
+    files.try_for_each(|file| ignore_missing(disk.remove_file(&dir.join(&file.name))))
+}
+
 pub(super) fn read_if_there(disk: &dyn Disk, path: &Path) -> io::Result<Option<Vec<u8>>> {
     match disk.read_all(path, TEXT_BYTES_MAX) {
         Ok(text) => Ok(Some(text)),

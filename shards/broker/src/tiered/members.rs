@@ -2,7 +2,7 @@
 //!
 //! That is its leader, once the topic can no longer be undeleted. In case the leader dies, the other live replicas follow one after
 //! the other, and where there is at most one of them, a broker without a replica does too. A broker that restarts takes up the topics
-//! whose `-delete` directories it finds.
+//! whose `-delete` directories it finds, and keeps those directories, emptied, until their remote segments are deleted.
 //!
 //! Invariant: a topic counts as deleted only on the evidence of its deletion, never because the metadata lacks it. Metadata may be
 //! behind, or restored from a backup.

@@ -325,6 +325,23 @@ fn a_deleted_topic_leaves_no_object_once_it_cannot_be_undeleted() {
 }
 
 #[test]
+fn a_restart_after_a_long_store_outage_still_deletes_the_objects_of_a_deleted_topic() {
+    let mut rig = tiered(&[]);
+    let deleted = |rig: &Rig| rig.names("").into_iter().find(|name| name.ends_with("-delete"));
+    rig.bucket().faults.outage = Some(StoreError::Unavailable);
+    delete_topic(&mut rig);
+    for _ in 0..2 {
+        rig.pass(90_000);
+        assert_eq!(rig.names(&deleted(&rig).expect("it is kept")), ["partition.metadata"]);
+        assert_eq!(remote(&rig), [0, 1, 2, 3]);
+        rig.restart();
+    }
+    rig.bucket().faults.outage = None;
+    rig.pass(90_000);
+    assert_eq!((remote(&rig), deleted(&rig)), (vec![], None));
+}
+
+#[test]
 fn a_short_undelete_window_keeps_the_objects_to_its_end() {
     let mut rig = node(&[("log.segment.delete.delay.ms", "6000")]);
     create_tiered(&mut rig, "t", &[("local.retention.bytes", "1")]);

@@ -136,11 +136,6 @@ fn rough_plan(seed: u64) -> Plan {
         pick(rng, &[("1500", "-2"), ("8000", "1"), ("8000", "2000")]);
     let tiers = Tiers { faults, local_retention_ms, local_retention_bytes };
     let mut plan = Plan::new(seed, Weather::Rough).with_tiers(tiers, rng.one_in(2));
-    // Kafka's default. Objects may remain if all replicas restart after a deleted topic's directories are gone.
-    for node in &mut plan.nodes {
-        node.props.retain(|(key, _)| *key != "log.segment.delete.delay.ms");
-        node.props.push(("log.segment.delete.delay.ms", "60000".to_owned()));
-    }
     plan.clients.retain(|work| !matches!(work, Work::Member | Work::Zombie));
     plan.clients.extend([Work::Produce(TRIMMED), Work::Produce(TRIMMED), Work::Read(KEPT)]);
     plan.clients.extend(rng.one_in(2).then_some(Work::Produce(LOOSE)));

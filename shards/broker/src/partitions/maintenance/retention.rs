@@ -9,6 +9,7 @@ use protocol::{Mono, Now};
 use storage::Disk;
 use storage::jobs::{dir, perform};
 use storage::names::DirName;
+use storage::remote::records::METADATA_TOPIC;
 use storage::work::DeleteSegments;
 
 use crate::messages::effect::Effects;
@@ -24,6 +25,8 @@ use crate::partitions::partition::Partition;
 
 /// How often it is checked whether a deleted directory may still be restored.
 const REMOVAL_RETRY_MS: i64 = 1_000;
+/// How often it is checked whether a deleted topic still has remote segments.
+const MARKER_RETRY_MS: i64 = 10_000;
 
 pub(in crate::partitions) struct Retention {
     pending: Vec<(Mono, Removal)>,
@@ -35,6 +38,10 @@ pub(in crate::partitions) enum Removal {
     Dir(PathBuf),
     /// The directory of a deleted partition, unless the partition is restored.
     Deleted(PartitionKey, PathBuf),
+    /// The records and indexes in that directory.
+    Contents(PathBuf),
+    /// What is left of it then. It stays as long as the partition has remote segments, so that a restart resumes their deletion.
+    Marker(PartitionKey, PathBuf),
     Segments(DeleteSegments),
 }
 
@@ -60,7 +67,10 @@ impl Retention {
         let remove = move |disk: &dyn Disk| {
             // What stays behind is found and removed at the next start.
             let _ = match &removal {
-                Removal::Dir(path) | Removal::Deleted(_, path) => dir::remove_partition(disk, path),
+                Removal::Dir(path) | Removal::Deleted(_, path) | Removal::Marker(_, path) => {
+                    dir::remove_partition(disk, path)
+                }
+                Removal::Contents(path) => dir::empty_partition(disk, path),
                 Removal::Segments(segments) => perform::remove_deleted(disk, segments),
             };
             JobResult::FileWork(token, Ok(()))
@@ -94,12 +104,27 @@ impl Partitions {
 
     pub(super) fn remove_due(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         for removal in self.retention.take_due(now.mono) {
-            if matches!(&removal, Removal::Deleted(key, path) if !self.let_go(node, *key, path)) {
-                self.retention.remove_later(now, node, REMOVAL_RETRY_MS, removal);
-            } else {
-                self.retention.remove(node, removal, effects);
+            match removal {
+                Removal::Deleted(key, ref path) if !self.let_go(node, key, path) => {
+                    self.retention.remove_later(now, node, REMOVAL_RETRY_MS, removal);
+                }
+                Removal::Deleted(key, path) if self.awaits_remote_deletion(node, key) => {
+                    self.retention.remove(node, Removal::Contents(path.clone()), effects);
+                    self.retention.remove_later(now, node, REMOVAL_RETRY_MS, Removal::Marker(key, path));
+                }
+                Removal::Marker(key, _) if self.awaits_remote_deletion(node, key) => {
+                    self.retention.remove_later(now, node, MARKER_RETRY_MS, removal);
+                }
+                _ => self.retention.remove(node, removal, effects),
             }
         }
+    }
+
+    /// Whether the partition's topic is deleted, and may still have remote segments.
+    fn awaits_remote_deletion(&self, node: &Node, key: PartitionKey) -> bool {
+        let Some(index) = self.remote_logs.get(&key) else { return false };
+        node.topic(key.topic).is_none()
+            && if index.is_loaded() { !index.is_empty() } else { node.topic_named(METADATA_TOPIC).is_some() }
     }
 }
 
