@@ -1,15 +1,23 @@
 # shellcheck shell=bash disable=SC2034 # tests/run reads the lists
 # The parts of tests/run: their names, their tiers and their commands. docs/testing.md says what each shows.
 
+# shellcheck source=tests/tools.sh
+. tests/tools.sh
+
 # In the order in which they start. The slowest of those that need the binary come first.
 DEFAULT="build fmt lint test sim clippy fuzz cases smoke clients exchange it cluster tools transactions programs
   secured mechanisms consoles browser answers container budgets packages"
-QUICK="fmt lint test clippy"
-CPU_BOUND="fmt lint test sim clippy fuzz"
+# The default tier has all of these in `it` and `sim`.
+QUICK_ONLY="startup seeds"
+QUICK="fmt lint test clippy $QUICK_ONLY"
+CPU_BOUND="fmt lint test sim clippy fuzz seeds"
 NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers container budgets
   packages browser"
 # These have only long parts, which run when they are named or with --full.
-LONG_ONLY="prometheus quotas suites kafka-tests appliance bench memory year"
+LONG_ONLY="prometheus quotas suites kafka-tests appliance bench memory year soak"
+KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
+# The prefixes of the simulator's variables, such as ROUGH_SEEDS.
+WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH FULL CALM TWICE SHARE TIERED"
 
 long_parts() {
   printf '%s\n' \
@@ -30,14 +38,8 @@ long_parts() {
     appliance:qemu \
     bench:{kafka,agreement} \
     memory:remote-index \
+    soak:cluster \
     year:{test,sim,it}
-}
-
-# need TOOL...: ends the part as skipped unless all are installed.
-need() {
-  local tool missing=""
-  for tool in "$@"; do command -v "$tool" > /dev/null 2>&1 || missing+=" $tool"; done
-  [ -z "$missing" ] || { echo "missing:$missing" > "$REASON_FILE"; exit 77; }
 }
 
 # Every cargo command of the default tier selects corelog too. Cargo then chooses the same features as for the whole
@@ -50,7 +52,12 @@ compat() {
   [ -n "${IS_BUILT:-}" ] || build_compat || return
   CORELOG_BIN=$PWD/target/release/corelog target/debug/compat "$@"
 }
-cargo_test() { cargo ${CARGO_RUNNER:+--config "$CARGO_RUNNER"} test -q --no-fail-fast "$@"; }
+# Fails if no test ran, as when a filter names a test that has been renamed.
+cargo_test() (
+  set -o pipefail
+  cargo ${CARGO_RUNNER:+--config "$CARGO_RUNNER"} test -q --no-fail-fast "$@" |
+    awk '{ print; fflush() } /^running [1-9]/ { ran = 1 } END { if (!ran) print "no test ran"; exit !ran }'
+)
 # crate_test CRATE [ARGUMENT...]: all tests of tests/CRATE, unless the arguments begin with --test.
 crate_test() {
   local crate=$1 path targets=()
@@ -62,10 +69,10 @@ crate_test() {
   fi
   cargo_test -p "$crate" -p corelog "${targets[@]}" "$@"
 }
-it() { CORELOG_BIN=$PWD/target/release/corelog crate_test it "$@"; }
+it() { want weed "${KERBEROS[@]}"; CORELOG_BIN=$PWD/target/release/corelog crate_test it "$@"; }
 container() {
   need runc busybox nc.openbsd ip kcat openssl python3
-  unshare --net --mount true 2> /dev/null || { echo "needs root and namespaces" > "$REASON_FILE"; exit 77; }
+  unshare --net --mount true 2> /dev/null || skip needs root and namespaces
   tests/container/run "$@"
 }
 # browser ARGUMENT...: runs Node with the packages of tests/console.
@@ -73,18 +80,28 @@ browser() {
   need node npm "${CHROMIUM:-chromium}"
   tests/console/install && CORELOG_BIN=$PWD/target/release/corelog node "$@"
 }
-lives() { cargo_test --profile lives -p sim --features bugs "$@"; }
+# set_workloads SUFFIX VALUE: sets that variable of every workload, unless the caller has.
+set_workloads() {
+  local workload
+  for workload in $WORKLOADS; do [ -v "${workload}_$1" ] || export "${workload}_$1=$2"; done
+}
+# choose_seeds DEFAULT: with SEEDS=commit every commit runs other seeds. One that fails is printed.
+choose_seeds() {
+  [ "${SEEDS:-$1}" != commit ] || set_workloads FROM $((16#$(git rev-parse --short=12 HEAD || echo 0)))
+}
+lives() { choose_seeds commit; cargo_test --profile lives -p sim --features bugs "$@"; }
 
 short_part() {
   case $1 in
     fmt) cargo fmt --all --check;;
     lint) need shellcheck python3 node npm; tests/lint;;
     clippy) cargo clippy -q --workspace --all-targets --keep-going -- -D warnings;;
-    test) cargo_test --workspace --exclude it --exclude sim -- --skip instructions;;
-    sim)
-      # SEEDS=commit: other cluster seeds with every commit. One that fails is printed.
-      if [ "${SEEDS:-fixed}" = commit ]; then export ROUGH_FROM=$((16#$(git rev-parse --short=12 HEAD || echo 0))); fi
-      crate_test sim;;
+    test) want weed; cargo_test --workspace --exclude it --exclude sim -- --skip instructions;;
+    sim) choose_seeds fixed; crate_test sim;;
+    seeds) set_workloads SEEDS 1; crate_test sim seeded_;;
+    startup)
+      cargo build -q -p corelog --bins --examples &&
+        CORELOG_BIN=$PWD/target/debug/corelog crate_test it --test start_and_stop --test metrics;;
     fuzz)
       local crate status=0
       # Nothing is linked, so the build script of libfuzzer-sys need not compile the fuzzer.
@@ -111,7 +128,7 @@ short_part() {
     clients | smoke) need python3 node npm go java javac mvn; compat "$1";;
     consoles) need go java javac mvn; compat "$1";;
     transactions | cluster | exchange) need python3 java javac mvn; compat "$1";;
-    mechanisms) need java javac mvn kcat kinit; compat "$1";;
+    mechanisms) need java javac mvn kcat "${KERBEROS[@]}"; compat "$1";;
     secured) need java javac mvn kcat; compat "$1";;
     programs | tools) need java javac mvn; compat "$1";;
   esac
@@ -143,8 +160,8 @@ long_part() {
     it:group-crash) GROUP_CRASH_SECONDS=600 it --test group_crash;;
     it:faults) CLUSTER_FULL=1 it --test cluster;;
     it:kills-*) CLUSTER_KILLS=500 CLUSTER_SEED=${2#kills-} it --test cluster kills_of_leaders;;
-    # One test is about a kernel that rejects what glommio needs.
     it:queue) QUEUE_KILLS=100 it --test cluster a_share_group;;
+    # One test is about a kernel that rejects what glommio needs.
     it:glommio) CORELOG_RUNTIME=glommio it -- --skip refuses_io_uring;;
     smoke:scram | smoke:mtls) compat smoke "$2";;
     cases:* | smoke:* | transactions:*) compat "$1" --full;;
@@ -170,7 +187,7 @@ long_part() {
     prometheus:*) need prometheus; compat dashboards;;
     packages:debian)
       need debootstrap eatmydata dpkg-shlibdeps ip systemd-analyze man groff zsh fish
-      [ "$(id -u)" = 0 ] || { echo "needs root" > "$REASON_FILE"; exit 77; }
+      [ "$(id -u)" = 0 ] || skip needs root
       build && CORELOG_BIN=$PWD/target/release/corelog tests/packages/debian;;
     packages:cargo-install) need git python3; tests/packages/cargo-install;;
     packages:targets) need rustup aarch64-linux-gnu-gcc musl-gcc; tests/packages/targets;;
@@ -179,12 +196,14 @@ long_part() {
     memory:remote-index) REMOTE_SEGMENTS=1000000 cargo_test -p storage -p corelog --test remote_memory -- --nocapture;;
     bench:kafka) compat bench;;
     bench:agreement) compat bench --full;;
+    soak:*) unshare --mount true 2> /dev/null || skip needs root to mount small disks; compat soak;;
     quotas:*) compat quotas;;
     kafka-tests:*) compat kafka-tests "@$2";;
     # A part as it will run in a year. Cargo and the compiler keep the real time, and elapsed time runs as usual.
     year:*)
       need faketime
-      unset SIM_SEEDS GROUPS_SEEDS TRANSACTIONS_SEEDS CRASHES_SEEDS DAMAGES_SEEDS ROUGH_SEEDS CALM_SEEDS TWICE_SEEDS SHARE_SEEDS TIERED_SEEDS
+      local workload
+      for workload in $WORKLOADS; do unset "${workload}_SEEDS"; done
       FAKETIME_DONT_FAKE_MONOTONIC=1 CARGO_RUNNER="target.'cfg(unix)'.runner = ['faketime', '+1 year']" short_part "$2";;
   esac
 }

@@ -30,18 +30,16 @@ impl Kdc {
                  [logging]\ndefault = FILE:{dir}/log\n"
             ),
         );
+        let path = std::env::var("PATH").unwrap_or_default() + ":/usr/sbin";
         let program = |name: &str| {
             let mut command = Command::new(name);
-            command
-                .env("PATH", "/usr/sbin:/usr/bin")
-                .env("KRB5_CONFIG", &config)
-                .env("KRB5_KDC_PROFILE", &config);
+            command.env("PATH", &path).env("KRB5_CONFIG", &config).env("KRB5_KDC_PROFILE", &config);
             command.stdin(Stdio::null()).stdout(Stdio::null());
             command
         };
         if !["krb5kdc", "kadmin.local"]
             .iter()
-            .all(|name| std::path::Path::new("/usr/sbin").join(name).exists())
+            .all(|name| std::env::split_paths(&path).any(|dir| dir.join(name).exists()))
         {
             assert!(std::env::var("CI").as_deref() != Ok("true"), "krb5-kdc or krb5-admin-server is missing");
             crate::skipped("Kerberos needs the packages krb5-kdc and krb5-admin-server");

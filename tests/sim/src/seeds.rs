@@ -1,6 +1,7 @@
 //! Many lives at the same time, each of its seed; one that fails says how to run it again.
 //!
 //! For lives called `SIM`, the environment says which: `SIM_SEED=7` that one, `SIM_SEEDS=5000` so many, `SIM_FROM=300` from there on.
+//! Tests that run seeds are named `seeded_*`: `tests/run --quick` runs one seed of each.
 
 use std::any::Any;
 use std::fmt::Debug;

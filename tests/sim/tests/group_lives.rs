@@ -7,7 +7,7 @@ use sim::seeds::{self, Outcome};
 const COUNT: u64 = 100;
 
 #[test]
-fn groups_come_to_rest_and_keep_what_is_committed() {
+fn seeded_groups_stabilize_and_keep_committed_offsets() {
     let Outcome { reports, failed } = seeds::live("GROUPS", COUNT, groups::run);
     let sum = |count: fn(&groups::Report) -> u64| reports.iter().map(count).sum::<u64>();
     let starts = sum(|report| report.starts.into());

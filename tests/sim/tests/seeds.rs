@@ -10,7 +10,7 @@ const COUNT: u64 = 200;
 const FOUND: [u64; 8] = [232, 360, 729, 1295, 1324, 1670, 1704, 4761];
 
 #[test]
-fn every_seed_keeps_every_promise() {
+fn seeded_nodes_keep_their_invariants() {
     let failed = seeds::live("SIM", COUNT, world::run).failed;
     assert!(failed.is_empty(), "seeds that fail: {failed:?}");
 }

@@ -92,7 +92,7 @@ fn sum_up(Outcome { reports, failed }: Outcome<Report>) -> Marks {
 }
 
 #[test]
-fn rough_lives_have_no_violation() {
+fn seeded_clusters_under_faults_keep_their_invariants() {
     let outcome = seeds::live("ROUGH", COUNT as u64, |seed| live(seed, Weather::Rough));
     let (count, marks) = (outcome.reports.len(), sum_up(outcome));
     for (_, what) in MARKS.iter().filter(|(within, _)| *within <= count) {
@@ -101,7 +101,7 @@ fn rough_lives_have_no_violation() {
 }
 
 #[test]
-fn partitions_with_healthy_replicas_stay_writable_beside_full_disks() {
+fn seeded_clusters_stay_writable_beside_full_disks() {
     let marks = sum_up(seeds::live("FULL", 4, |seed| {
         let mut plan = Plan::new(seed, Weather::Rough);
         (plan.faults, plan.length_ms, plan.has_lasting_full_disks) = (Vec::new(), 1_000, true);
@@ -112,7 +112,7 @@ fn partitions_with_healthy_replicas_stay_writable_beside_full_disks() {
 }
 
 #[test]
-fn calm_lives_have_no_violation() {
+fn seeded_calm_clusters_keep_their_invariants() {
     sum_up(seeds::live("CALM", 1, |seed| live(seed, Weather::Calm)));
 }
 

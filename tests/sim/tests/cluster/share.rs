@@ -179,7 +179,7 @@ const MARKS: [(usize, &str); 8] = [
 
 /// Even seeds have one node.
 #[test]
-fn share_groups_lose_and_repeat_nothing() {
+fn seeded_share_groups_lose_and_repeat_nothing() {
     let outcome = seeds::live("SHARE", 2, |seed| {
         let plan = match seed % 2 {
             0 => Plan::with_layouts(seed, Weather::Rough, &[(1, 0, 1)]),

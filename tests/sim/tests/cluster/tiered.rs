@@ -143,7 +143,7 @@ fn rough_plan(seed: u64) -> Plan {
 }
 
 #[test]
-fn tiered_lives_lose_no_record_and_leak_no_object() {
+fn seeded_tiered_topics_lose_no_record_and_leak_no_object() {
     let marks = sum_up(seeds::live("TIERED", 2, |seed| live_by(rough_plan(seed))));
     assert!(marks.contains_key("local segments are deleted"));
 }

@@ -101,7 +101,7 @@ fn crash(life: &Life, moment: &Moment, rng: &mut Rng) {
 }
 
 #[test]
-fn every_promise_holds_whichever_step_a_crash_interrupts() {
+fn seeded_crashes_at_any_step_lose_nothing_durable() {
     let outcome = seeds::live("CRASHES", COUNT, crash_often);
     let mut counts = Counts::new();
     for (&step, count) in outcome.reports.iter().flatten() {
@@ -114,7 +114,7 @@ fn every_promise_holds_whichever_step_a_crash_interrupts() {
 }
 
 #[test]
-fn a_damaged_file_costs_what_was_in_it_and_no_more() {
+fn seeded_corruption_loses_only_the_corrupt_data() {
     let outcome = seeds::live("DAMAGES", COUNT, damages::damage_often);
     let mut counts = Counts::new();
     for (&what, count) in outcome.reports.iter().flatten() {

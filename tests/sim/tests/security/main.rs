@@ -21,7 +21,7 @@ const MARKS: [&str; 9] = [
 ];
 
 #[test]
-fn nothing_is_served_unauthenticated_or_unauthorized() {
+fn seeded_requests_are_never_served_unauthenticated_or_unauthorized() {
     let outcome = sim::seeds::live("SECURITY", 6, life::run);
     assert!(outcome.failed.is_empty(), "seeds that fail: {:?}", outcome.failed);
     if outcome.reports.len() >= 6 {

@@ -14,7 +14,7 @@ const TOPIC: &str = "t";
 const PARTITIONS: usize = 4;
 
 #[test]
-fn no_life_has_a_violation() {
+fn seeded_transactions_keep_their_invariants() {
     let Outcome { reports, failed } = seeds::live("TRANSACTIONS", COUNT, life::run);
     let sum = |count: fn(&Report) -> u64| reports.iter().map(count).sum::<u64>();
     let starts = sum(|report| report.starts.into());

@@ -1,0 +1,112 @@
+# shellcheck shell=bash
+# The programs that parts of tests/run need. A missing one is fetched into the cache if it works from there without root.
+
+TOOLS=${PEER_HOME:-${XDG_CACHE_HOME:-$HOME/.cache}/corelog-peer}/tools
+[[ :$PATH: == *:$TOOLS/bin:* ]] || export PATH=$PATH:/usr/sbin:$TOOLS/bin
+
+# Prints nothing if Debian has no package of the program.
+debian_package() {
+  case $1 in
+    cc | c++ | make) echo build-essential;;
+    strip) echo binutils;;
+    java | javac) echo default-jdk-headless;;
+    mvn) echo maven;;
+    node) echo nodejs;;
+    go) echo golang-go;;
+    python3) echo python3 python3-venv python3-yaml;;
+    kinit) echo krb5-user;;
+    krb5kdc | kdb5_util) echo krb5-kdc;;
+    kadmin.local) echo krb5-admin-server;;
+    busybox) echo busybox-static;;
+    nc.openbsd) echo netcat-openbsd;;
+    ip) echo iproute2;;
+    dpkg-deb | dpkg-shlibdeps) echo dpkg-dev;;
+    qemu-system-x86_64) echo qemu-system-x86 ovmf;;
+    depmod) echo kmod;;
+    mcopy) echo mtools;;
+    mkfs.fat) echo dosfstools;;
+    sfdisk) echo fdisk;;
+    xz) echo xz-utils;;
+    systemd-analyze) echo systemd;;
+    man) echo man-db;;
+    aarch64-linux-gnu-gcc) echo gcc-aarch64-linux-gnu;;
+    musl-gcc) echo musl-tools;;
+    cargo | rustup | helm | weed | apt-get | */*) ;;
+    *) echo "$1";;
+  esac
+}
+
+# write_launcher NAME PROGRAM [LINE...]: the lines prepare the environment of that program alone.
+write_launcher() {
+  local launcher=$TOOLS/bin/$1
+  [ -x "$2" ] || return
+  { printf '%s\n' '#!/usr/bin/env bash' "${@:3}"; printf 'exec %q "$@"\n' "$2"; } > "$launcher.new" &&
+    chmod +x "$launcher.new" && mv "$launcher.new" "$launcher"
+}
+
+# fetch_debian NAME PATH_IN_PACKAGE [LINE...]: unpacks the package and the dependencies that this system lacks.
+fetch_debian() {
+  local root=$TOOLS/debian deb libraries
+  local apt=(apt-get -qq -o "Dir::State::lists=$TOOLS/apt/lists" -o "Dir::Cache=$TOOLS/apt" -o Debug::NoLocking=1)
+  mkdir -p "$TOOLS"/apt/{lists,archives}/partial "$root"
+  if [ ! -x "$root/$2" ]; then
+    "${apt[@]}" update
+    "${apt[@]}" install --download-only --reinstall --no-install-recommends "$(debian_package "$1")" || return
+    for deb in "$TOOLS"/apt/archives/*.deb; do dpkg-deb -x "$deb" "$root" && rm "$deb" || return; done
+  fi
+  libraries=$(printf '%s:' "$root"{/usr,}/lib/"$(uname -m)"-linux-gnu{,/pulseaudio})
+  write_launcher "$1" "$root/$2" "$(printf 'export LD_LIBRARY_PATH=%q' "${libraries%:}")" "${@:3}"
+}
+
+# fetch_conda NAME PACKAGE
+fetch_conda() {
+  local prefix=$TOOLS/conda/${2%%=*}
+  [ -x "$prefix/bin/$1" ] || micromamba create -y -q -p "$prefix" -c conda-forge "$2" || return
+  write_launcher "$1" "$prefix/bin/$1"
+}
+
+fetch_tool() {
+  case $1 in
+    kcat | shellcheck | kinit | prometheus) fetch_debian "$1" "usr/bin/$1";;
+    chromium) fetch_debian "$1" usr/lib/chromium/chromium;;
+    valgrind) fetch_debian "$1" usr/bin/valgrind.bin "$(printf 'export VALGRIND_LIB=%q' "$TOOLS/debian/usr/libexec/valgrind")";;
+    krb5kdc | kdb5_util | kadmin.local)
+      printf '[dbmodules]\ndb_module_dir = %s\n' "$TOOLS/debian/usr/lib/$(uname -m)-linux-gnu/krb5/plugins/kdb" > "$TOOLS/kdb.conf"
+      fetch_debian "$1" "usr/sbin/$1" "$(printf 'export KRB5_CONFIG+=:%q' "$TOOLS/kdb.conf")";;
+    weed) fetch_conda "$1" seaweedfs;;
+    helm) fetch_conda "$1" kubernetes-helm;;
+    *) return 1;;
+  esac
+}
+
+# want PROGRAM...: fetches the missing ones. Those that it cannot get are left in $missing and added to $MISSING_FILE.
+want() {
+  local tool
+  missing=""
+  for tool in "$@"; do
+    command -v "$tool" > /dev/null ||
+      { mkdir -p "$TOOLS/bin" && { flock 9 && fetch_tool "$tool"; } 9> "$TOOLS/lock" >> "$TOOLS/fetch.log" 2>&1; } ||
+      missing+=" $tool"
+  done
+  echo "$missing" >> "${MISSING_FILE:-/dev/null}"
+}
+
+skip() { echo "$*" > "$REASON_FILE"; exit 77; }
+
+# need PROGRAM...: the same, and ends the part as skipped unless all are there.
+need() {
+  want "$@"
+  [ -z "$missing" ] || skip "missing:$missing"
+}
+
+# Reads the names of missing programs, and prints how to install them.
+print_install_command() {
+  local tool package packages=() others=()
+  while read -r tool; do
+    package=$(debian_package "$tool")
+    if [ -n "$package" ]; then packages+=("$package"); else others+=("$tool"); fi
+  done < <(tr ' ' '\n' | grep . | sort -u)
+  [ ${#others[@]} = 0 ] || echo "Missing, and not in Debian (see docs/testing.md): ${others[*]}"
+  [ ${#packages[@]} = 0 ] ||
+    echo "To run the skipped tests: sudo apt-get install $(printf '%s\n' "${packages[@]}" | sort -u | paste -sd ' ')"
+}
