@@ -12,7 +12,7 @@ use it::cluster::{corelog, eventually, partitions};
 use it::folder::Folder;
 use it::node::{Node, free_ports};
 use it::process::Process;
-use it::script::{self, Runner};
+use it::script::{self, Runner, Word};
 
 #[test]
 fn format_1_opens_with_its_topics_configs_and_records() {
@@ -22,6 +22,34 @@ fn format_1_opens_with_its_topics_configs_and_records() {
 #[test]
 fn format_2_opens_with_its_groups_and_transactions() {
     single_node_opens_whole("format-2");
+}
+
+#[test]
+fn format_3_opens_with_its_acls_users_tokens_groups_and_remote_segments() {
+    let mut node = single_node_opens_whole("format-3");
+    node.start();
+    node.wait_until_it_serves();
+    let jobs = node.tool(
+        "console-share-consumer --topic jobs --group workers --max-messages 2 --timeout-ms 60000 \
+         --formatter-property print.delivery=true",
+    );
+    assert_eq!(jobs, "Delivery:2\treleased\nDelivery:1\tnew\n");
+}
+
+#[test]
+fn format_3_opens_with_remote_segments_in_the_layout_of_local_tiered_storage() {
+    single_node_opens_whole("format-3-local");
+}
+
+#[test]
+fn format_3_bench_result_can_be_compared() {
+    let folder = unpacked("format-3");
+    let dir = folder.path().display();
+    let table = corelog(&format!("bench compare {dir}/bench.json {dir}/bench.json --output {dir}/compare"));
+    let table = Vec::from_iter(table.expect("the result is accepted").split_whitespace()).join(" ");
+    for row in ["Publish p50, ms 6.37 6.37", "End-to-end p99, ms 9.97 9.97", "Acknowledged 40 40"] {
+        assert!(table.contains(row), "{row} is not in {table}");
+    }
 }
 
 #[test]
@@ -63,10 +91,10 @@ fn format_2_cluster_folder_starts_repairs_its_hole_and_restores_from_its_drain_f
     corelog(&format!("cluster restore --bootstrap-server {address} --broker 2 --file {}", file.display()))
         .expect("the drain file is accepted");
     eventually("the assignment is restored", || (preferred()? == [1, 2, 3]).then_some(()));
-    check_script("format-2-cluster", &folder, address.to_string());
+    check_script("format-2-cluster", &folder, &[("BOOT", address.to_string())]);
 }
 
-fn single_node_opens_whole(name: &str) {
+fn single_node_opens_whole(name: &str) -> Node {
     let mut node = Node::existing(unpacked(name), |folder, ports| {
         let text = std::fs::read_to_string(folder.join("original.properties")).expect("it is in the archive");
         relocated(&text, folder, &[ports])
@@ -75,9 +103,11 @@ fn single_node_opens_whole(name: &str) {
     for _ in 0..2 {
         node.start();
         node.wait_until_it_serves();
-        check_script(name, node.folder(), node.address().to_string());
+        let words = [("BOOT", node.address().to_string()), ("SECURED", node.external().to_string())];
+        check_script(name, node.folder(), &words);
         assert!(node.stop().success());
     }
+    node
 }
 
 fn data(name: &str) -> PathBuf {
@@ -108,9 +138,9 @@ fn files(dir: &Path, suffix: &str) -> Vec<PathBuf> {
     files
 }
 
-fn check_script(name: &str, folder: &Folder, bootstrap: String) {
-    let (binary, words) = (binary().display().to_string(), [("BOOT", bootstrap)]);
+fn check_script(name: &str, folder: &Folder, words: &[Word]) {
+    let binary = binary().display().to_string();
     let plain = |line: &str| Some(line.to_owned());
-    let runner = Runner { program: &["timeout", "60", &binary], folder, words: &words, plain };
+    let runner = Runner { program: &["timeout", "60", &binary], folder, words, plain };
     script::check(&data(&format!("{name}.txt")), &runner);
 }
