@@ -20,6 +20,7 @@
 //!   compat transactions histories of transactions while the node is killed; `transactions kafka` tries it on Apache Kafka
 //!   compat programs programs that people run on Kafka, some while the node is killed; `programs kafka` tries them there
 //!   compat cluster  three brokers under real clients while nodes are killed; with `--full` mixed with Apache Kafka's, and taken over from them
+//!   compat soak     25 minutes of real clients on three nodes, through every kind of fault
 //!   compat secured  a node of Apache Kafka and one of ours with TLS, SCRAM and ACLs, under Java and librdkafka
 //!   compat mechanisms  the same with OAUTHBEARER and GSSAPI
 //!   compat node     start, stop, kill of one node by its folder, for scripts
@@ -94,10 +95,11 @@ fn main() -> ExitCode {
         ["transactions", only @ ..] => transactions::run(only, is_full),
         ["programs", only @ ..] => programs::run(only, is_full),
         ["cluster", only @ ..] => cluster::run(only, is_full),
+        ["soak"] => cluster::soak::run(),
         ["node", what, folder] => return detached::command(what, folder.as_ref()),
         _ => {
             eprintln!(
-                "compat cases|answers|clients|consoles|dashboards|quotas|bench|smoke|suites|exchange|books|rounds|untouched|share-streams|tiered|tools|transactions|programs|cluster|secured|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
+                "compat cases|answers|clients|consoles|dashboards|quotas|bench|smoke|suites|exchange|books|rounds|untouched|share-streams|tiered|tools|transactions|programs|cluster|soak|secured|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
             );
             return ExitCode::from(2);
         }

@@ -223,6 +223,10 @@ impl Playing {
                     collected.lock().expect("no holder panics").push(line);
                     return Ok(rest);
                 }
+                if line == "progress" {
+                    counted.fetch_add(1, Ordering::Relaxed);
+                    return Ok(rest);
+                }
                 let is_commit = line.starts_with("ended ") && line.ends_with(" commit");
                 counted.fetch_add(u64::from(is_commit), Ordering::Relaxed);
                 Ok(rest + &line + "\n")
@@ -231,7 +235,7 @@ impl Playing {
         Ok(Playing { child, rest, commits, errors })
     }
 
-    /// How many transactions it has committed by now, if it tells a history.
+    /// Transactions committed so far by a history, or batches acknowledged by the queue.
     pub fn commits(&self) -> u64 {
         self.commits.load(Ordering::Relaxed)
     }

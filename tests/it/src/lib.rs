@@ -17,6 +17,7 @@ pub mod http;
 pub mod kdc;
 pub mod lease;
 pub mod members;
+pub mod mount;
 pub mod node;
 pub mod ports;
 pub mod probe;

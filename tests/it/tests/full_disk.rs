@@ -6,47 +6,17 @@ use client::{Connection, Error, FetchOptions, ProduceOptions};
 use it::folder::Folder;
 use it::fuse::{Failing, Fuse};
 use it::lacks;
+use it::mount::Mount;
 use it::node::{Node, free_ports};
 use it::scrape::Scrape;
 use protocol::client::describe_log_dirs::DescribeLogDirsRequest;
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
 const KAFKA_STORAGE_ERROR: i16 = 56;
-
-/// A file system in memory of so many MiB; gone when dropped.
-struct Mount {
-    at: PathBuf,
-    _folder: Folder,
-}
-
-impl Mount {
-    fn new(word: &str, mib: u32) -> Option<Mount> {
-        let folder = Folder::new(word);
-        let at = folder.join("small");
-        std::fs::create_dir(&at).expect("a writable folder");
-        let mount = Command::new("mount")
-            .args(["-t", "tmpfs", "-o", &format!("size={mib}m"), "corelog-test"])
-            .arg(&at)
-            .output();
-        match mount {
-            Ok(done) if done.status.success() => Some(Mount { at, _folder: folder }),
-            other => {
-                it::skipped(&format!("no file system can be mounted here ({other:?})"));
-                None
-            }
-        }
-    }
-}
-
-impl Drop for Mount {
-    fn drop(&mut self) {
-        let _ = Command::new("umount").arg("-l").arg(&self.at).status();
-    }
-}
 
 fn connect(node: &Node) -> Connection {
     Connection::connect(node.address(), "full", Duration::from_secs(20)).expect("it serves")

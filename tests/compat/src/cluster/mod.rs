@@ -6,6 +6,7 @@
 mod denied;
 mod evidence;
 mod security;
+pub mod soak;
 mod stage;
 
 use crate::report::Report;

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
-const SETTINGS: [(&str, &str); 12] = [
+pub const SETTINGS: [(&str, &str); 12] = [
     ("default.replication.factor", "3"),
     ("min.insync.replicas", "2"),
     ("offsets.topic.replication.factor", "3"),
@@ -218,34 +218,41 @@ impl Stage {
                 connection.filter(|_| self.cluster.quorum().voters.contains(&id))
             });
         }
-        let brokers = self.cluster.brokers();
-        for address in &brokers {
-            eventually("every broker shows all in sync under the preferred leaders", || {
-                let mut connection = self.cluster.connect(*address)?;
-                let metadata = connection.metadata(None).ok()?;
-                let rows = || metadata.topics.iter().flat_map(|topic| &topic.partitions);
-                let is_whole =
-                    metadata.brokers.len() == brokers.len() && rows().all(|row| row.isr_nodes.len() == 3);
-                if is_whole && rows().any(|row| row.leader_id != row.replica_nodes[0]) {
-                    // The next look shows what has come of it.
-                    let _ = self
-                        .cluster
-                        .tool("leader-election", "--election-type preferred --all-topic-partitions");
-                    return None;
-                }
-                is_whole.then_some(())
-            });
-        }
+        await_preferred_leaders(&self.cluster);
         self.await_commits();
         self.denied.iter().for_each(DeniedClients::await_rejections);
     }
 
-    /// More than can have been under way.
     fn await_commits(&self) {
-        let wanted: Vec<u64> = self.clients.iter().take(2).map(|client| client.commits() + 5).collect();
-        for (client, wanted) in self.clients.iter().zip(wanted) {
-            eventually("clients commit", || (client.commits() >= wanted).then_some(()));
-        }
+        await_commits(&self.clients[..self.clients.len().min(2)]);
+    }
+}
+
+/// Waits until every partition has three in-sync replicas and its preferred leader.
+pub fn await_preferred_leaders(cluster: &Cluster) {
+    let brokers = cluster.brokers();
+    for address in &brokers {
+        eventually("every broker shows all in sync under the preferred leaders", || {
+            let mut connection = cluster.connect(*address)?;
+            let metadata = connection.metadata(None).ok()?;
+            let rows = || metadata.topics.iter().flat_map(|topic| &topic.partitions);
+            let is_whole =
+                metadata.brokers.len() == brokers.len() && rows().all(|row| row.isr_nodes.len() == 3);
+            if is_whole && rows().any(|row| row.leader_id != row.replica_nodes[0]) {
+                // The next look shows what has come of it.
+                let _ = cluster.tool("leader-election", "--election-type preferred --all-topic-partitions");
+                return None;
+            }
+            is_whole.then_some(())
+        });
+    }
+}
+
+/// Waits for more commits of each client than can have been in flight.
+pub fn await_commits(clients: &[Playing]) {
+    let targets: Vec<u64> = clients.iter().map(|client| client.commits() + 5).collect();
+    for (index, (client, target)) in clients.iter().zip(targets).enumerate() {
+        eventually(&format!("client {index} commits"), || (client.commits() >= target).then_some(()));
     }
 }
 
