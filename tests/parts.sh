@@ -6,7 +6,7 @@
 
 # In the order in which they start. The slowest of those that need the binary come first.
 DEFAULT="build fmt lint test sim clippy fuzz cases smoke clients exchange it cluster tools transactions programs
-  secured mechanisms consoles browser answers container budgets packages"
+  secured mechanisms consoles browser answers container budgets packages deny"
 # The default tier has all of these in `it` and `sim`.
 QUICK_ONLY="startup seeds"
 QUICK="fmt lint test clippy $QUICK_ONLY"
@@ -95,6 +95,7 @@ short_part() {
   case $1 in
     fmt) cargo fmt --all --check;;
     lint) need shellcheck python3 node npm; tests/lint;;
+    deny) need cargo-deny; cargo-deny --workspace --locked check licenses bans sources;;
     clippy) cargo clippy -q --workspace --all-targets --keep-going -- -D warnings;;
     test) want weed; cargo_test --workspace --exclude it --exclude sim -- --skip instructions;;
     sim) choose_seeds fixed; crate_test sim;;

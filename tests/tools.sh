@@ -31,7 +31,7 @@ debian_package() {
     man) echo man-db;;
     aarch64-linux-gnu-gcc) echo gcc-aarch64-linux-gnu;;
     musl-gcc) echo musl-tools;;
-    cargo | rustup | helm | weed | apt-get | */*) ;;
+    cargo | cargo-deny | rustup | helm | weed | apt-get | */*) ;;
     *) echo "$1";;
   esac
 }
@@ -60,7 +60,7 @@ fetch_debian() {
 
 # fetch_conda NAME PACKAGE
 fetch_conda() {
-  local prefix=$TOOLS/conda/${2%%=*}
+  local prefix=$TOOLS/conda/$2
   [ -x "$prefix/bin/$1" ] || micromamba create -y -q -p "$prefix" -c conda-forge "$2" || return
   write_launcher "$1" "$prefix/bin/$1"
 }
@@ -74,6 +74,7 @@ fetch_tool() {
       printf '[dbmodules]\ndb_module_dir = %s\n' "$TOOLS/debian/usr/lib/$(uname -m)-linux-gnu/krb5/plugins/kdb" > "$TOOLS/kdb.conf"
       fetch_debian "$1" "usr/sbin/$1" "$(printf 'export KRB5_CONFIG+=:%q' "$TOOLS/kdb.conf")";;
     weed) fetch_conda "$1" seaweedfs;;
+    cargo-deny) fetch_conda "$1" "$1" || cargo install -q --locked --root "$TOOLS" "$1";;
     helm) fetch_conda "$1" kubernetes-helm;;
     *) return 1;;
   esac
