@@ -18,6 +18,7 @@ pub mod offsets;
 mod open_offsets;
 mod order;
 mod overview;
+pub mod positions;
 pub mod record;
 pub mod settings;
 pub mod share;

@@ -87,7 +87,7 @@ pub type Planned = (OffsetCommitKey<'static>, OffsetCommitValue<'static>);
 /// What one group has committed.
 #[derive(Default, Debug)]
 pub struct Offsets {
-    topics: BTreeMap<String, BTreeMap<i32, OffsetCommitValue<'static>>>,
+    pub(crate) topics: BTreeMap<String, BTreeMap<i32, OffsetCommitValue<'static>>>,
     open: OpenOffsets,
 }
 

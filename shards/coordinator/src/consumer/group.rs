@@ -35,7 +35,7 @@ pub struct Group {
     /// How many members own a partition: one, but for what a thinned out log says while it is read.
     owners: Map<(Uuid, i32), u32>,
     /// How many members and expressions want a topic.
-    topics: Counts,
+    pub(crate) topics: Counts,
     /// How many members have subscribed to an expression.
     expressions: Counts,
     /// How many members would have an assignor.

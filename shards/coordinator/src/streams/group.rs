@@ -34,7 +34,7 @@ pub struct Group {
     /// The members that may be running each task, and in which role.
     holders: BTreeMap<TaskId, Vec<(Role, Arc<str>)>>,
     /// The subtopology that reads each source or repartition topic. Kafka Streams allows only one, and Kafka keeps only one.
-    readers: BTreeMap<String, Arc<str>>,
+    pub(crate) readers: BTreeMap<String, Arc<str>>,
 
     /// The topology for the topics of `seen_topics`.
     pub(super) configured: Option<Arc<Configured>>,
