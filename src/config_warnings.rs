@@ -5,6 +5,7 @@
 //! Invariants: a warning never changes how a value is read, because Kafka must find the same directories and listeners. No
 //! warning quotes a value, which may be a secret.
 
+use crate::admin::listener::METRICS;
 use crate::settings::{OWN_KEYS, Settings};
 use metadata::config::key::{Class, Listener};
 use metadata::config::properties::Entry;
@@ -68,13 +69,19 @@ fn misread(key: &str, value: &str) -> Option<&'static str> {
     }
 }
 
-/// A console that other hosts reach without a password, or send passwords to in the clear.
+/// A console that other hosts reach without a password, or send passwords to in the clear; metrics that
+/// need a password on only one listener.
 fn exposed(settings: &Settings, key: &str) -> Option<&'static str> {
+    let admin = settings.admin.as_ref()?;
+    if let Some(metrics) = settings.metrics.as_ref().filter(|it| key == it.keys.address) {
+        return (metrics.users.is_empty() && !admin.users.is_empty())
+            .then_some("corelog.admin.users does not apply to this listener; set corelog.metrics.users");
+    }
     let console =
         settings.console.as_ref().filter(|it| key == console::config::REMOTE && it.allows_remote)?;
-    if matches!(console.mode, console::config::Mode::Open(_)) && settings.admin_users.is_empty() {
+    if matches!(console.mode, console::config::Mode::Open(_)) && admin.users.is_empty() {
         Some("everybody who reaches the admin listener can read records; set corelog.admin.users")
-    } else if console.has_sign_in() && settings.admin_tls.is_none() {
+    } else if console.has_sign_in() && admin.tls.is_none() {
         Some("passwords reach the console unencrypted, unless a proxy adds TLS; set corelog.admin.tls")
     } else {
         None
@@ -92,6 +99,8 @@ fn inactive(settings: &Settings, key: &str, value: &str) -> Option<&'static str>
         is_custom.then_some(
             "Java metrics reporters cannot be loaded and will report nothing; scrape /metrics instead",
         )
+    } else if [METRICS.tls, METRICS.users].contains(&key) && settings.metrics.is_none() {
+        Some("no effect unless corelog.metrics.listener is set")
     } else if keys::STATIC_QUOTA.get(key).is_some() && settings.config.quotas.is_none() {
         Some("no effect unless client.quota.callback.class names Strimzi's StaticQuotaCallback")
     } else if (key == policy::POLICIES || key.starts_with(policy::PREFIX)) && !names_policy {

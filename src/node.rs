@@ -55,7 +55,7 @@ fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
         cpus: settings.cpus.clone(),
         seed: rng.next_u64(),
         secret_seed: client::random_secret().map_err(|e| format!("/dev/urandom: {e}"))?,
-        admin_tls: settings.admin_tls.clone(),
+        https: settings.https_listeners(),
         resolve: tools::providers::resolve_dynamic,
         notify: Arc::new(move |core, notice| on_notice(&events, core.0, notice)),
     };

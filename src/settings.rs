@@ -4,7 +4,7 @@
 //! Errors name the file, line and column where the fault stands. What a key means is decided in `metadata::config`; but
 //! for the keys that Kafka does not know, `corelog.*`.
 
-use crate::admin::Users;
+use crate::admin::listener::{ADMIN, Listener, METRICS};
 use crate::{config_check, console};
 use ::console::config as web;
 use metadata::config::Props;
@@ -33,12 +33,12 @@ pub struct Settings {
     pub shards: Option<u16>,
     /// `corelog.cpus`.
     pub cpus: Option<Vec<usize>>,
-    /// `corelog.admin.listener`: where metrics and health are served, if anywhere.
-    pub admin: Option<String>,
-    /// `corelog.admin.tls`: the listener name whose stores the admin listener uses.
-    pub admin_tls: Option<String>,
-    /// `corelog.admin.users`; empty without authentication.
-    pub admin_users: Users,
+    /// `corelog.admin.*`; `None` if that listener is off.
+    pub admin: Option<Listener>,
+    /// The same for `corelog.metrics.*`.
+    pub metrics: Option<Listener>,
+    /// `corelog.metrics.lag.series.max`.
+    pub lag_series_max: usize,
     /// `corelog.console.*`; `None` if the web console is off, or the admin listener is.
     pub console: Option<web::Config>,
     /// Where they come from; `None` in development mode.
@@ -54,11 +54,8 @@ pub struct Settings {
 const RUNTIME: &str = "corelog.runtime";
 const SHARDS: &str = "corelog.shards";
 const CPUS: &str = "corelog.cpus";
-const ADMIN: &str = "corelog.admin.listener";
-const ADMIN_TLS: &str = "corelog.admin.tls";
-const ADMIN_USERS: &str = "corelog.admin.users";
-/// The port of the JMX exporter, where scrapers look for Kafka's metrics.
-const ADMIN_DEFAULT: &str = "localhost:9404";
+const LAG_SERIES: &str = "corelog.metrics.lag.series.max";
+const LAG_SERIES_DEFAULT: usize = 2000;
 /// Read where the node is made.
 const TELEMETRY: &str = "corelog.client.telemetry";
 /// Read where it is used.
@@ -80,7 +77,7 @@ pub struct OwnKey {
     pub doc: [&'static str; 2],
 }
 
-pub const OWN_KEYS: [OwnKey; 13] = [
+pub const OWN_KEYS: [OwnKey; 17] = [
     OwnKey {
         name: RUNTIME,
         doc: ["`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"],
@@ -88,19 +85,38 @@ pub const OWN_KEYS: [OwnKey; 13] = [
     OwnKey { name: SHARDS, doc: ["One per CPU; CPUs - 1 with four or more", "The number of shards"] },
     OwnKey { name: CPUS, doc: ["All that the process may use", "The CPUs to run on, such as `0-3,8`"] },
     OwnKey {
-        name: ADMIN,
+        name: ADMIN.address,
         doc: [
             "`localhost:9404`",
             "`HOST:PORT` for metrics, health checks and the web console; empty turns them off",
         ],
     },
     OwnKey {
-        name: ADMIN_TLS,
+        name: ADMIN.tls,
         doc: ["No TLS", "The listener name whose key store the admin listener serves HTTPS with"],
     },
     OwnKey {
-        name: ADMIN_USERS,
+        name: ADMIN.users,
         doc: ["No authentication", "`NAME:PASSWORD,...` for HTTP Basic authentication on the admin listener"],
+    },
+    OwnKey {
+        name: METRICS.address,
+        doc: ["None", "`HOST:PORT` for metrics and health checks only, without the web console"],
+    },
+    OwnKey {
+        name: METRICS.tls,
+        doc: ["No TLS", "The listener name whose key store the metrics listener serves HTTPS with"],
+    },
+    OwnKey {
+        name: METRICS.users,
+        doc: [
+            "No authentication",
+            "`NAME:PASSWORD,...` for HTTP Basic authentication on the metrics listener",
+        ],
+    },
+    OwnKey {
+        name: LAG_SERIES,
+        doc: ["`2000`", "For how many pairs of group and topic a broker reports the lag; 0 turns it off"],
     },
     OwnKey { name: web::ENABLE, doc: ["`true`", "Whether the admin listener serves the web console"] },
     OwnKey {
@@ -164,7 +180,9 @@ impl Settings {
     fn printable_key(&self, key: &str) -> String {
         let is_secret = |entry: &Entry| {
             let is_password = keys::broker_key(&entry.key).is_some_and(|known| known.is_secret());
-            is_password || entry.key == ADMIN_USERS || entry.key.ends_with(".sasl.jaas.config")
+            is_password
+                || [ADMIN.users, METRICS.users].contains(&&*entry.key)
+                || entry.key.ends_with(".sasl.jaas.config")
         };
         let position = self.entries.iter().position(|entry| entry.key == key).unwrap_or_default();
         // Every real key has a dot; base64 and the options of a JAAS entry have none.
@@ -225,16 +243,25 @@ impl Settings {
     /// The config with its JAAS file, once its SASL settings, TLS stores and remote store have proved usable. Formatting needs none.
     pub fn secured(&self) -> Result<StaticConfig, String> {
         let mut config = self.config.clone();
-        let node = &self.config.node;
-        let has_sasl =
-            node.listeners.iter().any(|it| it.protocol.has_sasl()) || node.controller_protocol().1.has_sasl();
-        // A node without SASL starts whatever the file is like, and needs it only for a listener that is added later.
-        let jaas = client::jaas_file().or_else(|cause| if has_sasl { Err(cause) } else { Ok(None) });
-        config.jaas = jaas?.map(Into::into);
-        crate::sasl::check(&config)?;
-        shards::Stores::check(&config, self.admin_tls.as_deref())?;
+        // As in Java, the file must be readable only if a listener has no JAAS entry of its own.
+        let (jaas, unreadable) =
+            client::jaas_file().map_or_else(|cause| (None, Some(cause)), |file| (file, None));
+        config.jaas = jaas.map(Into::into);
+        crate::sasl::check(&config).map_err(|cause| match unreadable {
+            Some(unreadable) => format!("{unreadable}; without it: {cause}"),
+            None => cause,
+        })?;
+        shards::Stores::check(&config, &self.https_listeners())?;
         objects::Config::read(&config)?;
         Ok(config)
+    }
+
+    pub fn https_listeners(&self) -> Vec<shards::HttpsListener> {
+        self.admin
+            .iter()
+            .chain(&self.metrics)
+            .filter_map(|it| Some((it.keys.name, it.tls.clone()?)))
+            .collect()
     }
 
     /// Whether a value takes this environment variable through a config provider.
@@ -279,25 +306,12 @@ pub fn from_props(
     own(&props, PRODUCERS, "Must be a number from 1 to 2147483647", |text| {
         text.parse::<i32>().ok().filter(|count| *count > 0)
     })?;
-    let admin = own(&props, ADMIN, "Must be HOST:PORT, or empty for none", |text| {
-        // The address is often copied from a scrape config or a browser.
-        let text = text.strip_prefix("http://").map_or(text, |url| url.split('/').next().unwrap_or(url));
-        let is_host = |host: &str| !host.is_empty() && !host.contains(['/', ' ', '"', '\'', ',']);
-        let is_address =
-            text.rsplit_once(':').is_some_and(|(host, port)| is_host(host) && port.parse::<u16>().is_ok());
-        (is_address || text.is_empty()).then(|| text.to_owned())
+    let [admin, metrics] = Listener::read_both(&props)?;
+    let lag_series_max = own(&props, LAG_SERIES, "Must be a number from 0 to 100000", |text| {
+        text.parse::<usize>().ok().filter(|count| *count <= 100_000)
     })?;
-    let admin = Some(admin.unwrap_or_else(|| ADMIN_DEFAULT.to_owned())).filter(|address| !address.is_empty());
-    let admin_tls = own(&props, ADMIN_TLS, "Must be a listener name, whose key store is used", |text| {
-        let is_name = text.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
-        let is_switch = ["true", "false"].iter().any(|word| text.eq_ignore_ascii_case(word));
-        (is_name && !is_switch).then(|| text.to_owned())
-    })?;
-    let admin_tls = admin_tls.filter(|name| admin.is_some() && !name.is_empty());
-    let admin_users = Users::parse(props.get(ADMIN_USERS).map_or("", String::as_str))
-        .map_err(|why| ConfigError::invalid_value(ADMIN_USERS, "[hidden]", why))?;
     let (config, notices) = StaticConfig::load(props)?;
-    let admin_host = admin.as_deref().and_then(|address| address.rsplit_once(':')).map(|(host, _)| host);
+    let admin_host = admin.as_ref().map(Listener::host);
     let console = web::Config::read(&config, admin_host.unwrap_or_default())?.filter(|_| admin.is_some());
     Ok(Settings {
         config,
@@ -306,8 +320,8 @@ pub fn from_props(
         shards,
         cpus,
         admin,
-        admin_tls,
-        admin_users,
+        metrics,
+        lag_series_max: lag_series_max.unwrap_or(LAG_SERIES_DEFAULT),
         console,
         file: file.map(str::to_string),
         entries: Vec::new(),
@@ -317,7 +331,7 @@ pub fn from_props(
 }
 
 /// A key of our own, which Kafka does not know and therefore lets stand in a file of its own.
-fn own<T>(
+pub fn own<T>(
     props: &Props,
     key: &str,
     reason: &str,
@@ -374,6 +388,17 @@ fn keys_of(message: &str) -> Vec<&str> {
     words.filter(|word| word.contains('.') || *word == "listeners").collect()
 }
 
+/// Fails for a path that a list setting such as `log.dirs` would not read back as one item.
+pub fn check_list_item(path: &std::path::Path) -> Result<(), String> {
+    let fault = match path.to_str() {
+        None => "is not valid UTF-8",
+        Some(text) if text.contains(',') => "has a comma",
+        Some(text) if text.ends_with(|c| c <= ' ') => "ends with white space",
+        Some(_) => return Ok(()),
+    };
+    Err(format!("{}: log.dirs cannot name a path that {fault}", path.display()))
+}
+
 /// Now, by the wall clock.
 pub fn wall_clock() -> Timestamp {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -428,11 +453,21 @@ pub mod tests {
     #[test]
     fn the_admin_listener_may_be_an_http_url_but_no_other() {
         for value in ["[::1]:9404", "http://[::1]:9404", "http://[::1]:9404/metrics"] {
-            assert_eq!(with(&format!("{ADMIN}={value}"), &[]).admin.as_deref(), Some("[::1]:9404"));
+            assert_eq!(with(&format!("{}={value}", ADMIN.address), &[]).admin.unwrap().address, "[::1]:9404");
         }
         for value in ["https://localhost:9404", "PLAINTEXT://localhost:9404", "localhost:1,localhost:2"] {
-            assert!(refused(GOOD, &[(ADMIN, value)]).contains("Must be HOST:PORT"), "{value}");
+            assert!(refused(GOOD, &[(ADMIN.address, value)]).contains("Must be HOST:PORT"), "{value}");
         }
+    }
+
+    #[test]
+    fn the_metrics_listener_cannot_share_the_port_of_the_admin_listener() {
+        for value in ["0.0.0.0:9404", "127.0.0.1:9404"] {
+            assert!(refused(GOOD, &[(METRICS.address, value)]).contains("choose another port"), "{value}");
+        }
+        assert!(
+            with("corelog.admin.listener=\ncorelog.metrics.listener=0.0.0.0:9404", &[]).metrics.is_some()
+        );
     }
 
     #[test]

@@ -54,8 +54,8 @@ pub struct Parts {
     pub seed: u64,
     /// Random and secret.
     pub secret_seed: security::secret::Secret,
-    /// `corelog.admin.tls`
-    pub admin_tls: Option<String>,
+    /// `corelog.admin.tls` and `corelog.metrics.tls`
+    pub https: Vec<crate::HttpsListener>,
     /// For config providers in dynamic configs.
     pub resolve: crate::Resolve,
     /// Who is told of logs and of the node's life.
@@ -167,7 +167,7 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
         .map_err(|cpu| AssembleError::Start(StartError::Cpu(cpu.0, usable.cpus)))?;
     let mut setup = setup(&parts, Arc::clone(&disk));
     setup.devices = devices;
-    let tls = crate::Stores::start(&parts.config, parts.admin_tls.as_deref(), parts.resolve, &parts.notify);
+    let tls = crate::Stores::start(&parts.config, &parts.https, parts.resolve, &parts.notify);
     let tls = Arc::new(tls.map_err(AssembleError::Tls)?);
     setup.tls = Arc::clone(&tls);
     let shards = layout.shards;

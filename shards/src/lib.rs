@@ -46,7 +46,7 @@ pub use broker::{metrics, report};
 pub use disk::RealDisk;
 pub use event_loop::Notify;
 pub use net::listeners::listen;
-pub use net::stores::{ListenerTls, Resolve, Stores};
+pub use net::stores::{HttpsListener, ListenerTls, Resolve, Stores};
 pub use node::{Pulse, Running, StillRunning, Stopper, run};
 pub use observer::{Observer, Seen};
 pub use quotas::{ConnectionLimits, ListenerLimits};

@@ -92,13 +92,7 @@ impl Observer {
             .collect()
     }
 
-    /// The stores of the admin listener, if it has TLS.
-    #[must_use]
-    pub fn admin_tls(&self) -> Option<Arc<crate::ListenerTls>> {
-        self.tls.admin()
-    }
-
-    /// The stores of a Kafka listener, if it has TLS.
+    /// The stores of a Kafka or HTTP listener, if it has TLS.
     #[must_use]
     pub fn listener_tls(&self, name: &str) -> Option<Arc<crate::ListenerTls>> {
         self.tls.all().into_iter().find(|tls| tls.name == name)

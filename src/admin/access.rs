@@ -1,4 +1,4 @@
-//! Which requests the admin listener serves: HTTP Basic authentication, and what needs TLS.
+//! Which requests an HTTP listener serves: HTTP Basic authentication, and what needs TLS.
 //!
 //! Each route has an [`Access`]. One that signs its users in itself gets a variant of its own.
 //!
@@ -23,7 +23,7 @@ pub enum Denial {
     WrongCredentials,
 }
 
-/// `corelog.admin.users`: each is `NAME:PASSWORD`, as in the header.
+/// `corelog.admin.users` or `corelog.metrics.users`: each is `NAME:PASSWORD`, as in the header.
 #[derive(Clone, Debug, Default)]
 pub struct Users(Vec<Secret>);
 

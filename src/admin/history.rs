@@ -46,7 +46,7 @@ impl History {
         if self.views.back().is_some_and(|last| view.at.duration_since(last.at) < SPACING) {
             return;
         }
-        (view.partitions, view.clients) = (Vec::new(), Vec::new());
+        (view.partitions, view.clients, view.lag) = Default::default();
         if self.views.len() == VIEWS_MAX {
             self.views.pop_front();
         }
@@ -166,6 +166,7 @@ mod tests {
             producers_dropped,
             groups: Vec::new(),
             offsets_count: 0,
+            lag: Arc::default(),
             clients: Vec::new(),
             image,
             process: Process::read(),

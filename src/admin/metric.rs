@@ -88,7 +88,7 @@ pub const MICROSECONDS: f64 = 0.001;
 /// The same of what cores reckon in.
 pub const CORE_TIME: f64 = TIME_NS as f64 / 1e6;
 
-const PLAIN: Parts = Parts { topics: false, partitions: false, groups: false, clients: false };
+const PLAIN: Parts = Parts { topics: false, partitions: false, groups: false, clients: false, lag: false };
 
 impl Metric {
     const fn new(bean: &'static str, attribute: &'static str, kind: Kind, fill: Fill) -> Self {
@@ -122,6 +122,12 @@ impl Metric {
     /// Is found in how groups stand.
     pub const fn of_groups(mut self) -> Self {
         self.parts.groups = true;
+        self
+    }
+
+    /// Needs the lag of groups.
+    pub const fn of_lag(mut self) -> Self {
+        self.parts.lag = true;
         self
     }
 

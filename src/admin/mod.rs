@@ -2,7 +2,7 @@
 //!
 //! `GET /metrics` for Prometheus, `/live` and `/ready` for whoever restarts nodes or sends clients to them, and Jolokia's protocol under
 //! `/jolokia/` for those who speak JMX. What it says comes from a [`view::View`] of the node; which metrics there are, and their names,
-//! stands in `table.rs` alone. `console/` serves the web console.
+//! stands in `table.rs` alone. `console/` serves the web console, on the admin listener only.
 //!
 //! It asks cores and waits for none: a node serves its clients whether this plane is there or not. A port that is in use is logged.
 //!
@@ -14,6 +14,8 @@ mod clients;
 mod console;
 mod history;
 mod jolokia;
+mod lag;
+pub mod listener;
 mod metric;
 mod names;
 mod process;
@@ -25,12 +27,12 @@ mod socket;
 mod table;
 mod view;
 
-pub use access::Users;
 pub use console::url as console_url;
 
 use crate::log;
 use crate::settings::Settings;
-use server::Plane;
+use listener::{ADMIN, Listener};
+use server::{Endpoint, Plane};
 use shards::Observer;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
@@ -67,7 +69,11 @@ impl Life {
 /// Starts the plane, if there is to be one. It ends with the process. The channel gets the console's URL once it is served.
 pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Life, Receiver<String>) {
     let (life, (url_sender, console_url)) = (Life::starting(), channel());
-    let Some(address) = &settings.admin else { return (life, console_url) };
+    // The metrics listener binds first, so that the console is never served on its address.
+    let listeners: Vec<Listener> = settings.metrics.iter().chain(&settings.admin).cloned().collect();
+    if listeners.is_empty() {
+        return (life, console_url);
+    }
     let node = &settings.config.node;
     let facts = Arc::new(Facts {
         cluster: cluster.to_owned(),
@@ -78,42 +84,65 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Life, R
         started: Instant::now(),
         started_ms: crate::settings::wall_clock().0,
     });
-    let (at, users, config, own_life) =
-        (address.clone(), settings.admin_users.clone(), settings.console.clone(), life.clone());
+    let (console, lag_series_max, own_life) =
+        (settings.console.clone(), settings.lag_series_max, life.clone());
+    let is_admin_configured = settings.config.originals().contains_key(ADMIN.address);
     let serve = move || {
-        let listener = listen(&at)?;
-        let new = |config| console::Service::new(config, observer.clone(), facts.clone(), own_life.clone());
-        let console = config.map(new).transpose()?;
-        if console.is_some() {
-            let url = console::url(listener.local_addr()?, observer.admin_tls().is_some());
-            log::info("serving the web console", &[("url", &url)]);
-            let _ = url_sender.send(url);
+        let open = |config: &Listener| -> std::io::Result<_> {
+            let (socket, tls) = (listen(config)?, observer.listener_tls(config.keys.name));
+            let new =
+                |config| console::Service::new(config, observer.clone(), facts.clone(), own_life.clone());
+            let console = console.clone().filter(|_| *config.keys == ADMIN).map(new).transpose()?;
+            if console.is_some() {
+                let url = console::url(socket.local_addr()?, tls.is_some());
+                log::info("serving the web console", &[("url", &url)]);
+                let _ = url_sender.send(url);
+            }
+            Ok((socket, Endpoint::new(config.clone(), tls, console)))
+        };
+        let mut endpoints = Vec::new();
+        for config in &listeners {
+            match open(config) {
+                Ok(endpoint) => endpoints.push(endpoint),
+                Err(error) => {
+                    // Several nodes of one host compete for the default port, which is no fault of their configs.
+                    let log =
+                        if is_admin_configured || *config.keys != ADMIN { log::error } else { log::warn };
+                    let lost = if listeners.len() == 1 { "/metrics, /live and /ready" } else { "it" };
+                    let message =
+                        format!("cannot open the {} listener; running without {lost}", config.keys.name);
+                    log(&message, &[("at", &config.address), ("why", &error)]);
+                }
+            }
         }
         drop(url_sender);
         shards::run_in_background();
-        Plane::new(observer, facts, own_life, users, console).run(listener)
+        let lag = lag::Monitor::new(
+            observer.clone(),
+            facts.node_id,
+            if facts.is_broker { lag_series_max } else { 0 },
+        );
+        Plane::new(observer, facts, own_life, lag).run(endpoints)
     };
-    // Several nodes of one host compete for the default port, which is no fault of their configs.
-    let is_configured = settings.config.originals().contains_key("corelog.admin.listener");
-    let log = if is_configured { log::error } else { log::warn };
-    let failed = move |address: &str, error: std::io::Error| {
-        let message = "cannot open the admin listener; running without /metrics, /live and /ready";
-        log(message, &[("at", &address), ("why", &error)]);
-    };
-    let at = address.clone();
-    // A name may take long to be resolved, and whoever has called hears signals.
-    let work = move || serve().unwrap_or_else(|error| failed(&at, error));
+    let failed =
+        |error: std::io::Error| log::error("cannot serve metrics and health checks", &[("why", &error)]);
+    // Resolving a name may take long, and the calling thread handles signals.
+    let work = move || serve().unwrap_or_else(failed);
     if let Err(error) = std::thread::Builder::new().name("admin".into()).spawn(work) {
-        failed(address, error);
+        failed(error);
     }
     (life, console_url)
 }
 
-fn listen(address: &str) -> std::io::Result<TcpListener> {
+fn listen(config: &Listener) -> std::io::Result<TcpListener> {
     // A name may have addresses of both kinds; where one is taken, the other would be a surprise.
-    let first = address.to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6).ok_or(ErrorKind::NotFound)?;
+    let first =
+        config.address.to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6).ok_or(ErrorKind::NotFound)?;
     let listener = TcpListener::from(shards::listen(first, BACKLOG, None)?);
-    log::info("serving metrics and health checks", &[("at", &listener.local_addr()?)]);
+    log::info(
+        "serving metrics and health checks",
+        &[("at", &listener.local_addr()?), ("listener", &config.keys.name)],
+    );
     Ok(listener)
 }
 

@@ -12,7 +12,7 @@ const INTRODUCTION: &str = "\
 
 <!-- Generated from src/admin/table.rs: UPDATE_EXPECT=1 cargo test --bin corelog admin::reference -->
 
-The admin listener (`corelog.admin.listener`) serves these metrics at `/metrics` for Prometheus, and as MBeans at `/jolokia/`.
+The admin listener and the metrics listener serve these metrics at `/metrics` for Prometheus, and as MBeans at `/jolokia/`.
 
 - Each heading is an MBean domain and type. The MBean column has the remaining keys, and the attribute after the colon. `*` stands for
   each value of a key, and becomes a Prometheus label.

@@ -1,11 +1,12 @@
 //! HTTP for the admin plane: which path is answered by what.
 
-use crate::admin::access::{Access, Denial, Users};
+use crate::admin::access::{Access, Denial};
 use crate::admin::console::Service;
 use crate::admin::history::History;
+use crate::admin::listener::Listener;
 use crate::admin::socket::Socket;
 use crate::admin::view::{Facts, Parts, Silent, State, View, all_answer};
-use crate::admin::{Life, jolokia, prometheus};
+use crate::admin::{Life, jolokia, lag, prometheus};
 use crate::log;
 use console::{Console, Peer};
 use http_body_util::{BodyExt, Full, Limited};
@@ -51,15 +52,20 @@ pub struct Plane {
     observer: Observer,
     facts: Arc<Facts>,
     life: Life,
-    tls: Option<Arc<ListenerTls>>,
-    users: Users,
-    /// `None` if the console is off.
-    console: Option<Service>,
-    failure_logged_at: Cell<Option<Instant>>,
+    lag: lag::Monitor,
     /// Held while the node is looked at, so that its cores are asked one thing at a time.
     history: Mutex<History>,
     /// Whether `/ready?replicated` has succeeded since the start.
     was_replicated: Cell<bool>,
+}
+
+/// What the connections of one listener share.
+pub struct Endpoint {
+    config: Listener,
+    tls: Option<Arc<ListenerTls>>,
+    /// `None` on the metrics listener, and if the console is off.
+    console: Option<Service>,
+    failure_logged_at: Cell<Option<Instant>>,
     /// For [`LARGE_ANSWERS_MAX`].
     room: Arc<Semaphore>,
 }
@@ -76,37 +82,59 @@ impl AsRef<[u8]> for Large {
     }
 }
 
-impl Plane {
-    pub fn new(
-        observer: Observer,
-        facts: Arc<Facts>,
-        life: Life,
-        users: Users,
-        console: Option<Service>,
-    ) -> Plane {
-        Plane {
-            tls: observer.admin_tls(),
-            users,
-            console,
-            failure_logged_at: Cell::new(None),
-            observer,
-            facts,
-            life,
-            history: Mutex::default(),
-            was_replicated: Cell::new(false),
-            room: Arc::new(Semaphore::new(LARGE_ANSWERS_MAX)),
+impl Endpoint {
+    pub fn new(config: Listener, tls: Option<Arc<ListenerTls>>, console: Option<Service>) -> Self {
+        let room = Arc::new(Semaphore::new(LARGE_ANSWERS_MAX));
+        Self { config, tls, console, failure_logged_at: Cell::new(None), room }
+    }
+
+    fn deny(&self, denial: &Denial, client: SocketAddr) -> Answer {
+        if *denial == Denial::NeedsTls {
+            return text(StatusCode::FORBIDDEN, "use HTTPS: only /live and /ready are served without TLS");
         }
+        let is_due = self.failure_logged_at.get().is_none_or(|at| at.elapsed() > FAILURE_LOG_INTERVAL);
+        if *denial == Denial::WrongCredentials && is_due {
+            self.failure_logged_at.set(Some(Instant::now()));
+            let reason = "unknown user or wrong password";
+            log::info(
+                "HTTP authentication failed",
+                &[("listener", &self.config.keys.name), ("client", &client), ("reason", &reason)],
+            );
+        }
+        let mut response =
+            text(StatusCode::UNAUTHORIZED, &format!("a user of {} is required", self.config.keys.users));
+        let challenge = HeaderValue::from_static("Basic realm=\"corelog\", charset=\"UTF-8\"");
+        response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
+        response
     }
 
-    /// Serves until the process ends. Returns only if it cannot start.
-    pub fn run(self, listener: std::net::TcpListener) -> std::io::Result<()> {
+    /// Waits until a large answer may be made.
+    async fn room(&self) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.room).acquire_owned().await.ok()
+    }
+}
+
+impl Plane {
+    pub fn new(observer: Observer, facts: Arc<Facts>, life: Life, lag: lag::Monitor) -> Plane {
+        Plane { observer, facts, life, lag, history: Mutex::default(), was_replicated: Cell::new(false) }
+    }
+
+    /// Serves until the process ends. Returns only if it cannot start, or has no listener.
+    pub fn run(self, endpoints: Vec<(std::net::TcpListener, Endpoint)>) -> std::io::Result<()> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        tokio::task::LocalSet::new().block_on(&runtime, self.accept(listener))
+        let (plane, tasks) = (Rc::new(self), tokio::task::LocalSet::new());
+        runtime.block_on(async {
+            for (listener, endpoint) in endpoints {
+                let listener = tokio::net::TcpListener::from_std(listener)?;
+                tasks.spawn_local(Rc::clone(&plane).accept(listener, Rc::new(endpoint)));
+            }
+            tasks.await;
+            Ok(())
+        })
     }
 
-    async fn accept(self, listener: std::net::TcpListener) -> std::io::Result<()> {
-        let listener = tokio::net::TcpListener::from_std(listener)?;
-        let (plane, room) = (Rc::new(self), Arc::new(Semaphore::new(CONNECTIONS_MAX)));
+    async fn accept(self: Rc<Self>, listener: tokio::net::TcpListener, endpoint: Rc<Endpoint>) {
+        let room = Arc::new(Semaphore::new(CONNECTIONS_MAX));
         let mut silent: Vec<(JoinHandle<()>, Rc<Cell<bool>>)> = Vec::new();
         loop {
             let Ok((socket, client)) = listener.accept().await else {
@@ -124,34 +152,42 @@ impl Plane {
                 }
             };
             let has_asked = Rc::new(Cell::new(false));
-            let (plane, asks) = (plane.clone(), has_asked.clone());
+            let (plane, endpoint, asks) = (self.clone(), endpoint.clone(), has_asked.clone());
             let task = tokio::task::spawn_local(async move {
-                let _ = tokio::time::timeout(PATIENCE, plane.serve(socket, client, &asks)).await;
+                let _ = tokio::time::timeout(PATIENCE, plane.serve(&endpoint, socket, client, &asks)).await;
                 drop(permit);
             });
             silent.push((task, has_asked));
         }
     }
 
-    async fn serve(&self, stream: tokio::net::TcpStream, client: SocketAddr, has_asked: &Cell<bool>) {
-        let Ok(socket) = Socket::accept(stream, self.tls.as_deref()).await else { return };
+    async fn serve(
+        &self,
+        endpoint: &Endpoint,
+        stream: tokio::net::TcpStream,
+        client: SocketAddr,
+        has_asked: &Cell<bool>,
+    ) {
+        let Ok(socket) = Socket::accept(stream, endpoint.tls.as_deref()).await else { return };
         let peer = Peer { address: client, has_tls: socket.has_tls() };
-        let lacks_tls = self.tls.is_some() && !peer.has_tls;
+        let lacks_tls = endpoint.tls.is_some() && !peer.has_tls;
         let service = service_fn(|request: Request<Incoming>| async move {
             has_asked.set(true);
             let path = request.uri().path();
-            let console = self.console.as_ref().filter(|_| Console::serves(path));
+            let console = endpoint.console.as_ref().filter(|_| Console::serves(path));
             let access =
                 if console.is_some_and(Service::has_sign_in) { Access::SignIn } else { Access::of(path) };
             let authorization = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes);
-            Ok::<_, Infallible>(match (access.check(&self.users, lacks_tls, authorization), console) {
-                (Ok(()), Some(console)) => {
-                    let user = authorization.and_then(|header| self.users.find(header));
-                    console.serve(request, peer, user).await.map(Full::new)
-                }
-                (Ok(()), None) => self.answer(request).await,
-                (Err(denial), _) => self.deny(&denial, client),
-            })
+            Ok::<_, Infallible>(
+                match (access.check(&endpoint.config.users, lacks_tls, authorization), console) {
+                    (Ok(()), Some(console)) => {
+                        let user = authorization.and_then(|header| endpoint.config.users.find(header));
+                        console.serve(request, peer, user).await.map(Full::new)
+                    }
+                    (Ok(()), None) => self.answer(endpoint, request).await,
+                    (Err(denial), _) => endpoint.deny(&denial, client),
+                },
+            )
         });
         let mut http = http1::Builder::new();
         // One request each, so that none is cut off for what came before it.
@@ -160,30 +196,11 @@ impl Plane {
         let _ = http.serve_connection(TokioIo::new(socket), service).await;
     }
 
-    fn deny(&self, denial: &Denial, client: SocketAddr) -> Answer {
-        if *denial == Denial::NeedsTls {
-            return text(StatusCode::FORBIDDEN, "use HTTPS: only /live and /ready are served without TLS");
-        }
-        let is_due = self.failure_logged_at.get().is_none_or(|at| at.elapsed() > FAILURE_LOG_INTERVAL);
-        if *denial == Denial::WrongCredentials && is_due {
-            self.failure_logged_at.set(Some(Instant::now()));
-            let reason = "unknown user or wrong password";
-            log::info(
-                "HTTP authentication failed",
-                &[("listener", &"admin"), ("client", &client), ("reason", &reason)],
-            );
-        }
-        let mut response = text(StatusCode::UNAUTHORIZED, "a user of corelog.admin.users is required");
-        let challenge = HeaderValue::from_static("Basic realm=\"corelog\", charset=\"UTF-8\"");
-        response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
-        response
-    }
-
-    async fn answer(&self, request: Request<Incoming>) -> Answer {
+    async fn answer(&self, endpoint: &Endpoint, request: Request<Incoming>) -> Answer {
         let path = request.uri().path().to_owned();
         let is_get = matches!(*request.method(), Method::GET | Method::HEAD);
         match path.trim_end_matches('/') {
-            "/metrics" if is_get => self.metrics().await,
+            "/metrics" if is_get => self.metrics(endpoint).await,
             "/live" if is_get => match all_answer(&self.observer).await {
                 Ok(()) => text(StatusCode::OK, "live"),
                 Err(silent) => not_answered(&silent),
@@ -197,10 +214,12 @@ impl Plane {
             _ => {
                 match path.strip_prefix("/jolokia").filter(|rest| rest.is_empty() || rest.starts_with('/')) {
                     // Telegraf posts to `/jolokia/read`; the path of a POST means nothing.
-                    Some(_) if *request.method() == Method::POST => self.jolokia_body(request).await,
+                    Some(_) if *request.method() == Method::POST => {
+                        self.jolokia_body(endpoint, request).await
+                    }
                     Some(rest) if is_get => {
                         let call = jolokia::of_get(rest, request.uri().query().unwrap_or_default());
-                        let room = self.room().await;
+                        let room = endpoint.room().await;
                         json(&self.jolokia(vec![call]).await[0], room)
                     }
                     _ => text(StatusCode::NOT_FOUND, "there are /metrics, /live, /ready and /jolokia/"),
@@ -230,16 +249,13 @@ impl Plane {
         text(StatusCode::OK, "ready")
     }
 
-    /// Waits until a large answer may be made.
-    async fn room(&self) -> Option<OwnedSemaphorePermit> {
-        Arc::clone(&self.room).acquire_owned().await.ok()
-    }
-
-    async fn metrics(&self) -> Answer {
-        let room = self.room().await;
+    async fn metrics(&self, endpoint: &Endpoint) -> Answer {
+        let room = endpoint.room().await;
+        let lag = self.lag(Parts::ALL).await;
         let mut history = self.history.lock().await;
         match self.look(&history, Parts::ALL).await {
             Ok(view) => {
+                let view = View { lag, ..view };
                 let said = prometheus::text(&view, &history);
                 history.keep(view);
                 respond(StatusCode::OK, prometheus::CONTENT_TYPE, said, room)
@@ -248,16 +264,21 @@ impl Plane {
         }
     }
 
+    /// Called without the lock of the history, so that a slow broker delays no probe.
+    async fn lag(&self, parts: Parts) -> Arc<lag::Lags> {
+        if parts.lag && self.life.state() == State::Ready { self.lag.read().await } else { Arc::default() }
+    }
+
     async fn look(&self, history: &History, parts: Parts) -> Result<View, Silent> {
         View::take(&self.observer, &self.facts, self.life.state(), parts, history.last()).await
     }
 
-    async fn jolokia_body(&self, request: Request<Incoming>) -> Answer {
+    async fn jolokia_body(&self, endpoint: &Endpoint, request: Request<Incoming>) -> Answer {
         let query = request.uri().query().unwrap_or_default().to_owned();
         let Ok(body) = Limited::new(request.into_body(), BODY_SIZE_MAX).collect().await else {
             return text(StatusCode::PAYLOAD_TOO_LARGE, "a body of at most a mebibyte");
         };
-        let room = self.room().await;
+        let room = endpoint.room().await;
         match jolokia::of_body(&body.to_bytes(), &query) {
             Ok((asks, true)) => json(&Value::Array(self.jolokia(asks).await), room),
             Ok((asks, false)) => json(&self.jolokia(asks).await[0], room),
@@ -270,8 +291,9 @@ impl Plane {
         // Rates are those of topics too.
         let first = Parts { topics: true, ..Parts::default() };
         let parts = asks.iter().flatten().fold(first, |parts, call| parts.and(call.ask.parts()));
+        let lag = self.lag(parts).await;
         let mut history = self.history.lock().await;
-        let view = self.look(&history, parts).await;
+        let view = self.look(&history, parts).await.map(|view| View { lag, ..view });
         let (mut answers, mut size) = (Vec::new(), 0);
         for ask in asks {
             let refuse = |ask, class, why| jolokia::refused(ask, &(500, class, why));

@@ -536,6 +536,14 @@ pub static TABLE: &[Metric] = table! {
     attribute("kafka.server:type=group-coordinator-metrics,state=*", "share-group-count", |v, out| states(v, out, "share", &["Empty", "Stable", "Dead"])).of_groups();
     /// Streams groups that this broker coordinates, by state.
     attribute("kafka.server:type=group-coordinator-metrics,state=*", "streams-group-count", |v, out| states(v, out, "streams", &["Empty", "NotReady", "Assigning", "Reconciling", "Stable", "Dead"])).of_groups();
+    /// Offsets by which a group that this broker coordinates is behind in a topic, summed over the partitions.
+    attribute("corelog.group:type=Lag,group=*,topic=*", "lag", |v, out| v.lag.each(out, |it| it.lag)).named(&["corelog_group_lag"]).of_lag();
+    /// Partitions of the topic in which the group has no offset.
+    attribute("corelog.group:type=Lag,group=*,topic=*", "uncommitted-partitions", |v, out| v.lag.each(out, |it| Some(it.uncommitted))).named(&["corelog_group_uncommitted_partitions"]).of_lag();
+    /// Partitions that the group's lag leaves out because their leader did not report its offsets.
+    attribute("corelog.group:type=Lag,group=*,topic=*", "unavailable-partitions", |v, out| v.lag.each(out, |it| Some(it.unavailable))).named(&["corelog_group_unavailable_partitions"]).of_lag();
+    /// Pairs of group and topic whose lag is not reported because of a limit, and share groups that could not be read.
+    attribute("corelog.group:type=Lag", "omitted-series", |v, out| one(out, v.lag.omitted)).named(&["corelog_group_omitted_series"]).of_lag();
     // The process, under the names that exporters for the JVM give it. There is no JVM: its heap is the memory that nothing else holds, and
     // there is no collector that could take time.
     /// CPU time of the process: seconds for Prometheus, nanoseconds for Jolokia.

@@ -3,6 +3,7 @@
 //! Cores are asked one question at a time each, so that a look costs none of them more than a slice in a turn. What one core says is a little
 //! older than what another says; no number of it was ever wrong.
 
+use crate::admin::lag::Lags;
 use crate::admin::process::Process;
 use crate::log;
 use crate::settings::wall_clock;
@@ -59,10 +60,11 @@ pub struct Parts {
     pub partitions: bool,
     pub groups: bool,
     pub clients: bool,
+    pub lag: bool,
 }
 
 impl Parts {
-    pub const ALL: Parts = Parts { topics: true, partitions: true, groups: true, clients: true };
+    pub const ALL: Parts = Parts { topics: true, partitions: true, groups: true, clients: true, lag: true };
 
     pub fn and(self, other: Parts) -> Parts {
         Parts {
@@ -70,6 +72,7 @@ impl Parts {
             partitions: self.partitions || other.partitions,
             groups: self.groups || other.groups,
             clients: self.clients || other.clients,
+            lag: self.lag || other.lag,
         }
     }
 }
@@ -113,6 +116,8 @@ pub struct View {
     pub groups: Vec<GroupCount>,
     /// That groups have committed.
     pub offsets_count: u64,
+    /// Added by the caller, since it also comes from other brokers.
+    pub lag: Arc<Lags>,
     /// What clients have told of themselves.
     pub clients: Vec<ClientReport>,
     pub image: Arc<Image>,
@@ -197,6 +202,7 @@ impl View {
             producers_dropped: before.map_or(0, |view| view.producers_dropped),
             groups: Vec::new(),
             offsets_count: 0,
+            lag: Arc::default(),
             clients: Vec::new(),
             image,
             process,
@@ -246,6 +252,7 @@ impl View {
     fn add(&mut self, report: Report) -> Option<Question> {
         match report {
             Report::Alive | Report::Core(_) | Report::GroupEvents(_) => None,
+            Report::Positions { .. } | Report::Brokers(_) => None,
             Report::Topics { rows, next } => {
                 for (name, counts) in rows {
                     self.all_topics.add(&counts);

@@ -98,6 +98,8 @@ fn prepare(shape: &Shape) -> Result<Vec<PathBuf>, String> {
         }
         return Ok(found);
     }
+    settings::check_list_item(&dir.join(""))
+        .map_err(|why| format!("{why}; nothing was touched. Pass another --dir"))?;
     let count = shape.count.unwrap_or(3);
     if std::fs::read_dir(&dir).is_ok_and(|mut entries| entries.next().is_some()) {
         return Err(format!(
@@ -188,8 +190,10 @@ impl Node {
             settings.config.node.advertised_broker.first().ok_or("a node has no listener for clients")?;
         let address = format!("{}:{}", listener.host.as_deref().unwrap_or("127.0.0.1"), listener.port);
         let admin = settings.admin.as_ref().filter(|_| settings.console.is_some());
-        let admin = admin.and_then(|address| address.to_socket_addrs().ok()?.min_by_key(SocketAddr::is_ipv6));
-        let console_url = admin.map(|address| admin::console_url(address, settings.admin_tls.is_some()));
+        let console_url = admin.and_then(|listener| {
+            let address = listener.address.to_socket_addrs().ok()?.min_by_key(SocketAddr::is_ipv6)?;
+            Some(admin::console_url(address, listener.tls.is_some()))
+        });
         let spawn = || {
             let log = std::fs::File::options().create(true).append(true).open(folder.join(LOG))?;
             let mut command = Command::new(std::env::current_exe()?);
@@ -253,4 +257,18 @@ fn welcome(nodes: &[Node], client_file: Option<&Path>) -> String {
          {corelog} metadata-quorum --bootstrap-server {near} describe --status\n\n\
          Ctrl-C stops it.\n"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_dir_with_a_comma_is_rejected_before_anything_is_created() {
+        let top = std::env::temp_dir().join(format!("corelog-comma-{}", std::process::id()));
+        let dir = format!("{0}/a,{0}/b", top.display());
+        let shape = Shape { count: Some(1), dir, port: None, is_secure: false, overrides: Vec::new() };
+        assert!(prepare(&shape).unwrap_err().contains("has a comma"));
+        assert!(!top.exists());
+    }
 }

@@ -139,6 +139,7 @@ fn config(dirs: &[PathBuf], found: &[LogDir], node_id: i32) -> Result<StaticConf
     if log_dirs.is_empty() {
         log_dirs.push(metadata.display().to_string());
     }
+    log_dirs.iter().try_for_each(|dir| settings::check_list_item(Path::new(dir)))?;
     let props: Props = [
         ("node.id", node_id.to_string()),
         ("process.roles", "broker,controller".to_owned()),

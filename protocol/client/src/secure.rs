@@ -33,6 +33,12 @@ pub(crate) struct Authenticator {
 }
 
 impl Security {
+    /// From stores and credentials that are loaded already, such as a broker's own.
+    #[must_use]
+    pub fn new(tls: Option<Arc<tls::Context>>, login: Option<(Method, Mechanisms)>) -> Self {
+        Self { tls, login }
+    }
+
     /// Loads the stores and the JAAS file that the properties need. The error names the key and the cause.
     pub fn from_properties(props: &BTreeMap<String, String>) -> Result<Self, String> {
         let get = |key: &str| props.get(key).map(String::as_str);

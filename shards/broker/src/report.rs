@@ -6,8 +6,11 @@
 use std::path::Path;
 use std::sync::Arc;
 
+pub use coordinator::positions;
 use metadata::image::Image;
 use protocol::{ApiKey, BrokerId, LeaderEpoch, Mono, Offset, Timestamp};
+use security::sasl::client::Method;
+use security::sasl::external::Mechanisms;
 
 use crate::api::requests::Requests;
 use crate::coordinators::Coordinators;
@@ -43,7 +46,14 @@ pub enum Question {
     Clients(Option<ConnId>),
     /// The recent log events of this group.
     GroupEvents(Arc<str>),
+    /// The committed offsets and subscriptions of groups.
+    Positions(PositionsFrom),
+    /// How this broker reaches the others.
+    Brokers,
 }
+
+/// The partition of `__consumer_offsets` at which a slice starts, and the place in it.
+pub type PositionsFrom = Option<(PartitionKey, positions::Cursor)>;
 
 /// Behind which group the next are counted: the partition of `__consumer_offsets`, and its name.
 pub type GroupsFrom = Option<(PartitionKey, Option<Arc<str>>)>;
@@ -64,6 +74,19 @@ pub enum Report {
     Clients { rows: Vec<ClientReport>, next: Option<ConnId> },
     /// To `GroupEvents`, from the oldest on.
     GroupEvents(Vec<GroupEvent>),
+    /// To `Positions`; without `next` there are no more.
+    Positions { slice: positions::Positions, next: PositionsFrom },
+    /// To `Brokers`.
+    Brokers(Box<BrokersReport>),
+}
+
+/// What a connection to another broker needs, apart from TLS.
+pub struct BrokersReport {
+    pub image: Arc<Image>,
+    /// `inter.broker.listener.name`
+    pub listener: String,
+    /// `None` without SASL.
+    pub login: Option<(Method, Mechanisms)>,
 }
 
 /// A core's counts, and how it stands.
@@ -217,6 +240,7 @@ pub struct PartitionReport {
     pub log_start: Offset,
     /// Exclusive.
     pub log_end: Offset,
+    pub high_watermark: Offset,
     /// How far the last stable offset is behind the high watermark.
     pub stable_lag: i64,
     /// When the producer of its oldest open transaction last wrote.
@@ -368,6 +392,15 @@ impl Report {
             Question::Groups(from) => coordinators.count_groups(from),
             Question::Clients(behind) => requests.clients(*behind),
             Question::GroupEvents(group) => Self::GroupEvents(node.group_events.of(group)),
+            Question::Positions(from) => coordinators.report_positions(from),
+            Question::Brokers => {
+                let method = node.authentication.config.inter_broker.clone();
+                Self::Brokers(Box::new(BrokersReport {
+                    image: Arc::clone(&node.image),
+                    listener: node.layers.node.inter_broker_listener.clone(),
+                    login: method.map(|method| (method, node.identity.config.mechanisms.clone())),
+                }))
+            }
         }
     }
 

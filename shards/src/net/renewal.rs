@@ -26,7 +26,9 @@ use metadata::config::sasl::SaslConfig;
 use metadata::config::static_config::StaticConfig;
 use tls::{Context, Settings};
 
-use super::stores::{ADMIN, ListenerTls, Published, REMOTE_LOG_CLIENT, Resolve, SecuredListener, lock};
+use super::stores::{
+    HttpsListener, ListenerTls, Published, REMOTE_LOG_CLIENT, Resolve, SecuredListener, lock,
+};
 use crate::event_loop::Notify;
 
 /// How often the files are checked, and a config provider or a listener that has failed is retried.
@@ -74,7 +76,8 @@ enum Role {
     Listener,
     /// The node only connects to this listener of other nodes.
     Link,
-    Admin,
+    /// An HTTPS listener, with its name.
+    Https(&'static str),
 }
 
 /// What a context is loaded from: the settings, and each file's identity, size and times, through symbolic links.
@@ -104,7 +107,7 @@ impl Renewal {
     /// Loads the stores of `server.properties`.
     pub(super) fn load(
         file: &StaticConfig,
-        admin: Option<&str>,
+        https: &[HttpsListener],
         resolve: Resolve,
         notify: Notify,
         published: Arc<Published>,
@@ -140,8 +143,8 @@ impl Renewal {
             let (listener, client) = (REMOTE_LOG_CLIENT.to_owned(), Some(config.client.clone()));
             this.track(Usage { listener, has_sasl: false, role: Role::Link, client })?;
         }
-        if let Some(name) = admin {
-            this.track(Usage::new(name, SecurityProtocol::Ssl, Role::Admin))?;
+        for (name, stores) in https {
+            this.track(Usage::new(stores, SecurityProtocol::Ssl, Role::Https(name)))?;
         }
         this.publish();
         Ok(this)
@@ -416,7 +419,7 @@ impl Usage {
     }
 
     fn name(&self) -> &str {
-        if self.role == Role::Admin { ADMIN } else { &self.listener }
+        if let Role::Https(name) = self.role { name } else { &self.listener }
     }
 
     fn settings(&self, props: &Props) -> Result<Settings, String> {
@@ -426,7 +429,7 @@ impl Usage {
         }
         let settings = Settings::of_listener(&get, &self.listener, self.has_sasl)?;
         // Health probes have no certificate.
-        Ok(if self.role == Role::Admin { settings.without_client_auth() } else { settings })
+        Ok(if matches!(self.role, Role::Https(_)) { settings.without_client_auth() } else { settings })
     }
 
     fn load(&self, settings: &Settings) -> Result<Context, String> {

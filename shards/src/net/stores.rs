@@ -27,10 +27,12 @@ use crate::event_loop::Notify;
 /// A listener logs so many failed handshakes in `LOG_WINDOW`; the next message has the number of those left out.
 const LOGGED_COUNT_MAX: u64 = 10;
 const LOG_WINDOW: Duration = Duration::from_secs(10);
-/// The admin listener in logs and metrics. The names of Kafka's listeners are in upper case.
-pub(super) const ADMIN: &str = "admin";
-/// Likewise the client of `__remote_log_metadata`, if it has its own stores.
+/// The client of `__remote_log_metadata` in logs and metrics, if it has its own stores.
 pub(super) const REMOTE_LOG_CLIENT: &str = "remote-log-metadata";
+
+/// An HTTPS listener: its name in logs and metrics, in lower case unlike those of Kafka's listeners, and the
+/// listener name whose stores it uses.
+pub type HttpsListener = (&'static str, String);
 
 /// Replaces the variables of config providers. It may block on files and on the network.
 pub type Resolve = fn(&mut Props) -> Result<(), ConfigError>;
@@ -94,20 +96,20 @@ struct LogWindow {
 
 impl Stores {
     /// Fails, with the listener, the key and the cause, if a store of this config cannot be used.
-    pub fn check(config: &StaticConfig, admin: Option<&str>) -> Result<(), String> {
-        Renewal::load(config, admin, |_| Ok(()), Arc::new(|_, _| {}), Arc::default()).map(drop)
+    pub fn check(config: &StaticConfig, https: &[HttpsListener]) -> Result<(), String> {
+        Renewal::load(config, https, |_| Ok(()), Arc::new(|_, _| {}), Arc::default()).map(drop)
     }
 
-    /// Loads the stores, and starts the thread that renews them. The admin listener uses those of the listener name `admin`.
+    /// Loads the stores, and starts the thread that renews them.
     pub fn start(
         config: &StaticConfig,
-        admin: Option<&str>,
+        https: &[HttpsListener],
         resolve: Resolve,
         notify: &Notify,
     ) -> Result<Self, String> {
         let mut stores = Self::default();
         let renewal =
-            Renewal::load(config, admin, resolve, Arc::clone(notify), Arc::clone(&stores.published))?;
+            Renewal::load(config, https, resolve, Arc::clone(notify), Arc::clone(&stores.published))?;
         let node = &config.node;
         stores.inter_broker = stores.find(&node.inter_broker_listener).filter(|_| node.is_broker);
         stores.controller = stores.find(&node.controller_protocol().0.to_uppercase());
@@ -122,11 +124,6 @@ impl Stores {
 
     pub fn all(&self) -> Vec<Arc<ListenerTls>> {
         lock(&self.published.tls).clone()
-    }
-
-    /// `None` if the admin listener has no TLS.
-    pub fn admin(&self) -> Option<Arc<ListenerTls>> {
-        self.find(ADMIN)
     }
 
     /// `None` if such a link has no TLS.

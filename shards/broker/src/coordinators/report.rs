@@ -1,12 +1,14 @@
-//! Counts of groups and coordinators, for the metrics.
+//! Counts of groups and coordinators, and the offsets of groups, for the metrics.
 
 use std::ops::Bound;
+
+use coordinator::positions::{Cursor, Positions};
 
 use super::any::AnyCoordinator;
 use super::kind::CoordinatorKind;
 use super::{Coordinators, State};
 use crate::messages::ids::PartitionKey;
-use crate::report::{GroupCount, GroupsFrom, Report};
+use crate::report::{GroupCount, GroupsFrom, PositionsFrom, Report};
 
 impl Coordinators {
     /// The share coordinators that are loading, and those that are active.
@@ -21,6 +23,26 @@ impl Coordinators {
             }
         }
         counts
+    }
+
+    /// One slice of the committed offsets and subscriptions of the groups that are served here.
+    #[must_use]
+    pub fn report_positions(&self, from: &PositionsFrom) -> Report {
+        let is_pending = |key: &PartitionKey| from.as_ref().is_none_or(|(first, _)| key >= first);
+        let mut keys: Vec<PartitionKey> = self.hosts.keys().copied().filter(is_pending).collect();
+        keys.sort_unstable();
+        let (mut slice, mut budget, start) =
+            (Positions::default(), coordinator::GROUPS_SLICE, Cursor::default());
+        for key in keys {
+            let State::Serving(served) = &self.hosts[&key].state else { continue };
+            let AnyCoordinator::Groups(groups) = served.coordinator() else { continue };
+            let cursor =
+                from.as_ref().filter(|(first, _)| *first == key).map_or(&start, |(_, cursor)| cursor);
+            if let Some(next) = groups.positions(cursor, &mut budget, &mut slice) {
+                return Report::Positions { slice, next: Some((key, next)) };
+            }
+        }
+        Report::Positions { slice, next: None }
     }
 
     /// Counts the groups behind one, as far as a slice goes.

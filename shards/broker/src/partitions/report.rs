@@ -54,6 +54,7 @@ fn of(partition: &Partition) -> PartitionReport {
         dir: partition.dir,
         log_start: log.log_start(),
         log_end: log.end(),
+        high_watermark: log.high_watermark(),
         stable_lag: log.high_watermark().0 - log.last_stable_offset().0,
         oldest_transaction: Some(log.producers().oldest_txn_last_timestamp()).filter(|at| at.0 > 0),
         size_bytes: log.size_bytes(),

@@ -630,7 +630,9 @@ impl Machine for Quorum {
         match question {
             Question::Alive => Some(Report::Alive),
             Question::Core => Some(Report::Core(self.report())),
-            Question::Topics(_) | Question::Partitions(_) => None,
+            Question::Topics(_) | Question::Partitions(_) | Question::Positions(_) | Question::Brokers => {
+                None
+            }
             Question::Groups(_) | Question::Clients(_) | Question::GroupEvents(_) => None,
         }
     }

@@ -1,4 +1,4 @@
-//! TLS and authentication on the admin listener.
+//! TLS and authentication on the admin listener and the metrics listener.
 
 use std::net::SocketAddr;
 
@@ -74,4 +74,28 @@ fn tls_without_a_key_store_stops_the_start() {
     node.start();
     assert_eq!(node.wait().code(), Some(1));
     assert!(node.log().contains("TLS of listener admin: neither ssl.keystore.location"), "{}", node.log());
+}
+
+#[test]
+fn the_metrics_listener_has_its_own_tls_and_users_and_no_console() {
+    let [admin, metrics] = free_ports::<2>().map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
+    let (store, ca) = (data("server.pem"), data("ca.crt"));
+    let settings = [
+        ("listener.name.web.ssl.keystore.location", store.as_str()),
+        ("corelog.admin.listener", &admin.to_string()),
+        ("corelog.metrics.listener", &metrics.to_string()),
+        ("corelog.metrics.tls", "web"),
+        ("corelog.metrics.users", "prometheus:scrape-secret"),
+    ];
+    let node = started(crate::node("PLAINTEXT", &settings));
+    eventually("it is ready", || it::http::ask(metrics, "GET", "/ready", "").ok().filter(|it| it.0 == 200));
+    let user = Some("prometheus:scrape-secret");
+    let status = |url: String, user| https(&ca, &url, user, None).unwrap().0;
+    for (path, expected) in [("/metrics", 200), ("/jolokia/version", 200), ("/console/", 404)] {
+        assert_eq!(status(format!("https://{metrics}{path}"), user), expected, "{path}");
+        assert_eq!(status(format!("https://{metrics}{path}"), None), 401, "{path}");
+        assert_eq!(status(format!("http://{metrics}{path}"), user), 403, "{path}");
+        assert_eq!(status(format!("http://{admin}{path}"), None), 200, "{path}");
+    }
+    assert!(!node.tool("configs --describe --all --entity-type brokers --entity-name 1").contains("-secret"));
 }

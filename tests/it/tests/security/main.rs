@@ -4,6 +4,7 @@ mod admin;
 mod cluster;
 mod console;
 mod dynamic;
+mod lag;
 mod local;
 mod mechanisms;
 mod moves;

@@ -1,0 +1,98 @@
+//! The settings of the two HTTP listeners. Neither inherits one from the other.
+
+use crate::admin::access::Users;
+use crate::settings::own;
+use metadata::config::Props;
+use metadata::config::error::ConfigError;
+
+/// The keys of a listener.
+#[derive(Debug, PartialEq)]
+pub struct Keys {
+    /// The listener in logs and metrics.
+    pub name: &'static str,
+    pub address: &'static str,
+    pub tls: &'static str,
+    pub users: &'static str,
+    address_default: &'static str,
+}
+
+/// Serves metrics, health checks and the web console.
+pub const ADMIN: Keys = Keys {
+    name: "admin",
+    address: "corelog.admin.listener",
+    tls: "corelog.admin.tls",
+    users: "corelog.admin.users",
+    // The port of the JMX exporter, where scrapers look for Kafka's metrics.
+    address_default: "localhost:9404",
+};
+/// Serves metrics and health checks only.
+pub const METRICS: Keys = Keys {
+    name: "metrics",
+    address: "corelog.metrics.listener",
+    tls: "corelog.metrics.tls",
+    users: "corelog.metrics.users",
+    address_default: "",
+};
+
+#[derive(Clone, Debug)]
+pub struct Listener {
+    pub keys: &'static Keys,
+    /// `HOST:PORT`
+    pub address: String,
+    /// The listener name whose stores it uses.
+    pub tls: Option<String>,
+    /// Empty without authentication.
+    pub users: Users,
+}
+
+impl Listener {
+    /// The admin listener and the metrics listener; `None` for one that is off.
+    pub fn read_both(props: &Props) -> Result<[Option<Self>; 2], ConfigError> {
+        let both = [Self::read(props, &ADMIN)?, Self::read(props, &METRICS)?];
+        // The admin listener would get the port, and serve the console where only metrics are expected.
+        if let [Some(admin), Some(metrics)] = &both
+            && admin.overlaps(metrics)
+        {
+            let why = format!(
+                "{} is {}; choose another port, or set that key to an empty value",
+                ADMIN.address, admin.address
+            );
+            return Err(ConfigError::invalid_value(METRICS.address, &metrics.address, &why));
+        }
+        Ok(both)
+    }
+
+    pub fn host(&self) -> &str {
+        split(&self.address).map_or("", |(host, _)| host)
+    }
+
+    fn read(props: &Props, keys: &'static Keys) -> Result<Option<Self>, ConfigError> {
+        let address = own(props, keys.address, "Must be HOST:PORT, or empty for none", |text| {
+            // The address is often copied from a scrape config or a browser.
+            let text = text.strip_prefix("http://").map_or(text, |url| url.split('/').next().unwrap_or(url));
+            (split(text).is_some() || text.is_empty()).then(|| text.to_owned())
+        })?;
+        let address = address.unwrap_or_else(|| keys.address_default.to_owned());
+        let tls = own(props, keys.tls, "Must be a listener name, whose key store is used", |text| {
+            let is_name = text.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
+            let is_switch = ["true", "false"].iter().any(|word| text.eq_ignore_ascii_case(word));
+            (is_name && !is_switch).then(|| text.to_owned())
+        })?;
+        let tls = tls.filter(|name| !name.is_empty());
+        let users = Users::parse(props.get(keys.users).map_or("", String::as_str))
+            .map_err(|why| ConfigError::invalid_value(keys.users, "[hidden]", why))?;
+        Ok((!address.is_empty()).then_some(Self { keys, address, tls, users }))
+    }
+
+    fn overlaps(&self, other: &Self) -> bool {
+        let [port, other_port] = [self, other].map(|it| split(&it.address).map_or(0, |(_, port)| port));
+        let hosts = [self, other].map(|it| if it.host() == "localhost" { "127.0.0.1" } else { it.host() });
+        let has_wildcard = hosts.iter().any(|host| ["0.0.0.0", "[::]"].contains(host));
+        port != 0 && port == other_port && (has_wildcard || hosts[0] == hosts[1])
+    }
+}
+
+fn split(address: &str) -> Option<(&str, u16)> {
+    let (host, port) = address.rsplit_once(':')?;
+    (!host.is_empty() && !host.contains(['/', ' ', '"', '\'', ','])).then_some((host, port.parse().ok()?))
+}
