@@ -1,13 +1,14 @@
 //! The settings that a container has when neither a file nor a variable gives them.
 //!
-//! Invariant: a key that is set keeps its value; `listeners` and the protocol map may gain the controller listener.
+//! Invariant: a key that is set keeps its items; `listeners` and the protocol map may gain the controller listener.
 
 use super::Draft;
 use crate::log::Level;
 use crate::meta_properties;
 use std::path::Path;
 
-const VOTERS: &str = "controller.quorum.voters";
+pub const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
+pub const VOTERS: &str = "controller.quorum.voters";
 const PROTOCOL_MAP: &str = "listener.security.protocol.map";
 const SINGLE_BROKER_KEYS: [&str; 5] = [
     "offsets.topic.replication.factor",
@@ -23,12 +24,17 @@ const APACHE_DATA_DIRS: [&str; 2] = ["/tmp/kraft-combined-logs", "/tmp/kafka-log
 /// A pod without a CPU limit sees all CPUs of a host that it shares.
 const POD_SHARDS_MAX: usize = 4;
 
-pub fn apply(draft: &mut Draft) -> Result<(), String> {
+pub fn apply(draft: &mut Draft) {
+    // Kafka 3 accepted a trailing comma, and Testcontainers for .NET writes one.
+    for key in ["listeners", "advertised.listeners", PROTOCOL_MAP] {
+        if draft.get(key).is_some_and(|value| value.ends_with(',')) {
+            draft.props.insert(key.to_owned(), draft.list(key).join(","));
+        }
+    }
     let roles = draft.list("process.roles");
     let has_role = |role: &str| roles.is_empty() || roles.iter().any(|it| it == role);
     // An empty value counts: after a failed substitution, a member of a cluster must not elect itself as the only voter.
-    let has_quorum =
-        [VOTERS, "controller.quorum.bootstrap.servers"].iter().any(|key| draft.props.contains_key(*key));
+    let has_quorum = [VOTERS, BOOTSTRAP_SERVERS].iter().any(|key| draft.props.contains_key(*key));
     if draft.get("listeners").is_none() && draft.get("advertised.listeners").is_some() {
         let on_all_addresses = |listener: &String| match parts(listener) {
             Some((name, _, port)) => format!("{name}://0.0.0.0:{port}"),
@@ -39,7 +45,6 @@ pub fn apply(draft: &mut Draft) -> Result<(), String> {
     }
     let is_alone = !has_quorum && has_role("broker") && has_role("controller");
     if is_alone {
-        check_zookeeper(draft)?;
         make_single_node(draft);
     }
     // Bitnami's image starts from Kafka's sample file, whatever the size of the cluster.
@@ -62,23 +67,6 @@ pub fn apply(draft: &mut Draft) -> Result<(), String> {
         draft.note(Level::Info, "the pod has no CPU limit; limiting the number of shards", &fields);
         draft.set_default("corelog.shards", shards);
     }
-    Ok(())
-}
-
-/// The only broker of a ZooKeeper setup can be a KRaft node instead. Several would become as many clusters.
-fn check_zookeeper(draft: &mut Draft) -> Result<(), String> {
-    if draft.get("zookeeper.connect").is_none() {
-        return Ok(());
-    }
-    let keys = ["broker.id", "offsets.topic.replication.factor", "default.replication.factor"];
-    if let Some(key) = keys.iter().find(|key| draft.get(key).is_some_and(|value| value != "1")) {
-        return Err(format!(
-            "zookeeper.connect is set and {key} is not 1, as in a cluster of several brokers. Kafka 4 has no ZooKeeper: set \
-             KAFKA_PROCESS_ROLES and KAFKA_CONTROLLER_QUORUM_VOTERS, or remove zookeeper.connect to run a single node"
-        ));
-    }
-    draft.note(Level::Warn, "ZooKeeper is not used; running as a cluster of one KRaft node", &[]);
-    Ok(())
 }
 
 fn make_single_node(draft: &mut Draft) {

@@ -8,11 +8,13 @@
 //! - no note or error quotes a password.
 
 mod defaults;
+mod files;
 mod secrets;
 mod storage;
 #[cfg(test)]
 mod tests;
 mod variables;
+mod zookeeper;
 
 use crate::cli::{self, Command, StartOptions};
 use crate::log::{self, Level};
@@ -88,6 +90,11 @@ pub fn parse(mut words: cli::Args) -> Result<Command, String> {
 
 /// Prepares the node and runs it with `start`. Returns the exit code.
 pub fn run(mut args: Args, start: fn(Result<Settings, String>, &StartOptions) -> u8) -> u8 {
+    if !args.uses_own_file()
+        && let Err(why) = files::maybe_exec_with_java_options()
+    {
+        return start(Err(why), &args.options);
+    }
     if let Some(path) = &args.save {
         let saved = save(Draft::of_process(), &args, path);
         return saved
@@ -171,14 +178,16 @@ impl Draft {
         self.props = properties::into_props(entries.clone());
 
         self.format = storage::Format::take(self);
-        let secrets = secrets::Variables::take(self)?;
+        files::expand(self)?;
+        let secrets = secrets::Variables::take(self);
         variables::apply(self)?;
         let overrides = &args.options.overrides;
         for (key, value) in overrides {
             self.origins.remove(key);
             self.props.insert(key.clone(), value.clone());
         }
-        defaults::apply(self)?;
+        zookeeper::maybe_convert(self)?;
+        defaults::apply(self);
         secrets.apply(self)?;
 
         let mut settings = settings::from_props(self.props.clone(), &[], Some(&source)).map_err(|error| {

@@ -4,10 +4,10 @@
 //! Invariants: there is no default user or password. Errors name variables and files, never their contents.
 
 use super::Draft;
+use super::files::read;
 use crate::log::Level;
 use security::sasl::Mechanism;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
 const SECRETS_DIR: &str = "/etc/kafka/secrets";
 /// Variables that name a file in [`SECRETS_DIR`], and the key that gets its path or, for a password, its contents.
@@ -18,7 +18,6 @@ const SECRET_FILES: [(&str, &str); 5] = [
     ("KAFKA_SSL_KEYSTORE_CREDENTIALS", "ssl.keystore.password"),
     ("KAFKA_SSL_TRUSTSTORE_CREDENTIALS", "ssl.truststore.password"),
 ];
-/// Each can also be given as `NAME_FILE`.
 const USER_VARIABLES: [&str; 6] = [
     "KAFKA_CLIENT_USERS",
     "KAFKA_CLIENT_PASSWORDS",
@@ -40,26 +39,13 @@ pub struct Variables {
 type User = (String, String);
 
 impl Variables {
-    pub fn take(draft: &mut Draft) -> Result<Variables, String> {
+    pub fn take(draft: &mut Draft) -> Variables {
         let mut values = BTreeMap::new();
-        for name in USER_VARIABLES.into_iter().chain([CERTIFICATE_PASSWORD]) {
-            let of_file = format!("{name}_FILE");
-            let contents = draft.take(&of_file).map(|file| read(&of_file, Path::new(&file))).transpose()?;
-            if contents.as_ref().is_some_and(String::is_empty)
-                && name.ends_with("_PASSWORD")
-                && name != CERTIFICATE_PASSWORD
-            {
-                return Err(format!("{of_file} names an empty file"));
-            }
-            values.extend(contents.or(draft.take(name)).map(|value| (name.to_owned(), value)));
-        }
-        let is_own = |name: &&String| {
-            name.starts_with("KAFKA_TLS_") || SECRET_FILES.iter().any(|(own, _)| own == name)
-        };
+        let is_own = |name: &&String| name.starts_with("KAFKA_TLS_") || is_variable(name);
         for name in draft.variables.keys().filter(is_own).cloned().collect::<Vec<_>>() {
             values.extend(draft.take(&name).map(|value| (name, value)));
         }
-        Ok(Variables { values, used: BTreeSet::new() })
+        Variables { values, used: BTreeSet::new() }
     }
 
     pub fn apply(mut self, draft: &mut Draft) -> Result<(), String> {
@@ -71,15 +57,17 @@ impl Variables {
             }
         }
         let has_users = USER_VARIABLES.iter().any(|name| self.values.contains_key(*name));
-        let options = draft.variables.get("KAFKA_OPTS");
-        let has_jaas_file = options.is_some_and(|it| it.contains("java.security.auth.login.config"));
         for (listener, _) in protocols.iter().filter(|(_, protocol)| protocol.starts_with("SASL")) {
             if draft.is_bitnami || has_users {
                 draft.set_default(MECHANISMS, "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512");
             }
             if has_users {
-                self.add_users(draft, listener, has_jaas_file)?;
+                self.add_users(draft, listener)?;
             }
+        }
+        // The brokers may have SASL although the controller listener has none.
+        if has_users && draft.get(MECHANISMS).is_some_and(|all| all.contains("SCRAM-")) {
+            self.add_scram_users(draft, Vec::new(), Vec::new())?;
         }
         for name in self.values.keys().filter(|name| !self.used.contains(*name)) {
             let hint = "no listener with TLS or SASL needs it, or a config key takes its place";
@@ -160,7 +148,8 @@ impl Variables {
     }
 
     /// Writes the JAAS entries of one listener, and lists its SCRAM users for the format.
-    fn add_users(&mut self, draft: &mut Draft, listener: &str, has_jaas_file: bool) -> Result<(), String> {
+    fn add_users(&mut self, draft: &mut Draft, listener: &str) -> Result<(), String> {
+        let has_jaas_file = has_jaas_section(draft, listener);
         let prefix = format!("listener.name.{}", listener.to_lowercase());
         let is_listener = |name: &str| name.eq_ignore_ascii_case(listener);
         let is_controller = draft.list("controller.listener.names").iter().any(|name| is_listener(name));
@@ -213,14 +202,21 @@ impl Variables {
                 draft.set_default(&format!("{prefix}.{}.sasl.jaas.config", name.to_lowercase()), entry);
             }
         }
+        let mechanisms = enabled(draft);
+        self.add_scram_users(draft, mechanisms, users)
+    }
+
+    fn add_scram_users(
+        &mut self,
+        draft: &mut Draft,
+        mut mechanisms: Vec<String>,
+        mut users: Vec<User>,
+    ) -> Result<(), String> {
         // Only controllers write credentials, so a dedicated one also writes those for the brokers' listeners.
-        let is_dedicated = draft.get("process.roles") == Some("controller");
-        let brokers = is_dedicated.then(|| self.node_user("KAFKA_INTER_BROKER", "user")).flatten();
-        let mut mechanisms = enabled(draft);
-        let mut users = users;
-        if is_dedicated {
+        if draft.get("process.roles") == Some("controller") {
             mechanisms.extend(draft.list(MECHANISMS));
-            users.extend(clients.into_iter().chain(brokers));
+            users.extend(self.clients()?);
+            users.extend(self.node_user("KAFKA_INTER_BROKER", "user"));
         }
         for mechanism in mechanisms.iter().filter(|name| name.starts_with("SCRAM-")) {
             for (name, password) in &users {
@@ -254,16 +250,38 @@ impl Variables {
     }
 }
 
+/// Whether this module reads the variable.
+pub fn is_variable(name: &str) -> bool {
+    USER_VARIABLES.contains(&name)
+        || [CERTIFICATE_PASSWORD, "KAFKA_TLS_TYPE", "KAFKA_TLS_TRUSTSTORE_FILE"].contains(&name)
+        || (name.starts_with("KAFKA_TLS_") && name.ends_with("_CLIENT_AUTH"))
+        || SECRET_FILES.iter().any(|(own, _)| *own == name)
+}
+
+pub fn is_node_password(name: &str) -> bool {
+    USER_VARIABLES.contains(&name) && name.ends_with("_PASSWORD")
+}
+
+/// Whether the JAAS file of `KAFKA_OPTS` configures the listener. One that exists and cannot be read counts,
+/// so that the start reports it.
+fn has_jaas_section(draft: &Draft, listener: &str) -> bool {
+    let properties =
+        security::jaas::system_properties(draft.variables.get("KAFKA_OPTS").map_or("", String::as_str));
+    let Some(location) = properties.get("java.security.auth.login.config") else { return false };
+    let path = draft.dir.join(location.trim_start_matches('=').trim_start_matches("file:"));
+    let sections = ["KafkaServer".to_owned(), format!("{}.KafkaServer", listener.to_lowercase())];
+    match std::fs::read(path) {
+        Ok(bytes) => String::from_utf8_lossy(&bytes)
+            .split(|c: char| !c.is_alphanumeric() && !"._-".contains(c))
+            .any(|word| sections.iter().any(|section| section == word)),
+        Err(error) => error.kind() != std::io::ErrorKind::NotFound,
+    }
+}
+
 /// One option of a JAAS entry, with the space before it.
 fn option(key: &str, value: &str) -> String {
     let quoted = |text: &str| {
         text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n").replace('\r', "\\r")
     };
     format!(" \"{}\"=\"{}\"", quoted(key), quoted(value))
-}
-
-fn read(variable: &str, path: &Path) -> Result<String, String> {
-    let text =
-        std::fs::read_to_string(path).map_err(|error| format!("{variable}: {}: {error}", path.display()))?;
-    Ok(text.trim_end_matches(['\r', '\n']).to_owned())
 }

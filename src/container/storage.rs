@@ -3,7 +3,7 @@
 //! Invariant: a directory that holds partitions is never formatted, and neither is a new metadata log beside such a directory.
 //! The node would treat those partitions as strays.
 
-use super::Draft;
+use super::{Draft, files};
 use crate::cli::{FormatArgs, InitialVoters};
 use crate::format::Plan;
 use crate::log::Level;
@@ -25,31 +25,49 @@ const CLUSTER_ID: &str = "CLUSTER_ID";
 #[derive(Default)]
 pub struct Format {
     /// The variable and its value.
-    cluster_id: Option<(&'static str, String)>,
+    cluster_id: Option<(String, String)>,
     initial_controllers: Option<String>,
     is_skipped: bool,
+    /// Why a `NAME_FILE` has no value. It stops only a start that has to format.
+    unreadable: Option<String>,
     /// Passwords by mechanism and user name.
     pub scram_users: BTreeMap<(String, String), String>,
 }
 
 impl Format {
     pub fn take(draft: &mut Draft) -> Format {
-        let names = [CLUSTER_ID, "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
-        let ids = names.map(|name| Some((name, draft.take(name)?.trim().to_owned())));
+        let mut format = Format::default();
+        let ids = [CLUSTER_ID, "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"]
+            .map(|name| format.take_variable(draft, name));
         let mut ids = ids.into_iter().flatten();
-        let cluster_id = ids.next();
-        if let Some((first, id)) = &cluster_id {
+        format.cluster_id = ids.next();
+        if let Some((first, id)) = &format.cluster_id {
             for (name, _) in ids.filter(|(_, other)| other != id) {
-                draft.note_no_effect(Level::Warn, name, &format!("{first} sets the cluster id"));
+                draft.note_no_effect(Level::Warn, &name, &format!("{first} sets the cluster id"));
             }
         }
-        let skips = ["KAFKA_SKIP_STORAGE_INIT", "KAFKA_SKIP_KRAFT_STORAGE_INIT"].map(|name| draft.take(name));
-        Format {
-            cluster_id,
-            initial_controllers: draft.take("KAFKA_INITIAL_CONTROLLERS"),
-            is_skipped: skips.iter().flatten().any(|it| ["true", "yes", "1"].contains(&&*it.to_lowercase())),
-            scram_users: BTreeMap::new(),
-        }
+        let skips = ["KAFKA_SKIP_STORAGE_INIT", "KAFKA_SKIP_KRAFT_STORAGE_INIT"]
+            .map(|name| format.take_variable(draft, name));
+        format.is_skipped =
+            skips.iter().flatten().any(|(_, it)| ["true", "yes", "1"].contains(&&*it.to_lowercase()));
+        format.initial_controllers =
+            format.take_variable(draft, "KAFKA_INITIAL_CONTROLLERS").map(|(_, voters)| voters);
+        format
+    }
+
+    /// `NAME_FILE` or else `NAME`, and its value.
+    fn take_variable(&mut self, draft: &mut Draft, name: &str) -> Option<(String, String)> {
+        let direct = draft.take(name).map(|value| (name.to_owned(), value.trim().to_owned()));
+        let of_file = format!("{name}{}", files::SUFFIX);
+        let Some(path) = draft.take(&of_file) else { return direct };
+        let error = match files::read(&of_file, &draft.dir.join(path)) {
+            Ok(text) if text.trim().is_empty() => format!("{of_file} names an empty file"),
+            Ok(text) => return Some((of_file, text.trim().to_owned())),
+            Err(error) => error,
+        };
+        draft.note_no_effect(Level::Warn, &of_file, &error);
+        self.unreadable = Some(error);
+        direct
     }
 }
 
@@ -68,7 +86,7 @@ pub fn maybe_format(draft: &mut Draft, settings: &Settings) -> Result<(), String
             if name == CLUSTER_ID {
                 meta.verify(dir, &id, node.id).map_err(|why| format!("{name}: {why}"))?;
             }
-            draft.note_no_effect(Level::Warn, name, "the log dirs are formatted with another cluster id");
+            draft.note_no_effect(Level::Warn, &name, "the log dirs are formatted with another cluster id");
             meta.cluster_id.clone()
         }
         (Some((_, meta)), _) => meta.cluster_id.clone(),
@@ -95,6 +113,9 @@ pub fn maybe_format(draft: &mut Draft, settings: &Settings) -> Result<(), String
     }
     if new.is_empty() {
         return Ok(());
+    }
+    if let Some(error) = draft.format.unreadable.take() {
+        return Err(error);
     }
     let voters = initial_voters(draft, node)?;
     let args = FormatArgs { cluster_id, voters, is_ignoring_formatted: true, ..FormatArgs::default() };

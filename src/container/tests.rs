@@ -251,3 +251,102 @@ fn a_pod_without_a_cpu_limit_has_at_most_four_shards_unless_told_otherwise() {
     assert!(matches!(shards(""), Some(1..=4)));
     assert_eq!((shards("KAFKA_CORELOG_SHARDS=9"), shards("KAFKA_CORELOG_CPUS=0")), (Some(9), None));
 }
+
+#[test]
+fn a_variable_can_come_from_a_file_unless_its_suffix_has_a_meaning() {
+    let root = Root::new();
+    let file = root.write("value", "a:b\\n\n").0.join("value").display().to_string();
+    for (variable, key, value) in [
+        ("KAFKA_SSL_KEY_PASSWORD=other|KAFKA_SSL_KEY_PASSWORD_FILE", "ssl.key.password", "a:b\\n"),
+        (
+            "KAFKA_CFG_LISTENER_NAME_A_PLAIN_SASL_JAAS_CONFIG_FILE",
+            "listener.name.a.plain.sasl.jaas.config",
+            "a:b\\n",
+        ),
+        ("KAFKA_CORELOG_METRICS_USERS_FILE", "corelog.metrics.users", "a:b\\n"),
+        ("KAFKA_SASL_OAUTHBEARER_ASSERTION_FILE", "sasl.oauthbearer.assertion.file", &file),
+        ("KAFKA_RSM_CONFIG_STORAGE_AWS_CREDENTIALS_FILE", "rsm.config.storage.aws.credentials.file", &file),
+        (
+            "KAFKA_CFG_LISTENERS=PLAINTEXT://:1,SSL://:2|KAFKA_TLS_TRUSTSTORE_FILE",
+            "ssl.truststore.location",
+            &file,
+        ),
+    ] {
+        assert_eq!(root.resolve(&format!("{variable}={file}")).get(key), Some(value), "{variable}");
+    }
+    for (path, words) in [("/dev/null", "an empty file"), ("/dev/zero", "larger than")] {
+        assert!(root.start(&format!("KAFKA_CORELOG_METRICS_USERS_FILE={path}")).unwrap_err().contains(words));
+    }
+}
+
+#[test]
+fn the_file_of_a_cluster_id_matters_only_to_a_new_volume() {
+    for name in ["CLUSTER_ID_FILE", "KAFKA_CLUSTER_ID_FILE", "KAFKA_KRAFT_CLUSTER_ID_FILE"] {
+        let root = Root::new();
+        let variable = format!("{name}={}", root.0.join("id").display());
+        assert!(root.start(&variable).unwrap_err().starts_with(name));
+        for id in ["first\n", "second\n", ""] {
+            root.write("id", id).start(&variable).unwrap();
+            assert_eq!(root.cluster_id().as_deref(), Some("first"));
+        }
+    }
+}
+
+#[test]
+fn a_lone_zookeeper_broker_becomes_a_single_node() {
+    let voters = "controller.quorum.voters";
+    for (variables, key, value) in [
+        ("KAFKA_BROKER_ID=0", voters, "0@localhost:9093"),
+        ("KAFKA_BROKER_ID=-1", voters, "1@localhost:9093"),
+        ("KAFKA_BROKER_ID=1001|KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1", voters, "1001@localhost:9093"),
+        ("KAFKA_BROKER_ID=7|KAFKA_CONTROLLER_QUORUM_VOTERS=7@kafka:1", voters, "7@localhost:9093"),
+        ("KAFKA_ADVERTISED_HOST_NAME=kafka|KAFKA_PORT=9", "advertised.listeners", "PLAINTEXT://kafka:9"),
+        ("KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka:9,", "advertised.listeners", "PLAINTEXT://kafka:9"),
+    ] {
+        let draft = Root::new().resolve(&format!("KAFKA_ZOOKEEPER_CONNECT=zk:2181|{variables}"));
+        assert_eq!(draft.props[key], value, "{variables}");
+    }
+    for variables in [
+        "KAFKA_BROKER_ID=2|KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1",
+        "KAFKA_BROKER_ID=0|KAFKA_DEFAULT_REPLICATION_FACTOR=3",
+        "KAFKA_BROKER_ID=1|KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:1,2@b:1",
+    ] {
+        assert!(
+            Root::new().start(&format!("KAFKA_ZOOKEEPER_CONNECT=zk:2181|{variables}")).is_err(),
+            "{variables}"
+        );
+    }
+}
+
+#[test]
+fn user_variables_apply_unless_the_jaas_file_configures_the_listener() {
+    for (file, section, applies) in [
+        ("other", "KafkaServer", true),
+        ("jaas", "KafkaClient", true),
+        ("jaas", "external.KafkaServer", true),
+        ("jaas", "sasl_plaintext.KafkaServer", false),
+        ("jaas", "KafkaServer", false),
+    ] {
+        let root = Root::new();
+        let draft = root.write(file, &format!("{section}{{ Module required; }};")).resolve(&format!(
+            "KAFKA_LISTENERS=SASL_PLAINTEXT://:9092|KAFKA_INTER_BROKER_LISTENER_NAME=SASL_PLAINTEXT|\
+             KAFKA_INTER_BROKER_PASSWORD=a|KAFKA_OPTS=-Djava.security.auth.login.config={}/jaas",
+            root.0.display()
+        ));
+        assert_eq!(
+            draft.get("listener.name.sasl_plaintext.plain.sasl.jaas.config").is_some(),
+            applies,
+            "{section}"
+        );
+    }
+}
+
+#[test]
+fn a_dedicated_controller_without_sasl_creates_the_scram_users_of_the_brokers() {
+    let draft = Root::new().resolve(
+        "KAFKA_PROCESS_ROLES=controller|KAFKA_NODE_ID=1|KAFKA_CONTROLLER_LISTENER_NAMES=C|KAFKA_LISTENERS=C://:9093|\
+         KAFKA_CONTROLLER_QUORUM_VOTERS=1@localhost:9093|KAFKA_SASL_ENABLED_MECHANISMS=SCRAM-SHA-256|\
+         KAFKA_CLIENT_USERS=app|KAFKA_CLIENT_PASSWORDS=secret",
+    );
+    assert_eq!(draft.format.scram_users[&("SCRAM-SHA-256".to_owned(), "app".to_owned())], "secret");
+}

@@ -28,7 +28,7 @@ pub fn apply(draft: &mut Draft) -> Result<(), String> {
                 continue;
             }
         }
-        if let Some((level, hint)) = replacement(&name, &value) {
+        if let Some((level, hint)) = replacement(name.trim_end_matches(super::files::SUFFIX), &value) {
             if !value.is_empty() {
                 draft.note_no_effect(level, &name, hint);
             }
@@ -69,7 +69,7 @@ pub fn log_level(variables: &BTreeMap<String, String>) -> Option<Level> {
     }
 }
 
-fn key_of(name: &str) -> Option<String> {
+pub fn key_of(name: &str) -> Option<String> {
     let rest = name.strip_prefix(BITNAMI).or_else(|| name.strip_prefix("KAFKA_"))?;
     let key = rest.to_ascii_lowercase().replace('_', ".").replace("...", "-").replace("..", "_");
     Some(if name.starts_with(BITNAMI) {
@@ -123,6 +123,13 @@ fn replacement(name: &str, value: &str) -> Option<(Level, &'static str)> {
         "LOG_DIR" | "BITNAMI_DEBUG" => (Level::Info, LOGGING),
         "ALLOW_PLAINTEXT_LISTENER" => (Level::Info, "plaintext listeners need no permission"),
         "KAFKA_ENABLE_KRAFT" => (Level::Info, "KRaft is the only mode"),
+        "KAFKA_KRAFT_BOOTSTRAP_SCRAM_USERS" => (Level::Info, "the format always creates the SCRAM users"),
+        "KAFKA_INTER_BROKER_CLIENT_ID"
+        | "KAFKA_INTER_BROKER_CLIENT_SECRET"
+        | "KAFKA_CONTROLLER_CLIENT_ID"
+        | "KAFKA_CONTROLLER_CLIENT_SECRET" => {
+            (Level::Info, "the listener's sasl.jaas.config names the OAuth client")
+        }
         "KAFKA_CREATE_TOPICS" => (Level::Warn, "run kafka-topics.sh --create in a second container"),
         "KAFKA_CLIENT_LISTENER_NAME" | "KAFKA_CLIENT_SASL_MECHANISM" => {
             (Level::Info, "no client properties are generated; pass your own with --command-config")
