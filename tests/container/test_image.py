@@ -34,6 +34,21 @@ class Image(Case):
     def test_the_health_check_fails_without_a_node(self):
         self.assertEqual(Container(self.host, ["corelog-healthcheck"]).wait(), 1)
 
+    def test_the_live_health_check_needs_no_quorum(self) -> None:
+        env = {
+            "KAFKA_NODE_ID": 1,
+            "KAFKA_PROCESS_ROLES": "broker,controller",
+            "KAFKA_LISTENERS": "PLAINTEXT://:9092,CONTROLLER://:9093",
+            "KAFKA_CONTROLLER_LISTENER_NAMES": "CONTROLLER",
+            "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093",
+            "KAFKA_CORELOG_ADMIN_LISTENER": "",
+            "KAFKA_CORELOG_METRICS_LISTENER": "0.0.0.0:9405",
+            "CORELOG_HEALTHCHECK": "live",
+        }
+        node = Container(self.host, env=env)
+        node.wait_healthy()
+        self.assertEqual(node.exec("env", "-u", "CORELOG_HEALTHCHECK", "corelog-healthcheck").returncode, 1)
+
     def test_a_volume_of_user_999_opens_as_that_user_or_after_chown(self):
         mounts = {
             "/var/lib/corelog": self.dir / "data",
@@ -124,4 +139,14 @@ class Testcontainers(Case):
         ]
         node = self.start(script, r"\[KafkaServer id=\d+\] started", is_kraft=False, KAFKA_ZOOKEEPER_CONNECT="localhost:2181")
         node.wait_healthy(["nc", "-z", "localhost", "2181"])
+        self.assert_serves("localhost:32768")
+
+    def test_dotnet_module_with_zookeeper_and_voters(self) -> None:
+        script = ["unset KAFKA_PROCESS_ROLES KAFKA_CONTROLLER_LISTENER_NAMES", "KAFKA_ADVERTISED_LISTENERS+=,", "/etc/confluent/docker/run"]
+        self.start(script, r"\[KafkaServer id=\d+\] started", KAFKA_ZOOKEEPER_CONNECT="localhost:2181")
+        self.assert_serves("localhost:32768")
+
+    def test_rust_module_writes_its_script_into_kafkas_home(self) -> None:
+        path = "/opt/kafka/testcontainers_start.sh"
+        self.start(["unset KAFKA_NODE_ID", f"echo /etc/kafka/docker/run > {path}", f"chmod 755 {path} && {path}"], "Kafka Server started")
         self.assert_serves("localhost:32768")

@@ -1,3 +1,3 @@
 #!/bin/sh
 # The command of Bitnami's image.
-exec corelog start --from-env
+exec /usr/lib/kafka/corelog start --from-env
