@@ -9,20 +9,29 @@ usage() {
   sed -n '/^# shellcheck/q; s/^# //p' "$0"
   cat << EOF
 
-Usage: deploy/${0##*/} [--binary FILE] [--out DIR]
+Usage: deploy/${0##*/} [--binary FILE] [--out DIR]${has_kafka_name:+ [--kafka-name] [--top-dir NAME]}
 
   --binary FILE  Package this binary, which must run here; also CORELOG_BIN.
                  Default: cargo build --profile dist --locked
   --out DIR      Where the package goes. Default: target
 EOF
+  [ -z "${has_kafka_name:-}" ] || cat << EOF
+  --kafka-name   Name the file and its top directory as Kafka's are named: kafka_2.13-KAFKA_VERSION
+  --top-dir NAME Name them NAME.tgz and NAME, such as kafka_2.13-3.9.1 for a playbook that pins a version
+EOF
 }
 need() { for tool in "$@"; do command -v "$tool" > /dev/null || fail "$tool is not installed"; done; }
 
-binary=${CORELOG_BIN:-} out=""
+binary=${CORELOG_BIN:-} out="" top="" is_kafka_name=false
 while [ $# -gt 0 ]; do
   case $1 in
     --binary) [ -n "${2:-}" ] || fail "--binary needs a file"; binary=$2; shift 2;;
     --out) [ -n "${2:-}" ] || fail "--out needs a directory"; out=$2; shift 2;;
+    --kafka-name) [ -n "${has_kafka_name:-}" ] || fail "$1 is only for the tarball"; is_kafka_name=true; shift;;
+    --top-dir)
+      [ -n "${has_kafka_name:-}" ] || fail "$1 is only for the tarball"
+      [[ ${2:-} =~ ^[[:alnum:]][[:alnum:]._+-]*$ ]] || fail "--top-dir needs a name of letters, digits and . _ + -"
+      top=$2; shift 2;;
     --help | -h) usage; exit 0;;
     *) fail "unexpected argument '$1'; see --help";;
   esac
