@@ -4,4 +4,4 @@ rule_files: [/etc/prometheus/alerts.yaml]
 scrape_configs:
   - job_name: kafka
     static_configs:
-      - targets: ["kafka-1:9404", "kafka-2:9404", "kafka-3:9404"]
+      - targets: ["kafka-1:9405", "kafka-2:9405", "kafka-3:9405"]

@@ -7,12 +7,14 @@ services:
     build: {context: ../.., dockerfile: deploy/Containerfile}
     read_only: true
     stop_grace_period: 330s
-    ports: ["127.0.0.1:9092:9092", "127.0.0.1:9404:9404"]
+    ports: ["127.0.0.1:9092:9092", "127.0.0.1:9404:9404", "127.0.0.1:9405:9405"]
     volumes: ["data:/var/lib/kafka/data"]
     environment:
       KAFKA_ADVERTISED_LISTENERS: HOST://localhost:9092,INTERNAL://kafka:19092
       KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: HOST:PLAINTEXT,INTERNAL:PLAINTEXT
       KAFKA_INTER_BROKER_LISTENER_NAME: INTERNAL
       KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS: 0
+      # Metrics and health checks without the web console of port 9404.
+      KAFKA_CORELOG_METRICS_LISTENER: 0.0.0.0:9405
 volumes:
   data:

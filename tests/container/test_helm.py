@@ -20,6 +20,7 @@ from engine import REPOSITORY, Case, Container, Host, certificates, sh, wait_unt
 CHART = REPOSITORY / "deploy/helm/corelog"
 BOOTSTRAP = "events.streaming.svc.cluster.local:9092"
 USERS = {"node-password": 'node-secret",\\', "client-users": "app,other", "client-passwords": "app-secret,other-secret"}
+USERS["users"] = "prometheus:scrape-secret"
 TLS = {"security.protocol": "SSL", "ssl.ca.location": "ca.crt"}
 SCRAM = TLS | {"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": "app", "sasl.password": "app-secret"}
 
@@ -164,6 +165,21 @@ class Helm(Case):
     def test_a_key_that_the_chart_would_override_is_rejected(self):
         with self.assertRaisesRegex(AssertionError, "advertised.listeners would have no effect"):
             render(config={"advertised.listeners": "CLIENT://kafka:9092"})
+
+    def test_the_metrics_port_does_not_bypass_a_protected_admin_port_by_default(self) -> None:
+        for values, ports in [
+            ({}, [9404, 9405]),
+            ({"metrics": None, "admin": None}, [9404, 9405]),
+            ({"config": {"corelog.admin.users": "a:b"}}, [9404]),
+            ({"env": [{"name": "KAFKA_CORELOG_ADMIN_USERS", "value": "a:b"}]}, [9404]),
+            ({"config": {"corelog.admin.users": "a:b"}, "metrics": {"enabled": True}}, [9404, 9405]),
+        ]:
+            self.assertEqual([it["port"] for it in render(**values)["Service", "events-nodes"]["spec"]["ports"]], ports, values)
+
+    def test_probes_use_the_secured_metrics_port_without_the_admin_port(self) -> None:
+        metrics = {"tls": True, "secretName": "scrapers"}
+        _, [pod] = self.install(controllers={"replicas": 1}, admin={"enabled": False}, metrics=metrics, tls={"secretName": "tls"})
+        self.assertEqual([pod.get("/metrics", port)[0] for port in [9404, 9405]], [None, 403])
 
     def test_shards_follow_the_cpu_request_without_a_limit(self):
         for limits, follows in [(None, True), ({"memory": "1Gi"}, True), ({"cpu": 2}, False)]:

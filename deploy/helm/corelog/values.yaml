@@ -52,6 +52,20 @@ scram:
   # A secret with node-password, and optionally client-users and client-passwords. It turns SCRAM-SHA-512 on for every listener.
   secretName: ""
 
+# Port 9405: metrics and health checks, without the web console.
+metrics:
+  # auto: on, unless `config` or `env` has corelog.admin.* settings, whose protection this port would bypass.
+  enabled: auto
+  # HTTPS with the certificate of tls.secretName.
+  tls: false
+  # A secret whose entry `users` holds NAME:PASSWORD pairs, separated by commas.
+  secretName: ""
+
+# Port 9404: metrics, health checks and, for clients in the pod, the web console.
+admin:
+  # false closes it, and the probes use port 9405.
+  enabled: true
+
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 1000

@@ -18,6 +18,16 @@
   "share.coordinator.state.topic.min.isr" $isr
   "transaction.state.log.replication.factor" $replicas
   "transaction.state.log.min.isr" $isr -}}
+{{- if not (include "corelog.hasAdmin" .) -}}
+  {{- $_ := set $config "corelog.admin.listener" "" -}}
+{{- end -}}
+{{- if include "corelog.hasMetrics" . -}}
+  {{- $_ := set $config "corelog.metrics.listener" "0.0.0.0:9405" -}}
+{{- end -}}
+{{- if (.Values.metrics).tls -}}
+  {{- $_ := required "metrics.tls needs tls.secretName" .Values.tls.secretName -}}
+  {{- $_ := set $config "corelog.metrics.tls" "METRICS" -}}
+{{- end -}}
 {{- if .Values.tls.secretName -}}
   {{- $_ := set $config "ssl.truststore.type" "PEM" -}}
   {{- $_ := set $config "ssl.truststore.location" "/etc/kafka/secrets/ca.crt" -}}

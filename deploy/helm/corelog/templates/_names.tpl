@@ -47,3 +47,19 @@ broker: {roles: broker, values: brokers, idPrefix: ""}
 {{- define "corelog.protocol" -}}
 {{- if .Values.scram.secretName }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end -}}
 {{- end -}}
+
+{{/* Not empty if port 9404 is open. After `helm upgrade --reuse-values`, `admin` and `metrics` may be missing. */}}
+{{- define "corelog.hasAdmin" -}}
+{{- if ne (toString (.Values.admin).enabled) "false" }}true{{ end -}}
+{{- end -}}
+
+{{/* Not empty if port 9405 is open. */}}
+{{- define "corelog.hasMetrics" -}}
+{{- $enabled := toString (.Values.metrics).enabled -}}
+{{- $isAdminConfigured := list .Values.config .Values.env | toJson | lower | regexMatch "corelog[._]admin[._]" -}}
+{{- if or (eq $enabled "true") (and (ne $enabled "false") (not $isAdminConfigured)) -}}
+true
+{{- else if not (include "corelog.hasAdmin" .) -}}
+{{- fail "the probes need a port: set admin.enabled or metrics.enabled to true" -}}
+{{- end -}}
+{{- end -}}

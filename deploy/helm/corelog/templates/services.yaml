@@ -10,7 +10,12 @@ spec:
   publishNotReadyAddresses: true
   selector: {{- include "corelog.selector" . | nindent 4 }}
   ports:
+    {{- if include "corelog.hasAdmin" $ }}
     - {name: metrics, port: 9404}
+    {{- end }}
+    {{- if include "corelog.hasMetrics" $ }}
+    - {name: metrics-only, port: 9405}
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service

@@ -1,4 +1,5 @@
 {{- $name := include "corelog.name" . -}}
+{{- $probePort := ternary "metrics-only" "metrics" (empty (include "corelog.hasAdmin" .)) -}}
 {{- $host := printf "$(POD_NAME).%s" (include "corelog.domain" .) -}}
 {{- /* With another number of voters, old volumes reject the cluster id instead of following a leader with an empty log. */ -}}
 {{- $hash := printf "%s/%s/%d" .Release.Namespace .Release.Name (int .Values.controllers.replicas) | sha256sum | trunc 21 -}}
@@ -87,6 +88,10 @@ spec:
               valueFrom: {secretKeyRef: {name: {{ quote $secret }}, key: client-passwords, optional: true}}
             {{- end }}
             {{- end }}
+            {{- with ($.Values.metrics).secretName }}
+            - name: KAFKA_CORELOG_METRICS_USERS
+              valueFrom: {secretKeyRef: {name: {{ quote . }}, key: users}}
+            {{- end }}
             {{- with $.Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             {{- if $isBroker }}
@@ -96,19 +101,24 @@ spec:
             {{- if $isController }}
             - {name: tcp-controller, containerPort: 9093}
             {{- end }}
+            {{- if include "corelog.hasAdmin" $ }}
             - {name: metrics, containerPort: 9404}
+            {{- end }}
+            {{- if include "corelog.hasMetrics" $ }}
+            - {name: metrics-only, containerPort: 9405}
+            {{- end }}
           # An hour for log recovery.
           startupProbe:
-            httpGet: {path: /live, port: metrics}
+            httpGet: {path: /live, port: {{ $probePort }}}
             periodSeconds: 2
             timeoutSeconds: 15
             failureThreshold: 1800
           livenessProbe:
-            httpGet: {path: /live, port: metrics}
+            httpGet: {path: /live, port: {{ $probePort }}}
             timeoutSeconds: 15
           # A restarted broker is ready once no partition is under-replicated, and only then does the next one restart.
           readinessProbe:
-            httpGet: {path: {{ ternary "/ready?replicated" "/ready" $isBroker | quote }}, port: metrics}
+            httpGet: {path: {{ ternary "/ready?replicated" "/ready" $isBroker | quote }}, port: {{ $probePort }}}
             periodSeconds: 2
             timeoutSeconds: 15
           resources: {{ toJson $resources }}
