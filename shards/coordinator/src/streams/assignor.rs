@@ -1,15 +1,20 @@
 //! The `sticky` assignor of streams groups. Its targets need not equal Kafka's: they are stored, and either broker starts from them.
 //!
 //! Promises:
-//! - every task is active on one member, and members differ by at most one in their active tasks of each subtopology;
-//! - within that, a task stays where it is, or goes to a member that has its state;
+//! - every task is active on one member, and members differ by at most one in their active tasks;
+//! - no more active tasks move than that takes, and they go to a process that has their state if it has capacity;
 //! - a stateful task has as many standbys as are configured and as there are other processes, each in another process, and with other
 //!   values of the rack-aware tags where such a member exists;
 //! - the same spec gives the same targets.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod active;
+mod loads;
+mod standby;
+
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use self::loads::Loads;
 use super::tasks::{Role, TaskId, Tasks};
 use super::topology::Shape;
 
@@ -44,20 +49,15 @@ struct Slot {
     previous_active: Option<usize>,
     /// Members that have its state, the best first.
     warm: Vec<usize>,
+    /// How many of `warm` have it in their previous target. The others have only reported an offset.
+    current_count: usize,
+    /// The processes of `warm`, sorted.
+    warm_processes: Vec<usize>,
     holders: Vec<usize>,
 }
 
-/// Who may take one more active task. Each member gets `tasks / members` of a subtopology; the remainders are *extras*, spread evenly.
-struct Quotas {
-    /// For each subtopology, the share of every member and the extras that are left.
-    shares: Vec<(usize, usize)>,
-    /// By subtopology and member.
-    taken: BTreeMap<(usize, usize), usize>,
-    extras: Vec<usize>,
-    extras_share: usize,
-    /// How many more members may exceed `extras_share` by one.
-    larger_count: usize,
-}
+/// The steps that searches for a better placement may still take, which keeps them linear in the tasks.
+struct Budget(usize);
 
 /// The target of each member, in the order of `spec.members`.
 #[must_use]
@@ -77,9 +77,10 @@ pub fn assign(spec: &Spec) -> Vec<Tasks> {
     order.sort_unstable();
     let members: Vec<&Member> = order.iter().map(|(_, index)| &spec.members[*index]).collect();
 
-    let mut slots = slots(spec, &members);
-    assign_active(spec, &mut slots);
-    assign_standbys(&members, &mut slots, spec.standbys_count.min(threads.len() - 1));
+    let mut loads = Loads::new(&members);
+    let mut slots = slots(spec, &members, &loads);
+    active::assign(&mut slots, &mut loads);
+    standby::assign(&members, &mut slots, &mut loads, spec.standbys_count.min(threads.len() - 1));
     for slot in slots {
         for (rank, member) in slot.holders.into_iter().enumerate() {
             let role = if rank == 0 { Role::Active } else { Role::Standby };
@@ -90,7 +91,7 @@ pub fn assign(spec: &Spec) -> Vec<Tasks> {
 }
 
 /// All tasks, sorted.
-fn slots(spec: &Spec, members: &[&Member]) -> Vec<Slot> {
+fn slots(spec: &Spec, members: &[&Member], loads: &Loads) -> Vec<Slot> {
     let mut slots = Vec::new();
     for (subtopology, (id, shape)) in spec.subtopologies.iter().enumerate() {
         slots.extend((0..shape.tasks_count).map(|partition| Slot {
@@ -99,6 +100,8 @@ fn slots(spec: &Spec, members: &[&Member]) -> Vec<Slot> {
             is_stateful: shape.is_stateful,
             previous_active: None,
             warm: Vec::new(),
+            current_count: 0,
+            warm_processes: Vec::new(),
             holders: Vec::new(),
         }));
     }
@@ -107,9 +110,13 @@ fn slots(spec: &Spec, members: &[&Member]) -> Vec<Slot> {
         stored.extend(member.stored.iter().map(|(task, offset)| (std::cmp::Reverse(*offset), index, task)));
         for (role, task) in &*member.target {
             let Ok(at) = slots.binary_search_by(|slot| slot.task.cmp(task)) else { continue };
-            match role {
-                Role::Active => slots[at].previous_active = Some(index),
-                Role::Standby | Role::Warmup => slots[at].warm.push(index),
+            let slot = &mut slots[at];
+            if *role == Role::Active {
+                slot.previous_active = Some(index);
+            }
+            if slot.is_stateful {
+                slot.warm.push(index);
+                slot.current_count += 1;
             }
         }
     }
@@ -119,113 +126,30 @@ fn slots(spec: &Spec, members: &[&Member]) -> Vec<Slot> {
             slots[at].warm.push(index);
         }
     }
+    for slot in &mut slots {
+        slot.warm_processes.extend(slot.warm.iter().map(|member| loads.process[*member]));
+        slot.warm_processes.sort_unstable();
+        slot.warm_processes.dedup();
+    }
     slots
 }
 
-impl Quotas {
-    fn new(spec: &Spec) -> Self {
-        let count = spec.members.len();
-        let tasks = spec.subtopologies.values().map(|shape| shape.tasks_count as usize);
-        let shares: Vec<_> = tasks.map(|tasks| (tasks / count, tasks % count)).collect();
-        let extras_count: usize = shares.iter().map(|(_, extras)| extras).sum();
-        let (extras_share, larger_count) = (extras_count / count, extras_count % count);
-        Self { shares, taken: BTreeMap::new(), extras: vec![0; count], extras_share, larger_count }
+impl Budget {
+    fn new(tasks_count: usize) -> Self {
+        Self(10_000 + 32 * tasks_count)
     }
 
-    fn taken(&self, subtopology: usize, member: usize) -> usize {
-        self.taken.get(&(subtopology, member)).copied().unwrap_or(0)
-    }
-
-    fn has_room(&self, subtopology: usize, member: usize) -> bool {
-        let ((share, left), taken) = (self.shares[subtopology], self.taken(subtopology, member));
-        let allowed = self.extras_share + usize::from(self.larger_count > 0);
-        taken < share || taken == share && left > 0 && self.extras[member] < allowed
-    }
-
-    fn take(&mut self, slot: &mut Slot, member: usize) {
-        let (share, left) = &mut self.shares[slot.subtopology];
-        let taken = self.taken.entry((slot.subtopology, member)).or_default();
-        if *taken == *share {
-            *left -= 1;
-            let is_larger = self.extras[member] == self.extras_share;
-            self.larger_count = self.larger_count.saturating_sub(usize::from(is_larger));
-            self.extras[member] += 1;
-        }
-        *taken += 1;
-        slot.holders.push(member);
-    }
-}
-
-fn assign_active(spec: &Spec, slots: &mut [Slot]) {
-    let mut quotas = Quotas::new(spec);
-    for slot in slots.iter_mut() {
-        if let Some(member) = slot.previous_active.filter(|member| quotas.has_room(slot.subtopology, *member))
-        {
-            quotas.take(slot, member);
-        }
-    }
-    for slot in slots.iter_mut().filter(|slot| slot.holders.is_empty()) {
-        if let Some(&member) = slot.warm.iter().find(|member| quotas.has_room(slot.subtopology, **member)) {
-            quotas.take(slot, member);
-        }
-    }
-    let mut by_extras: BTreeSet<(usize, usize)> = quotas.extras.iter().copied().zip(0..).collect();
-    for slots in slots.chunk_by_mut(|one, next| one.subtopology == next.subtopology) {
-        let subtopology = slots[0].subtopology;
-        let (share, left) = quotas.shares[subtopology];
-        let short = (0..if share > 0 { spec.members.len() } else { 0 }).flat_map(|member| {
-            std::iter::repeat_n(member, share.saturating_sub(quotas.taken(subtopology, member)))
-        });
-        let mut takers: Vec<usize> = short.collect();
-        let without_extra =
-            by_extras.iter().filter(|(_, member)| quotas.taken(subtopology, *member) <= share);
-        for (extras, member) in without_extra.take(left).copied().collect::<Vec<_>>() {
-            by_extras.remove(&(extras, member));
-            by_extras.insert((extras + 1, member));
-            takers.push(member);
-        }
-        for (slot, member) in slots.iter_mut().filter(|slot| slot.holders.is_empty()).zip(takers) {
-            quotas.take(slot, member);
-        }
-    }
-}
-
-fn assign_standbys(members: &[&Member], slots: &mut [Slot], standbys_count: usize) {
-    let mut loads = vec![0; members.len()];
-    slots.iter().flat_map(|slot| &slot.holders).for_each(|member| loads[*member] += 1);
-    let mut by_load: BTreeSet<(usize, usize)> = loads.iter().copied().zip(0..).collect();
-    let stateful_count = slots.iter().filter(|slot| slot.is_stateful).count();
-    let quota = (slots.len() + stateful_count * standbys_count).div_ceil(members.len());
-    for (needs_other_tags, is_sticky) in [(true, true), (true, false), (false, true), (false, false)] {
-        for slot in slots.iter_mut().filter(|slot| slot.is_stateful) {
-            while slot.holders.len() <= standbys_count {
-                let fits = |member: &usize| {
-                    slot.holders.iter().map(|holder| (members[*holder], members[*member])).all(
-                        |(one, other)| {
-                            let mut tags = one.tags.iter().zip(&other.tags);
-                            one.process_id != other.process_id
-                                && (!needs_other_tags || tags.all(|(a, b)| a != b))
-                        },
-                    )
-                };
-                let found = if is_sticky {
-                    let warm = slot.previous_active.iter().chain(&slot.warm).copied();
-                    warm.filter(|member| loads[*member] < quota).find(fits)
-                } else {
-                    by_load.iter().map(|(_, member)| *member).find(fits)
-                };
-                let Some(member) = found else { break };
-                by_load.remove(&(loads[member], member));
-                loads[member] += 1;
-                by_load.insert((loads[member], member));
-                slot.holders.push(member);
-            }
-        }
+    /// `None` once it is used up.
+    fn spend(&mut self, steps: usize) -> Option<()> {
+        self.0 = self.0.saturating_sub(steps);
+        (self.0 > 0).then_some(())
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use protocol::Rng;
 
     use super::*;
@@ -245,13 +169,21 @@ mod tests {
         targets
     }
 
+    fn active(tasks: &Tasks) -> BTreeSet<&TaskId> {
+        tasks.iter().filter(|(role, _)| *role == Role::Active).map(|(_, task)| task).collect()
+    }
+
+    fn spread(targets: &[Tasks], load: impl Fn(&Tasks) -> usize) -> usize {
+        targets.iter().map(&load).max().unwrap() - targets.iter().map(&load).min().unwrap()
+    }
+
     fn check(spec: &Spec, targets: &[Tasks]) {
+        assert!(spread(targets, |it| active(it).len()) <= 1, "{targets:?}");
         let processes: BTreeSet<_> = spec.members.iter().map(|member| &member.process_id).collect();
         for (id, shape) in &spec.subtopologies {
             let is_active = |(role, task): &&(Role, TaskId)| *role == Role::Active && task.subtopology == *id;
             let loads: Vec<usize> = targets.iter().map(|it| it.iter().filter(is_active).count()).collect();
             assert_eq!(loads.iter().sum::<usize>(), shape.tasks_count as usize);
-            assert!(loads.iter().max().unwrap() - loads.iter().min().unwrap() <= 1, "{loads:?}");
             for partition in 0..shape.tasks_count {
                 let task = TaskId { subtopology: Arc::clone(id), partition };
                 let holders = |role| {
@@ -279,8 +211,14 @@ mod tests {
                 } else {
                     spec.members.push(Member { process_id: rng.below(4).to_string(), ..Member::default() });
                 }
+                let before = spec.members.clone();
                 let targets = reassign(&mut spec);
                 check(&spec, &targets);
+                for (member, target) in before.iter().zip(&targets) {
+                    let (old, new) = (active(&member.target), active(target));
+                    assert!(old.is_subset(&new) || new.is_subset(&old), "seed {seed}: a needless move");
+                }
+                assert_eq!(assign(&spec), targets, "seed {seed}");
             }
         }
     }
@@ -316,5 +254,36 @@ mod tests {
             member.tags = vec![Some(zone.to_owned())];
         }
         assert_eq!(assign(&spec).iter().map(Tasks::len).collect::<Vec<_>>(), [1, 0, 1]);
+    }
+
+    #[test]
+    fn a_new_streams_instance_gets_its_share_from_different_subtopologies() {
+        let mut spec = spec(&[4; 12], &[0, 1, 2, 3], 1);
+        reassign(&mut spec);
+        spec.members.push(Member { process_id: "new".into(), ..Member::default() });
+        let targets = assign(&spec);
+        check(&spec, &targets);
+        let subtopologies: BTreeSet<_> = active(&targets[4]).iter().map(|it| &it.subtopology).collect();
+        assert_eq!(subtopologies.len(), 9);
+        assert!(spread(&targets, Tasks::len) <= 1);
+    }
+
+    #[test]
+    fn the_tasks_of_any_lost_streams_instance_go_to_their_standbys() {
+        for (processes, threads, widths) in [(6, 1, &[3; 8][..]), (4, 2, &[4; 6]), (3, 4, &[12, 6, 6])] {
+            let all: Vec<u64> = (0..processes * threads).map(|it| it / threads).collect();
+            let mut spec = spec(widths, &all, 1);
+            spec.subtopologies.values_mut().for_each(|shape| shape.is_stateful = true);
+            reassign(&mut spec);
+            for lost in 0..processes {
+                let mut spec = spec.clone();
+                spec.members.retain(|member| member.process_id != lost.to_string());
+                for (member, target) in spec.members.iter().zip(assign(&spec)) {
+                    let siblings = spec.members.iter().filter(|it| it.process_id == member.process_id);
+                    let state = siblings.flat_map(|it| it.target.iter()).map(|(_, task)| task).collect();
+                    assert!(active(&target).is_subset(&state), "process {lost} of {processes}");
+                }
+            }
+        }
     }
 }

@@ -138,8 +138,8 @@ pub(super) fn maybe_assign(
         standbys_count: usize::try_from(settings.standbys_count).unwrap_or(0),
     };
     let tasks_count = configured.tasks_count;
-    // With rack-aware tags a standby may be tried on every member.
-    let tries_count = if settings.rack_aware_tags.is_empty() { 1 } else { spec.members.len() };
+    // A standby costs about four active tasks. With rack-aware tags it may be tried on every member.
+    let tries_count = if settings.rack_aware_tags.is_empty() { 4 } else { spec.members.len().max(4) };
     let members_size: usize = spec.members.iter().map(|member| 1 + member.stored.len()).sum();
     let size = tasks_count.saturating_mul(1 + spec.standbys_count * tries_count).saturating_add(members_size);
     if size > world.settings.slices.assignment_size_max {
