@@ -18,9 +18,20 @@ pub fn slot(name: &str, count: usize) -> u64 {
     while count * 3 > 4 << bits {
         bits += 1;
     }
-    let hash =
-        name.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
-    (i64::from(hash).wrapping_mul(MULTIPLIER) as u64) >> (64 - bits)
+    (i64::from(hash_code(name)).wrapping_mul(MULTIPLIER) as u64) >> (64 - bits)
+}
+
+/// Sorts into the iteration order of a `java.util.HashMap` that got the entries in their present order.
+pub fn sort_as_hash_map<T>(entries: &mut [T], key: impl Fn(&T) -> &str) {
+    let buckets = (entries.len() * 4).div_ceil(3).next_power_of_two().max(16);
+    entries.sort_by_cached_key(|entry| {
+        let code = hash_code(key(entry)) as u32;
+        (code ^ (code >> 16)) as usize % buckets
+    });
+}
+
+fn hash_code(text: &str) -> i32 {
+    text.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)))
 }
 
 #[cfg(test)]

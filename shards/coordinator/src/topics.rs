@@ -1,5 +1,6 @@
 //! What a coordinator may know of the cluster's topics.
 
+use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Arc;
 
@@ -27,6 +28,44 @@ pub trait Topics {
     /// The offset in the metadata log at which topics, partitions or racks have changed last. It stands in records, so it says the same
     /// after a start.
     fn version(&self) -> u64;
+    /// False only if every topic that the caller uses has the id, partitions and racks of that version.
+    fn may_have_changed(&self, version: u64, _is_used: &dyn Fn(&str) -> bool) -> bool {
+        version != self.version()
+    }
+}
+
+/// The topics that have changed lately, for [`Topics::may_have_changed`].
+#[derive(Default)]
+pub struct TopicChanges {
+    /// Versions and names, the oldest first.
+    recent: VecDeque<(u64, String)>,
+    /// `recent` has every change after this version.
+    complete_after: u64,
+}
+
+impl TopicChanges {
+    const COUNT_MAX: usize = 4_096;
+
+    pub fn record(&mut self, version: u64, name: &str) {
+        self.recent.push_back((version, name.to_owned()));
+        if self.recent.len() > Self::COUNT_MAX
+            && let Some((dropped, _)) = self.recent.pop_front()
+        {
+            self.complete_after = dropped;
+        }
+    }
+
+    /// Records a change that may affect every topic.
+    pub fn record_all(&mut self, version: u64) {
+        self.recent.clear();
+        self.complete_after = version;
+    }
+
+    #[must_use]
+    pub fn may_have_changed(&self, version: u64, is_used: &dyn Fn(&str) -> bool) -> bool {
+        let mut newer = self.recent.iter().rev().take_while(|(at, _)| *at > version);
+        version < self.complete_after || newer.any(|(_, name)| is_used(name))
+    }
 }
 
 /// The names of all topics, read by whoever needs them: there may be too many to be read on a core.

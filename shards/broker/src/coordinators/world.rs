@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use coordinator::groups::World;
 use coordinator::settings::{GroupSettings, Migration, Settings, StreamsSettings, Timing};
-use coordinator::topics::{Names, Topic, Topics};
+use coordinator::topics::{Names, Topic, TopicChanges, Topics};
 use coordinator::{share_state, transactions};
 use metadata::config::Props;
 use metadata::config::dynamic::Layers;
@@ -33,6 +33,7 @@ pub struct View {
     pub fresh_producer_id: Cell<Option<ProducerId>>,
     /// The offset in the metadata log at which topics, partitions or brokers have changed last.
     version: u64,
+    changes: TopicChanges,
 }
 
 impl View {
@@ -48,6 +49,7 @@ impl View {
             share_state: of_share_state(node),
             fresh_producer_id: Cell::new(None),
             version: 0,
+            changes: TopicChanges::default(),
         }
     }
 
@@ -56,12 +58,36 @@ impl View {
         self.image = Arc::clone(&node.image);
         if !published.delta.topics.is_empty() || !published.delta.brokers.is_empty() {
             self.version = published.offset.0.max(0) as u64;
+            self.record_changes(published);
         }
         if published.delta.features || !Arc::ptr_eq(&self.layers, &node.layers) {
             self.layers = Arc::clone(&node.layers);
             self.settings = settings(node);
             self.defaults = of_group(&node.layers, &Props::new());
             self.transactions = of_transactions(node);
+        }
+    }
+
+    /// Leaders, ISRs and fencing mean nothing to a group, and replicas only for their racks.
+    fn record_changes(&mut self, published: &MetadataUpdate) {
+        for broker in &published.delta.brokers {
+            let [old, new] = [&broker.before, &broker.after].map(|it| it.as_ref()?.rack.as_ref());
+            if old != new {
+                return self.changes.record_all(self.version);
+            }
+        }
+        let rack = |id| self.image.brokers.get(id)?.rack.as_ref();
+        for topic in &published.delta.topics {
+            let is_same = topic.partitions.iter().all(|it| match (&it.before, &it.after) {
+                (Some(old), Some(new)) => {
+                    old.replicas == new.replicas
+                        || old.replicas.iter().filter_map(rack).eq(new.replicas.iter().filter_map(rack))
+                }
+                _ => false,
+            });
+            if !is_same || topic.partitions.is_empty() {
+                self.changes.record(self.version, &topic.topic.name);
+            }
         }
     }
 
@@ -115,6 +141,10 @@ impl Topics for View {
 
     fn version(&self) -> u64 {
         self.version
+    }
+
+    fn may_have_changed(&self, version: u64, is_used: &dyn Fn(&str) -> bool) -> bool {
+        self.changes.may_have_changed(version, is_used)
     }
 }
 

@@ -1,23 +1,21 @@
-//! A streams group as others see it: StreamsGroupDescribe v0-1, and the partitions of each endpoint for interactive queries.
+//! A streams group as others see it: StreamsGroupDescribe v0-1.
 //!
 //! No topology description (KIP-1331) is stored: Kafka needs a Java plugin for that.
 
 use std::borrow::Cow;
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use protocol::client::streams_group_describe::{
     self as described, Assignment, DescribedGroup, KeyValue, Member, TaskIds, TaskOffset,
 };
-use protocol::client::streams_group_heartbeat::{Endpoint, EndpointToPartitions, TopicPartition};
 use protocol::group::streams_group_topology::TopicInfo;
 
 use super::assignor;
 use super::group::Group;
 use super::records::About;
 use super::tasks::{self, Role, TaskId};
-use super::topology::{self, Configured, Topology};
+use super::topology::{self, Topology};
 use crate::ask::Response;
 use crate::events::STREAMS;
 use crate::groups::{Groups, World};
@@ -55,47 +53,6 @@ pub fn describe(groups: &Groups, world: &World<'_>, name: &str, wants_descriptio
         }
     };
     Response::StreamsDescribe(Box::new(described))
-}
-
-/// For each member with an endpoint, the partitions of source and repartition topics that its tasks read.
-pub(super) fn endpoints(
-    group: &Group,
-    topology: &Topology,
-    configured: &Configured,
-) -> Vec<EndpointToPartitions<'static>> {
-    // The inputs of each subtopology, once each and the widest first, so that a member costs no more than its part of the result.
-    let mut inputs = BTreeMap::<&str, BTreeSet<(Reverse<i32>, &str)>>::new();
-    for it in &topology.subtopologies {
-        let counted = |topic| Some((Reverse(*configured.partitions.get(topic)?), topic));
-        inputs.insert(&it.subtopology_id, topology::inputs(it).filter_map(counted).collect());
-    }
-    let partitions = |entries: Vec<(Cow<'static, str>, Vec<i32>)>| {
-        let mut topics = BTreeMap::<&str, BTreeSet<i32>>::new();
-        for (id, partitions) in entries {
-            for &(Reverse(count), topic) in inputs.get(&*id).into_iter().flatten() {
-                // An input may have fewer partitions than its subtopology has tasks.
-                let read = &partitions[..partitions.partition_point(|index| *index < count)];
-                if read.is_empty() {
-                    break;
-                }
-                topics.entry(topic).or_default().extend(read);
-            }
-        }
-        topics
-            .into_iter()
-            .map(|(topic, all)| TopicPartition { topic: owned(topic), partitions: Vec::from_iter(all) })
-            .collect()
-    };
-    let endpoints = group.members().iter().filter_map(|(id, about)| {
-        let endpoint = about.user_endpoint.as_ref()?;
-        let [active, standby, _] = tasks::lists(group.current(id).assigned.keys(), |id, all| (id, all));
-        Some(EndpointToPartitions {
-            user_endpoint: Endpoint { host: endpoint.host.clone(), port: endpoint.port },
-            active_partitions: partitions(active),
-            standby_partitions: partitions(standby),
-        })
-    });
-    endpoints.collect()
 }
 
 /// Internal topics have their partition counts once the group is ready.

@@ -1,7 +1,7 @@
 //! What is known of a streams group: the newest record under each of its keys, what follows from them, and what members report.
 //!
 //! Invariants:
-//! - `holders` and `readers` say nothing that the records do not say;
+//! - `holders`, `readers` and `changelogs` say nothing that the records do not say;
 //! - records may come in any order that compaction can leave.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use protocol::ErrorCode;
 
+use super::endpoints;
 use super::records::{self, About, Current, Metadata, State};
 use super::tasks::{Role, TaskId, Tasks};
 use super::topology::{self, Configured, Topology};
@@ -18,6 +19,7 @@ use crate::groups;
 use crate::modern::{EPOCH_FIRST, Recorded, Roster, replace};
 use crate::offsets::Access;
 use crate::record::Record;
+use crate::topics::Topics;
 
 /// The changelog offsets of a member's local state, as it reported them last.
 #[derive(Clone, Default, Debug)]
@@ -35,6 +37,7 @@ pub struct Group {
     holders: BTreeMap<TaskId, Vec<(Role, Arc<str>)>>,
     /// The subtopology that reads each source or repartition topic. Kafka Streams allows only one, and Kafka keeps only one.
     pub(crate) readers: BTreeMap<String, Arc<str>>,
+    changelogs: BTreeSet<String>,
 
     /// The topology for the topics of `seen_topics`.
     pub(super) configured: Option<Arc<Configured>>,
@@ -45,6 +48,8 @@ pub struct Group {
     pub(super) shutdown_by: Option<String>,
     /// Changes with an endpoint, the tasks of its member, or the partitions of those. 0 until the first endpoint; it is in no record.
     pub(super) endpoints_epoch: i32,
+    /// The members that have an endpoint, with their entries unless those have to be rebuilt.
+    pub(super) endpoints: BTreeMap<String, Option<endpoints::Entry>>,
 }
 
 impl Deref for Group {
@@ -183,11 +188,19 @@ impl Group {
         all
     }
 
+    /// `configured`, unless a topic of the topology may have changed since.
+    pub(super) fn configured_for(&self, topics: &dyn Topics) -> Option<&Arc<Configured>> {
+        let is_used = |name: &str| self.readers.contains_key(name) || self.changelogs.contains(name);
+        let version = self.seen_topics?;
+        self.configured.as_ref().filter(|_| !topics.may_have_changed(version, &is_used))
+    }
+
     pub(super) fn set_configured(&mut self, configured: &Arc<Configured>) {
         let before = self.configured.replace(Arc::clone(configured));
         let has_changed =
             before.is_some_and(|it| !Arc::ptr_eq(&it, configured) && it.partitions != configured.partitions);
         if has_changed && self.endpoints_epoch != 0 {
+            self.endpoints.values_mut().for_each(|entry| *entry = None);
             self.change_endpoints();
         }
     }
@@ -200,6 +213,10 @@ impl Group {
         self.roster.index_instance(id, old_instance, new_instance);
         let [old_endpoint, new_endpoint] = [old, new].map(|about| about?.user_endpoint.as_ref());
         if old_endpoint != new_endpoint {
+            match new_endpoint {
+                Some(_) => self.endpoints.insert(id.to_owned(), None),
+                None => self.endpoints.remove(id),
+            };
             self.change_endpoints();
         }
         if after.is_none() {
@@ -228,7 +245,10 @@ impl Group {
             self.holders.entry(task.clone()).or_default().push((*role, Arc::clone(&holder)));
         }
         let [old, new] = [&before, &after].map(|current| current.iter().flat_map(|it| it.assigned.keys()));
-        if !old.eq(new) && self.member(id).is_some_and(|about| about.user_endpoint.is_some()) {
+        if !old.eq(new)
+            && let Some(entry) = self.endpoints.get_mut(id)
+        {
+            *entry = None;
             self.change_endpoints();
         }
         before
@@ -258,9 +278,12 @@ impl Recorded for Group {
                 Record::StreamsGroupMetadata(key, std::mem::replace(&mut self.metadata, value))
             }
             Record::StreamsGroupTopology(key, value) => {
-                (self.configured, self.readers) = (None, BTreeMap::new());
+                (self.configured, self.readers, self.changelogs) = (None, BTreeMap::new(), BTreeSet::new());
+                self.endpoints.values_mut().for_each(|entry| *entry = None);
                 for subtopology in value.iter().flat_map(|topology| &topology.subtopologies) {
                     let id = Arc::<str>::from(&*subtopology.subtopology_id);
+                    self.changelogs
+                        .extend(subtopology.state_changelog_topics.iter().map(|it| it.name.to_string()));
                     for topic in topology::inputs(subtopology) {
                         self.readers.insert(topic.to_owned(), Arc::clone(&id));
                     }

@@ -19,7 +19,7 @@ use super::group::Group;
 use super::records::{self, About, Current, Metadata, State};
 use super::tasks::{self, Assigned, ROLES, TaskId, Tasks};
 use super::topology::{self, Configured, Topology};
-use super::{HeartbeatResult, StatusCode, describe, membership, validation};
+use super::{HeartbeatResult, StatusCode, endpoints, membership, validation};
 use crate::ask::{Client, Output, Response};
 use crate::events::{self, CLASSIC, Cause, MemberFields, STREAMS};
 use crate::groups::{self, Groups, World};
@@ -121,9 +121,9 @@ fn check(groups: &Groups, world: &World<'_>, request: &Request) -> Result<Accept
     let owned = read_owned(lists, group.current(&request.member_id));
     let replaced = check_member(group, world, request, owned.as_ref())?;
     let topology = choose_topology(group, request)?;
-    let configured = match &group.configured {
-        Some(configured) if group.seen_topics == Some(world.topics.version()) => Arc::clone(configured),
-        _ => Arc::new(topology::configure(&topology, world.topics)?),
+    let configured = match group.configured_for(world.topics) {
+        Some(configured) => Arc::clone(configured),
+        None => Arc::new(topology::configure(&topology, world.topics)?),
     };
     if configured.problem.is_none() {
         lists.into_iter().flatten().flatten().try_for_each(|entry| check_tasks(&configured, entry))?;
@@ -258,8 +258,6 @@ fn stay(
         acceptable_recovery_lag: settings.acceptable_recovery_lag,
         status: Some(status(group, id, client.version, &accepted, &settings, delay)),
         endpoint_information_epoch: group.endpoints_epoch,
-        partitions_by_user_endpoint: (request.endpoint_information_epoch != group.endpoints_epoch)
-            .then(|| describe::endpoints(group, &accepted.topology, &accepted.configured)),
         ..Answer::default()
     };
     if needs_tasks {
@@ -269,7 +267,9 @@ fn stay(
         });
         [response.active_tasks, response.standby_tasks, response.warmup_tasks] = lists.map(Some);
     }
-    HeartbeatResult { response, missing_topics: Arc::clone(&accepted.configured.missing_topics) }
+    let endpoints = (request.endpoint_information_epoch != group.endpoints_epoch)
+        .then(|| endpoints::list(groups.known_mut(name), &accepted.configured));
+    HeartbeatResult { response, endpoints, missing_topics: Arc::clone(&accepted.configured.missing_topics) }
 }
 
 /// Whether the response has the member's tasks. `before` is its assignment when the heartbeat arrived.
@@ -374,8 +374,8 @@ fn update_epoch(
     let (name, version) = (&*request.group_id, Some(world.topics.version()));
     let group = groups.known_mut::<Group>(name);
     let before = membership::metadata(group);
-    let has_new_topics = std::mem::replace(&mut group.seen_topics, version) != version;
-    let was_unconfigured = group.configured.is_none();
+    group.seen_topics = version;
+    let is_reconfigured = group.configured.as_ref().is_none_or(|it| !Arc::ptr_eq(it, configured));
     group.set_configured(configured);
     let member = member_change.map(|reason| Cause::by(reason, group.member_fields(&request.member_id)));
 
@@ -386,7 +386,7 @@ fn update_epoch(
         configs.push(config("rack.aware.assignment.tags", settings.rack_aware_tags.join(",")));
     }
     let after = Metadata {
-        metadata_hash: match has_new_topics || was_unconfigured {
+        metadata_hash: match is_reconfigured {
             true => groups.topic_hashes.of(topology::required_topics(topology), world.topics),
             false => before.metadata_hash,
         },

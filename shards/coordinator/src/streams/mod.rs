@@ -8,19 +8,22 @@
 //! | `validation` | which heartbeats are invalid whatever their group |
 //! | `heartbeat` | which heartbeats a group accepts, and their responses |
 //! | `membership` | epochs, targets, and the removal of members |
-//! | `topology` | partition counts, tasks, and missing topics |
+//! | `topology` `repartition` | partition counts, tasks, and missing topics |
 //! | `assignor` | what the targets are |
 //! | `reconcile` | how a member gets to its target |
-//! | `describe` | StreamsGroupDescribe, and the partitions of each endpoint |
+//! | `describe` | StreamsGroupDescribe |
+//! | `endpoints` | the partitions of each endpoint |
 //! | `group` `records` `tasks` | what is known, and how it is written |
 
 pub mod assignor;
 pub(crate) mod describe;
+mod endpoints;
 mod group;
 pub(crate) mod heartbeat;
 pub(crate) mod membership;
 mod reconcile;
 mod records;
+mod repartition;
 pub mod tasks;
 pub mod topology;
 pub(crate) mod validation;
@@ -35,9 +38,31 @@ pub use group::Group;
 /// The result of a StreamsGroupHeartbeat.
 #[derive(Clone, PartialEq, Default, Debug)]
 pub struct HeartbeatResult {
+    /// Without `endpoints`.
     pub response: StreamsGroupHeartbeatResponse<'static>,
+    /// None if the member has the current ones.
+    pub endpoints: Option<Vec<endpoints::Entry>>,
     /// The internal topics that the host is to create, if the member is authorized.
     pub missing_topics: Arc<[CreatableTopic<'static>]>,
+}
+
+impl HeartbeatResult {
+    /// The response with its endpoints.
+    #[must_use]
+    pub fn full_response(&self) -> StreamsGroupHeartbeatResponse<'_> {
+        let endpoints = self.endpoints.as_ref().map(|all| all.iter().map(endpoints::borrow).collect());
+        StreamsGroupHeartbeatResponse { partitions_by_user_endpoint: endpoints, ..self.response.clone() }
+    }
+
+    /// Whether the endpoints and their partitions are more than that many.
+    #[must_use]
+    pub fn has_more_entries_than(&self, count: usize) -> bool {
+        let mut sizes = self.endpoints.iter().flatten().flat_map(|it| {
+            let topics = it.active_partitions.iter().chain(&it.standby_partitions);
+            topics.map(|topic| topic.partitions.len()).chain([1])
+        });
+        sizes.try_fold(count, usize::checked_sub).is_none()
+    }
 }
 
 /// The codes of a heartbeat's `Status`.

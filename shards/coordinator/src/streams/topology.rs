@@ -1,8 +1,7 @@
 //! A topology against the cluster's topics: the partition count of each internal topic, the tasks of each subtopology, and what is missing.
 //!
-//! A subtopology has as many tasks as its widest input has partitions, and so have its changelogs. A repartition topic without a count gets
-//! that of its widest writer, unless a copartition group ties it to other topics. The work is linear in the size of the topology, apart
-//! from sorting.
+//! A subtopology has as many tasks as its widest input has partitions, and so have its changelogs. The work is
+//! linear in the size of the topology, apart from sorting.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,7 +13,7 @@ use protocol::group::streams_group_topology::{
     CopartitionGroup, StreamsGroupTopologyValue, Subtopology, TopicConfig, TopicInfo,
 };
 
-use super::StatusCode;
+use super::{StatusCode, repartition};
 use crate::modern::Refusal;
 use crate::topics::Topics;
 
@@ -36,6 +35,8 @@ pub struct Configured {
     pub tasks_count: usize,
     /// The partition counts of source and internal topics; empty unless the group is ready.
     pub partitions: BTreeMap<String, i32>,
+    /// The partition count and name of each subtopology's inputs; empty unless the group is ready.
+    pub inputs: BTreeMap<String, BTreeSet<(i32, String)>>,
     pub missing_topics: Arc<[CreatableTopic<'static>]>,
 }
 
@@ -47,13 +48,13 @@ pub struct Shape {
     pub is_stateful: bool,
 }
 
-enum Fault {
+pub(super) enum Fault {
     /// No change of topics can help.
     Invalid(String),
     NotReady(StatusCode, String),
 }
 
-type Counts<'a> = BTreeMap<&'a str, i32>;
+pub(super) type Counts<'a> = BTreeMap<&'a str, i32>;
 
 /// The source and repartition topics that a subtopology reads.
 pub fn inputs<'a>(subtopology: &'a Subtopology<'static>) -> impl Iterator<Item = &'a str> {
@@ -129,15 +130,7 @@ fn try_configure(topology: &Topology, topics: &dyn Topics) -> Result<Configured,
         return Err(Fault::NotReady(StatusCode::MissingSourceTopics, detail));
     }
     let repartitioned = || all.iter().flat_map(|it| &it.repartition_source_topics);
-    let fixed: Counts<'_> =
-        repartitioned().filter(|it| it.partitions > 0).map(|it| (&*it.name, it.partitions)).collect();
-    counts.extend(&fixed);
-    count_repartition_topics(all, &mut counts)?;
-    for subtopology in all {
-        for group in &subtopology.copartition_groups {
-            copartition(subtopology, group, &fixed, &mut counts)?;
-        }
-    }
+    let counts = repartition::count(all, counts, topics)?;
 
     let (mut subtopologies, mut changelogs, mut inputs_count) = (BTreeMap::new(), Counts::new(), 0);
     for subtopology in all {
@@ -181,89 +174,23 @@ fn try_configure(topology: &Topology, topics: &dyn Topics) -> Result<Configured,
             ..Configured::default()
         });
     }
+    let counted = |name: &str| Some((*counts.get(name)?, name.to_owned()));
+    let inputs = all
+        .iter()
+        .map(|it| (it.subtopology_id.to_string(), inputs(it).filter_map(counted).collect()))
+        .collect();
     let partitions = changelogs.into_iter().chain(counts).map(|(name, count)| (name.to_owned(), count));
     let tasks_count = subtopologies.values().map(|shape| shape.tasks_count as usize).sum();
-    Ok(Configured { subtopologies, tasks_count, partitions: partitions.collect(), ..Configured::default() })
+    Ok(Configured {
+        subtopologies,
+        tasks_count,
+        partitions: partitions.collect(),
+        inputs,
+        ..Configured::default()
+    })
 }
 
-/// Gives each repartition topic without a count the widest count that flows into it.
-fn count_repartition_topics<'a>(
-    all: &'a [Subtopology<'static>],
-    counts: &mut Counts<'a>,
-) -> Result<(), Fault> {
-    let (mut readers, mut pending) = (BTreeMap::<&str, Vec<usize>>::new(), Vec::new());
-    for (index, subtopology) in all.iter().enumerate() {
-        inputs(subtopology).for_each(|name| readers.entry(name).or_default().push(index));
-        pending.extend(inputs(subtopology).filter_map(|name| counts.get(name)).max().map(|it| (*it, index)));
-    }
-    // The widest is taken first and followed to its end, so the first count that reaches a subtopology is final.
-    pending.sort_unstable();
-    let mut is_visited = vec![false; all.len()];
-    while let Some((width, index)) = pending.pop() {
-        if std::mem::replace(&mut is_visited[index], true) {
-            continue;
-        }
-        for sink in &all[index].repartition_sink_topics {
-            if !counts.contains_key(&**sink) {
-                counts.insert(sink, width);
-                pending.extend(readers.get(&**sink).into_iter().flatten().map(|reader| (width, *reader)));
-            }
-        }
-    }
-    let sinks: BTreeSet<&str> =
-        all.iter().flat_map(|it| &it.repartition_sink_topics).map(|it| &**it).collect();
-    let uncounted: Vec<&str> = readers.into_keys().filter(|name| !counts.contains_key(name)).collect();
-    let why = if uncounted.is_empty() {
-        return Ok(());
-    } else if uncounted.iter().all(|name| sinks.contains(name)) {
-        ". There may be loops in the topology that cannot be resolved."
-    } else {
-        ", because a repartition source topic is never used as a sink topic."
-    };
-    Err(Fault::Invalid(format!("Failed to compute number of partitions for all repartition topics{why}")))
-}
-
-/// Gives the topics of a copartition group one count. Only repartition topics without a count of their own can follow.
-fn copartition<'a>(
-    subtopology: &'a Subtopology<'static>,
-    group: &CopartitionGroup,
-    fixed: &Counts<'a>,
-    counts: &mut Counts<'a>,
-) -> Result<(), Fault> {
-    let counted = |name: Option<&'a str>| {
-        let counted = name.and_then(|name| Some((name, *counts.get(name)?)));
-        counted.ok_or_else(|| Fault::Invalid("A copartition group has an index out of range.".to_owned()))
-    };
-    let source = |index: &i16| subtopology.source_topics.get(*index as usize).map(|name| &**name);
-    let internal =
-        |index: &i16| subtopology.repartition_source_topics.get(*index as usize).map(|it| &*it.name);
-    let sources: Counts<'a> =
-        group.source_topics.iter().map(source).map(counted).collect::<Result<_, _>>()?;
-    let internals: Counts<'a> =
-        group.repartition_source_topics.iter().map(internal).map(counted).collect::<Result<_, _>>()?;
-    let (rigid, flexible): (Counts<'a>, Counts<'a>) =
-        internals.into_iter().partition(|(name, _)| fixed.contains_key(name));
-
-    let leading = if sources.is_empty() { &rigid } else { &sources };
-    let Some(&count) = leading.values().next().or(flexible.values().max()) else { return Ok(()) };
-    if leading.values().any(|other| *other != count) {
-        let all: Vec<_> = leading.iter().map(|(name, count)| format!("{name}={count}")).collect();
-        let all = all.join(", ");
-        return Err(badly_partitioned(format!(
-            "Following topics do not have the same number of partitions: [{{{all}}}]"
-        )));
-    }
-    if let Some((name, own)) = rigid.iter().find(|(_, own)| **own != count) {
-        return Err(badly_partitioned(format!(
-            "Number of partitions [{own}] of repartition topic [{name}] doesn't match number of partitions [{count}] of the \
-             source topic."
-        )));
-    }
-    counts.extend(flexible.into_keys().map(|name| (name, count)));
-    Ok(())
-}
-
-fn badly_partitioned(mut detail: String) -> Fault {
+pub(super) fn badly_partitioned(mut detail: String) -> Fault {
     // A string of the protocol holds 32,767 bytes.
     detail.truncate(detail.floor_char_boundary(16_000));
     Fault::NotReady(StatusCode::IncorrectlyPartitionedTopics, detail)

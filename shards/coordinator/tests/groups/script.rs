@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use coordinator::ask::{Kind, Marker, Output, Request, Response, Write};
 use coordinator::groups::World;
 use coordinator::settings::{GroupSettings, Migration, Settings, Slices, StreamsSettings, Timing};
-use coordinator::topics::{Names, Topic, Topics};
+use coordinator::topics::{Names, Topic, TopicChanges, Topics};
 use coordinator::work::Work;
 use coordinator::{GroupFilter, Groups, Record, ask};
 use expect_test::Expect;
@@ -132,6 +132,7 @@ pub struct Host {
 pub struct AllTopics {
     made: BTreeMap<String, i32>,
     version: u64,
+    changes: TopicChanges,
 }
 
 impl Topics for AllTopics {
@@ -160,6 +161,10 @@ impl Topics for AllTopics {
 
     fn version(&self) -> u64 {
         self.version
+    }
+
+    fn may_have_changed(&self, version: u64, is_used: &dyn Fn(&str) -> bool) -> bool {
+        self.changes.may_have_changed(version, is_used)
     }
 }
 
@@ -445,11 +450,13 @@ impl Host {
                 let Some(topic) = self.topics.named(topic) else { return };
                 self.topics.made.insert(topic.name.clone(), 0);
                 self.topics.version += 1;
+                self.topics.changes.record(self.topics.version, &topic.name);
                 self.act(|groups, world, out| groups.topics_deleted(world, &[topic], out));
             }
             ["topic", name, count] => {
                 self.topics.made.insert(name.to_owned(), count.parse().expect("a number"));
                 self.topics.version += 1;
+                self.topics.changes.record(self.topics.version, name);
             }
             [name, verb, group, ref rest @ ..] => self.command(name, verb, group, rest),
             _ => panic!("no command: {line}"),

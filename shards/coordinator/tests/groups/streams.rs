@@ -1,5 +1,7 @@
 //! Streams groups: topologies, rebalances, static members, endpoints, offset commits and conversion.
 
+use std::sync::Arc;
+
 use coordinator::streams::HeartbeatResult;
 use coordinator::{Request, Response};
 use protocol::client::streams_group_heartbeat::{
@@ -59,7 +61,7 @@ fn join(member: &'static str) -> Heartbeat {
 fn send(host: &mut Host, request: Heartbeat) -> HeartbeatResult {
     host.ask("client", 1, Request::StreamsHeartbeat(Box::new(request)));
     let Some(Response::StreamsHeartbeat(result)) = host.responses.pop() else { panic!("no response") };
-    *result
+    HeartbeatResult { response: result.full_response().into_owned(), ..*result }
 }
 
 /// The error; or the epoch, the active and standby tasks if the response has them, and the status codes.
@@ -407,4 +409,88 @@ fn a_commit_in_an_older_epoch_is_checked_against_one_reader_of_its_topic() {
     // Member `a` keeps the task of subtopology 0, and `b` gets that of the last reader.
     assert_eq!(beat(&mut host, report("a", 2, &[0], &[])), "3 [0] []");
     assert!(host.last_line("x commit g id=a gen=2 t:0=1").contains("STALE_MEMBER_EPOCH"));
+}
+
+/// A foreign-key join of 2 with 4 partitions, then a count. Returns the status and the topics to create.
+fn foreign_key_join(ids: [&'static str; 3], existing: &str) -> String {
+    let mut host = Host::new(1);
+    host.run_all("topic orders 2\ntopic response 2\ntopic grouped 0\ntopic counts 0");
+    existing.lines().for_each(|line| host.run(line));
+    let side = |id, source, reads, writes: &[&'static str]| Subtopology {
+        repartition_source_topics: vec![topic(reads, 0)],
+        repartition_sink_topics: writes.iter().map(|name| (*name).into()).collect(),
+        copartition_groups: vec![CopartitionGroup {
+            source_topics: vec![0],
+            repartition_source_topics: vec![0],
+            ..Default::default()
+        }],
+        ..subtopology(id, &[source])
+    };
+    let subtopologies = vec![
+        side(ids[0], "orders", "response", &["subscription", "grouped"]),
+        side(ids[1], "customers", "subscription", &["response"]),
+        Subtopology {
+            repartition_source_topics: vec![topic("grouped", 0)],
+            state_changelog_topics: vec![topic("counts", 0)],
+            ..subtopology(ids[2], &[])
+        },
+    ];
+    let result = send(&mut host, join_with("a", subtopologies));
+    let status = result.response.status.iter().flatten().map(|it| format!("status {}", it.status_code));
+    let missing = result.missing_topics.iter().map(|it| format!(" {}={}", it.name, it.num_partitions));
+    status.chain(missing).collect()
+}
+
+#[test]
+fn a_repartition_topic_gets_the_count_of_its_first_writer_in_kafkas_order() {
+    assert_eq!(foreign_key_join(["0", "1", "2"], ""), "status 3 counts=2 grouped=2");
+    assert_eq!(foreign_key_join(["1", "0", "2"], ""), "status 3 counts=4 grouped=4");
+    // Java's hash map has "11" before "10".
+    assert_eq!(foreign_key_join(["11", "10", "2"], ""), "status 3 counts=2 grouped=2");
+}
+
+#[test]
+fn internal_topics_with_the_count_of_the_widest_writer_stay_valid() {
+    for (grouped, counts, expected) in [
+        (2, 2, ""),
+        (4, 4, ""),
+        (4, 0, "status 3 counts=4"),
+        (0, 4, "status 3 grouped=4"),
+        (0, 2, "status 3 grouped=2"),
+        (2, 4, "status 2"),
+        (4, 2, "status 2"),
+        (3, 3, "status 2"),
+    ] {
+        let existing = format!("topic grouped {grouped}\ntopic counts {counts}");
+        assert_eq!(foreign_key_join(["0", "1", "2"], &existing), expected, "{existing}");
+    }
+}
+
+#[test]
+fn a_topology_is_configured_again_only_after_a_change_of_its_own_topics() {
+    let mut host = Host::new(1);
+    host.run("topic log 0");
+    let first = send(&mut host, join("a")).missing_topics;
+    host.run("topic other 1");
+    assert!(Arc::ptr_eq(&first, &send(&mut host, report("a", 2, &[], &[])).missing_topics));
+    // More changes follow than are remembered.
+    host.run("topic log 4");
+    (0..5_000).for_each(|_| host.run("topic other 1"));
+    assert_eq!(beat(&mut host, report("a", 2, &[], &[])), "3 [0, 1, 2, 3] []");
+}
+
+#[test]
+fn an_endpoint_is_rebuilt_only_when_its_member_changes() {
+    let mut host = Host::new(1);
+    let mut endpoints = |request: Heartbeat| {
+        let user_endpoint = Some(Endpoint { host: request.member_id.clone(), port: 1 });
+        send(&mut host, Heartbeat { user_endpoint, ..request }).endpoints.unwrap_or_default()
+    };
+    let (one, two) = (endpoints(join("a")), endpoints(join("b")));
+    assert!(Arc::ptr_eq(&one[0], &two[0]));
+    let revoked = endpoints(report("a", 2, &[0, 1], &[]));
+    assert_eq!(revoked[0].active_partitions[0].partitions, [0, 1]);
+    assert!(Arc::ptr_eq(&two[1], &revoked[1]));
+    endpoints(report("b", -1, &[], &[]));
+    assert_eq!(endpoints(report("a", 3, &[0, 1], &[])).len(), 1);
 }

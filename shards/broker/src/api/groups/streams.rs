@@ -10,8 +10,8 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use bytes::BytesMut;
+use coordinator::streams::StatusCode;
 use coordinator::streams::topology::summary;
-use coordinator::streams::{HeartbeatResult, StatusCode};
 use coordinator::{Request, Response};
 use metadata::topics;
 use protocol::ErrorCode;
@@ -34,6 +34,7 @@ use super::{Part, allows, allows_topic, ask_all};
 use crate::api::gather::Gather;
 use crate::api::{Cx, Outcome};
 use crate::coordinators::has_streams_groups;
+use crate::messages::job::JobQueue;
 use crate::node::Node;
 
 type Rejection = (ErrorCode, Option<Cow<'static, str>>);
@@ -123,17 +124,22 @@ fn check_topics(cx: &Cx<'_>, request: &StreamsGroupHeartbeatRequest<'_>) -> Resu
 }
 
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let Some(Response::StreamsHeartbeat(result)) = gather.take_responses().pop() else {
+    let Some(Response::StreamsHeartbeat(mut result)) = gather.take_responses().pop() else {
         return Outcome::Close;
     };
-    let HeartbeatResult { mut response, missing_topics } = *result;
-    let mut all = response.status.iter_mut().flatten();
+    let mut all = result.response.status.iter_mut().flatten();
     if let Some(status) = all.find(|status| status.status_code == StatusCode::MissingInternalTopics as i8)
-        && let Some(reason) = create_topics(cx, &missing_topics)
+        && let Some(reason) = create_topics(cx, &result.missing_topics)
     {
         status.status_detail = format!("{}; {reason}", status.status_detail).into();
     }
-    cx.answer(response)
+    if !result.has_more_entries_than(cx.node.identity.slices.response_entries_count) {
+        return cx.answer(result.full_response());
+    }
+    cx.node.metrics.deferred.responses += 1;
+    cx.node.metrics.api(cx.head.key).said_code(result.response.error_code);
+    result.response.throttle_time_ms = cx.client.throttle_ms();
+    cx.answer_by_job(JobQueue::Compute, move |_, out, version| result.full_response().encode(out, version))
 }
 
 /// Requests the topics if the member may create all of them. Returns what is known to keep them from being created.
