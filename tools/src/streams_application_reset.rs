@@ -134,8 +134,14 @@ fn reset(options: &Options, streams: &mut Streams<'_>) -> Outcome {
             "----Dry run displays the actions which will be performed when running Streams Reset Tool----"
         )?;
     }
+    let internal = internal_topics(options, &topics)?;
     let code = reset_offsets(options, &mut cluster, &topics, streams)?;
-    delete_topics(options, &mut cluster, &topics, streams)?;
+    let inputs = listed(options, "input-topics");
+    if inputs.is_empty() || inputs.iter().any(|name| topics.contains(name)) {
+        delete_topics(options, &mut cluster, &internal, streams)?;
+    } else {
+        writeln!(streams.err, "ERROR: No input topic was found, so the internal topics are kept.")?;
+    }
     Ok(code)
 }
 
@@ -148,7 +154,7 @@ fn empty(
     streams: &mut Streams<'_>,
 ) -> Result<(), Refusal> {
     let described = match cluster.describe_group(group) {
-        Err(exception) if exception.is("GroupIdNotFound") => return Ok(()),
+        Err(exception) if exception.is("GroupIdNotFound") => return check_streams_group(cluster, group),
         described => described.map_err(Exception::executed)?,
     };
     if described.members.is_empty() {
@@ -172,6 +178,21 @@ fn empty(
         Err(exception) if exception.is("GroupIdNotFound") => Ok(()),
         removed => Ok(removed.map_err(Exception::executed)?),
     }
+}
+
+/// A group with `group.protocol=streams` is not found among the consumer groups.
+fn check_streams_group(cluster: &mut Cluster, group: &str) -> Result<(), Refusal> {
+    let members = match crate::streams_groups::describe_group(cluster, group, false) {
+        Err(exception) if exception.is("GroupIdNotFound") || exception.is("UnsupportedVersion") => Vec::new(),
+        described => described.map_err(Exception::executed)?.members,
+    };
+    if members.is_empty() {
+        return Ok(());
+    }
+    let why = format!(
+        "Streams group '{group}' is still active. Stop all its instances before running the reset tool."
+    );
+    Err(Exception::new("java.lang.IllegalStateException", why).into())
 }
 
 /// A member as Kafka's client writes one.
@@ -357,34 +378,34 @@ fn plan_of(path: &str, inputs: &[PartitionName]) -> Result<BTreeMap<PartitionNam
     Ok(plan)
 }
 
-fn delete_topics(
-    options: &Options,
-    cluster: &mut Cluster,
-    topics: &[String],
-    streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+fn internal_topics(options: &Options, topics: &[String]) -> Result<Vec<String>, Refusal> {
     let named = [listed(options, "input-topics"), listed(options, "intermediate-topics")].concat();
     let head = format!("{}-", options.value("application-id").unwrap_or_default());
     let is_own = |topic: &&String| !named.contains(topic) && topic.starts_with(&head) && is_of_streams(topic);
     let own: Vec<String> = topics.iter().filter(is_own).cloned().collect();
     let chosen = listed(options, "internal-topics");
-    let (which, wanted) = if chosen.is_empty() {
-        ("inferred", own)
-    } else {
-        if !chosen.iter().all(|topic| own.contains(topic)) {
-            return Err(Exception::argument(
+    if !chosen.iter().all(|topic| own.contains(topic)) {
+        return Err(Exception::argument(
                 "Invalid topic specified in the --internal-topics option. Ensure that the topics specified are all internal \
                  topics. Do a dry run without the --internal-topics option to see the list of all internal topics that can be \
                  deleted.",
             )
             .into());
-        }
-        ("specified", chosen)
-    };
-    writeln!(streams.out, "Deleting {which} internal topics {}", java::list_text(&wanted))?;
+    }
+    Ok(if chosen.is_empty() { own } else { chosen })
+}
+
+fn delete_topics(
+    options: &Options,
+    cluster: &mut Cluster,
+    wanted: &[String],
+    streams: &mut Streams<'_>,
+) -> Result<(), Refusal> {
+    let which = if listed(options, "internal-topics").is_empty() { "inferred" } else { "specified" };
+    writeln!(streams.out, "Deleting {which} internal topics {}", java::list_text(wanted))?;
     if !options.has("dry-run") {
         let mut is_whole = true;
-        for topic in &wanted {
+        for topic in wanted {
             if let Err(exception) = cluster.delete_topics(std::slice::from_ref(topic)) {
                 // It goes on with the others, as there.
                 let trace = exception.executed().trace();

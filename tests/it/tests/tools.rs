@@ -57,3 +57,33 @@ fn acls_are_added_enforced_listed_and_removed() {
     assert_eq!(run("acls --list --principal User:a").1.matches("principal=User:a").count(), 5);
     node.wait_until("the denial is logged", |node| node.times_logged("authorization denied") > 0);
 }
+
+#[test]
+fn a_rejected_streams_reset_deletes_no_internal_topic() {
+    let node = Node::up("streams-reset", &NODE);
+    let _members = it::members::Members::start(&node);
+    let reset = "streams-groups --reset-offsets --to-earliest --execute";
+    let uncommitted = format!("{reset} --group stopped --input-topic counter-counts-changelog");
+    let count = || node.tool("topics --list").matches("-counts-").count();
+    for (words, error) in [
+        (format!("{uncommitted} --delete-all-internal-topics"), "not part of the group"),
+        (format!("{uncommitted} --delete-internal-topic stopped-counts-changelog"), "not part of the group"),
+        (
+            format!(
+                "{reset} --all-groups --all-input-topics --delete-internal-topic counter-counts-changelog"
+            ),
+            "inactive",
+        ),
+        ("streams-application-reset --application-id stopped --input-topics typo".into(), "are kept"),
+        ("streams-application-reset --application-id counter".into(), "still active"),
+    ] {
+        let mut command = std::process::Command::new(binary());
+        command.args(words.split(' ')).arg("--bootstrap-server").arg(node.address().to_string());
+        let output = command.output().expect("the binary runs");
+        let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert!(printed.contains(error), "{words}: {printed}");
+        assert_eq!(count(), 4, "{words}");
+    }
+    node.tool(&format!("{reset} --group stopped --input-topic words --delete-all-internal-topics"));
+    it::cluster::eventually("an accepted reset deletes them", || (count() == 2).then_some(()));
+}

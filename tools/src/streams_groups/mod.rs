@@ -1,7 +1,8 @@
 //! `kafka-streams-groups.sh`: lists, describes and deletes streams groups (KIP-1071), and resets or deletes their offsets.
 //!
 //! Invariant: a topic is deleted as internal only if `--delete-internal-topic` names it, or if the topology lists it as a
-//! changelog or repartition topic and Kafka Streams would have named it so.
+//! changelog or repartition topic and Kafka Streams would have named it so. A group whose reset is rejected
+//! keeps its topics.
 
 mod describe;
 
@@ -160,7 +161,7 @@ fn check(options: &Options) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn describe_group(cluster: &mut Cluster, id: &str, with_graph: bool) -> Result<Group, Exception> {
+pub(crate) fn describe_group(cluster: &mut Cluster, id: &str, with_graph: bool) -> Result<Group, Exception> {
     let request = StreamsGroupDescribeRequest {
         group_ids: vec![id.into()],
         include_authorized_operations: false,
@@ -183,11 +184,15 @@ fn input_partitions(cluster: &mut Cluster, id: &str) -> Result<Vec<PartitionName
     Ok(committed.into_keys().filter(|(topic, _)| is_source(&group, topic)).collect())
 }
 
+fn listed_as_internal(group: &Group) -> impl Iterator<Item = &str> {
+    subtopologies(group)
+        .flat_map(|it| it.repartition_source_topics.iter().chain(&it.state_changelog_topics))
+        .map(|topic| &*topic.name)
+}
+
 fn internal_topics(group: &Group, streams: &mut Streams<'_>) -> Result<Vec<String>, Refusal> {
     let (id, mut topics) = (&group.group_id, Vec::new());
-    let listed = subtopologies(group)
-        .flat_map(|it| it.repartition_source_topics.iter().chain(&it.state_changelog_topics));
-    for name in listed.map(|topic| topic.name.to_string()).filter(|name| !is_source(group, name)) {
+    for name in listed_as_internal(group).map(str::to_owned).filter(|name| !is_source(group, name)) {
         if !name.starts_with(&format!("{id}-")) || !is_of_streams(&name) {
             let why = format!(
                 "The internal topic '{name}' is not inferred as internal and thus will not be deleted with the group '{id}'."
@@ -266,7 +271,7 @@ fn reset_offsets(options: &Options, cluster: &mut Cluster, streams: &mut Streams
     hashed::sort(&mut ids, buckets, |id| hashed::text(id));
     options.warn_of_repeats(&reset::SCENARIOS);
     let from_file = reset::read(options, &ids)?;
-    let mut plans = Vec::new();
+    let (mut plans, mut reset_ids, mut rejected) = (Vec::new(), Vec::new(), Vec::new());
     for id in ids {
         let group = match describe_group(cluster, &id, false) {
             Err(exception) if exception.is("GroupIdNotFound") => None,
@@ -276,18 +281,32 @@ fn reset_offsets(options: &Options, cluster: &mut Cluster, streams: &mut Streams
         if !matches!(state, "Empty" | "Dead") {
             reset::complain_of_active(&id, state, streams)?;
             plans.push((id, Vec::new()));
+            rejected.extend(group);
             continue;
         }
         let partitions = partitions_to_reset(options, cluster, &id, streams)?;
         let current = |cluster: &mut Cluster| reset::committed(cluster, &id);
         let plan = reset::targets(options, cluster, &id, &partitions, current, from_file.get(&id), streams)?;
-        if options.has("execute") {
+        let has_no_offsets =
+            partitions.is_empty() && options.has("all-input-topics") && !options.has("from-file");
+        if plan.is_empty() && !has_no_offsets {
+            rejected.extend(group);
+        } else if options.has("execute") {
             cluster.commit(&id, &plan)?;
-            if let Some(group) = &group {
-                delete_internal_topics(options, cluster, group, streams)?;
+            match &group {
+                Some(group) if options.has("delete-all-internal-topics") => {
+                    delete_internal_topics(cluster, &id, &internal_topics(group, streams)?, streams)?;
+                }
+                Some(_) => reset_ids.push(id.clone()),
+                None => {}
             }
         }
         plans.push((id, plan));
+    }
+    if let Some(id) = reset_ids.first() {
+        let mut named = options.values("delete-internal-topic").to_vec();
+        named.retain(|name| !rejected.iter().flat_map(listed_as_internal).any(|kept| kept == name));
+        delete_internal_topics(cluster, id, &named, streams)?;
     }
     if options.has("export") {
         return Ok(writeln!(streams.out, "{}", reset::csv(&plans, options.values("group").len() == 1))?);
@@ -326,19 +345,15 @@ fn partitions_to_reset(
 }
 
 fn delete_internal_topics(
-    options: &Options,
     cluster: &mut Cluster,
-    group: &Group,
+    id: &str,
+    topics: &[String],
     streams: &mut Streams<'_>,
 ) -> Result<(), Refusal> {
-    let topics = match options.has("delete-all-internal-topics") {
-        true => internal_topics(group, streams)?,
-        false => options.values("delete-internal-topic").to_vec(),
-    };
-    let Err(exception) = cluster.delete_topics(&topics) else { return Ok(()) };
+    let Err(exception) = cluster.delete_topics(topics) else { return Ok(()) };
     let why = match exception.is("UnknownTopicOrPartition") {
         true => "because the topics do not exist.".to_owned(),
         false => format!("due to {exception}"),
     };
-    complain(streams, &format!("Deleting internal topics for group '{}' failed {why}", group.group_id))
+    complain(streams, &format!("Deleting internal topics for group '{id}' failed {why}"))
 }
