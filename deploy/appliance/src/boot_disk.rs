@@ -5,6 +5,7 @@
 use crate::console::say;
 use crate::devices::{self, Drivers};
 use crate::disks::{self, Content, Disk, Known};
+use crate::inventory;
 use crate::os::{self, Context};
 use crate::slots::{Slot, State};
 use crate::update::{self, Manifest};
@@ -18,7 +19,6 @@ pub const CONFIG_DIR: &str = "/boot";
 pub const DUPLICATE: &str = "two disks hold this image; power off and detach one";
 const LOADER_DIR: &str = "/run/loader";
 const STATE: &str = "/run/loader/grub/grubenv";
-const KNOWN: &str = "/run/loader/disks";
 const UPDATE: &str = "/boot/update.tar";
 const FLAGS: libc::c_ulong = libc::MS_NOEXEC | libc::MS_NOSUID | libc::MS_NODEV | libc::MS_NOATIME;
 const WAIT: Duration = Duration::from_secs(60);
@@ -79,20 +79,11 @@ impl BootDisk {
     }
 
     pub fn known_disks(&self) -> Result<Vec<Known>, String> {
-        match fs::read_to_string(KNOWN) {
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),
-            text => Ok(Known::parse(&text.context(KNOWN)?)),
-        }
+        inventory::read(Path::new(LOADER_DIR))
     }
 
     pub fn save_known_disks(&self, known: &[Known]) -> Result<(), String> {
-        let temporary = format!("{KNOWN}.new");
-        writable(LOADER_DIR, || {
-            let mut file = File::create(&temporary)?;
-            file.write_all(Known::text(known).as_bytes())?;
-            file.sync_all()?;
-            fs::rename(&temporary, KNOWN)
-        })
+        writable(LOADER_DIR, || inventory::write(Path::new(LOADER_DIR), known))
     }
 
     /// Installs an update from the config partition or an attached disk. Returns whether to reboot into it.

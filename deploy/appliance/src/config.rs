@@ -23,6 +23,7 @@ pub struct Config {
     pub dns: Vec<Ipv4Addr>,
     pub mtu: Option<u16>,
     pub ntp: Vec<String>,
+    pub clock_hold_seconds: Option<u32>,
     pub cluster_id: Option<String>,
     /// `standalone`, `join`, or the value of `--initial-controllers`.
     pub initial_quorum: Option<String>,
@@ -143,6 +144,9 @@ impl Config {
             "ntp.servers" => {
                 let hosts = items().map(|host| word(host, ".-", "needs host names or addresses"));
                 self.ntp = hosts.collect::<Result<_, _>>()?;
+            }
+            "clock.hold.seconds" => {
+                self.clock_hold_seconds = Some(value.parse().map_err(|_| "needs a number, at least 0")?);
             }
             "cluster.id" => {
                 let is_id = value.len() == 22 && is_word(&value.replace('_', "0"), "-");

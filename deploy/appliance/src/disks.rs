@@ -34,6 +34,8 @@ pub struct Disk {
 pub enum Content {
     /// Our data file system, with its UUID.
     Ours(String),
+    /// The same without its first superblock.
+    Damaged(String),
     Update,
     Blank,
     Xfs,
@@ -72,7 +74,7 @@ impl Known {
     }
 }
 
-/// Classifies by the first 4 KiB. Never returns `Blank`.
+/// Classifies by the first 4 KiB. Never returns `Blank` or `Damaged`.
 pub fn signature(file: &File) -> io::Result<Content> {
     let mut head = [0; 4096];
     file.read_exact_at(&mut head, 0)?;
@@ -94,9 +96,34 @@ pub fn signature(file: &File) -> io::Result<Content> {
 
 pub fn classify(file: &File, size_bytes: u64) -> io::Result<Content> {
     match signature(file)? {
-        Content::Other if is_blank(file, size_bytes)? => Ok(Content::Blank),
+        Content::Other => Ok(match damaged_uuid(file, size_bytes)? {
+            Some(uuid) => Content::Damaged(uuid),
+            None if is_blank(file, size_bytes)? => Content::Blank,
+            None => Content::Other,
+        }),
         content => Ok(content),
     }
+}
+
+/// Looks for a backup of our superblock, with which each allocation group starts. mkfs.xfs makes a power of two
+/// of groups, or groups of 1 TiB, and rounds their size to the RAID stripe.
+fn damaged_uuid(file: &File, size_bytes: u64) -> io::Result<Option<String>> {
+    let is_ours = |sector: &[u8]| sector.starts_with(b"XFSB") && &sector[108..120] == LABEL.as_bytes();
+    let mut buffer = vec![0; 4 * MIB as usize];
+    file.read_exact_at(&mut buffer[..512], 0)?;
+    if is_ours(&buffer) {
+        // An interrupted format.
+        return Ok(None);
+    }
+    for near in (1..=5).map(|shift| size_bytes >> shift).chain([1 << 40]) {
+        let start = (near / MIB).saturating_sub(2) * MIB;
+        let window = &mut buffer[..size_bytes.saturating_sub(start).min(4 * MIB) as usize];
+        file.read_exact_at(window, start)?;
+        if let Some(sector) = window.chunks_exact(512).find(|sector| is_ours(sector)) {
+            return Ok(Some(update::hex(&sector[32..48])));
+        }
+    }
+    Ok(None)
 }
 
 /// Blank means only zeros in the first and last 64 MiB, where partition tables, RAID sets, volume managers and file systems
@@ -156,6 +183,9 @@ fn decide(disk: &Disk, content: &Content, all: &[(Disk, Content)], config: &Conf
         _ if disk.is_read_only => leave("it is read-only"),
         Content::Ours(_) if !disk.partitions.is_empty() => leave("it has both our label and partitions"),
         Content::Ours(uuid) => Action::Mount(uuid.clone()),
+        Content::Damaged(uuid) if !config.forget.contains(uuid) => Action::Leave(format!(
+            "it is a damaged data disk; to erase it, name it in appliance.disks.format and set appliance.disks.forget={uuid}"
+        )),
         _ if disk.size_bytes < SIZE_MIN => leave("it is smaller than 300 MiB"),
         Content::Blank if is_named || !disk.is_removable => Action::Format,
         _ if is_named => Action::Erase,
@@ -259,5 +289,18 @@ mod tests {
     fn cloned_data_disk_stops_the_start() {
         let disks = [(disk("a"), Content::Ours("u".into())), (disk("b"), Content::Ours("u".into()))];
         assert!(plan(&disks, &[], &config("")).unwrap_err().contains("two disks"));
+    }
+
+    #[test]
+    fn damaged_data_disk_that_no_list_has_is_not_erased() {
+        let damaged = Content::Damaged("ab".repeat(16));
+        for (size, at) in [(320 * MIB, 80 * MIB), (64 << 30, (4 << 30) - 65_536)] {
+            let backup: [(u64, &[u8]); 3] =
+                [(at, b"XFSB"), (at + 32, &[0xab; 16]), (at + 108, LABEL.as_bytes())];
+            assert_eq!(content(size, &backup), damaged);
+        }
+        let actions =
+            plan(&[(disk("named"), damaged)], &[], &config("appliance.disks.format=named")).unwrap();
+        assert!(matches!(actions[..], [Action::Leave(_)]), "{actions:?}");
     }
 }

@@ -7,11 +7,14 @@
 
 mod boot_disk;
 mod broker;
+mod clock;
 mod config;
 mod console;
 mod cpus;
 mod devices;
 mod disks;
+mod inventory;
+mod last_run;
 mod network;
 mod os;
 mod power;
@@ -25,6 +28,7 @@ mod volumes;
 
 use boot_disk::BootDisk;
 use broker::Dirs;
+use clock::Clock;
 use config::Config;
 use console::say;
 use devices::Drivers;
@@ -117,13 +121,17 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
     }
     let layout = tuning::layout(Path::new("/"), &config);
     let cpus = layout.as_ref().map(|layout| cpus::list(&layout.broker));
-    let configure = |address: Ipv4Addr, dirs: &Dirs| {
-        std::fs::write(PROPERTIES, broker::properties(&config, address, dirs, cpus.as_deref()))
-            .context(PROPERTIES)
+    let configure = |address: Ipv4Addr, dirs: &Dirs, clock_lag_seconds: u64| {
+        std::fs::write(
+            PROPERTIES,
+            broker::properties(&config, address, dirs, cpus.as_deref(), clock_lag_seconds),
+        )
+        .context(PROPERTIES)
     };
     configure(
         Ipv4Addr::LOCALHOST,
         &Dirs { metadata: "/data/metadata".into(), logs: vec!["/data/log".into()] },
+        0,
     )?;
     let are_keys_known = check_properties()?;
 
@@ -145,10 +153,18 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
     if !are_keys_known && stored_id.is_none() {
         return Err("no log directory is formatted while the config file has an unknown key".into());
     }
-    configure(address, &dirs)?;
+    let roots: Vec<_> = mounted.iter().map(|known| data.join(&known.uuid)).collect();
+    let mut clock = Clock::start(roots.clone(), &config, &mut network)?;
+    configure(address, &dirs, clock.lag_seconds())?;
     format_log_dirs(&config, stored_id, known.is_empty() && previous_usage.is_none())?;
     usage::record(data, &mounted, &config)?;
     os::sync();
+    for root in &roots {
+        // A full disk is no reason to keep the broker down: the other disks have the list.
+        if let Err(error) = inventory::write(root, &mounted) {
+            say!("warning: the list of data disks cannot be written to {}: {error}", root.display());
+        }
+    }
     if mounted != known {
         boot.save_known_disks(&mounted)?;
     }
@@ -163,7 +179,9 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
     if let (Ok(file), false) = (&mut wake_latency, config.is_untuned) {
         let _ = file.write_all(&WAKE_LATENCY_MICROS_MAX.to_ne_bytes());
     }
-    supervisor::run(boot, &mut network, drivers, |address| configure(address, &dirs))
+    supervisor::run(boot, &mut network, drivers, &mut clock, |address, clock| {
+        configure(address, &dirs, clock.lag_seconds())
+    })
 }
 
 /// Returns whether the broker knows every key. An unknown key may be a typo, so it prevents formatting. It does not stop a

@@ -138,6 +138,22 @@ pub fn on_ctrl_alt_del(handler: extern "C" fn(libc::c_int)) {
     }
 }
 
+/// Whether a time server has confirmed the clock. chronyd reports that to the kernel because of `rtcsync`.
+pub fn is_clock_synchronized() -> bool {
+    // SAFETY: `timex` has only integers. With `modes` zero the call changes nothing but `state`.
+    unsafe {
+        let mut state: libc::timex = std::mem::zeroed();
+        libc::adjtimex(&mut state) >= 0 && state.status & libc::STA_UNSYNC == 0
+    }
+}
+
+/// Sets the system clock, in seconds since 1970. The hardware clock keeps its time.
+pub fn set_clock(seconds: u64) -> Result<(), String> {
+    let time = libc::timespec { tv_sec: seconds as _, tv_nsec: 0 };
+    // SAFETY: `time` outlives the call.
+    check(unsafe { libc::clock_settime(libc::CLOCK_REALTIME, &time) }).context("set the clock")
+}
+
 pub fn sync() {
     // SAFETY: the call takes no argument.
     unsafe { libc::sync() };

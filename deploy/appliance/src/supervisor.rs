@@ -2,6 +2,7 @@
 //! no listener. Commits an update once the broker has stayed healthy.
 
 use crate::boot_disk::BootDisk;
+use crate::clock::Clock;
 use crate::console::{self, say};
 use crate::devices::Drivers;
 use crate::network::Network;
@@ -36,7 +37,8 @@ pub fn run(
     boot: &mut BootDisk,
     network: &mut Network,
     drivers: &mut Drivers,
-    configure: impl Fn(Ipv4Addr) -> Result<(), String>,
+    clock: &mut Clock,
+    configure: impl Fn(Ipv4Addr, &Clock) -> Result<(), String>,
 ) -> Result<(), String> {
     let socket = UnixDatagram::bind(SOCKET).context(SOCKET)?;
     socket.set_read_timeout(Some(TICK)).context(SOCKET)?;
@@ -47,6 +49,7 @@ pub fn run(
         let mut buffer = [0; 64];
         let size = socket.recv(&mut buffer).unwrap_or(0);
         network.poll();
+        clock.poll(network);
         if scanned.elapsed() > Duration::from_secs(5) {
             // A keyboard may be plugged in at any time, for Ctrl-Alt-Del.
             drivers.load(&["usb".into(), "hid".into()]);
@@ -54,7 +57,7 @@ pub fn run(
         }
         let Some(broker) = &mut running else {
             if let Some(address) = network.address().filter(|_| Instant::now() >= start_at) {
-                configure(address)?;
+                configure(address, clock)?;
                 running = Some(Broker::start(address)?);
             }
             continue;

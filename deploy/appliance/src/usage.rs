@@ -34,8 +34,8 @@ impl Usage {
     }
 }
 
-/// Checks the config against the disks that are mounted below `data`. Returns `None` if no broker has started on them.
-pub fn check(data: &Path, mounted: &[Known], config: &Config) -> Result<Option<Usage>, String> {
+/// `None` if no broker has started on the disks that are mounted below `data`.
+pub fn previous(data: &Path, mounted: &[Known]) -> Result<Option<Usage>, String> {
     let mut previous = None;
     for Known { uuid, .. } in mounted {
         for usage in [Usage::Defaults, Usage::ConfigFile, Usage::Cluster] {
@@ -44,6 +44,12 @@ pub fn check(data: &Path, mounted: &[Known], config: &Config) -> Result<Option<U
             }
         }
     }
+    Ok(previous)
+}
+
+/// Checks the config against the previous usage, and returns that.
+pub fn check(data: &Path, mounted: &[Known], config: &Config) -> Result<Option<Usage>, String> {
+    let previous = previous(data, mounted)?;
     match previous.filter(|previous| *previous > Usage::of(config)) {
         None => Ok(previous),
         Some(Usage::Cluster) => Err(format!(

@@ -7,6 +7,7 @@ use crate::config::Config;
 use crate::console::say;
 use crate::devices::{self, Drivers};
 use crate::disks::{self, Action, Content, Disk, Known};
+use crate::inventory;
 use crate::os::{self, Context};
 use metadata::config::properties;
 use std::path::Path;
@@ -26,22 +27,28 @@ pub fn mount_all(
 ) -> Result<Vec<Known>, String> {
     let list = || devices::disks(Path::new("/sys")).into_iter().filter(|disk| disk.name != boot_disk);
     let deadline = Instant::now() + MISSING_DISK_WAIT;
-    while Instant::now() < deadline {
-        let uuids: Vec<String> = list().filter_map(|disk| uuid(&disk.name)).collect();
-        if disks::missing(&Vec::from_iter(&uuids), known, config).is_empty() {
+    let (data, mut mounted) = (Path::new("/data"), Vec::new());
+    loop {
+        // Each disk that appears may list further ones.
+        let ours: Vec<_> =
+            list().filter_map(|disk| uuid(&disk.name).map(|it| (disk, Content::Ours(it)))).collect();
+        mount_ours(&ours, config, &mut mounted)?;
+        let expected = inventory::expected(data, known, &mounted, &ours)?;
+        let uuids: Vec<&String> = mounted.iter().map(|known| &known.uuid).collect();
+        if disks::missing(&uuids, &expected, config).is_empty() || Instant::now() >= deadline {
             break;
         }
         drivers.settle();
     }
     let found: Vec<(Disk, Content)> = list().map(|disk| (disk.clone(), classify(&disk))).collect();
-    let actions = disks::plan(&found, known, config)?;
+    mount_ours(&found, config, &mut mounted)?;
+    let actions = disks::plan(&found, &inventory::expected(data, known, &mounted, &found)?, config)?;
     if !may_format && actions.iter().any(|action| matches!(action, Action::Format | Action::Erase)) {
         return Err("no disk is formatted while the config file has an unknown key".into());
     }
     for id in config.format.iter().filter(|id| !found.iter().any(|(disk, _)| disk.ids.contains(id))) {
         say!("appliance.disks.format: no disk besides the boot disk has the id {id}");
     }
-    let mut mounted = Vec::new();
     for ((disk, content), action) in found.into_iter().zip(actions) {
         let name = format!("disk {} ({} MiB, id [{}])", disk.name, disk.size_bytes >> 20, disk.ids.join(" "));
         let outcome = match action {
@@ -56,12 +63,8 @@ pub fn mount_all(
         };
         match outcome {
             Ok((uuid, done)) => {
-                let dir = format!("/data/{uuid}");
-                let flags = libc::MS_NOATIME | libc::MS_NOEXEC | libc::MS_NOSUID | libc::MS_NODEV;
-                os::mount(&format!("/dev/{}", disk.name), &dir, "xfs", flags, "")?;
-                std::os::unix::fs::chown(&dir, Some(os::BROKER_ID), Some(os::BROKER_ID)).context(&dir)?;
-                say!("{name}: {done}, at {dir}");
-                mounted.push(Known { uuid, ids: disk.ids });
+                mount(&disk, &uuid, &mut mounted)?;
+                say!("{name}: {done}, at /data/{uuid}");
             }
             Err(reason) => say!("{name}: left alone: {reason}"),
         }
@@ -101,6 +104,27 @@ pub fn locate(data: &Path, mounted: &[Known], config: &Config) -> Result<(Dirs, 
         entries.into_iter().find(|entry| entry.key == "cluster.id").map(|entry| entry.value)
     });
     Ok((Dirs { metadata: metadata.clone(), logs }, cluster_id))
+}
+
+/// Mounts the data disks among these, to read their lists. Formats nothing.
+fn mount_ours(found: &[(Disk, Content)], config: &Config, mounted: &mut Vec<Known>) -> Result<(), String> {
+    for ((disk, _), action) in found.iter().zip(disks::plan(found, &[], config)?) {
+        if let Action::Mount(uuid) = action {
+            mount(disk, &uuid, mounted)?;
+        }
+    }
+    Ok(())
+}
+
+fn mount(disk: &Disk, uuid: &str, mounted: &mut Vec<Known>) -> Result<(), String> {
+    if mounted.iter().all(|known| known.uuid != uuid) {
+        let dir = format!("/data/{uuid}");
+        let flags = libc::MS_NOATIME | libc::MS_NOEXEC | libc::MS_NOSUID | libc::MS_NODEV;
+        os::mount(&format!("/dev/{}", disk.name), &dir, "xfs", flags, "")?;
+        std::os::unix::fs::chown(&dir, Some(os::BROKER_ID), Some(os::BROKER_ID)).context(&dir)?;
+        mounted.push(Known { uuid: uuid.into(), ids: disk.ids.clone() });
+    }
+    Ok(())
 }
 
 fn classify(disk: &Disk) -> Content {

@@ -1,0 +1,74 @@
+//! When the broker last ran, by its own clock. Every data disk has it, so that it outlives the boot disk.
+
+use crate::os::{names, read};
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
+
+const FILE: &str = "last-run";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LastRun {
+    /// Seconds since 1970.
+    pub time: u64,
+    /// The running time, over all boots, for which the hardware clock has been in doubt.
+    pub held_seconds: u64,
+}
+
+impl LastRun {
+    /// Call it before anything is written to the disks' log directories.
+    pub fn read(disks: &[PathBuf]) -> Option<LastRun> {
+        let parse = |disk: &PathBuf| {
+            let text = read(disk.join(FILE));
+            let (time, held) = text.split_once(' ')?;
+            Some(LastRun { time: time.parse().ok()?, held_seconds: held.parse().ok()? })
+        };
+        let recorded = disks.iter().filter_map(parse).max();
+        // Release 7404ebe6 records nothing, and a full disk may have no file.
+        let time =
+            disks.iter().filter_map(|disk| last_write(disk)).chain(recorded.map(|it| it.time)).max()?;
+        Some(LastRun { time, held_seconds: recorded.map_or(0, |it| it.held_seconds) })
+    }
+
+    /// Overwrites the file in place, which takes one sector and no free space.
+    pub fn write(self, disk: &Path) -> io::Result<()> {
+        let mut file = File::options().write(true).create(true).truncate(false).open(disk.join(FILE))?;
+        file.write_all(format!("{:020} {:020}\n", self.time, self.held_seconds).as_bytes())?;
+        file.sync_all()
+    }
+}
+
+/// A running node appends to the metadata log, and replaces checkpoints in the log directory.
+fn last_write(disk: &Path) -> Option<u64> {
+    let metadata = disk.join("metadata/__cluster_metadata-0");
+    let segment = names(&metadata).into_iter().rfind(|name| name.ends_with(".log"));
+    let path = segment.map_or_else(|| disk.join("log"), |name| metadata.join(name));
+    Some(fs::metadata(path).ok()?.modified().ok()?.duration_since(UNIX_EPOCH).ok()?.as_secs())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use it::folder::Folder;
+    use std::time::Duration;
+
+    #[test]
+    fn last_run_is_the_latest_of_the_records_and_the_active_metadata_segment() {
+        let folder = Folder::new("appliance");
+        let disks = [folder.join("a"), folder.join("b")];
+        fs::create_dir_all(folder.join("a/metadata/__cluster_metadata-0")).unwrap();
+        fs::create_dir(&disks[1]).unwrap();
+        folder.file("a/last-run", "\0\0");
+        assert_eq!(LastRun::read(&disks), None);
+        for (name, time) in [("00.log", 9_000), ("07.log", 500)] {
+            let file = File::create(folder.join("a/metadata/__cluster_metadata-0").join(name)).unwrap();
+            file.set_modified(UNIX_EPOCH + Duration::from_secs(time)).unwrap();
+        }
+        assert_eq!(LastRun::read(&disks), Some(LastRun { time: 500, held_seconds: 0 }));
+        for (written, time) in [(10_000, 10_000), (400, 500)] {
+            LastRun { time: written, held_seconds: 7 }.write(&disks[1]).unwrap();
+            assert_eq!(LastRun::read(&disks), Some(LastRun { time, held_seconds: 7 }));
+        }
+    }
+}
