@@ -8,7 +8,7 @@ use crate::payload::{STAMP_HEADER, Stamp};
 use crate::shared::Shared;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
-use tools::consumer::{Consumer, Wanted};
+use tools::consumer::{Consumer, Fetched, Wanted};
 use tools::failure::Exception;
 
 const POLL: Duration = Duration::from_millis(100);
@@ -40,22 +40,8 @@ pub fn run(shared: &Shared, index: usize, props: Props) -> Result<(), Exception>
         }
         let Some(mut fetched) = fetched else { continue };
 
-        let (partition, mut unexpected) = (fetched.partition as usize, 0);
-        records.clear();
-        while let Some(record) = fetched.next_record()? {
-            let Some(value) = record.value else { continue };
-            let in_header = || record.headers?.find(|header| header.key == STAMP_HEADER)?.value;
-            let stamp = Stamp::decode(value).or_else(|| Stamp::decode(in_header()?));
-            let is_ours = |stamp: &Stamp| {
-                usize::from(stamp.producer) < shared.workload.producers_per_topic
-                    && stamp.intended_us <= now_us
-                    && stamp.sequence < 1 << 48
-            };
-            match stamp.filter(is_ours) {
-                Some(stamp) => records.push((record.offset, stamp, value.len())),
-                None => unexpected += 1,
-            }
-        }
+        let partition = fetched.partition as usize;
+        let unexpected = read_stamps(shared, &mut fetched, now_us, &mut records)?;
         consumer.consumed(&fetched.topic, fetched.partition, fetched.position());
         // The tally stays locked until the ledger is complete, so a collection after a check misses nothing.
         let mut tally = shared.tally(client);
@@ -78,4 +64,30 @@ pub fn run(shared: &Shared, index: usize, props: Props) -> Result<(), Exception>
     }
     consumer.close(Duration::from_secs(2));
     Ok(())
+}
+
+/// Replaces `records` by the offset, stamp and size of each record of this run. Returns the count of others.
+pub fn read_stamps(
+    shared: &Shared,
+    fetched: &mut Fetched,
+    now_us: u64,
+    records: &mut Vec<(i64, Stamp, usize)>,
+) -> Result<u64, Exception> {
+    let mut unexpected = 0;
+    records.clear();
+    while let Some(record) = fetched.next_record()? {
+        let Some(value) = record.value else { continue };
+        let in_header = || record.headers?.find(|header| header.key == STAMP_HEADER)?.value;
+        let stamp = Stamp::decode(value).or_else(|| Stamp::decode(in_header()?));
+        let is_ours = |stamp: &Stamp| {
+            usize::from(stamp.producer) < shared.workload.producers_per_topic
+                && stamp.intended_us <= now_us
+                && stamp.sequence < 1 << 48
+        };
+        match stamp.filter(is_ours) {
+            Some(stamp) => records.push((record.offset, stamp, value.len())),
+            None => unexpected += 1,
+        }
+    }
+    Ok(unexpected)
 }

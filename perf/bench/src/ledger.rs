@@ -1,4 +1,5 @@
-//! Which records of one partition were acknowledged, and which each subscription has consumed.
+//! Which records of one partition were acknowledged, which each subscription has consumed, and which the log
+//! still has at the end.
 //!
 //! Sequence numbers are kept as ranges, so memory grows with the gaps and not with the records. A record is known
 //! by its stamp, not by its offset: an offset that is reused after a truncation cannot hide a loss.
@@ -13,11 +14,27 @@ pub struct Ledger {
     /// The highest offset that a Produce response has reported, exclusive.
     pub acknowledged_end: i64,
     pub subscriptions: Vec<Subscription>,
+    pub stored: Stored,
+}
+
+/// What the final check has read from the log.
+#[derive(Debug, Default)]
+pub struct Stored {
+    pub read: Subscription,
+    /// The high watermark, taken after [`Ledger::begin_reread`].
+    pub end: Option<i64>,
+    /// Read to `end`, with a log start offset from after that.
+    pub is_complete: bool,
+    log_start: i64,
+    /// By producer and last sequence number of each run of consecutive ones, the offset of that record.
+    run_ends: BTreeMap<(u16, u64), i64>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct Subscription {
     consumed: BTreeMap<u16, Ranges>,
+    /// Acknowledged and consumed when the final check began, so below its high watermark.
+    expected: BTreeMap<u16, Ranges>,
     /// The highest offset that a member has reached, exclusive.
     pub position: i64,
     /// Records that the log holds at a second offset.
@@ -32,6 +49,7 @@ impl Ledger {
             acknowledged: BTreeMap::new(),
             acknowledged_end: 0,
             subscriptions: vec![Subscription::default(); subscriptions],
+            stored: Stored::default(),
         }
     }
 
@@ -49,6 +67,56 @@ impl Ledger {
             ranges.count_outside(subscription.consumed.get(producer).unwrap_or(&none))
         };
         self.acknowledged.iter().map(missing).sum()
+    }
+
+    pub fn begin_reread(&mut self) {
+        for subscription in &mut self.subscriptions {
+            let both = self.acknowledged.iter().filter_map(|(producer, acknowledged)| {
+                let unread = acknowledged.without(subscription.consumed.get(producer)?);
+                Some((*producer, acknowledged.without(&unread)))
+            });
+            subscription.expected = both.collect();
+        }
+    }
+}
+
+impl Stored {
+    pub fn insert(&mut self, offset: i64, stamp: Stamp) {
+        if self.read.consume(offset, stamp) {
+            self.run_ends.remove(&(stamp.producer, stamp.sequence.wrapping_sub(1)));
+            self.run_ends.insert((stamp.producer, stamp.sequence), offset);
+        }
+    }
+
+    pub fn advance(&mut self, position: i64) {
+        self.read.position = self.read.position.max(position);
+    }
+
+    pub fn on_log_start(&mut self, offset: i64) {
+        self.log_start = offset;
+        self.advance(offset);
+        self.is_complete = self.is_at_end();
+    }
+
+    pub fn is_at_end(&self) -> bool {
+        self.end.is_some_and(|end| self.read.position >= end)
+    }
+
+    /// How many records this subscription has consumed that were not read again and have not expired.
+    ///
+    /// Missing records count as expired as far as they fit between the preceding record of their producer
+    /// and the log start offset.
+    pub fn vanished(&self, subscription: &Subscription) -> u64 {
+        let (none, mut missing, mut expired) = (Ranges::default(), 0, 0);
+        for (&producer, expected) in &subscription.expected {
+            for (first, last) in expected.without(self.read.consumed.get(&producer).unwrap_or(&none)).0 {
+                let preceding = self.run_ends.range((producer, 0)..(producer, first)).next_back();
+                let space = self.log_start - preceding.map_or(0, |(_, offset)| offset + 1);
+                missing += last - first + 1;
+                expired += (last - first + 1).min(space.max(0) as u64);
+            }
+        }
+        missing - expired.min(self.log_start.max(0) as u64)
     }
 }
 
@@ -95,13 +163,20 @@ impl Ranges {
     }
 
     fn count_outside(&self, other: &Self) -> u64 {
-        let outside = |&(first, last): &(u64, u64)| {
-            let from = other.0.partition_point(|range| range.1 < first);
-            let overlapping = other.0[from..].iter().take_while(|range| range.0 <= last);
-            last - first + 1
-                - overlapping.map(|range| range.1.min(last) - range.0.max(first) + 1).sum::<u64>()
-        };
-        self.0.iter().map(outside).sum()
+        self.without(other).0.iter().map(|(first, last)| last - first + 1).sum()
+    }
+
+    fn without(&self, other: &Self) -> Self {
+        let mut rest = Vec::new();
+        for &(first, last) in &self.0 {
+            let (from, mut next) = (other.0.partition_point(|range| range.1 < first), first);
+            for range in other.0[from..].iter().take_while(|range| range.0 <= last) {
+                rest.extend((next < range.0).then(|| (next, range.0 - 1)));
+                next = range.1 + 1;
+            }
+            rest.extend((next <= last).then_some((next, last)));
+        }
+        Self(rest)
     }
 }
 
@@ -133,5 +208,25 @@ mod tests {
         let first = &ledger.subscriptions[0];
         assert_eq!((ledger.missing(first), first.duplicates, first.redelivered), (1, 1, 1));
         assert_eq!((first.passed(), ledger.missing(&ledger.subscriptions[1])), (10, 5));
+    }
+
+    #[test]
+    fn consumed_records_that_are_gone_are_lost_unless_they_expired() {
+        // Sequences 0 to 5 were consumed at the same offsets. `log` has the offsets and sequences at the end.
+        let vanished = |log_start, log: &[(i64, u64)]| {
+            let (mut ledger, stamp) =
+                (Ledger::new(1), |sequence| Stamp { intended_us: 0, producer: 1, sequence });
+            ledger.acknowledge(1, 0..7);
+            (0..6).for_each(|n| _ = ledger.subscriptions[0].consume(n as i64, stamp(n)));
+            ledger.begin_reread();
+            log.iter().for_each(|&(offset, sequence)| ledger.stored.insert(offset, stamp(sequence)));
+            ledger.stored.on_log_start(log_start);
+            ledger.stored.vanished(&ledger.subscriptions[0])
+        };
+        assert_eq!(vanished(0, &[]), 6);
+        assert_eq!(vanished(0, &[(0, 0), (1, 1), (2, 5)]), 3, "truncated, with an offset reused");
+        assert_eq!(vanished(6, &[]), 0);
+        assert_eq!(vanished(4, &[(1, 1), (4, 4), (5, 5)]), 0, "expired during the read");
+        assert_eq!(vanished(2, &[(2, 2), (3, 3)]), 2, "expired and truncated");
     }
 }

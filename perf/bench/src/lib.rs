@@ -7,6 +7,7 @@
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod args;
+mod compare;
 mod consume;
 mod host;
 mod latency;
@@ -16,6 +17,7 @@ mod page;
 mod payload;
 mod plot;
 mod produce;
+mod reread;
 mod result;
 mod run;
 mod shared;

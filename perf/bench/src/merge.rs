@@ -1,6 +1,7 @@
 //! Joins runs that loaded one cluster at the same time: rates and histograms are added, and timelines are aligned by
 //! the machines' wall clocks.
 
+use crate::compare;
 use crate::result::{Interval, Run};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -50,6 +51,8 @@ pub fn merge(runs: &[Run], label: Option<&str>) -> Result<Run, String> {
         sum.error = sum.error.or(run.error.as_ref().map(|error| format!("run {number}: {error}")));
         sum.warnings.extend(run.warnings.iter().map(|warning| format!("Run {number}: {warning}")));
     }
+    sum.warnings
+        .extend(compare::differences(runs).iter().map(|what| format!("Among the merged runs, {what}.")));
     if runs.iter().any(|run| run.target_rate == 0) {
         sum.target_rate = 0;
     }

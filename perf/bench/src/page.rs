@@ -4,6 +4,7 @@
 //! - the page has no script and loads nothing;
 //! - all text of a result passes through [`escape`].
 
+use crate::compare;
 use crate::latency::Latency;
 use crate::plot::{self, Across, Scale, Series, escape};
 use crate::result::{Interval, Run};
@@ -34,6 +35,9 @@ pub fn html(runs: &[Run]) -> String {
     let title =
         if let [run] = runs { escape(&run.label) } else { format!("Comparison of {} runs", runs.len()) };
     let mut page = format!("{HEAD}<title>{title}</title>\n<h1>{title}</h1>\n");
+    for warning in compare::warnings(runs) {
+        let _ = writeln!(page, "<p class=\"warning\">{}</p>", escape(&warning));
+    }
     for run in runs {
         let label = if runs.len() > 1 { format!("<b>{}</b>: ", escape(&run.label)) } else { String::new() };
         let class = if run.exit_code() == 0 { "good" } else { "bad" };

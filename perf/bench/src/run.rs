@@ -10,8 +10,8 @@ use crate::shared::{Schedule, Shared, Tally};
 use crate::summary::{count, millis};
 use crate::target::Target;
 use crate::verdict::{self, Observed};
-use crate::workload::Workload;
-use crate::{consume, explain, host, note, produce};
+use crate::workload::{Keys, Workload};
+use crate::{consume, explain, host, note, produce, reread};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::thread::JoinHandle;
@@ -26,6 +26,7 @@ const LEAD_US: u64 = 100_000;
 const SETUP_SECONDS_MIN: u64 = 120;
 /// How long clients get to settle after a signal or a fatal error, and to leave their groups.
 const GRACE: Duration = Duration::from_secs(3);
+const READERS_COUNT_MAX: usize = 16;
 const PROGRESS_SECONDS: u64 = 5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -105,6 +106,8 @@ impl Clients {
     pub fn measure(&self, args: &RunArgs, target: &Target) -> Run {
         let (shared, workload) = (&*self.shared, &self.shared.workload);
         let mut run = describe(args, workload, target);
+        // A compacted topic rejects records without a key.
+        let is_compacted = !matches!(workload.keys, Keys::None) && target.is_compacted();
         let schedule = Schedule { start_us: shared.now_us() + LEAD_US, rate: workload.rate };
         run.started_ms = calendar::now() as u64 + LEAD_US / 1000;
         if workload.backlog_bytes == 0 && workload.duration_s > 0 {
@@ -117,7 +120,19 @@ impl Clients {
         let (mut all, mut observed) = self.load(args, schedule, &mut run);
 
         let ends = self.settle(args, target);
+        observed.not_reread = self.reread(args, target, is_compacted).err();
         let mut check = audit(shared, &ends);
+        for ledger in shared.ledgers() {
+            let stored = &ledger.stored;
+            for subscription in &ledger.subscriptions {
+                if stored.is_complete {
+                    check.lost += stored.vanished(subscription);
+                } else if !self.is_aborted() {
+                    check.unread += stored.vanished(subscription);
+                }
+                check.duplicates += stored.read.duplicates.saturating_sub(subscription.duplicates);
+            }
+        }
         let rest = shared.collect();
         all.add(&rest);
         if run.seconds > 0.0 {
@@ -132,6 +147,9 @@ impl Clients {
         run.error = shared.fatal.get().cloned();
         observed.first_failure = shared.first_failure.get().cloned();
         observed.producers = workload.producers() as u64;
+        observed.subscriptions = if run.is_checked { workload.subscriptions_per_topic as u64 } else { 0 };
+        observed.backlog_kept =
+            (workload.backlog_bytes / workload.size_mean()) as f64 * (1.0 - workload.backlog_drain_ratio);
         observed.transaction_ms = args.transaction_ms.unwrap_or(0);
         verdict::judge(&mut run, &observed);
         (run.publish, run.end_to_end) = (observed.measured.publish, observed.measured.end_to_end);
@@ -245,9 +263,38 @@ impl Clients {
         }
     }
 
-    /// Waits until `is_done`, or until no record was settled or consumed for `timeout`.
+    /// Reads all partitions again into the ledgers. The error says why that is incomplete.
+    fn reread(&self, args: &RunArgs, target: &Target, is_compacted: bool) -> Result<(), String> {
+        if self.consumers.is_empty() {
+            return Ok(());
+        } else if is_compacted {
+            return Err("the topics are compacted".into());
+        }
+        note("Reading all records again");
+        self.shared.ledgers().for_each(|mut ledger| ledger.begin_reread());
+        let count = self.shared.ledgers().count();
+        let share = count.div_ceil(self.consumers.len().min(READERS_COUNT_MAX));
+        let readers = (0..count).step_by(share).map(|first| {
+            let props = target.consumer_props(0, 0);
+            let work = move |shared: &Shared| reread::run(shared, first..count.min(first + share), props);
+            spawn(&self.shared, format!("reader {}", first / share), work)
+        });
+        let readers = readers.collect::<Result<Vec<_>, _>>()?;
+        self.wait(Duration::from_secs(args.timeout_s), || readers.iter().all(JoinHandle::is_finished));
+        match self.shared.ledgers().filter(|ledger| !ledger.stored.is_complete).count() {
+            0 => Ok(()),
+            _ if self.is_aborted() => Err("the run ended early".into()),
+            left => Err(format!("{left} of {count} partitions timed out")),
+        }
+    }
+
+    /// Waits until `is_done`, or until no record was settled or read for `timeout`.
     fn wait(&self, timeout: Duration, is_done: impl Fn() -> bool) {
-        let progress = || self.shared.settled.load(Relaxed) + self.shared.passed.load(Relaxed);
+        let progress = || {
+            self.shared.settled.load(Relaxed)
+                + self.shared.passed.load(Relaxed)
+                + self.shared.reread.load(Relaxed)
+        };
         let (mut last, mut deadline, mut grace_end) = (progress(), Instant::now() + timeout, None);
         while !is_done() && Instant::now() < grace_end.map_or(deadline, |end| deadline.min(end)) {
             std::thread::sleep(POLL);

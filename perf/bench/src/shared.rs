@@ -32,6 +32,8 @@ pub struct Shared {
     pub settled: AtomicU64,
     /// Records that consumers are past, over all subscriptions. Lost ones count, or a backlog would never drain.
     pub passed: AtomicU64,
+    /// Offsets that the final check has read.
+    pub reread: AtomicU64,
     /// Why a client has given up, which ends the run.
     pub fatal: OnceLock<String>,
     /// Why the first record failed.
@@ -85,6 +87,7 @@ impl Shared {
             assigned: (0..workload.consumers()).map(|_| AtomicUsize::new(0)).collect(),
             settled: AtomicU64::new(0),
             passed: AtomicU64::new(0),
+            reread: AtomicU64::new(0),
             fatal: OnceLock::new(),
             first_failure: OnceLock::new(),
             ledgers: partitions.map(|_| Mutex::new(Ledger::new(workload.subscriptions_per_topic))).collect(),

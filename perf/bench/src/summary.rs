@@ -2,7 +2,7 @@
 
 use crate::latency::Latency;
 use crate::result::{PERCENTILES, Run};
-use crate::visible;
+use crate::{compare, visible};
 use std::fmt::Write as _;
 
 /// A heading and one cell for each run.
@@ -93,6 +93,11 @@ pub fn text(runs: &[Run]) -> String {
             let _ = write!(text, "  {cell:>0$}", width(column));
         }
         text.push('\n');
+    }
+    let warnings = compare::warnings(runs);
+    if !warnings.is_empty() {
+        text.push('\n');
+        text.extend(warnings.iter().map(|warning| format!("Warning: {}\n", visible(warning))));
     }
     for run in runs {
         let label = if runs.len() > 1 { format!("{}: ", run.label) } else { String::new() };

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - every name contains the run's random id, and only names that this run has created are deleted;
-//! - a result records only the client configs that [`TUNABLES`] lists, and the security protocol.
+//! - a result records only the client configs that [`TUNABLES`] lists and a few more, none of them secret.
 
 use crate::args::RunArgs;
 use crate::produce::RECORD_OVERHEAD;
@@ -11,6 +11,8 @@ use crate::{Props, explain, note};
 use protocol::ErrorCode;
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
+use tools::admin::configs::Resource;
+use tools::admin::offsets::{LATEST, PartitionName};
 use tools::client_config;
 use tools::cluster::{At, Cluster};
 use tools::consumer::ConsumerConfig;
@@ -53,7 +55,12 @@ impl Target {
         for key in RESERVED.iter().filter(|key| props.remove(**key).is_some()) {
             warn(&format!("ignoring {key:?}: the benchmark chooses it."));
         }
-        let recorded = TUNABLES.iter().chain(&["security.protocol", "sasl.mechanism"]);
+        let recorded = TUNABLES.iter().chain(&[
+            "security.protocol",
+            "sasl.mechanism",
+            "isolation.level",
+            "max.request.size",
+        ]);
         let mut settings: Props =
             recorded.filter_map(|key| Some(((*key).into(), props.get(*key)?.clone()))).collect();
         client_config::resolve(&mut props)?;
@@ -160,11 +167,21 @@ impl Target {
     pub fn end_offsets(&self, partitions: usize) -> Vec<Option<i64>> {
         let of_topic = |topic: &String| {
             let topic = topic.clone();
-            (0..partitions).map(move |index| ((topic.clone(), index as i32), tools::admin::offsets::LATEST))
+            (0..partitions).map(move |index| (topic.clone(), index as i32))
         };
         let wanted: Vec<_> = self.topics.iter().flat_map(of_topic).collect();
-        let offsets = self.admin().and_then(|mut cluster| cluster.offsets(&wanted)).unwrap_or_default();
-        wanted.iter().map(|(partition, _)| offsets.get(partition)?.as_ref().ok().copied()).collect()
+        self.admin()
+            .map_or_else(|_| vec![None; wanted.len()], |mut cluster| offsets(&mut cluster, &wanted, LATEST))
+    }
+
+    /// By `--topic-config`, or else by the brokers' default if the user may describe it.
+    pub fn is_compacted(&self) -> bool {
+        let policy = self.settings.get("topic cleanup.policy").cloned().or_else(|| {
+            let configs =
+                self.admin().ok()?.describe_configs(Resource::Topic, self.topics.first()?, false).ok()?;
+            configs.into_iter().find(|entry| entry.name == "cleanup.policy")?.value
+        });
+        policy.is_some_and(|policy| policy.contains("compact"))
     }
 
     /// Deletes the run's groups and topics, and says what is left.
@@ -203,8 +220,19 @@ impl Target {
 
     /// With new connections and metadata, since brokers may have changed during the run.
     fn admin(&self) -> Result<Cluster, Exception> {
-        let mut cluster = Cluster::new(&self.props["bootstrap.servers"], false, self.props.clone())?;
-        cluster.set_timeout(ADMIN_TIMEOUT);
-        Ok(cluster)
+        admin(&self.props)
     }
+}
+
+pub fn admin(props: &Props) -> Result<Cluster, Exception> {
+    let mut cluster = Cluster::new(&props["bootstrap.servers"], false, props.clone())?;
+    cluster.set_timeout(ADMIN_TIMEOUT);
+    Ok(cluster)
+}
+
+/// The result of ListOffsets for each partition; `None` where it fails.
+pub fn offsets(cluster: &mut Cluster, partitions: &[PartitionName], timestamp: i64) -> Vec<Option<i64>> {
+    let wanted: Vec<_> = partitions.iter().map(|name| (name.clone(), timestamp)).collect();
+    let offsets = cluster.offsets(&wanted).unwrap_or_default();
+    partitions.iter().map(|name| offsets.get(name)?.as_ref().ok().copied()).collect()
 }

@@ -7,6 +7,8 @@ use crate::summary::{count, millis};
 /// A thread with this load has no headroom.
 const SATURATED: f64 = 0.9;
 const RATE_HELD_MIN: f64 = 0.98;
+/// Consumers that keep up may still trail by this much when the run ends.
+const IN_FLIGHT_S: f64 = 0.5;
 const BEHIND_US_MAX: u64 = 1_000_000;
 
 /// The seconds after the warm-up.
@@ -16,6 +18,12 @@ pub struct Observed {
     pub first_failure: Option<String>,
     pub producers: u64,
     pub transaction_ms: u64,
+    /// Of each topic.
+    pub subscriptions: u64,
+    /// Records that the workload leaves unconsumed on purpose.
+    pub backlog_kept: f64,
+    /// Why the final check has not read everything again.
+    pub not_reread: Option<String>,
     ticks: u64,
     /// Those with a saturated producer thread, and with a saturated consumer thread.
     saturated_ticks: [u64; 2],
@@ -70,6 +78,20 @@ pub fn judge(run: &mut Run, observed: &Observed) {
             measured.send_delay_us_max as f64 / 1e6
         ));
     }
+    let offered = run.rates[0] * observed.subscriptions as f64;
+    let consumable = offered * (run.seconds - IN_FLIGHT_S - observed.transaction_ms as f64 / 1000.0)
+        - observed.backlog_kept;
+    if run.rates[2] * run.seconds < (RATE_HELD_MIN * consumable).floor() {
+        warnings.push(format!(
+            "The consumers fell behind: they read {} of {} records a second, so the backlog grew and the rate is not \
+             sustainable.",
+            count(run.rates[2].round() as u64),
+            count(offered.round() as u64)
+        ));
+    }
+    warnings.extend(observed.not_reread.iter().map(|why| {
+        format!("Not all records were read again at the end, because {why}. A loss after the first read may be missed.")
+    }));
     let omitted = run.check.unsent + run.check.pending + run.check.failed;
     if omitted > 0 {
         warnings.push(format!(
@@ -110,5 +132,21 @@ mod tests {
         assert_eq!(judged(900.0, |tally| tally.producer_load = 0.99), (false, true, 2));
         assert_eq!(judged(1000.0, |tally| tally.consumer_load = 0.95), (true, true, 1));
         assert_eq!(judged(1000.0, |tally| tally.generator_delay.record(5000, 1)), (true, true, 1));
+    }
+
+    #[test]
+    fn consumers_that_fall_behind_are_warned_of() {
+        let is_warned = |subscriptions, consumed, backlog_kept| {
+            let mut run = Run {
+                target_rate: 1000,
+                seconds: 10.0,
+                rates: [1000.0, 0.0, consumed, 0.0],
+                ..Run::default()
+            };
+            judge(&mut run, &Observed { subscriptions, backlog_kept, ..Observed::default() });
+            run.warnings.iter().any(|warning| warning.starts_with("The consumers fell behind"))
+        };
+        assert!(is_warned(1, 800.0, 0.0) && is_warned(3, 2000.0, 0.0));
+        assert!(!is_warned(1, 970.0, 0.0) && !is_warned(0, 0.0, 0.0) && !is_warned(1, 800.0, 2000.0));
     }
 }

@@ -158,6 +158,34 @@ fn records_deleted_from_a_backlog_are_reported_as_lost() {
 }
 
 #[test]
+fn consumed_records_are_lost_if_the_log_is_truncated() {
+    let mut node = Node::up("bench", &FEW_PARTITIONS);
+    let options =
+        "--set partitionsPerTopic=1 --duration 5s --keep-topics --command-property enable.idempotence=false";
+    let mut bench = Bench::start(node.address(), options);
+    let topic = bench.wait_for_records(node.address(), 200);
+    // The run cannot end while it is frozen.
+    let signal = |name| {
+        assert!(
+            Command::new("kill").args([name, &*bench.process.id().to_string()]).status().unwrap().success()
+        )
+    };
+    signal("-STOP");
+    node.kill();
+    let path = node.data().join(format!("{topic}-0/00000000000000000000.log"));
+    File::options().write(true).open(path).unwrap().set_len(20_000).unwrap();
+    node.start();
+    node.wait_until_it_serves();
+    signal("-CONT");
+    let result = bench.ends_with(2);
+    let unconsumed = count(&result, "acknowledged") - result["end_to_end"]["count"].as_u64().unwrap();
+    assert!(count(&result, "lost") > unconsumed, "{}", result["records"]);
+    // One offset holds the producer's probe.
+    let stored = it::probe::end_offset_of(node.address(), &topic, 0).unwrap() as u64 - 1;
+    assert!(count(&result, "lost") + stored >= count(&result, "acknowledged"), "{}", result["records"]);
+}
+
+#[test]
 fn a_record_stored_twice_is_reported_after_ctrl_c() {
     let node = Node::up("bench", &FEW_PARTITIONS);
     let mut bench = Bench::start(node.address(), "--set partitionsPerTopic=1 --duration 0");

@@ -1,0 +1,57 @@
+//! Why the figures of several runs cannot be compared as they are.
+
+use crate::result::Run;
+use std::collections::BTreeSet;
+
+/// They name the cluster, which is what a comparison varies.
+const IDENTITY: [&str; 2] = ["bootstrap.servers", "cluster id"];
+
+/// One sentence for each reason.
+pub fn warnings(runs: &[Run]) -> Vec<String> {
+    let mut reasons = differences(runs);
+    reasons.extend(difference(runs, "the number of merged runs", |run| run.ids.len().to_string()));
+    for run in runs.iter().filter(|_| runs.len() > 1) {
+        let flaws = [
+            (run.is_interrupted || run.error.is_some(), "ended early"),
+            (run.is_generator_limit, "was limited by the generator"),
+            (!run.is_rate_held, "did not hold its rate"),
+        ];
+        reasons.extend(flaws.iter().filter(|(has, _)| *has).map(|(_, flaw)| format!("{} {flaw}", run.label)));
+    }
+    reasons.iter().map(|reason| format!("Not directly comparable: {reason}.")).collect()
+}
+
+/// A clause for each setting that differs, with the value of each run.
+pub fn differences(runs: &[Run]) -> Vec<String> {
+    let keys: BTreeSet<&str> = runs.iter().flat_map(|run| run.settings.keys()).map(String::as_str).collect();
+    let of_key = |key: &str| {
+        difference(runs, key, |run| run.settings.get(key).map_or("not set", String::as_str).to_owned())
+    };
+    keys.into_iter().filter(|key| !IDENTITY.contains(key)).filter_map(of_key).collect()
+}
+
+fn difference(runs: &[Run], name: &str, value: impl Fn(&Run) -> String) -> Option<String> {
+    let values: Vec<String> = runs.iter().map(value).collect();
+    values.iter().any(|value| *value != values[0]).then(|| format!("{name} differs ({})", values.join(" / ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::result::tests::sample;
+    use crate::{page, summary};
+
+    #[test]
+    fn a_comparison_names_every_difference_but_the_cluster() {
+        let mut runs = [sample("a", 1, 1), sample("b", 1, 1)];
+        runs[0].settings.insert("cluster id".into(), "x".into());
+        assert!(warnings(&runs).is_empty());
+        runs[0].settings.insert("acks".into(), "all".into());
+        runs[1].settings.extend([("acks".into(), "1".into()), ("topic flush.ms".into(), "5".into())]);
+        runs[1].is_interrupted = true;
+        for reason in ["acks differs (all / 1)", "topic flush.ms differs (not set / 5)", "b ended early"] {
+            assert!(summary::text(&runs).contains(reason) && page::html(&runs).contains(reason), "{reason}");
+        }
+        assert!(warnings(&runs[1..]).is_empty());
+    }
+}
