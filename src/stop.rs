@@ -13,7 +13,7 @@ use metadata::config::relations::NodeConfig;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-/// Sends SIGTERM to what is wanted; exit code 1 when there is nothing.
+/// Sends SIGTERM to what is wanted, and names each process; exit code 1 when there is nothing.
 pub fn run(wanted: &Wanted) -> u8 {
     let Some((own, _)) = look_at("self") else {
         console::complain("corelog: cannot tell which executable this is");
@@ -26,6 +26,13 @@ pub fn run(wanted: &Wanted) -> u8 {
         if let Err(e) = os::terminate(process.pid) {
             console::complain(&format!("corelog: process {}: {e}", process.pid));
             code = 1;
+        } else {
+            // Standard output stays empty, as that of Kafka's script does.
+            console::complain(&console::visible(&format!(
+                "Stopping process {} ({})",
+                process.pid,
+                process.origin()
+            )));
         }
     }
     if count == 0 {
@@ -48,6 +55,13 @@ struct Process {
 }
 
 impl Process {
+    fn origin(&self) -> String {
+        match &self.command {
+            Command::Start { file, .. } => self.folder.join(file).display().to_string(),
+            _ => format!("started in {}", self.folder.display()),
+        }
+    }
+
     fn is_wanted(&self, wanted: &Wanted) -> bool {
         if wanted.node_id.is_none() && wanted.process_role.is_none() {
             return true;

@@ -348,6 +348,9 @@ fn the_stop_script_ends_the_node_that_is_meant() {
     node.start();
     node.wait_until("it has the lock", has_lock);
     let asked = Command::new(binary()).args(["stop", "--node-id", "4712"]).output().expect("runs");
+    let named =
+        format!("Stopping process {} ({})\n", node.pid().expect("it ran"), node.properties().display());
+    assert_eq!(String::from_utf8_lossy(&asked.stderr), named);
     assert!(asked.status.success(), "{}", String::from_utf8_lossy(&asked.stdout));
     assert!(node.wait().success());
 }
