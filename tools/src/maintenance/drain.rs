@@ -4,22 +4,27 @@
 //! leaves it alone, and the preferred leaders are elected. Both commands may be broken off and run again.
 //!
 //! Invariants:
-//! - The order of a partition's replicas is in the file before it is changed.
+//! - The order of a partition's replicas is in the file before it is changed, and in the cluster's record if
+//!   the brokers and the user's rights allow. Either is enough for a restore.
+//! - A restore keeps the saved order of topics that its user may not describe.
 //! - A partition that is being reassigned, or has other replicas by now, is left as it is.
 
+use super::drain_file::DrainFile;
+use super::drain_record;
 use super::{BROKER, cluster_and_broker, partitions, tool};
 use crate::admin::offsets::{PartitionName, shown};
 use crate::cluster::{Cluster, Partition};
 use crate::failure::{Exception, Outcome, Refusal};
 use crate::leader_election::elect;
 use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
-use crate::reassign_partitions::plan::{self, Assignment, Dirs};
+use crate::reassign_partitions::plan::Assignment;
 use crate::reassign_partitions::reassign;
 use crate::{Streams, Tool};
+use protocol::ErrorCode;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::ErrorKind;
 use std::path::Path;
 use std::time::{Duration, Instant};
-use storage::Disk;
-use storage::jobs::disk::StdDisk;
 
 const OPTIONS: &[Opt] = &[
     BOOTSTRAP_SERVER,
@@ -62,10 +67,15 @@ pub struct Report {
     /// The partitions that did not move.
     pub remaining_count: usize,
     pub lines: Vec<String>,
+    /// Why the cluster's record is not up to date.
+    pub warning: Option<String>,
 }
 
 impl Report {
     fn print(&self, streams: &mut Streams<'_>) -> Outcome {
+        if let Some(warning) = &self.warning {
+            crate::warning::warn(warning);
+        }
         self.lines.iter().try_for_each(|line| writeln!(streams.out, "{line}"))?;
         Ok(u8::from(self.remaining_count > 0))
     }
@@ -73,14 +83,16 @@ impl Report {
 
 fn run_drain(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let (mut cluster, broker) = cluster_and_broker(options)?;
-    drain(&mut cluster, broker, &file(options, broker), deadline(options)?, &mut drop)?.print(streams)
+    let (end, file) = (deadline(options)?, file(options, &mut cluster, broker)?);
+    drain(&mut cluster, broker, &file, end, &mut drop)?.print(streams)
 }
 
 fn run_restore(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     // The broker may still be starting.
     options.require(&["bootstrap-server", "broker"])?;
     let (mut cluster, broker) = (Cluster::of(options)?, options.number("broker")?.unwrap_or(-1));
-    restore(&mut cluster, broker, &file(options, broker), deadline(options)?, &mut drop)?.print(streams)
+    let (end, file) = (deadline(options)?, file(options, &mut cluster, broker)?);
+    restore(&mut cluster, broker, &file, end, &mut drop)?.print(streams)
 }
 
 /// Moves leadership off a broker until `end`. `progress` gets the number of partitions left before each step.
@@ -91,7 +103,14 @@ pub fn drain(
     end: Instant,
     progress: &mut dyn FnMut(usize),
 ) -> Result<Report, Exception> {
-    let mut before = if Path::new(file).exists() { read(file)? } else { Assignment::new() };
+    let mut saved = read_file(cluster, file)?.unwrap_or_default();
+    match drain_record::read(cluster).map(|mut records| records.remove(&broker)) {
+        Ok(Some(record)) => merge(&mut saved, record),
+        Ok(None) if is_obsolete(&saved, &partitions(cluster)?, broker) => saved.orders.clear(),
+        _ => {}
+    }
+    saved.brokers.insert(broker);
+    let (mut is_saved, mut unrecorded) = (false, None);
     let led = loop {
         let moving = cluster.reassignments(None)?;
         let mut led = partitions(cluster)?;
@@ -102,14 +121,18 @@ pub fn drain(
             if let Some(replicas) =
                 drained(partition, broker).filter(|_| is_ahead || partition.leader == broker)
             {
-                before.entry(name.clone()).or_insert_with(|| partition.replicas.clone());
+                if !saved.orders.get(name).is_some_and(|before| has_replicas(partition, before)) {
+                    saved.orders.insert(name.clone(), partition.replicas.clone());
+                    is_saved = false;
+                }
                 wanted.insert(name.clone(), replicas);
             }
         }
         led.retain(|_, partition| partition.leader == broker || partition.replicas.first() == Some(&broker));
-        let text = plan::write(&before, &Dirs::new());
-        let written = StdDisk.write_atomic(&Path::new(".").join(file), text.as_bytes());
-        written.map_err(|error| Exception::terse(format!("{file}: {error}")))?;
+        if !is_saved {
+            unrecorded = save(cluster, broker, &mut saved, file)?;
+            is_saved = true;
+        }
         let is_done = wanted.is_empty() && led.values().all(|partition| partition.replicas.len() == 1);
         if is_done || Instant::now() > end {
             break led;
@@ -118,7 +141,7 @@ pub fn drain(
         reorder(cluster, &wanted)?;
     };
     let mut lines =
-        vec![format!("{} partitions are noted in {file}, for corelog cluster restore.", before.len())];
+        vec![format!("{} partitions are noted in {file}, for corelog cluster restore.", saved.orders.len())];
     for (name, partition) in &led {
         let why = match (partition.replicas.len(), drained(partition, broker)) {
             (1, _) => "it has no other replica",
@@ -130,10 +153,10 @@ pub fn drain(
     if led.is_empty() {
         lines.push(format!("Broker {broker} leads nothing."));
     }
-    Ok(Report { remaining_count: led.len(), lines })
+    Ok(Report { remaining_count: led.len(), lines, warning: unrecorded })
 }
 
-/// Restores the replica order that `file` holds, and deletes it when that is done.
+/// Restores the replica order that `file` or the cluster's record holds, and deletes both when that is done.
 pub fn restore(
     cluster: &mut Cluster,
     broker: i32,
@@ -141,10 +164,8 @@ pub fn restore(
     end: Instant,
     progress: &mut dyn FnMut(usize),
 ) -> Result<Report, Exception> {
-    let before = read(file)?;
-    if !before.is_empty() && !before.values().any(|replicas| replicas.contains(&broker)) {
-        return Err(Exception::terse(format!("{file} names no replica on broker {broker}. Check --broker.")));
-    }
+    let mut saved = load_for_restore(cluster, broker, file)?;
+    let before = saved.orders.clone();
     loop {
         let (moving, now) = (cluster.reassignments(None)?, partitions(cluster)?);
         let mut wanted = before.clone();
@@ -158,19 +179,156 @@ pub fn restore(
                     lines.push(format!("{} was reassigned meanwhile, and stays as it is.", shown(name)));
                 }
             }
-            std::fs::remove_file(file).map_err(|error| Exception::terse(format!("{file}: {error}")))?;
+            saved.orders.retain(|name, _| !now.contains_key(name));
+            retain_hidden(cluster, &mut saved.orders)?;
+            if let remaining_count @ 1.. = saved.orders.len() {
+                let warning = save(cluster, broker, &mut saved, file)?;
+                lines.push(format!(
+                    "{remaining_count} partitions are not restored, because you are not authorized to describe their \
+                     topics. Their order stays in {file}. Run this again as a user who is."
+                ));
+                return Ok(Report { remaining_count, lines, warning });
+            }
+            let warning = delete(cluster, &saved, file)?;
             let count = now.values().filter(|partition| partition.leader == broker).count();
             lines.push(format!("Broker {broker} leads {count} partitions."));
-            return Ok(Report { remaining_count: 0, lines });
+            return Ok(Report { remaining_count: 0, lines, warning });
         }
         if Instant::now() > end {
             let names = wanted.keys().map(shown).collect::<Vec<_>>().join(", ");
             let line = format!("Broker {broker} has not caught up with {names}. Run this again later.");
-            return Ok(Report { remaining_count: wanted.len(), lines: vec![line] });
+            return Ok(Report { remaining_count: wanted.len(), lines: vec![line], warning: None });
         }
         progress(wanted.len());
         reorder(cluster, &wanted)?;
     }
+}
+
+/// Those of `brokers` that the cluster's record or a file in `dir` has as drained.
+pub fn drained_brokers(
+    cluster: &mut Cluster,
+    brokers: impl IntoIterator<Item = i32>,
+    dir: &Path,
+) -> Result<BTreeSet<i32>, Exception> {
+    let (records, mut drained) = (drain_record::read(cluster).unwrap_or_default(), BTreeSet::new());
+    for broker in brokers {
+        let path = dir.join(file_name(broker));
+        let is_drained = records.contains_key(&broker)
+            || match DrainFile::read(&path.to_string_lossy()) {
+                Ok(saved) if saved.is_recorded => !is_obsolete(&saved, &partitions(cluster)?, broker),
+                _ => path.exists(),
+            };
+        drained.extend(is_drained.then_some(broker));
+    }
+    Ok(drained)
+}
+
+fn load_for_restore(cluster: &mut Cluster, broker: i32, file: &str) -> Result<DrainFile, Exception> {
+    let saved = read_file(cluster, file)?;
+    let (has_file, mut saved) = (saved.is_some(), saved.unwrap_or_default());
+    if !saved.orders.is_empty() && !saved.orders.values().any(|replicas| replicas.contains(&broker)) {
+        return Err(Exception::terse(format!("{file} names no replica on broker {broker}. Check --broker.")));
+    }
+    if saved.brokers.insert(broker) && saved.brokers.len() > 1 {
+        return Err(Exception::terse(format!("{file} is from the drain of another broker. Check --broker.")));
+    }
+    let missing =
+        |why: String| Exception::terse(format!("Unable to read file {file}: it does not exist, and {why}"));
+    match drain_record::read(cluster).map(|mut records| records.remove(&broker)) {
+        Ok(Some(record)) => {
+            merge(&mut saved, record);
+            Ok(DrainFile { is_recorded: true, ..saved })
+        }
+        _ if has_file => Ok(saved),
+        Ok(None) => Err(missing(format!("the cluster has no record of a drain of broker {broker}."))),
+        Err(error) => Err(missing(format!("the cluster's record cannot be read: {}", error.message()))),
+    }
+}
+
+/// `None` if there is no such file.
+fn read_file(cluster: &mut Cluster, file: &str) -> Result<Option<DrainFile>, Exception> {
+    if !Path::new(file).exists() {
+        return Ok(None);
+    }
+    let (saved, id) = (DrainFile::read(file)?, cluster.id()?);
+    match saved.other_cluster(&id) {
+        Some(other) => Err(Exception::terse(format!(
+            "{file} is from a drain in cluster {other:?}, and this is cluster {id:?}. Check --bootstrap-server and --file."
+        ))),
+        None => Ok(Some(saved)),
+    }
+}
+
+/// A record replaces a file that was recorded, since another host may have changed the drain afterwards.
+fn merge(saved: &mut DrainFile, mut record: Assignment) {
+    if !saved.is_recorded || saved.brokers.len() > 1 {
+        record.append(&mut saved.orders);
+    }
+    saved.orders = record;
+}
+
+/// Whether a file whose record is gone was left behind by a restore elsewhere. The replica lists decide,
+/// because an AlterConfigs request that replaces all cluster-wide configs also deletes the record.
+fn is_obsolete(saved: &DrainFile, now: &BTreeMap<PartitionName, Partition>, broker: i32) -> bool {
+    let position = |replicas: &[i32]| replicas.iter().position(|id| *id == broker);
+    let positions = saved.orders.iter().filter_map(|(name, before)| {
+        let now = now.get(name).filter(|now| has_replicas(now, before))?;
+        position(before).zip(position(&now.replicas))
+    });
+    let is_drained =
+        positions.clone().any(|(before, now)| now > before) && positions.clone().all(|(_, now)| now > 0);
+    saved.is_recorded && saved.brokers.iter().eq([&broker]) && !is_drained
+}
+
+/// Writes the file, then the record. Returns a warning if the latter fails.
+fn save(
+    cluster: &mut Cluster,
+    broker: i32,
+    saved: &mut DrainFile,
+    file: &str,
+) -> Result<Option<String>, Exception> {
+    (saved.cluster_id, saved.is_recorded) = (Some(cluster.id()?), false);
+    saved.write(file)?;
+    if let Err(error) = drain_record::write(cluster, broker, Some(&saved.orders)) {
+        return Ok(Some(format!(
+            "Keep {file}, because it could not be recorded in the cluster: {:.300}",
+            error.message()
+        )));
+    }
+    saved.is_recorded = true;
+    saved.write(file).map(|()| None)
+}
+
+/// Deletes the record, then the file. Returns a warning if a record is left.
+fn delete(cluster: &mut Cluster, saved: &DrainFile, file: &str) -> Result<Option<String>, Exception> {
+    let deleted = saved.brokers.iter().try_for_each(|broker| drain_record::write(cluster, *broker, None));
+    if let Err(error) = std::fs::remove_file(file)
+        && error.kind() != ErrorKind::NotFound
+    {
+        return Err(Exception::terse(format!("{file}: {error}")));
+    }
+    Ok(deleted.err().filter(|_| saved.is_recorded).map(|error| {
+        format!(
+            "The drain stays recorded in the cluster until a user with DescribeConfigs and AlterConfigs on it \
+             restores the broker again: {:.300}",
+            error.message()
+        )
+    }))
+}
+
+/// Of partitions that the topic list lacks, keeps those that ACLs hide. The others were deleted.
+fn retain_hidden(cluster: &mut Cluster, orders: &mut Assignment) -> Result<(), Exception> {
+    let mut names: Vec<&str> = orders.keys().map(|(topic, _)| topic.as_str()).collect();
+    names.dedup();
+    let mut topics = cluster.topics(Some(&names))?;
+    topics.retain(|topic| topic.error_code == ErrorCode::TopicAuthorizationFailed.code());
+    orders.retain(|(name, _), _| topics.binary_search_by(|topic| topic.name.cmp(name)).is_ok());
+    Ok(())
+}
+
+/// In any order.
+fn has_replicas(partition: &Partition, replicas: &[i32]) -> bool {
+    partition.replicas.len() == replicas.len() && replicas.iter().all(|id| partition.replicas.contains(id))
 }
 
 /// The same replicas with one that can lead in front and the broker last; `None` if no other can lead.
@@ -185,8 +343,8 @@ fn drained(partition: &Partition, broker: i32) -> Option<Vec<i32>> {
 
 /// Whether a partition has the replicas that it had, but not yet their order or this leader.
 fn is_owed(now: &Partition, before: &[i32], broker: i32) -> bool {
-    let are_same = now.replicas.len() == before.len() && before.iter().all(|id| now.replicas.contains(id));
-    are_same && (now.replicas != before || (before.first() == Some(&broker) && now.leader != broker))
+    has_replicas(now, before)
+        && (now.replicas != before || (before.first() == Some(&broker) && now.leader != broker))
 }
 
 /// Asks for these orders and for their first replicas to lead. What comes of it is seen in the metadata a moment later.
@@ -204,17 +362,23 @@ fn reorder(cluster: &mut Cluster, wanted: &Assignment) -> Result<(), Exception> 
     Ok(())
 }
 
-fn file(options: &Options, broker: i32) -> String {
-    options.value("file").map_or_else(|| file_name(broker), str::to_owned)
+/// Where a drain in another cluster has taken the default name, the name includes the cluster id.
+fn file(options: &Options, cluster: &mut Cluster, broker: i32) -> Result<String, Exception> {
+    if let Some(file) = options.value("file") {
+        return Ok(file.to_owned());
+    }
+    let (id, default) = (cluster.id()?, file_name(broker));
+    let own = format!(
+        "drained-{broker}-{:.64}.json",
+        id.replace(|c: char| !c.is_ascii_alphanumeric() && c != '-', "_")
+    );
+    let is_taken = DrainFile::read(&default).is_ok_and(|saved| saved.other_cluster(&id).is_some());
+    Ok(if is_taken || Path::new(&own).exists() { own } else { default })
 }
 
 #[must_use]
 pub fn file_name(broker: i32) -> String {
     format!("drained-{broker}.json")
-}
-
-fn read(file: &str) -> Result<Assignment, Exception> {
-    Ok(plan::read(file)?.0.into_iter().collect())
 }
 
 fn deadline(options: &Options) -> Result<Instant, Refusal> {
@@ -251,5 +415,17 @@ mod tests {
         assert!(is_owed(&partition(&[1, 2, 3], &[2]), &[1, 2, 3], 1));
         assert!(!is_owed(&partition(&[1, 2, 3], &[1]), &[1, 2, 3], 1));
         assert!(!is_owed(&partition(&[2, 4, 1], &[2]), &[1, 2, 3], 1));
+    }
+
+    #[test]
+    fn a_file_without_its_record_is_obsolete_only_once_the_broker_is_restored() {
+        let name = ("t".to_owned(), 0);
+        let check = |is_recorded, replicas: &[i32]| {
+            let orders = [(name.clone(), vec![1, 2, 3])].into();
+            let saved = DrainFile { orders, cluster_id: None, brokers: [1].into(), is_recorded };
+            is_obsolete(&saved, &[(name.clone(), partition(replicas, replicas))].into(), 1)
+        };
+        assert!(check(true, &[1, 2, 3]) && check(true, &[1, 3, 2]));
+        assert!(!check(true, &[2, 3, 1]) && !check(true, &[3, 1, 2]) && !check(false, &[1, 2, 3]));
     }
 }

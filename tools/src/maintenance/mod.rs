@@ -3,6 +3,8 @@
 
 mod downgrade;
 pub mod drain;
+mod drain_file;
+mod drain_record;
 mod fill;
 
 use crate::admin::offsets::PartitionName;

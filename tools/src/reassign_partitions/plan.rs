@@ -19,6 +19,7 @@ pub(crate) type Dirs = BTreeMap<Replica, String>;
 /// What a file says, in its order: a partition may be there twice.
 pub(super) type Raw = (Vec<(PartitionName, Vec<i32>)>, Dirs);
 
+pub(crate) const FIELDS: [&str; 5] = ["partitions", "topic", "partition", "replicas", "log_dirs"];
 /// Any directory will do.
 const ANY: &str = "any";
 
@@ -32,10 +33,10 @@ fn failed(why: String) -> Exception {
 }
 
 pub(crate) fn read(path: &str) -> Result<Raw, Exception> {
-    json::load(path, &["partitions", "topic", "partition", "replicas", "log_dirs"], decode)
+    json::load(path, &FIELDS, decode)
 }
 
-fn decode(file: &Value) -> Result<Raw, Exception> {
+pub(crate) fn decode(file: &Value) -> Result<Raw, Exception> {
     json::check_version(file)?;
     let (mut partitions, mut dirs) = (Vec::new(), Dirs::new());
     let none = Value::Array(Vec::new());

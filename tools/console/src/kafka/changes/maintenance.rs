@@ -1,6 +1,7 @@
 //! Drains and restores a broker in the background, as `corelog cluster drain` and `restore` do.
 //!
-//! The original replica order is saved in this node's log directory, in the file that those commands use, so it outlasts a restart.
+//! The original replica order is saved as by those commands: in the cluster, and in a file, which is in this
+//! node's log directory.
 //!
 //! Invariant: the node runs one drain or restore at a time, whoever started it.
 
@@ -8,11 +9,11 @@ use super::{confirm, integer, required};
 use crate::access::lock;
 use crate::call::{Call, Failure};
 use crate::kafka::brokers::Registry;
-use crate::kafka::context::Context;
+use crate::kafka::context::{Context, Topics};
+use crate::kafka::page::counted;
 use protocol::enums::AclOperation;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 use tools::maintenance::drain::{self, Report, file_name};
@@ -38,23 +39,30 @@ enum Stage {
     Failed,
 }
 
-/// The default stands for a drain from before the node's start.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Task {
     action: Action,
     stage: Stage,
     total: usize,
     remaining: usize,
     messages: Vec<String>,
+    /// The task could not update the cluster's record.
+    is_unrecorded: bool,
 }
 
 pub fn list(context: &mut Context<'_>) -> Result<Value, Failure> {
     let registry = context.brokers()?.registry;
     authorize(&registry, AclOperation::Describe)?;
-    let (dir, tasks) = (context.access.data_dir(), lock(&TASKS));
-    let rows = registry.brokers.keys().filter_map(|&broker| match tasks.get(&broker) {
-        Some(task) => Some(task.to_json(broker, dir)),
-        None => dir.join(file_name(broker)).exists().then(|| Task::default().to_json(broker, dir)),
+    // Copied first, so that a task that ends meanwhile is not compared with an older state of the cluster.
+    let tasks = lock(&TASKS).clone();
+    let drained = drained(context, registry.brokers.keys().copied())?;
+    let topics = context.topics()?;
+    let rows = registry.brokers.keys().filter_map(|&broker| {
+        let is_drained = drained.contains(&broker);
+        match tasks.get(&broker).filter(|task| !task.is_superseded(is_drained)) {
+            Some(task) => Some(task.to_json(broker, is_drained)),
+            None => is_drained.then(|| Task::from_elsewhere(broker, &topics).to_json(broker, true)),
+        }
     });
     Ok(json!({"brokers": rows.collect::<Value>()}))
 }
@@ -70,12 +78,20 @@ pub fn drain(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
 
 pub fn restore(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let (broker, _) = broker(call, context)?;
-    if !context.access.data_dir().join(file_name(broker)).exists() {
+    if drained(context, [broker])?.is_empty() {
         return Err(Failure::conflict(format!(
-            "Broker {broker} was not drained from this node. Restore it where it was drained."
+            "No drain of broker {broker} was found on this node or in the cluster."
         )));
     }
     start(context, broker, Action::Restore)
+}
+
+fn drained(
+    context: &mut Context<'_>,
+    brokers: impl IntoIterator<Item = i32>,
+) -> Result<BTreeSet<i32>, Failure> {
+    let dir = context.access.data_dir().to_owned();
+    Ok(drain::drained_brokers(context.cluster(), brokers, &dir)?)
 }
 
 /// The brokers check every request too, but only after the file has been written.
@@ -114,12 +130,30 @@ fn start(context: &mut Context<'_>, broker: i32, action: Action) -> Result<Value
     thread
         .map_err(|error| Failure::unavailable(format!("The console could not start a thread: {error}.")))?;
     let task = Task { action, stage: Stage::Running, ..Task::default() };
-    let response = task.to_json(broker, dir);
+    let response = task.to_json(broker, action == Action::Restore);
     tasks.insert(broker, task);
     Ok(response)
 }
 
 impl Task {
+    /// A drain that this process did not run. It may be unfinished, so the user is told what the broker leads.
+    fn from_elsewhere(broker: i32, topics: &Topics) -> Self {
+        let count = topics.partitions().filter(|(_, partition)| partition.leader == broker).count();
+        let message = (count > 0).then(|| format!("It still leads {}.", counted(count, "partition")));
+        Self { total: count, remaining: count, messages: message.into_iter().collect(), ..Self::default() }
+    }
+
+    /// Whether the broker has since been drained or restored from elsewhere.
+    fn is_superseded(&self, is_drained: bool) -> bool {
+        match (self.action, self.stage) {
+            (_, Stage::Running) => false,
+            (Action::Restore, Stage::Done) => is_drained && !self.is_unrecorded,
+            // It may have failed before it saved anything.
+            (Action::Drain, Stage::Failed) if self.total == 0 => false,
+            _ => !is_drained,
+        }
+    }
+
     fn set_remaining(&mut self, remaining: usize) {
         (self.total, self.remaining) = (self.total.max(remaining), remaining);
     }
@@ -138,9 +172,11 @@ impl Task {
             self.messages
                 .push(format!("{} more lines are not shown.", report.lines.len() - MESSAGES_COUNT_MAX));
         }
+        self.is_unrecorded = report.warning.is_some();
+        self.messages.extend(report.warning.clone());
     }
 
-    fn to_json(&self, broker: i32, dir: &Path) -> Value {
+    fn to_json(&self, broker: i32, is_drained: bool) -> Value {
         let state = match (self.action, self.stage) {
             (Action::Drain, Stage::Running) => "draining",
             (Action::Drain, Stage::Done) => "drained",
@@ -155,7 +191,7 @@ impl Task {
             "total": self.total,
             "remaining": self.remaining,
             "messages": self.messages,
-            "restorable": dir.join(file_name(broker)).exists(),
+            "restorable": is_drained,
         })
     }
 }
