@@ -70,6 +70,8 @@ fn groups_of_every_type_show_their_members_and_lag() {
         "stopped streams 0 15",
     ];
     assert_eq!(table(&groups["rows"], "id type memberCount lag"), expected);
+    // `busy` has no offset, and `modern` has none in one partition.
+    assert_eq!(table(&groups["rows"], "lagPartial"), ["false", "true", "false", "true", "false"]);
     let behind =
         api.get("groups", &[("sort", "lag"), ("order", "desc"), ("skip", "2"), ("limit", "1")]).unwrap();
     assert_eq!(fields(&behind, "total rows/0/id"), "5 modern");
@@ -77,6 +79,7 @@ fn groups_of_every_type_show_their_members_and_lag() {
     assert_eq!(api.get("groups", &[("topic", "other")]).unwrap()["total"], 0);
 
     let group = |id| api.until("group", &[("id", id)], |it| it["warnings"] == json!([]));
+    assert_eq!(["busy", "counter", "modern"].map(|id| group(id)["lagPartial"] == true), [true, false, true]);
     let partitions = |id| table(&group(id)["partitions"]["rows"], "partition offset endOffset lag members/0");
     assert_eq!(partitions(HOSTILE), ["0 9 10 1 null", "1 7 5 0 null"]);
     assert_eq!(partitions("modern"), [format!("0 4 10 6 {HOSTILE}"), format!("1 null 5 null {HOSTILE}")]);

@@ -10,6 +10,7 @@ use protocol::client::describe_groups::{self, DescribeGroupsRequest};
 use protocol::client::share_group_describe::{self, ShareGroupDescribeRequest};
 use protocol::client::streams_group_describe::{self, StreamsGroupDescribeRequest};
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use tools::admin::groups::{Described, Member};
 use tools::admin::streams_groups::active_partitions;
 
@@ -17,8 +18,26 @@ use tools::admin::streams_groups::active_partitions;
 const ASSIGNED_COUNT_MAX: usize = 100_000;
 
 pub fn one(brokers: &Brokers, topics: &Topics, group: &Group) -> Result<Described, Failure> {
-    let coordinator = group.coordinator;
-    only(each(brokers, [group], |response| match response {
+    only(each(brokers, [group], |response| described(response, topics, group.coordinator)))
+}
+
+/// The member count of each group, and the topics of which its members have partitions.
+pub fn summaries<'a>(
+    brokers: &Brokers,
+    topics: &Topics,
+    groups: impl IntoIterator<Item = &'a Group>,
+) -> ByGroup<(usize, BTreeSet<String>)> {
+    each(brokers, groups, |response| {
+        let members = described(response, topics, -1).members;
+        (
+            members.len(),
+            members.into_iter().flat_map(|member| member.assignment).map(|(topic, _)| topic).collect(),
+        )
+    })
+}
+
+fn described(response: Response<'_>, topics: &Topics, coordinator: i32) -> Described {
+    match response {
         Response::Classic(group) => {
             let count = Cell::new(0);
             Described::of_classic(group, coordinator, &|topic, index| {
@@ -29,18 +48,10 @@ pub fn one(brokers: &Brokers, topics: &Topics, group: &Group) -> Result<Describe
         Response::Consumer(group) => Described::of_consumer(group, coordinator),
         Response::Share(group) => of_share(group, coordinator),
         Response::Streams(group) => of_streams(group, coordinator),
-    }))
+    }
 }
 
-pub fn member_counts<'a>(brokers: &Brokers, groups: impl IntoIterator<Item = &'a Group>) -> ByGroup<usize> {
-    each(brokers, groups, |response| match response {
-        Response::Classic(group) => group.members.len(),
-        Response::Consumer(group) => group.members.len(),
-        Response::Share(group) => group.members.len(),
-        Response::Streams(group) => group.members.len(),
-    })
-}
-
+#[derive(Clone, Copy)]
 enum Response<'a> {
     Classic(&'a describe_groups::DescribedGroup<'a>),
     Consumer(&'a consumer_group_describe::DescribedGroup<'a>),

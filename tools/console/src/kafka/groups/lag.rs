@@ -3,7 +3,7 @@
 use super::listing::{ByGroup, Group, GroupType, in_batches, only};
 use crate::call::Failure;
 use crate::kafka::brokers::Brokers;
-use crate::kafka::context::Topics;
+use crate::kafka::context::{Topics, partitions_of};
 use crate::kafka::offsets;
 use crate::kafka::warnings::{Warnings, checked};
 use client::{Connection, Error};
@@ -12,7 +12,7 @@ use protocol::client::describe_share_group_offsets::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 use tools::admin::groups::commits;
-use tools::admin::offsets::{LATEST, PartitionName};
+use tools::admin::offsets::{EARLIEST, LATEST, PartitionName};
 use tools::admin::share_groups::ShareOffset;
 
 /// Of a group in one partition.
@@ -68,6 +68,41 @@ pub fn add_end_offsets(
         let behind = position.end.zip(position.offset).map(|(end, offset)| end.saturating_sub(offset).max(0));
         position.lag = position.lag.or(behind);
     }
+}
+
+/// The partitions without an offset in the topics that a group has a position in or is `assigned`.
+pub fn uncommitted<'a>(
+    topics: &'a Topics,
+    positions: &Positions,
+    assigned: &[&str],
+) -> BTreeSet<(&'a str, i32)> {
+    let names: BTreeSet<&str> =
+        positions.iter().map(|((topic, _), _)| topic.as_str()).chain(assigned.iter().copied()).collect();
+    let has_offset = |name: &(&str, i32)| {
+        let found = positions.binary_search_by(|((topic, index), _)| (topic.as_str(), *index).cmp(name));
+        found.is_ok_and(|at| positions[at].1.offset.is_some())
+    };
+    let partitions = names.into_iter().filter_map(|name| topics.get(name)).flat_map(partitions_of);
+    partitions.map(|(topic, partition)| (topic, partition.index)).filter(|name| !has_offset(name)).collect()
+}
+
+/// Drops the partitions that are known to be empty. In the others, the lag of a group without an offset is
+/// unknown: it depends on the members' `auto.offset.reset`.
+pub fn with_records<'a>(
+    brokers: &Brokers,
+    topics: &Topics,
+    mut names: BTreeSet<(&'a str, i32)>,
+    warnings: &mut Warnings,
+) -> BTreeSet<(&'a str, i32)> {
+    let [starts, ends] = [EARLIEST, LATEST].map(|which| {
+        let partitions =
+            names.iter().filter_map(|&(topic, index)| Some((topic, topics.partition(topic, index)?)));
+        offsets::bounds(brokers, partitions, which, warnings)
+    });
+    names.retain(|&(topic, index)| {
+        starts.get(topic, index).zip(ends.get(topic, index)).is_none_or(|(start, end)| start < end)
+    });
+    names
 }
 
 /// The sum of the lags that are known; `None` if there is none.

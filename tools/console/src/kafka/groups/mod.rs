@@ -11,7 +11,7 @@ use crate::call::{Call, Failure};
 use lag::{Position, Positions, total};
 use listing::{Group, GroupType};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use tools::admin::groups::Member;
 use tools::admin::offsets::PartitionName;
 use tools::calendar;
@@ -53,15 +53,26 @@ pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     if needs_all {
         groups = page.select(groups);
     }
-    let counts = describe::member_counts(&brokers, groups.iter().filter(|group| !group.is_empty()));
+    let counts = describe::summaries(&brokers, &topics, groups.iter().filter(|group| !group.is_empty()));
+    let uncommitted = |group: &Group| {
+        let assigned = counts.get(&group.id).into_iter().flatten().flat_map(|(_, assigned)| assigned);
+        let assigned: Vec<&str> = assigned.map(String::as_str).filter(|_| topic.is_none()).collect();
+        positions_of(group)
+            .map(|positions| lag::uncommitted(&topics, positions, &assigned))
+            .unwrap_or_default()
+    };
+    let mut all_uncommitted = BTreeSet::new();
+    all_uncommitted.extend(groups.iter().flat_map(uncommitted));
+    let uncounted = lag::with_records(&brokers, &topics, all_uncommitted, &mut warnings);
     let rows = groups.iter().map(|group| {
         let (count, own) = (counts.get(&group.id), positions_of(group));
         let errors = [
             positions.get(&group.id).and_then(|positions| positions.as_ref().err()),
             count.and_then(|count| count.as_ref().err()),
         ];
-        let mut row = summary(group, own);
-        row["memberCount"] = count.map_or(Some(0), |count| count.as_ref().ok().copied()).into();
+        let mut row = summary(group, own, !uncommitted(group).is_disjoint(&uncounted));
+        row["memberCount"] =
+            count.map_or(Some(0), |count| count.as_ref().ok().map(|(count, _)| *count)).into();
         row["topicCount"] = own.map(|positions| by_topic(positions).count()).into();
         row["error"] = errors.into_iter().flatten().next().map(warning).into();
         row
@@ -113,7 +124,9 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     if let Some(described) = &described {
         group.state.clone_from(&described.state);
     }
-    let mut response = summary(&group, Some(&positions).filter(|_| has_offsets));
+    let uncounted =
+        lag::with_records(&brokers, &topics, lag::uncommitted(&topics, &positions, &[]), &mut warnings);
+    let mut response = summary(&group, Some(&positions).filter(|_| has_offsets), !uncounted.is_empty());
     response["epoch"] =
         described.as_ref().and_then(|described| described.epochs).map(|(epoch, _)| epoch).into();
     response["assignor"] = described.map(|described| described.assignor).unwrap_or_default().into();
@@ -134,7 +147,8 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     Ok(response)
 }
 
-fn summary(group: &Group, positions: Option<&Positions>) -> Value {
+/// `has_uncounted`: a partition has records, and the group has no offset in it.
+fn summary(group: &Group, positions: Option<&Positions>, has_uncounted: bool) -> Value {
     let all = || positions.into_iter().flatten().map(|(_, position)| position);
     json!({
         "id": group.id,
@@ -143,7 +157,9 @@ fn summary(group: &Group, positions: Option<&Positions>) -> Value {
         "state": group.state,
         "coordinator": group.coordinator,
         "lag": int64(total(all())),
-        "lagPartial": positions.is_none() || all().any(|position| position.offset.is_some() && position.lag.is_none()),
+        "lagPartial": has_uncounted
+            || positions.is_none()
+            || all().any(|position| position.offset.is_some() && position.lag.is_none()),
     })
 }
 
