@@ -102,3 +102,21 @@ fn the_node_need_not_reach_its_own_advertised_address() {
     api.post("records/produce", json!({"topic": "t"})).unwrap();
     api.until("topics", &[], |it| it["rows"][0]["recordCount"] == "1");
 }
+
+#[test]
+fn the_topics_of_the_brokers_own_state_are_protected() {
+    let (node, api) = start(&[]);
+    for name in ["__remote_log_metadata", "__consumer_offsets"] {
+        assert_eq!(code(api.post("topics/create", json!({"name": name}))), "invalid");
+        crate::create(&node, name, 2);
+        for (route, body) in [
+            ("topics/delete", json!({"name": name, "confirm": name})),
+            ("topics/configure", json!({"name": name, "confirm": name, "partitions": 3})),
+            ("topics/configure", json!({"name": name, "confirm": name, "configs": {"retention.ms": "1"}})),
+            ("records/produce", json!({"topic": name})),
+        ] {
+            assert!(api.post(route, body).unwrap_err().contains("is an internal topic"), "{route}");
+        }
+    }
+    assert_eq!(table(&api.get("topics", &[("internal", "true")]).unwrap()["rows"], "internal"), ["true"; 2]);
+}

@@ -102,6 +102,7 @@ impl<'a> Context<'a> {
         state.topics.get(state.cache_time(), || {
             let mut topics = self.cluster().topics(None)?;
             topics.retain(|topic| topic.error_code == 0);
+            topics.iter_mut().for_each(|topic| topic.is_internal |= is_internal(&topic.name));
             let topics = Topics(topics);
             state.partition_count.store(topics.partitions().count(), Ordering::Relaxed);
             Ok(topics)
@@ -114,7 +115,7 @@ impl<'a> Context<'a> {
         let topic = self.cluster().topics(Some(&[name]))?.pop();
         let code = topic.as_ref().map_or(ErrorCode::UnknownTopicOrPartition.code(), |topic| topic.error_code);
         if let Some(topic) = topic.filter(|_| code == 0) {
-            return Ok(topic);
+            return Ok(Topic { is_internal: topic.is_internal || is_internal(name), ..topic });
         }
         let mut failure = Failure::of_code(code, None);
         match failure.kind {
@@ -131,6 +132,18 @@ impl<'a> Context<'a> {
     pub fn log_dirs(&self, brokers: &Brokers) -> Result<Arc<LogDirs>, Failure> {
         self.state.log_dirs.get(self.state.cache_time(), || Ok(LogDirs::load(brokers, None)))
     }
+}
+
+/// Whether brokers keep their own state in a topic. Metadata responses mark only the first three as internal.
+pub fn is_internal(topic: &str) -> bool {
+    matches!(
+        topic,
+        "__consumer_offsets"
+            | "__transaction_state"
+            | "__share_group_state"
+            | "__remote_log_metadata"
+            | "__cluster_metadata"
+    )
 }
 
 /// Rejects a name that does not fit a string of the protocol.

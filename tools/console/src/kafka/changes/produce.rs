@@ -36,6 +36,9 @@ pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let batch = batch.finish();
     let options = ProduceOptions { timeout_ms: ACKS_TIMEOUT_MS, ..ProduceOptions::default() };
     let topic = context.topic(name)?;
+    if topic.is_internal {
+        return Err(Failure::invalid(format!("{name} is an internal topic, which only the brokers write.")));
+    }
     let partition = choose(&topic, index, key.as_deref())?;
     // It retries until the leader serves the partition, which that of a new topic may not do yet.
     found(context.cluster(), vec![((name.to_owned(), partition.index), LATEST)])?;

@@ -2,7 +2,7 @@
 
 use super::{confirm, integer, name, optional};
 use crate::call::{Call, Failure, Kind};
-use crate::kafka::context::{Context, check_name};
+use crate::kafka::context::{Context, check_name, is_internal};
 use protocol::client::create_partitions::CreatePartitionsTopic;
 use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig};
 use protocol::enums::ConfigSource;
@@ -12,6 +12,12 @@ use tools::admin::configs::{Op, Resource};
 
 pub fn create(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let name = name(&call.body, "name")?;
+    // Topic names that differ only in `.` and `_` collide, so such a twin would block the internal topic.
+    if is_internal(&name.replace('.', "_")) {
+        return Err(Failure::invalid(format!(
+            "{name} is reserved for an internal topic, which the brokers create."
+        )));
+    }
     let configs = configs(&call.body)?.into_iter().filter_map(|(name, value)| {
         Some(CreatableTopicConfig { name: name.into(), value: Some(value?.into()) })
     });
@@ -43,6 +49,11 @@ pub fn configure(call: &Call, context: &mut Context<'_>) -> Result<Value, Failur
     if count.is_some() && topic.is_internal {
         return Err(Failure::invalid(format!(
             "{name} is an internal topic. More partitions would separate its keys from their state."
+        )));
+    }
+    if let Some((key, _)) = configs.iter().find(|(key, _)| topic.is_internal && can_delete_records(key)) {
+        return Err(Failure::invalid(format!(
+            "{name} is an internal topic. A change of {key:.300} could delete the brokers' state."
         )));
     }
     if count.is_some() || configs.iter().any(|(key, _)| can_delete_records(key)) {
