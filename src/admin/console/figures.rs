@@ -2,9 +2,10 @@
 //!
 //! Invariant: a topic or group is named only to a user who may describe it.
 
-use super::readings::{Counters, Interval, Replica, Replicas, ShardCounters, image, query, round};
+use super::alerts::{Alerts, Sample};
+use super::readings::{Counters, Interval, Replica, Replicas, ShardCounters, image, query, round, silent};
 use crate::admin::Life;
-use crate::admin::view::{Facts, State};
+use crate::admin::view::{Facts, Parts, State, View};
 use crate::log;
 use console::call::{Call, Failure, Kind};
 use console::permissions::Permissions;
@@ -15,18 +16,28 @@ use shards::report::{GroupEvent, Question, Report};
 use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 const HISTORY_MS: i64 = 600_000;
 /// Holds `HISTORY_MS` at the shortest interval, and bounds the history when the clock is set back.
 const SAMPLES_COUNT_MAX: usize = 700;
 const PARTITIONS_COUNT_DEFAULT: usize = 50;
 const PARTITIONS_COUNT_MAX: usize = 1000;
+const PROBLEMS_AGE_MAX: Duration = Duration::from_secs(2);
 
 pub struct Figures {
     observer: Observer,
     facts: Arc<Facts>,
     life: Life,
     readings: Mutex<Readings>,
+    /// Not released with the readings, so that the next visit does not report the same events again.
+    problems: Mutex<Problems>,
+}
+
+#[derive(Default)]
+struct Problems {
+    alerts: Alerts,
+    last: Option<(Instant, Result<Vec<Value>, Failure>)>,
 }
 
 #[derive(Default)]
@@ -41,11 +52,26 @@ impl console::Node for Figures {
     fn figures(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {
         match call.segments()[..] {
             ["node", "overview"] => self.overview(call, permissions),
+            ["node", "problems"] => Ok(json!({"problems": self.problems(permissions)?})),
             ["node", "cores"] => self.cores(call, permissions),
             ["node", "topics"] => self.topics(call, permissions),
             ["node", "rebalances"] => self.rebalances(call, permissions),
             _ => Err(Failure::not_found("There is no such route.")),
         }
+    }
+
+    fn problems(&self, permissions: &mut Permissions<'_>) -> Result<Vec<Value>, Failure> {
+        permissions.check_cluster()?;
+        let Problems { alerts, last } = &mut *self.problems.lock().unwrap_or_else(PoisonError::into_inner);
+        last.take_if(|(at, _)| at.elapsed() > PROBLEMS_AGE_MAX);
+        let (_, problems) = last.get_or_insert_with(|| {
+            let parts = Parts { partitions: true, ..Parts::default() };
+            let view = View::take(&self.observer, &self.facts, self.life.state(), parts, None);
+            // This is a blocking thread of the admin server's runtime.
+            let view = tokio::runtime::Handle::current().block_on(view).map_err(|core| silent(core.0));
+            (Instant::now(), view.map(|view| alerts.problems(self.facts.node_id, Sample::of(&view))))
+        });
+        problems.clone()
     }
 
     fn release(&self) {
@@ -63,7 +89,7 @@ impl console::Node for Figures {
 
 impl Figures {
     pub fn new(observer: Observer, facts: Arc<Facts>, life: Life) -> Self {
-        Self { observer, facts, life, readings: Mutex::default() }
+        Self { observer, facts, life, readings: Mutex::default(), problems: Mutex::default() }
     }
 
     fn overview(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {

@@ -2,8 +2,9 @@
 //!
 //! Invariants:
 //! - the admin thread never waits for the console, and half of its connections stay free for probes and scrapers;
-//! - while no console is open, there is no thread, timer or sample.
+//! - while no console is open, there is no thread or timer, and no sample is taken.
 
+mod alerts;
 mod figures;
 mod readings;
 

@@ -230,7 +230,7 @@ fn times_of(core: &CoreReport, key: ApiKey) -> Histogram {
     core.apis.iter().find(|(other, _)| *other == key).map(|(_, api)| api.times.clone()).unwrap_or_default()
 }
 
-fn silent(core: usize) -> Failure {
+pub fn silent(core: usize) -> Failure {
     Failure::unavailable(format!("Core {core} of this node does not respond."))
 }
 

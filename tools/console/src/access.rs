@@ -2,21 +2,26 @@
 //!
 //! Invariants:
 //! - a connection is authenticated with the user's own credentials, or with none;
-//! - no connection is used for longer than `CONNECTION_AGE_MAX`, so a deleted user or a changed password takes effect.
+//! - a deleted user, a changed password or an expired token takes effect within `VERIFIED_AGE_MAX`, or within
+//!   `CONNECTION_AGE_MAX` while the node accepts no new connection.
 
-use crate::call::Failure;
+use crate::call::{Failure, Kind, Method};
 use crate::kafka::State;
 use crate::permissions::Grants;
+use client::Connection;
 use metadata::config::Props;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use tools::cluster::Cluster;
+use tools::cluster::{Cluster, exception_of};
 
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
+const VERIFIED_AGE_MAX: Duration = Duration::from_secs(2);
+const VERIFY_TIMEOUT: Duration = Duration::from_secs(2);
+const CLIENT_ID: &str = "corelog-console";
 /// For one request with all its retries.
 const API_TIMEOUT: Duration = Duration::from_secs(4);
-const CLIENT_CONFIGS: [(&str, &str); 2] = [("client.id", "corelog-console"), ("request.timeout.ms", "3000")];
+const CLIENT_CONFIGS: [(&str, &str); 2] = [("client.id", CLIENT_ID), ("request.timeout.ms", "3000")];
 
 /// The node that serves the console.
 #[derive(Clone, Debug, Default)]
@@ -37,6 +42,7 @@ pub(crate) struct User {
     /// With the time when each was created. There are no more of them than calls run at once.
     idle: Mutex<Vec<(Instant, Cluster)>>,
     state: Mutex<Arc<State>>,
+    verified_at: Mutex<Instant>,
     pub grants: Mutex<Grants>,
 }
 
@@ -63,8 +69,27 @@ impl User {
             template: Mutex::new(template),
             idle: Mutex::default(),
             state: Mutex::default(),
+            verified_at: Mutex::new(Instant::now()),
             grants: Mutex::default(),
         })
+    }
+
+    /// Authenticates again, because brokers keep the connections of a revoked user open. A read may rely on
+    /// a recent result. Fails only if the broker rejects the credentials.
+    pub fn verify(&self, method: Method) -> Result<(), Failure> {
+        let mut verified_at = lock(&self.verified_at);
+        if method == Method::Get && verified_at.elapsed() < VERIFIED_AGE_MAX {
+            return Ok(());
+        }
+        let security = lock(&self.template).security().clone();
+        let connected = Connection::connect_with(&self.home.bootstrap, CLIENT_ID, VERIFY_TIMEOUT, &security);
+        if let Err(failure) = connected.map_err(|error| Failure::from(exception_of(&error)))
+            && failure.kind == Kind::Unauthenticated
+        {
+            return Err(failure);
+        }
+        *verified_at = Instant::now();
+        Ok(())
     }
 
     /// Closes the idle connections and forgets what was cached.

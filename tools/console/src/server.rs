@@ -10,13 +10,14 @@ use crate::config::{CHANGES, Config, Listener, Mode};
 use crate::guard::{self, Peer, forbidden};
 use crate::permissions::Permissions;
 use crate::response::{self, Response};
-use crate::sessions::{Attempts, RELEASE_AFTER, Session, Sessions};
+use crate::sessions::{Account, Attempts, RELEASE_AFTER, Session, Sessions};
 use crate::{assets, kafka, login};
 use http::header::{COOKIE, SET_COOKIE};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue};
 use metadata::config::Props;
 use percent_encoding::percent_decode_str;
+use security::sasl::Mechanism;
 use security::secret::{Secret, SecretRng};
 use serde_json::{Value, json};
 use std::fmt::Display;
@@ -34,6 +35,8 @@ const TARGET_KEYS: [(&str, &str); 4] =
 pub trait Node: Send + Sync {
     /// Serves a GET under `node/`. It may block.
     fn figures(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure>;
+    /// The problems that the node's own metrics show. It may block.
+    fn problems(&self, permissions: &mut Permissions<'_>) -> Result<Vec<Value>, Failure>;
     /// Frees what is kept for `figures`.
     fn release(&self);
     /// The certificates, in PEM, by which a client recognises the brokers on a listener with TLS.
@@ -191,14 +194,8 @@ impl Console {
             (Mode::Open(listener), _) => Some(Access::new(self.anonymous(listener)?)),
             (_, session) => session.as_ref().map(|session| Access::new(Arc::clone(&session.user))),
         };
-        let result = match access.as_mut() {
-            access if job.is_for_node() && job.call.method == Method::Get => {
-                let mut permissions = Permissions { access, has_authorizer: self.config.has_authorizer };
-                self.node.figures(&job.call, &mut permissions).map(Reply::Json)
-            }
-            Some(access) => kafka::handle(&job.call, access),
-            None => Err(Failure::unavailable(CONTROLLER_NOTICE)),
-        };
+        let verified = job.session.as_ref().map_or(Ok(()), |session| session.user.verify(job.call.method));
+        let result = verified.and_then(|()| self.dispatch(job, access.as_mut()));
         if job.call.method != Method::Get {
             self.log_change(job, result.as_ref().err());
         }
@@ -215,13 +212,30 @@ impl Console {
         result.map(response::reply)
     }
 
+    fn dispatch(&self, job: &Job, access: Option<&mut Access>) -> Result<Reply, Failure> {
+        let mut permissions = Permissions { access, has_authorizer: self.config.has_authorizer };
+        if job.is_for_node() && job.call.method == Method::Get {
+            return self.node.figures(&job.call, &mut permissions).map(Reply::Json);
+        }
+        let access = permissions.access.as_mut().ok_or_else(|| Failure::unavailable(CONTROLLER_NOTICE))?;
+        let mut reply = kafka::handle(&job.call, access)?;
+        if let (Reply::Json(overview), ["overview"]) = (&mut reply, &job.call.segments()[..]) {
+            kafka::add_node_problems(overview, self.node.problems(&mut permissions));
+        }
+        Ok(reply)
+    }
+
     fn sign_in(&self, job: &Job) -> Result<Response, Failure> {
         let Mode::SignIn(listener, mechanisms) = &self.config.mode else {
             return Err(Failure::invalid("This console has no sign-in."));
         };
         let (name, credentials) = login::credentials(&job.call.body, mechanisms)?;
         let client = job.peer.address;
-        if !lock(&self.attempts).begin(Instant::now(), client.ip()) {
+        // A token's subject is not verified yet, and an opaque token has none.
+        let is_token = credentials["sasl.mechanism"] == Mechanism::OAuthBearer.name();
+        let account =
+            Account::new(client.ip(), if is_token { &credentials["sasl.jaas.config"] } else { &name });
+        if !lock(&self.attempts).begin(Instant::now(), account) {
             return Err(Failure::new(Kind::Busy, "Too many failed sign-ins. Try again in a minute."));
         }
         let user = self.user(Some(name.clone()), listener, credentials)?;
@@ -231,7 +245,7 @@ impl Console {
             self.node.log("console sign-in failed", &[("client", &client), ("reason", &failure.message)]);
             return Err(failure);
         }
-        lock(&self.attempts).succeed(client.ip());
+        lock(&self.attempts).succeed(account);
         self.node.log("console sign-in", &[("user", &format!("{name:.200}")), ("client", &client)]);
         let [id, csrf_token] = [(); 2].map(|()| lock(&self.rng).nonce());
         let session = Session::new(Instant::now(), Secret::new(id.as_str()), csrf_token, user);

@@ -3,6 +3,7 @@
 use crate::access::User;
 use security::secret::Secret;
 use std::collections::VecDeque;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,7 +17,9 @@ const SESSION_AGE_MAX: Duration = Duration::from_secs(12 * 3600);
 pub const RELEASE_AFTER: Duration = Duration::from_secs(300);
 
 const ATTEMPTS_WINDOW: Duration = Duration::from_secs(60);
-const ADDRESS_ATTEMPTS_COUNT_MAX: usize = 10;
+const ACCOUNT_ATTEMPTS_COUNT_MAX: usize = 10;
+/// All users of a tunnel or a proxy share one address.
+const ADDRESS_ATTEMPTS_COUNT_MAX: usize = 200;
 const ATTEMPTS_COUNT_MAX: usize = 600;
 
 #[derive(Clone)]
@@ -35,7 +38,21 @@ pub struct Sessions(Vec<Session>);
 
 /// The sign-ins of the last minute that have failed or are in flight, oldest first.
 #[derive(Default)]
-pub struct Attempts(VecDeque<(Instant, IpAddr)>);
+pub struct Attempts(VecDeque<(Instant, Account)>);
+
+/// A user name as tried from one address.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct Account {
+    address: IpAddr,
+    /// The name itself may be long, or a password that was typed into the wrong field.
+    name_hash: u64,
+}
+
+impl Account {
+    pub fn new(address: IpAddr, name: &str) -> Self {
+        Self { address, name_hash: BuildHasherDefault::<DefaultHasher>::default().hash_one(name) }
+    }
+}
 
 impl Session {
     pub fn new(now: Instant, id: Secret, csrf_token: String, user: Arc<User>) -> Self {
@@ -87,18 +104,21 @@ impl Sessions {
 
 impl Attempts {
     /// Counts a sign-in as failed until [`Self::succeed`], so that concurrent guesses count too. False at a limit.
-    pub fn begin(&mut self, now: Instant, address: IpAddr) -> bool {
+    pub fn begin(&mut self, now: Instant, account: Account) -> bool {
         self.0.retain(|(at, _)| now - *at < ATTEMPTS_WINDOW);
-        let own_count = self.0.iter().filter(|(_, other)| *other == address).count();
-        let is_allowed = own_count < ADDRESS_ATTEMPTS_COUNT_MAX && self.0.len() < ATTEMPTS_COUNT_MAX;
+        let own_count = self.0.iter().filter(|(_, other)| *other == account).count();
+        let address_count = self.0.iter().filter(|(_, other)| other.address == account.address).count();
+        let is_allowed = own_count < ACCOUNT_ATTEMPTS_COUNT_MAX
+            && address_count < ADDRESS_ATTEMPTS_COUNT_MAX
+            && self.0.len() < ATTEMPTS_COUNT_MAX;
         if is_allowed {
-            self.0.push_back((now, address));
+            self.0.push_back((now, account));
         }
         is_allowed
     }
 
-    pub fn succeed(&mut self, address: IpAddr) {
-        if let Some(at) = self.0.iter().rposition(|(_, other)| *other == address) {
+    pub fn succeed(&mut self, account: Account) {
+        if let Some(at) = self.0.iter().rposition(|(_, other)| *other == account) {
             self.0.remove(at);
         }
     }
@@ -140,15 +160,24 @@ mod tests {
     }
 
     #[test]
-    fn ten_failures_block_an_address_for_a_minute_and_a_success_forgives_none() {
+    fn ten_failures_block_one_user_for_a_minute_and_a_success_forgives_none() {
         let (now, mut attempts) = (Instant::now(), Attempts::default());
-        let [one, other] = [1, 2].map(|last| IpAddr::from([192, 0, 2, last]));
-        for _ in 0..ADDRESS_ATTEMPTS_COUNT_MAX {
+        let [one, other] = ["a", "b"].map(|name| Account::new([192, 0, 2, 1].into(), name));
+        for _ in 0..ACCOUNT_ATTEMPTS_COUNT_MAX {
             assert!(attempts.begin(now, one));
             attempts.succeed(one);
             assert!(attempts.begin(now, one));
         }
         assert!(!attempts.begin(now, one) && attempts.begin(now, other));
         assert!(attempts.begin(now + ATTEMPTS_WINDOW, one));
+    }
+
+    #[test]
+    fn guesses_at_many_names_block_only_their_address() {
+        let (now, mut attempts) = (Instant::now(), Attempts::default());
+        let mut begin =
+            |last, name: u32| attempts.begin(now, Account::new([192, 0, 2, last].into(), &name.to_string()));
+        assert_eq!((0..1000).filter(|name| begin(1, *name)).count(), ADDRESS_ATTEMPTS_COUNT_MAX);
+        assert!(begin(2, 0));
     }
 }

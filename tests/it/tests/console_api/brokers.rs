@@ -1,13 +1,15 @@
-//! A cluster of three nodes: a drain across a restart, and brokers that hang or die.
+//! A drain across a restart, and the problems of brokers that hang, die or have a corrupt log.
 
 use crate::api::{Api, fields, table};
+use client::FetchOptions;
 use it::cluster::{BOTH, BROKER, Cluster, Voters};
 use it::node::free_ports;
+use protocol::Offset;
 use serde_json::{Value, json};
 use std::net::{Ipv4Addr, SocketAddr};
 
 /// Node 1 is the only controller. The node with the id `home` serves the console.
-fn start(home: i32, settings: &[(&str, &str)]) -> (Cluster, SocketAddr) {
+pub fn start(home: i32, settings: &[(&str, &str)]) -> (Cluster, SocketAddr) {
     let own = [("corelog.console.changes", "true"), ("corelog.shards", "1")];
     let mut cluster =
         Cluster::format("console-api", &[BOTH, BROKER, BROKER], Voters::Static, &[&own, settings].concat());
@@ -100,4 +102,24 @@ fn a_broker_that_hangs_or_dies_is_named_and_the_rest_is_shown() {
         table(&api.until("records", &query, |it| it["cursor"].is_null())["entries"], "partition"),
         ["1"]
     );
+}
+
+#[test]
+fn a_corrupt_log_is_a_problem() {
+    let (mut node, api) = crate::start(&[]);
+    crate::create(&node, "t", 1);
+    let mut connection = crate::connect(&node);
+    (0..5).for_each(|_| crate::produce(&mut connection, "t", 0, 0..200));
+    assert!(node.stop().success());
+    let segment = node.data().join("t-0/00000000000000000000.log");
+    let mut bytes = std::fs::read(&segment).unwrap();
+    let middle = bytes.len() / 2;
+    bytes[middle] ^= 0xff;
+    std::fs::write(&segment, bytes).unwrap();
+    node.start();
+    node.wait_until_it_serves();
+    api.until("overview", &[], |it| {
+        let _ = crate::connect(&node).fetch("t", 0, Offset(400), &FetchOptions::default());
+        problems(it) == ["corrupt_log"]
+    });
 }

@@ -2,6 +2,7 @@
 
 mod api;
 mod brokers;
+mod drains;
 mod groups;
 mod records;
 mod restricted;

@@ -327,6 +327,11 @@ fn a_user_signs_in_over_tls_and_sees_what_the_acls_allow() {
     let guess = || browser.post_session(&password("PLAIN", "ops", "wrong-secret")).error();
     assert_eq!(guess(), "401 unauthenticated");
     eventually("sign-ins are limited", || (guess() == "429 busy").then_some(()));
+    let app = browser.sign_in(&form);
+    assert_eq!(app.get("topics").status, 200);
+    node.tool("configs --alter --user app --delete-config SCRAM-SHA-256");
+    eventually("the deleted user is signed out", || (app.get("topics").status == 401).then_some(()));
+    assert_eq!(ops.get("topics").status, 200);
     wait_for_line(&mut node, &["console sign-in failed", "client=127.0.0.1:"]);
     assert!(node.stop().success() && !node.log().contains("-secret"));
 }
@@ -382,5 +387,6 @@ fn a_controller_shows_its_own_figures_and_points_to_the_brokers() {
     assert_eq!(browser.get("session").json()["state"], "controller");
     assert_eq!(browser.get("node/overview").json()["roles"], json!(["controller"]));
     assert_eq!(browser.get("node/cores").json()["partitions"], json!([]));
+    assert_eq!(browser.get("node/problems").json()["problems"], json!([]));
     assert!(browser.get("topics").body.contains("console of any broker"));
 }

@@ -26,6 +26,7 @@ use crate::access::Access;
 use crate::call::{Call, Failure, Method, Reply};
 use context::Context;
 pub use context::State;
+pub(crate) use overview::add_node_problems;
 use serde_json::Value;
 
 type Route = fn(&Call, &mut Context<'_>) -> Result<Value, Failure>;

@@ -7,7 +7,7 @@ use super::page::{int64, known};
 use super::problems::{self, Health, Partitions};
 use super::topics::{is_offline, is_under_replicated};
 use super::warnings::{Warnings, checked, warning};
-use crate::call::{Call, Failure};
+use crate::call::{Call, Failure, Kind};
 use protocol::client::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use protocol::client::describe_quorum::{ReplicaState, ResponsePartitionData};
 use serde_json::{Value, json};
@@ -51,6 +51,23 @@ pub fn get(_: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         "underReplicated": sample(&under_replicated),
         "warnings": warnings.to_json(),
     }))
+}
+
+/// Adds the problems that this node's metrics show to a response of [`get`].
+pub fn add_node_problems(overview: &mut Value, problems: Result<Vec<Value>, Failure>) {
+    let (key, rows) = match problems {
+        Ok(problems) => ("problems", problems),
+        // The warning about the quorum already names the missing permission.
+        Err(failure) if failure.kind == Kind::Denied => return,
+        Err(mut failure) => {
+            failure.message.insert_str(0, "The problems of this node are unknown. ");
+            ("warnings", vec![warning(&failure)])
+        }
+    };
+    if let Some(list) = overview[key].as_array_mut() {
+        list.extend(rows);
+        list.sort_by_key(|row| row["severity"] != "critical");
+    }
 }
 
 #[derive(Default)]

@@ -53,7 +53,10 @@ export interface Overview {
 export interface Problem {
   severity: "critical" | "warning";
   kind: "broker_down" | "broker_unreachable" | "offline_partitions" | "under_min_isr" | "under_replicated"
-    | "log_dir_offline" | "disk_full" | "quorum_no_leader" | "quorum_voter_behind";
+    | "log_dir_offline" | "disk_full" | "quorum_no_leader" | "quorum_voter_behind"
+    // From the metrics of the node that serves the page.
+    | "writes_rejected" | "corrupt_log" | "remote_object_bad" | "remote_store_failing" | "hanging_transaction"
+    | "shard_saturated" | "file_descriptors_low" | "queue_full" | "certificate_expiring";
   title: string;
   cause: string;
   /** A page of the manual, relative to `docs/`, such as `recovery.md#a-disk-is-full`. */
@@ -268,7 +271,7 @@ export interface GroupRow {
   topicCount: number | null;
   /** The sum over the partitions whose lag is known; `null` if there is none. */
   lag: Int64 | null;
-  /** The lag of some partition is unknown. */
+  /** The lag of some partition is unknown, such as one with records and no committed offset. */
   lagPartial: boolean;
   error: Warning | null;
 }
@@ -436,7 +439,7 @@ export interface ApplyReset { group: string; rows: ResetRow[]; confirm: string }
 export interface DrainBroker { broker: number; confirm: string }
 export interface RestoreBroker { broker: number }
 
-/** GET maintenance: the drains and restores started on this node. It needs the Describe operation on the cluster. */
+/** GET maintenance: the drained brokers, and this node's drains and restores. It needs the Describe operation on the cluster. */
 export interface MaintenanceList { brokers: Maintenance[] }
 export interface Maintenance {
   broker: number;

@@ -9,6 +9,7 @@ type None = Record<string, never>;
 export interface Reads {
   session: [None, N.Session];
   "node/overview": [{ since?: number }, N.NodeOverview];
+  "node/problems": [None, { problems: C.Problem[] }];
   "node/cores": [{ limit?: number; shard?: number }, N.NodeCores];
   "node/topics": [{ topic?: string }, N.NodeTopics];
   "node/rebalances": [{ group: string }, N.Rebalances];

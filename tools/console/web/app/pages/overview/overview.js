@@ -15,7 +15,16 @@ import { Traffic } from "./traffic.js";
 
 export function Overview() {
   const heading = { title: "Overview", beside: muted(`Cluster ${session?.clusterId}`) };
-  return page(heading, session?.state === "controller" ? h(Traffic, {}) : h(ClusterOverview, {}));
+  return page(heading, session?.state === "controller" ? h(ControllerOverview, {}) : h(ClusterOverview, {}));
+}
+
+function ControllerOverview() {
+  return div({ class: "stack" }, useGet("node/problems", {}).data?.problems.map(problemNotice), h(Traffic, {}));
+}
+
+/** @param {Problem} problem */
+function problemNotice({ severity, title, cause, manual }) {
+  return notice(severity, strong(title), div(cause, " ", manualLink(manual, "What to do")));
 }
 
 function ClusterOverview() {
@@ -38,14 +47,12 @@ function ClusterOverview() {
  * @param {boolean} isCurrent
  */
 function problems(cluster, isCurrent) {
-  /** @param {Problem} problem */
-  const show = ({ severity, title, cause, manual }) => notice(severity, strong(title), div(cause, " ", manualLink(manual, "What to do")));
   const isHealthy = isCurrent && cluster.problems.length === 0 && cluster.warnings.length === 0;
   return div(
     { class: "stack tight", role: "region", "aria-label": "Problems" },
-    cluster.problems.map(show),
+    cluster.problems.map(problemNotice),
     warnings(cluster.warnings),
-    isHealthy && notice("good", strong("No problems. "), "All brokers are up and all replicas are in sync."),
+    isHealthy && notice("good", strong("No problems. "), "All brokers are up and all replicas are in sync. This node has no alert."),
   );
 }
 

@@ -1,0 +1,358 @@
+//! The problems that only this node's metrics show: the alerts of `deploy/monitoring/alerts.yaml` that Kafka's
+//! admin APIs cannot answer. A problem is shown at once, without the alert's `for`.
+//!
+//! Samples are taken only while a console is open. A counter that may have risen before the alert's window
+//! makes only a warning, which says how far back it looks.
+
+use crate::admin::metric::{Metric, Value};
+use crate::admin::names;
+use crate::admin::table::TABLE;
+use crate::admin::view::View;
+use serde_json::json;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::LazyLock;
+
+struct Rule {
+    /// The alert's name in snake case.
+    kind: &'static str,
+    is_critical: bool,
+    /// Its name for Prometheus.
+    metric: &'static str,
+    condition: Condition,
+    /// Follows "Node 1".
+    title: &'static str,
+    /// With the placeholders `{value}`, `{label}` for the series' first label, and `{span}`.
+    cause: &'static str,
+    manual: &'static str,
+}
+
+#[derive(Clone, Copy)]
+enum Condition {
+    Above(f64),
+    Below(f64),
+    /// Above this share of another gauge.
+    ShareAbove(f64, &'static str),
+    /// A counter has risen within these minutes, in a series with one of these label values if any are given.
+    Rose(u32, &'static [&'static str]),
+    /// A counter has risen by more than this share of another.
+    RoseByShare(f64, &'static str),
+    /// For a gauge that is a mean since the node's start: its recent mean is below this.
+    MeanBelow(f64),
+}
+
+const RULES: &[Rule] = &[
+    Rule {
+        kind: "writes_rejected",
+        is_critical: true,
+        metric: "corelog_server_bounds_drops_total",
+        condition: Condition::Rose(5, &["write"]),
+        title: "has rejected writes",
+        cause: "Writes that lacked disk space, file descriptors or memory in the last {span}: {value}.",
+        manual: "storage.md#a-full-disk",
+    },
+    Rule {
+        kind: "corrupt_log",
+        is_critical: true,
+        metric: "corelog_log_log_damagedranges",
+        condition: Condition::Above(0.0),
+        title: "has records that cannot be read",
+        cause: "Corrupt ranges: {value}. The node's log names their partitions.",
+        manual: "recovery.md#corrupt-records",
+    },
+    Rule {
+        kind: "remote_object_bad",
+        is_critical: true,
+        metric: "corelog_remote_store_bad_objects_total",
+        condition: Condition::Rose(15, &[]),
+        title: "has found a missing or corrupt object in remote storage",
+        cause: "Reads of such objects in the last {span}: {value}.",
+        manual: "monitoring.md#alerts",
+    },
+    Rule {
+        kind: "remote_store_failing",
+        is_critical: false,
+        metric: "corelog_remote_store_errors_total",
+        condition: Condition::RoseByShare(0.1, "corelog_remote_store_requests_total"),
+        title: "gets errors from remote storage",
+        cause: "{value} % of its requests failed in the last {span}. The store is down, slow or denies access.",
+        manual: "monitoring.md#alerts",
+    },
+    Rule {
+        kind: "hanging_transaction",
+        is_critical: false,
+        metric: "kafka_server_replicamanager_partitionswithlatetransactionscount",
+        condition: Condition::Above(0.0),
+        title: "has a transaction that is open for too long",
+        cause: "Partitions in which read_committed consumers cannot advance: {value}.",
+        manual: "monitoring.md#alerts",
+    },
+    Rule {
+        kind: "shard_saturated",
+        is_critical: false,
+        metric: "corelog_shards_core_idle_percent",
+        condition: Condition::MeanBelow(0.1),
+        title: "has a saturated core",
+        cause: "Core {label} was idle for {value} % of the last {span}.",
+        manual: "sizing.md#cpus-and-shards",
+    },
+    Rule {
+        kind: "file_descriptors_low",
+        is_critical: false,
+        metric: "process_open_fds",
+        condition: Condition::ShareAbove(0.8, "process_max_fds"),
+        title: "is running out of file descriptors",
+        cause: "It uses {value} % of its limit.",
+        manual: "sizing.md#file-descriptors",
+    },
+    Rule {
+        kind: "queue_full",
+        is_critical: false,
+        metric: "corelog_server_bounds_drops_total",
+        condition: Condition::Rose(5, &["queue-full", "backlog"]),
+        title: "has rejected work at a full queue",
+        cause: "Rejections of the kind {label} in the last {span}: {value}.",
+        manual: "monitoring.md#dropped-work",
+    },
+    Rule {
+        kind: "certificate_expiring",
+        is_critical: false,
+        metric: "corelog_network_tls_certificate_expiry_days",
+        condition: Condition::Below(14.0),
+        title: "needs a new certificate",
+        cause: "Days left for the certificate of listener {label}: {value}.",
+        manual: "security.md#tls",
+    },
+];
+
+const WINDOW_MINUTES_DEFAULT: u32 = 5;
+/// A shorter burst of load is no problem.
+const MEAN_SPAN_S_MIN: f64 = 60.0;
+const SAMPLE_SPACING_S: f64 = 30.0;
+/// Covers the longest window.
+const SAMPLES_COUNT_MAX: usize = 32;
+
+/// The rows of the metrics table that the rules read, with their names.
+static METRICS: LazyLock<Vec<(String, &Metric)>> = LazyLock::new(|| {
+    let all = TABLE.iter().flat_map(|metric| names::of(metric).into_iter().map(move |name| (name, metric)));
+    all.filter(|(name, _)| RULES.iter().flat_map(Rule::metrics).any(|used| used == name)).collect()
+});
+
+/// The default is the node's start, when all counters are zero.
+#[derive(Default)]
+pub struct Sample {
+    uptime_s: f64,
+    /// By metric and label values.
+    series: BTreeMap<(&'static str, Vec<String>), f64>,
+}
+
+/// Earlier samples, oldest first.
+#[derive(Default)]
+pub struct Alerts(VecDeque<Sample>);
+
+impl Sample {
+    /// `view` has the partitions, and was taken without an earlier view.
+    pub fn of(view: &View) -> Self {
+        let mut series = BTreeMap::new();
+        for (name, metric) in &*METRICS {
+            metric.values(view, &mut |labels, value| {
+                let value = match value {
+                    Value::Int(number) => number as f64,
+                    Value::Float(number) => number,
+                    _ => return,
+                };
+                series
+                    .insert((name.as_str(), labels.iter().map(|label| (*label).to_owned()).collect()), value);
+            });
+        }
+        Self { uptime_s: view.uptime().as_secs_f64(), series }
+    }
+
+    fn sum(&self, metric: &str) -> f64 {
+        self.series.iter().filter(|((name, _), _)| *name == metric).map(|(_, value)| value).sum()
+    }
+}
+
+impl Alerts {
+    /// Each is a `Problem` of `tools/console/web/types/cluster.d.ts`.
+    pub fn problems(&mut self, node_id: i32, now: Sample) -> Vec<serde_json::Value> {
+        let start = Sample::default();
+        let problems = RULES.iter().filter_map(|rule| {
+            let is_recent = |sample: &&Sample| now.uptime_s - sample.uptime_s <= rule.window_s();
+            let samples = || std::iter::once(&start).chain(&self.0);
+            let current = rule.cause(samples().find(is_recent).unwrap_or(&now), &now);
+            let is_critical = rule.is_critical && current.is_some();
+            let cause =
+                current.or_else(|| rule.cause(samples().rfind(|sample| !is_recent(sample))?, &now))?;
+            Some(json!({
+                "severity": if is_critical { "critical" } else { "warning" },
+                "kind": rule.kind,
+                "title": format!("Node {node_id} {}", rule.title),
+                "cause": cause,
+                "manual": rule.manual,
+            }))
+        });
+        let problems = problems.collect();
+        if self.0.back().is_none_or(|last| now.uptime_s - last.uptime_s >= SAMPLE_SPACING_S) {
+            if self.0.len() == SAMPLES_COUNT_MAX {
+                self.0.pop_front();
+            }
+            self.0.push_back(now);
+        }
+        problems
+    }
+}
+
+impl Rule {
+    fn metrics(&self) -> Vec<&'static str> {
+        match self.condition {
+            Condition::ShareAbove(_, total) | Condition::RoseByShare(_, total) => vec![self.metric, total],
+            _ => vec![self.metric],
+        }
+    }
+
+    fn window_s(&self) -> f64 {
+        60.0 * f64::from(if let Condition::Rose(minutes, _) = self.condition {
+            minutes
+        } else {
+            WINDOW_MINUTES_DEFAULT
+        })
+    }
+
+    /// A sentence for each series that meets the condition; `None` if there is none.
+    fn cause(&self, before: &Sample, now: &Sample) -> Option<String> {
+        let span_s = now.uptime_s - before.uptime_s;
+        let rise = |metric| now.sum(metric) - before.sum(metric);
+        let percent = |part: f64, total: f64, limit: f64| {
+            (total > 0.0 && part > limit * total).then(|| 100.0 * part / total)
+        };
+        let series = now.series.iter().filter(|((name, _), _)| *name == self.metric);
+        let sentences = series.filter_map(|(key @ (_, labels), &value)| {
+            let earlier = before.series.get(key).copied().unwrap_or(0.0);
+            let shown = match self.condition {
+                Condition::Above(limit) => (value > limit).then_some(value),
+                Condition::Below(limit) => (value < limit).then_some(value.max(0.0).floor()),
+                Condition::ShareAbove(limit, total) => percent(value, now.sum(total), limit),
+                Condition::Rose(_, wanted) => {
+                    let is_wanted =
+                        wanted.is_empty() || labels.iter().any(|label| wanted.contains(&label.as_str()));
+                    (is_wanted && value > earlier).then_some(value - earlier)
+                }
+                Condition::RoseByShare(limit, total) => percent(rise(self.metric), rise(total), limit),
+                Condition::MeanBelow(limit) => {
+                    let mean = (value * now.uptime_s - earlier * before.uptime_s) / span_s;
+                    (span_s >= MEAN_SPAN_S_MIN && mean < limit).then_some(100.0 * mean.max(0.0))
+                }
+            }?;
+            let text = self.cause.replace("{value}", &format!("{shown:.0}")).replace("{span}", &span(span_s));
+            Some(text.replace("{label}", labels.first().map_or("", String::as_str)))
+        });
+        let mut sentences: Vec<String> = sentences.collect();
+        sentences.dedup();
+        (!sentences.is_empty()).then(|| sentences.join(" "))
+    }
+}
+
+fn span(seconds: f64) -> String {
+    match (seconds / 60.0).ceil() as u64 {
+        ..=1 => "minute".to_owned(),
+        minutes @ 2..=120 => format!("{minutes} minutes"),
+        minutes => format!("{} hours", minutes.div_ceil(60)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The alerts that the console derives from Kafka's admin APIs, with the kind of their problem.
+    const OF_THE_CLUSTER: &[(&str, &str)] = &[
+        ("NodeDown", "broker_down"),
+        ("NoActiveController", "quorum_no_leader"),
+        ("OfflinePartitions", "offline_partitions"),
+        ("UnderMinIsr", "under_min_isr"),
+        ("UnderReplicated", "under_replicated"),
+        ("OfflineLogDirectory", "log_dir_offline"),
+    ];
+
+    fn file(path: &str) -> String {
+        std::fs::read_to_string(format!("{}/{path}", env!("CARGO_MANIFEST_DIR"))).unwrap()
+    }
+
+    #[test]
+    fn every_alert_is_a_problem_with_the_same_metrics_threshold_and_severity() {
+        let yaml = file("deploy/monitoring/alerts.yaml");
+        let alerts: Vec<_> =
+            yaml.split("- alert: ").skip(1).map(|alert| alert.split_once('\n').unwrap()).collect();
+        for (name, text) in &alerts {
+            if let Some((_, kind)) = OF_THE_CLUSTER.iter().find(|(alert, _)| alert == name) {
+                assert!(file("tools/console/src/kafka/problems.rs").contains(&format!("{kind:?}")), "{name}");
+                continue;
+            }
+            let rule = RULES.iter().find(|rule| rule.kind.replace('_', "") == name.to_lowercase());
+            let rule = rule.unwrap_or_else(|| panic!("add the alert {name} to RULES"));
+            let parts = match rule.condition {
+                Condition::Above(limit) | Condition::ShareAbove(limit, _) => vec![format!("> {limit}\n")],
+                Condition::Below(limit) | Condition::MeanBelow(limit) => vec![format!("< {limit}\n")],
+                Condition::Rose(minutes, labels) => {
+                    vec![format!("[{minutes}m]"), labels.join("|"), "> 0\n".into()]
+                }
+                Condition::RoseByShare(limit, _) => {
+                    vec![format!("[{WINDOW_MINUTES_DEFAULT}m])) > {limit} *")]
+                }
+            };
+            assert!(parts.iter().all(|part| text.contains(part)), "{name}: {parts:?}");
+            assert_eq!(text.contains("severity: critical"), rule.is_critical, "{name}");
+            for metric in rule.metrics() {
+                assert!(text.contains(metric) && METRICS.iter().any(|(name, _)| name == metric), "{metric}");
+            }
+        }
+        assert_eq!(alerts.len(), RULES.len() + OF_THE_CLUSTER.len());
+    }
+
+    #[test]
+    fn every_rule_has_its_type_its_heading_in_the_manual_and_enough_samples() {
+        for rule in RULES {
+            let (page, anchor) = rule.manual.split_once('#').unwrap();
+            let text = file(&format!("docs/{page}")).to_lowercase().replace(' ', "-");
+            assert!(text.contains(&format!("#-{anchor}\n")), "{}", rule.manual);
+            assert!(file("tools/console/web/types/cluster.d.ts").contains(rule.kind), "{}", rule.kind);
+            assert!(rule.window_s() < SAMPLE_SPACING_S * (SAMPLES_COUNT_MAX - 1) as f64, "{}", rule.kind);
+        }
+    }
+
+    fn check(alerts: &mut Alerts, uptime_s: f64, series: &[(&'static str, &str, f64)]) -> Vec<String> {
+        let series =
+            series.iter().map(|&(name, label, value)| ((name, vec![label.to_owned()]), value)).collect();
+        let problems = alerts.problems(1, Sample { uptime_s, series });
+        problems.iter().map(|it| format!("{} {}", it["severity"], it["kind"]).replace('"', "")).collect()
+    }
+
+    #[test]
+    fn a_counter_is_critical_only_if_it_rose_within_the_window() {
+        let alerts = &mut Alerts::default();
+        let drops = |count| [("corelog_server_bounds_drops_total", "write", count)];
+        assert_eq!(check(alerts, 9000.0, &drops(3.0)), ["warning writes_rejected"]);
+        assert_eq!(check(alerts, 9060.0, &drops(4.0)), ["critical writes_rejected"]);
+        assert!(check(alerts, 9400.0, &drops(4.0)).is_empty());
+    }
+
+    #[test]
+    fn gauges_shares_and_means_are_problems_past_their_thresholds() {
+        let series = |[errors, idle, open, days]: [f64; 4]| {
+            [
+                ("corelog_remote_store_errors_total", "get", errors),
+                ("corelog_remote_store_requests_total", "get", 100.0),
+                ("corelog_shards_core_idle_percent", "0", idle),
+                ("process_open_fds", "", open),
+                ("process_max_fds", "", 100.0),
+                ("corelog_network_tls_certificate_expiry_days", "SSL", days),
+            ]
+        };
+        assert!(check(&mut Alerts::default(), 100.0, &series([9.0, 0.11, 79.0, 15.0])).is_empty());
+        assert_eq!(
+            check(&mut Alerts::default(), 100.0, &series([11.0, 0.09, 81.0, 13.0])),
+            ["remote_store_failing", "shard_saturated", "file_descriptors_low", "certificate_expiring"]
+                .map(|kind| format!("warning {kind}"))
+        );
+    }
+}
