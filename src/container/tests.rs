@@ -301,10 +301,17 @@ fn a_lone_zookeeper_broker_becomes_a_single_node() {
         ("KAFKA_BROKER_ID=1001|KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1", voters, "1001@localhost:9093"),
         ("KAFKA_BROKER_ID=7|KAFKA_CONTROLLER_QUORUM_VOTERS=7@kafka:1", voters, "7@localhost:9093"),
         ("KAFKA_ADVERTISED_HOST_NAME=kafka|KAFKA_PORT=9", "advertised.listeners", "PLAINTEXT://kafka:9"),
+        (
+            "KAFKA_ADVERTISED_HOST_NAME=kafka|KAFKA_LISTENERS=PLAINTEXT://0.0.0.0:9",
+            "advertised.listeners",
+            "PLAINTEXT://kafka:9",
+        ),
         ("KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka:9,", "advertised.listeners", "PLAINTEXT://kafka:9"),
     ] {
         let draft = Root::new().resolve(&format!("KAFKA_ZOOKEEPER_CONNECT=zk:2181|{variables}"));
         assert_eq!(draft.props[key], value, "{variables}");
+        let mut warned = draft.notes.iter().filter(|note| note.is_warning).flat_map(|note| &note.fields);
+        assert!(warned.any(|(_, text)| text.contains("a separate cluster")), "{variables}");
     }
     for variables in [
         "KAFKA_BROKER_ID=2|KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1",

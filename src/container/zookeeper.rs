@@ -41,17 +41,30 @@ pub fn maybe_convert(draft: &mut Draft) -> Result<(), String> {
         ));
     }
     convert_host_and_port(draft);
-    draft.note(Level::Warn, "ZooKeeper is not used; running as a cluster of one KRaft node", &[]);
+    // One broker's settings cannot prove that it is alone.
+    let hint = "any other broker with this zookeeper.connect is a separate cluster with its own topics; to form one \
+                cluster, set KAFKA_PROCESS_ROLES and KAFKA_CONTROLLER_QUORUM_VOTERS on all and use empty volumes";
+    draft.note(
+        Level::Warn,
+        "ZooKeeper is not used; running as a cluster of one KRaft node",
+        &[("hint", hint)],
+    );
     Ok(())
 }
 
 /// Before Kafka 3.0, four keys could take the place of the listeners.
 fn convert_host_and_port(draft: &mut Draft) {
     let keys = ["host.name", "port", "advertised.host.name", "advertised.port"];
-    if draft.get("listeners").or(draft.get("advertised.listeners")).is_some() {
+    if draft.get("advertised.listeners").is_some() {
         return;
     }
     let [host, port, advertised_host, advertised_port] = keys.map(|key| draft.get(key));
+    let configured = draft.list("listeners");
+    let port = match &configured[..] {
+        [] => port,
+        [only] if only.starts_with("PLAINTEXT://") && advertised_host.is_some() => only.rsplit(':').next(),
+        _ => return,
+    };
     let listener = |host: &str, port: Option<&str>| format!("PLAINTEXT://{host}:{}", port.unwrap_or("9092"));
     let advertised_host = advertised_host.or(host).filter(|host| *host != "0.0.0.0").unwrap_or("localhost");
     let advertised = listener(advertised_host, advertised_port.or(port));
