@@ -355,6 +355,7 @@ mod tests {
         assert_eq!(log_dirs(&dirs, &[alone.clone(), found(&[])]), dirs[1..]);
         assert_eq!(log_dirs(&dirs, &[found(&[METADATA_DIR, "t-0"]), found(&[])]), dirs);
         assert_eq!(log_dirs(&dirs[..1], &[alone]), dirs[..1]);
+        assert!(config(&[root.join("a,b")], &[found(&[])], 1).is_err_and(|why| why.contains("has a comma")));
         std::fs::remove_dir_all(&root).unwrap();
     }
 }
