@@ -74,8 +74,16 @@ fn misread(key: &str, value: &str) -> Option<&'static str> {
 fn exposed(settings: &Settings, key: &str) -> Option<&'static str> {
     let admin = settings.admin.as_ref()?;
     if let Some(metrics) = settings.metrics.as_ref().filter(|it| key == it.keys.address) {
-        return (metrics.users.is_empty() && !admin.users.is_empty())
-            .then_some("corelog.admin.users does not apply to this listener; set corelog.metrics.users");
+        return match (metrics.users.is_empty(), admin.users.is_empty()) {
+            (true, false) => {
+                Some("corelog.admin.users does not apply to this listener; set corelog.metrics.users")
+            }
+            (false, true) if !admin.is_loopback() => Some(
+                "the admin listener serves the same metrics without a password; bind corelog.admin.listener to \
+                 localhost, close it or set corelog.admin.users",
+            ),
+            _ => None,
+        };
     }
     let console =
         settings.console.as_ref().filter(|it| key == console::config::REMOTE && it.allows_remote)?;
@@ -141,6 +149,16 @@ mod tests {
             ("metric.reporters=org.example.Reporter", "metric.reporters", "report nothing"),
             ("kafka.metrics.reporters=org.example.Reporter", "kafka.metrics.reporters", "report nothing"),
             ("client.quota.callback.static.fetch=9", "client.quota.callback.static.fetch", "no effect"),
+            (
+                "corelog.metrics.listener=0.0.0.0:9405\ncorelog.admin.users=a:b",
+                "corelog.metrics.listener",
+                "does not apply",
+            ),
+            (
+                "corelog.metrics.listener=0.0.0.0:9405\ncorelog.metrics.users=a:b\ncorelog.admin.listener=[::]:9404",
+                "corelog.metrics.listener",
+                "without a password",
+            ),
             ("topic.policy.enable=true", "topic.policy.enable", "no effect"),
             ("listener.name.a.num.partitions=2", "listener.name.a.num.partitions", "one listener"),
         ] {
@@ -158,6 +176,7 @@ mod tests {
             "num.partitions=2\nnum.partitions=2 ",
             "metric.reporters=org.apache.kafka.common.metrics.JmxReporter",
             "metric.reporters=",
+            "corelog.metrics.listener=0.0.0.0:9405\ncorelog.metrics.users=a:b",
             "ssl.key.password=\"$ecret #1",
             "listener.name.plaintext.max.connections=5",
         ] {

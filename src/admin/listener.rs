@@ -4,6 +4,7 @@ use crate::admin::access::Users;
 use crate::settings::own;
 use metadata::config::Props;
 use metadata::config::error::ConfigError;
+use std::net::SocketAddr;
 
 /// The keys of a listener.
 #[derive(Debug, PartialEq)]
@@ -64,6 +65,10 @@ impl Listener {
 
     pub fn host(&self) -> &str {
         split(&self.address).map_or("", |(host, _)| host)
+    }
+
+    pub fn is_loopback(&self) -> bool {
+        self.host() == "localhost" || self.address.parse::<SocketAddr>().is_ok_and(|it| it.ip().is_loopback())
     }
 
     fn read(props: &Props, keys: &'static Keys) -> Result<Option<Self>, ConfigError> {

@@ -58,7 +58,7 @@ metrics:
   enabled: auto
   # HTTPS with the certificate of tls.secretName.
   tls: false
-  # A secret whose entry `users` holds NAME:PASSWORD pairs, separated by commas.
+  # A secret whose entry `users` holds NAME:PASSWORD pairs, separated by commas. It does not protect port 9404.
   secretName: ""
 
 # Port 9404: metrics, health checks and, for clients in the pod, the web console.
