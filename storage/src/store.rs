@@ -133,6 +133,8 @@ pub enum StoreError {
     NotFound,
     /// An object is corrupt, or cannot be decrypted. A retry does not help.
     Corrupt,
+    /// The object is readable, but the batch at the requested offset is corrupt. Later ones may be intact.
+    CorruptBatch,
     /// A local file of the copy cannot be read, or the copy was cancelled. The caller plans it again.
     Abandoned,
 }

@@ -13,7 +13,7 @@ use storage::batch::{HEADER_BYTES, Header, Place};
 use storage::checker::Checker;
 use storage::index::{Entry, OffsetEntry, TimeEntry};
 use storage::search::find_record;
-use storage::store::{IndexKind, StoredSegment};
+use storage::store::{IndexKind, StoreError, StoredSegment};
 
 use crate::buffer::Buffer;
 use crate::failure::{Failure, Outcome, blocking};
@@ -267,7 +267,7 @@ impl<'a> SegmentLog<'a> {
 }
 
 fn corrupt_batch(position: u32) -> Failure {
-    Failure::corrupt(format_args!("the batch at position {position} is corrupt"))
+    Failure::new(StoreError::CorruptBatch, format_args!("the batch at position {position} is corrupt"))
 }
 
 /// The last entry whose key is below `key`.

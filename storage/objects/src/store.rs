@@ -282,10 +282,10 @@ impl Shared {
             StoreError::Throttled => return failure.error,
             StoreError::Unavailable => (Severity::Error, "remote store is unavailable"),
             StoreError::NotFound => (Severity::Warn, "remote object is missing"),
-            StoreError::Corrupt => (Severity::Error, "remote segment is corrupt"),
+            StoreError::Corrupt | StoreError::CorruptBatch => (Severity::Error, "remote segment is corrupt"),
             StoreError::Abandoned => (Severity::Warn, "copy to the remote store was abandoned"),
         };
-        if matches!(failure.error, StoreError::NotFound | StoreError::Corrupt) {
+        if matches!(failure.error, StoreError::NotFound | StoreError::Corrupt | StoreError::CorruptBatch) {
             add(&self.monitor.metrics.bad_objects, 1);
             self.loader.cache.remove_segment(segment.id, CORRUPT_RELOAD_AGE);
         }

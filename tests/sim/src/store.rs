@@ -216,7 +216,10 @@ impl Object {
                 break;
             }
             if !header.crc_fits(&batch) {
-                return Err(StoreError::Corrupt);
+                if is_first {
+                    return Err(StoreError::CorruptBatch);
+                }
+                break;
             }
             batches.extend_from_slice(&batch);
             next = header.last.plus(1);

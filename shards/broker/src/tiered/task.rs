@@ -86,7 +86,7 @@ impl Step {
         let reason = match error {
             StoreError::Unavailable | StoreError::Throttled => "the remote store is unavailable",
             StoreError::NotFound => "the remote store lacks an object",
-            StoreError::Corrupt => "an object is corrupt",
+            StoreError::Corrupt | StoreError::CorruptBatch => "an object is corrupt",
             StoreError::Abandoned => "the segment was deleted or cannot be read",
         };
         Self::Failed(reason.to_owned())

@@ -34,7 +34,8 @@ fn check(
             (got, None) => assert!(got == expected, "from {offset}"),
             (got, Some(error)) => {
                 assert!(
-                    error == StoreError::Corrupt && expected.starts_with(&got),
+                    matches!(error, StoreError::Corrupt | StoreError::CorruptBatch)
+                        && expected.starts_with(&got),
                     "{error:?} from {offset}"
                 );
                 has_failed = true;
@@ -75,7 +76,7 @@ fn batches_before_and_after_a_damaged_one_are_served() {
     fs::write(folder.file(".log"), log).unwrap();
     assert_eq!(
         rig.consume(&stored, Offset(100), MIB),
-        (segment.log[..segment.positions[1]].to_vec(), Some(StoreError::Corrupt))
+        (segment.log[..segment.positions[1]].to_vec(), Some(StoreError::CorruptBatch))
     );
     assert_eq!(rig.consume(&stored, Offset(104), MIB), (segment.log[segment.positions[2]..].to_vec(), None));
 }
