@@ -13,7 +13,7 @@ mod merge;
 mod record;
 mod request;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use protocol::{ErrorCode, Mono, Now, Offset, Uuid};
 
@@ -61,6 +61,28 @@ pub struct ShareStates {
     /// No record that comes out from now on gets a lower offset.
     high_watermark: Offset,
     maintenance: Maintenance,
+    deleted: Deleted,
+}
+
+/// The keys that no leader has read since they were deleted. A write to one is from the deleted group, whose
+/// state epoch may be higher than that of its successor. Keys may be forgotten: a leader verifies its state
+/// after a few seconds.
+#[derive(Default, Debug)]
+struct Deleted {
+    keys: BTreeSet<SharePartitionKey>,
+    inserted_bytes: usize,
+}
+
+impl Deleted {
+    const BYTES_MAX: usize = 1 << 20;
+
+    fn insert(&mut self, key: &SharePartitionKey) {
+        if self.inserted_bytes > Self::BYTES_MAX {
+            *self = Self::default();
+        }
+        self.inserted_bytes += size_of::<SharePartitionKey>() + key.group.len();
+        self.keys.insert(key.clone());
+    }
 }
 
 #[derive(Clone, Default, Debug)]
@@ -157,7 +179,8 @@ impl ShareStates {
             if leader_epoch.is_some_and(|epoch| epoch < entry.leader_epoch_max) {
                 return Err(fenced(&key, ErrorCode::FencedLeaderEpoch, out));
             }
-            if state_epoch.is_some_and(|epoch| epoch < entry.current.state.state_epoch) {
+            let is_of_deleted = matches!(operation, Operation::Write(_)) && self.deleted.keys.contains(&key);
+            if is_of_deleted || state_epoch.is_some_and(|epoch| epoch < entry.current.state.state_epoch) {
                 return Err(fenced(&key, ErrorCode::FencedStateEpoch, out));
             }
         }
@@ -169,7 +192,10 @@ impl ShareStates {
             _ if !is_known => return Err(Response::error(ErrorCode::UnknownTopicOrPartition)),
             (Operation::Delete | Operation::ReadSummary, None) => return Ok(PartitionState::default()),
             (Operation::ReadSummary, Some(entry)) => return Ok(entry.summary()),
-            (Operation::Delete, Some(_)) => (Record::Tombstone(key), PartitionState::default()),
+            (Operation::Delete, Some(_)) => {
+                self.deleted.insert(&key);
+                (Record::Tombstone(key), PartitionState::default())
+            }
             (Operation::Initialize { state_epoch, start_offset }, entry) => {
                 let delivery_complete_count = if start_offset == -1 { -1 } else { 0 };
                 let state = PartitionState {
@@ -181,6 +207,7 @@ impl ShareStates {
                 (Record::Snapshot(key, next_snapshot(world, entry, state)), PartitionState::default())
             }
             (Operation::Read { leader_epoch }, Some(entry)) => {
+                self.deleted.keys.remove(&key);
                 let state = PartitionState { leader_epoch, ..entry.current.state.clone() };
                 if leader_epoch == entry.current.state.leader_epoch {
                     return Ok(state);
