@@ -688,6 +688,7 @@ pub static TABLE: &[Metric] = table! {
         out(&["topic-creation", "queue-full"], sum(v, |core| core.report.refused.topic_creations).into());
         out(&["fetch-wait", "no-room"], sum(v, |core| core.report.refused.fetch_waits).into());
         out(&["share-fetch", "no-room"], of_shards(v, |s| s.share.rejected).into());
+        out(&["share-record", "corrupt"], of_shards(v, |s| s.share.corrupt_skipped).into());
         out(&["dead-letter", "unwritable"], of_shards(v, |s| s.share.dead_letters_dropped).into());
         out(&["controller-request", "backlog"], sum(v, |core| core.report.quorum.as_ref().map_or(0, |q| q.backlog_refusals)).into());
         out(&["quota-usage", "no-room"], of_shards(v, |s| s.quotas_uncounted).into());

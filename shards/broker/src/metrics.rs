@@ -90,11 +90,13 @@ pub struct ShareCounts {
     /// Offsets whose acquisition lock has timed out.
     pub locks_expired: u64,
     pub fetches_expired: u64,
-    /// Sessions that ended with their connection.
+    /// Sessions that ended with their connection, or made room for another group.
     pub sessions_evicted: u64,
     /// Sessions and share-partitions beyond their limits.
     pub rejected: u64,
     pub failed_writes: u64,
+    /// Offsets that were archived because every copy of them is corrupt.
+    pub corrupt_skipped: u64,
     pub dead_letters: u64,
     /// Offsets that were archived without their dead letter.
     pub dead_letters_dropped: u64,

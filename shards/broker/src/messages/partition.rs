@@ -276,9 +276,19 @@ pub enum Alternative {
     Remote,
     /// Whole batches from remote storage, at least one.
     RemoteRecords(Bytes),
+    /// With KAFKA_STORAGE_ERROR: neither the log nor remote storage has intact records below this offset.
+    Corrupt(Offset),
 }
 
 impl FetchResult {
+    #[must_use]
+    pub fn corrupt_end(&self) -> Option<Offset> {
+        match self.alternative.as_deref() {
+            Some(Alternative::Corrupt(end)) => Some(*end),
+            _ => None,
+        }
+    }
+
     #[must_use]
     pub fn is_remote(&self) -> bool {
         matches!(self.alternative.as_deref(), Some(Alternative::Remote))

@@ -13,6 +13,10 @@ use super::io::IoResult;
 /// The shard that keeps all share sessions of the broker.
 pub const SESSIONS_SHARD: CoreId = CoreId(0);
 
+/// A fetch with more results than this does not wait for records. A session can name 50,000 unknown
+/// partitions, and each small request in it would hold their errors for `MaxWaitMs`.
+pub const WAITING_ROWS_COUNT_MAX: usize = 1_000;
+
 /// The owner of acquisition locks: a member, from the opening of its session until the session closes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Holder(pub u64);
@@ -59,7 +63,7 @@ pub enum ShareResponse {
     Acknowledged(Result<(), Failure>),
     /// The partitions that have records or an error.
     Fetched(Vec<(PartitionKey, Result<Records, ErrorCode>)>),
-    /// To a probe: a partition has records or an error.
+    /// To a probe: a partition has records.
     Ready,
 }
 
@@ -85,6 +89,8 @@ pub struct SessionUpdate {
 
 pub struct SessionState {
     pub holder: Holder,
+    /// Rises above that of all other sessions when this one opens or adds a partition.
+    pub generation: u64,
     /// Sorted.
     pub partitions: Arc<[PartitionKey]>,
     /// The partitions that this request has added.
@@ -115,12 +121,14 @@ pub enum AcknowledgeType {
 pub struct FetchRequest {
     pub id: FetchId,
     pub group: Arc<str>,
+    /// See [`SessionState::generation`].
+    pub generation: u64,
     /// In the order in which they are tried.
     pub partitions: Arc<[PartitionKey]>,
     pub demand: Demand,
     /// Until when the fetch waits if nothing is available.
     pub deadline: Mono,
-    /// Acquires nothing: the response is [`ShareResponse::Ready`] as soon as a fetch would have a result.
+    /// Acquires nothing: the response is [`ShareResponse::Ready`] as soon as a fetch would get records.
     pub is_probe: bool,
 }
 

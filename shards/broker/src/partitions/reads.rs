@@ -140,7 +140,7 @@ impl Partition {
                 FetchStep::Done(self.remote_row(ask))
             }
             Err(ReadError::OutOfRange) => FetchStep::Done(FetchResult::error(ErrorCode::OffsetOutOfRange)),
-            Err(ReadError::Damaged) => FetchStep::Done(FetchResult::error(ErrorCode::KafkaStorageError)),
+            Err(ReadError::Damaged) => FetchStep::Done(FetchResult::corrupt(self.behind_holes(offset))),
         }
     }
 
@@ -258,6 +258,15 @@ impl Partition {
 }
 
 impl FetchResult {
+    /// See [`Alternative::Corrupt`].
+    #[cold]
+    pub(super) fn corrupt(end: Offset) -> Self {
+        Self {
+            alternative: Some(Box::new(Alternative::Corrupt(end))),
+            ..Self::error(ErrorCode::KafkaStorageError)
+        }
+    }
+
     /// A row that is only an error.
     #[must_use]
     pub fn error(error: ErrorCode) -> Self {

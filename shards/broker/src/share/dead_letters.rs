@@ -6,7 +6,8 @@
 //! delivered like a record, and so can reach the limit too; it is archived without a letter.
 //!
 //! Invariant: a share-partition does not wait for its dead-letter topic without end. If the topic is unusable, or the retries run
-//! out, the records are archived without letters, as in Kafka, and that is logged and counted.
+//! out, the records are archived without letters, as in Kafka, and that is logged and counted. Meanwhile
+//! other records are delivered; if the window's backlog fills up in an outage, the oldest letters are dropped.
 
 use std::sync::Arc;
 
@@ -39,6 +40,8 @@ const PRODUCE_TIMEOUT_MS: i32 = 10_000;
 const RETRY_BACKOFF_MS: i64 = 250;
 /// How long letters are retried: a producer's default `delivery.timeout.ms`.
 const DELIVERY_TIMEOUT_MS: i64 = 120_000;
+/// How long an outage may hold up deliveries once the backlog is full. It outlasts a leader election.
+const STALL_MS_MAX: i64 = 15_000;
 /// What a source batch may decompress to. The letters of records beyond it have no key and value.
 const UNPACKED_BYTES_MAX: u64 = 256 << 20;
 /// An upper bound on the bytes of a letter besides key, value, group id and topic name.
@@ -54,6 +57,13 @@ pub struct DeadLetters {
     give_up_at: Mono,
 }
 
+/// The first and the last failed attempt since letters were last written.
+#[derive(Clone, Copy)]
+pub struct Outage {
+    first_at: Mono,
+    last_at: Mono,
+}
+
 /// Why letters were not written.
 enum Obstacle {
     Transient(&'static str),
@@ -67,7 +77,11 @@ impl SharePartition {
         if self.dead_letters.as_ref().is_some_and(|it| now < it.retry_at) {
             return;
         }
-        let letters: Vec<DeadLetter> = self.window.dead_letters().take(LETTERS_COUNT_MAX).collect();
+        // Later letters do not join a retry, whose delivery timeout has partly passed.
+        let letters: Vec<DeadLetter> = match &self.dead_letters {
+            Some(attempt) => attempt.letters.clone(),
+            None => self.window.dead_letters().take(LETTERS_COUNT_MAX).collect(),
+        };
         let Some(first) = letters.first().map(|letter| letter.offset) else { return };
         // Only the log shows whether an offset that has reached the limit is a marker.
         let needs_source = self.settings.copies_records || letters.iter().any(|letter| !letter.is_rejected);
@@ -95,7 +109,12 @@ impl SharePartition {
     /// The partition has located the records of the letters. A new leader's high watermark may still be below them, and a remote read
     /// may have failed. Both are retried until the delivery timeout; the letters are then written without keys and values.
     pub fn on_dead_letter_plan(&mut self, turn: &mut Turn<'_>, result: FetchResult) {
-        let attempt = self.dead_letters.as_ref().filter(|attempt| turn.now.mono < attempt.give_up_at);
+        if let (Some(end), Some(attempt)) = (result.corrupt_end(), &mut self.dead_letters) {
+            // The records after the corrupt ones are left for the next batch.
+            attempt.letters.truncate(attempt.letters.partition_point(|letter| letter.offset < end).max(1));
+            return self.build_dead_letters(turn, None);
+        }
+        let attempt = self.dead_letters.as_ref().filter(|attempt| self.may_retry(turn.now.mono, attempt));
         if let Some(first) = attempt.and_then(|attempt| attempt.letters.first()).map(|letter| letter.offset) {
             if result.error == ErrorCode::None && first >= result.hw {
                 return self
@@ -173,6 +192,7 @@ impl SharePartition {
             return self.on_obstacle(turn, obstacle(error.name()));
         }
         if let Some(attempt) = self.dead_letters.take() {
+            self.dead_letter_outage = None;
             turn.node.metrics.share.dead_letters += attempt.letters.len() as u64;
             self.window.archive(&attempt.letters);
         }
@@ -243,11 +263,23 @@ impl SharePartition {
         }
     }
 
+    fn may_retry(&self, now: Mono, attempt: &DeadLetters) -> bool {
+        let is_long = self.outage(now).first_at.after_ms(STALL_MS_MAX) <= now;
+        now < attempt.give_up_at && !(is_long && self.window.is_backlog_full())
+    }
+
+    /// The outage that a failure at this time belongs to.
+    fn outage(&self, now: Mono) -> Outage {
+        let current = self.dead_letter_outage.filter(|it| now < it.last_at.after_ms(DELIVERY_TIMEOUT_MS));
+        Outage { first_at: current.map_or(now, |it| it.first_at), last_at: now }
+    }
+
     fn on_obstacle(&mut self, turn: &mut Turn<'_>, obstacle: Obstacle) {
         let now = turn.now.mono;
         let Some(mut attempt) = self.dead_letters.take() else { return };
+        self.dead_letter_outage = Some(self.outage(now));
         match obstacle {
-            Obstacle::Transient(_) if now < attempt.give_up_at => {
+            Obstacle::Transient(_) if self.may_retry(now, &attempt) => {
                 (attempt.topic, attempt.retry_at) = (None, now.after_ms(RETRY_BACKOFF_MS));
                 self.wake_at(turn, attempt.retry_at);
                 self.dead_letters = Some(attempt);
@@ -380,7 +412,13 @@ impl LetterWriter {
     }
 
     fn write(&mut self, letter: DeadLetter, key: Option<&[u8]>, value: Option<&[u8]>) {
-        let content_size: usize = [key, value].into_iter().flatten().map(<[u8]>::len).sum();
+        // A compacted topic rejects a whole batch for one record without a key.
+        let own_key = self
+            .rules
+            .compacted
+            .then(|| format!("{}:{}:{}:{}", self.group, self.topic, self.partition, letter.offset));
+        let own_key = own_key.as_deref().map(str::as_bytes);
+        let content_size: usize = [key.or(own_key), value].into_iter().flatten().map(<[u8]>::len).sum();
         let size = content_size + self.group.len() + self.topic.len() + LETTER_OVERHEAD_BYTES;
         let fits = self.builder.size() + size <= self.rules.batch_size_max.min(1 << 30);
         if !fits && !self.builder.is_empty() {
@@ -389,6 +427,9 @@ impl LetterWriter {
         }
         // A record that is too large for the topic still gets a letter that points to it.
         let (key, value) = if fits { (key, value) } else { (None, None) };
+        // Compaction would remove a letter without a value as a tombstone.
+        let value = value.or((key.is_none() && own_key.is_some()).then_some(&[][..]));
+        let key = key.or(own_key);
         let (offset, count) = (letter.offset.to_string(), letter.delivery_count.to_string());
         let message = match letter.is_rejected {
             true => "Offset rejected by client.",

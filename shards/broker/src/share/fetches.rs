@@ -4,14 +4,17 @@
 //! records are woken, however many wait. A request for partitions of several shards cannot let each of them acquire, or it would
 //! exceed its limits: it leaves probes, and returns for the records.
 //!
-//! Invariant: a pending fetch is in the queue of each of its share-partitions, and has a timer.
+//! Invariant: a pending fetch is in the queue of each of its share-partitions that has not failed, and has a timer.
+
+use std::sync::Arc;
 
 use protocol::{ErrorCode, Mono};
 
 use super::partition::Attempt;
+use super::source::Origin;
 use super::{Shares, respond};
 use crate::messages::ids::{PartitionKey, Requester, Token};
-use crate::messages::share::{Demand, FetchId, FetchRequest, Records, ShareResponse};
+use crate::messages::share::{Demand, FetchId, FetchRequest, Records, ShareResponse, WAITING_ROWS_COUNT_MAX};
 use crate::messages::timer::Timer;
 use crate::turn::Turn;
 
@@ -27,8 +30,12 @@ const READS_COUNT_MAX: usize = 4;
 pub struct PendingFetch {
     requester: Requester,
     pub demand: Demand,
+    generation: u64,
     is_probe: bool,
     partitions: Vec<Token>,
+    /// How many of `partitions` have not failed.
+    healthy_count: usize,
+    errors: Results,
     timer_at: Mono,
     /// The end of the grace period.
     deadline_max: Mono,
@@ -38,23 +45,27 @@ type Results = Vec<(PartitionKey, Result<Records, ErrorCode>)>;
 
 impl Shares {
     pub(super) fn fetch(&mut self, turn: &mut Turn<'_>, requester: Requester, request: FetchRequest) {
-        let FetchRequest { id, group, partitions: keys, mut demand, deadline, is_probe } = request;
+        let FetchRequest { id, group, generation, partitions: keys, mut demand, deadline, is_probe } =
+            request;
         let (mut results, mut partitions) = (Results::new(), Vec::new());
-        let mut reads_count = 0;
+        let (mut reads_count, mut failed) = (0, Vec::new());
         for &key in keys.iter() {
             if reads_count == READS_COUNT_MAX {
                 break;
             }
             let attempt = self.open(turn, &group, key).and_then(|partition| {
-                partitions.push(partition.origin.token);
-                let attempt = partition.fetch(turn, &demand, is_probe);
+                let attempt = partition.fetch(turn, &demand, generation, is_probe);
+                let tokens = if attempt.is_ok() { &mut partitions } else { &mut failed };
+                tokens.push(partition.origin.token);
                 reads_count += usize::from(partition.source.is_reading());
                 attempt
             });
             match attempt {
                 Ok(Attempt::Nothing | Attempt::TooFew) => {}
-                Ok(Attempt::Ready) => return respond(turn, requester, ShareResponse::Ready),
-                Err(_) if is_probe => return respond(turn, requester, ShareResponse::Ready),
+                Ok(Attempt::Ready) => {
+                    partitions.into_iter().chain(failed).for_each(|token| self.settle(turn, token));
+                    return respond(turn, requester, ShareResponse::Ready);
+                }
                 Err(error) => results.push((key, Err(error))),
                 Ok(Attempt::Records(records)) => {
                     let has_room = demand.subtract(&records);
@@ -66,19 +77,33 @@ impl Shares {
             }
         }
         let now = turn.now.mono;
-        if results.is_empty() && (deadline > now || self.is_any_busy(now, &partitions)) {
+        let may_wait = !partitions.is_empty()
+            && results.len() <= WAITING_ROWS_COUNT_MAX
+            && results.iter().all(|(_, result)| result.is_err());
+        if may_wait && (deadline > now || self.is_any_busy(now, &partitions)) {
             for token in &partitions {
                 self.partitions.entry(*token).and_modify(|partition| partition.fetches.push_back(id));
             }
             let timer_at = deadline.max(now.after_ms(1));
             turn.node.timers.insert(timer_at, Timer::ShareFetch(id));
             let (deadline_max, partitions) = (timer_at.after_ms(BUSY_GRACE_MS), partitions.clone());
-            self.fetches
-                .insert(id, PendingFetch { requester, demand, is_probe, partitions, timer_at, deadline_max });
+            let (healthy_count, errors) = (partitions.len(), results);
+            let fetch = PendingFetch {
+                requester,
+                demand,
+                generation,
+                is_probe,
+                partitions,
+                healthy_count,
+                errors,
+                timer_at,
+                deadline_max,
+            };
+            self.fetches.insert(id, fetch);
         } else {
             respond(turn, requester, ShareResponse::Fetched(results));
         }
-        for token in partitions {
+        for token in partitions.into_iter().chain(failed) {
             self.serve(turn, token);
         }
     }
@@ -90,7 +115,7 @@ impl Shares {
             && let Some(&id) = partition.fetches.get(index)
         {
             let (fetch, key) = (&self.fetches[&id], partition.origin.key);
-            match partition.fetch(turn, &fetch.demand, fetch.is_probe) {
+            match partition.fetch(turn, &fetch.demand, fetch.generation, fetch.is_probe) {
                 Ok(Attempt::Nothing) => break,
                 Ok(Attempt::TooFew) => index += 1,
                 Ok(Attempt::Ready) => {
@@ -107,13 +132,42 @@ impl Shares {
         self.settle(turn, token);
     }
 
-    /// Completes all pending fetches of a share-partition with an error. A probe carries it too, since it may not occur again.
+    /// Adds an error to all pending fetches of a share-partition. Those with other partitions keep waiting.
     pub(super) fn fail_fetches(&mut self, turn: &mut Turn<'_>, token: Token, error: ErrorCode) {
         let Some(partition) = self.partitions.get_mut(&token) else { return };
         let key = partition.origin.key;
         for id in std::mem::take(&mut partition.fetches) {
-            self.complete(turn, id, ShareResponse::Fetched(vec![(key, Err(error))]));
+            let Some(fetch) = self.fetches.get_mut(&id) else { continue };
+            fetch.errors.push((key, Err(error)));
+            fetch.healthy_count -= 1;
+            if fetch.healthy_count == 0 || fetch.errors.len() > WAITING_ROWS_COUNT_MAX {
+                self.cancel_fetch(turn, id);
+            }
         }
+    }
+
+    /// Loads a share-partition again whose stored state was replaced. Its fetches keep waiting.
+    pub(super) fn reload(&mut self, turn: &mut Turn<'_>, token: Token) {
+        let Some(partition) = self.partitions.get_mut(&token) else { return };
+        let ids = std::mem::take(&mut partition.fetches);
+        let (group, Origin { key, epoch, .. }) = (Arc::clone(&partition.group), partition.origin);
+        self.unload(turn, token, ErrorCode::NotLeaderOrFollower);
+        if ids.is_empty() {
+            return;
+        }
+        let partition = self.create(turn, &group, key, epoch);
+        partition.fetches.clone_from(&ids);
+        let created = partition.origin.token;
+        for id in ids {
+            self.fetches.entry(id).and_modify(|fetch| fetch.partitions.push(created));
+        }
+        self.serve(turn, created);
+    }
+
+    /// Completes a fetch whose session has closed. Errors would make its request try the other partitions again.
+    pub(super) fn abort_fetch(&mut self, turn: &mut Turn<'_>, id: FetchId) {
+        self.fetches.entry(id).and_modify(|fetch| fetch.errors.clear());
+        self.cancel_fetch(turn, id);
     }
 
     /// The deadline of a fetch has passed: it takes what there is.
@@ -141,7 +195,7 @@ impl Shares {
         self.complete(turn, id, ShareResponse::Fetched(Vec::new()));
     }
 
-    fn complete(&mut self, turn: &mut Turn<'_>, id: FetchId, response: ShareResponse) {
+    fn complete(&mut self, turn: &mut Turn<'_>, id: FetchId, mut response: ShareResponse) {
         let Some(fetch) = self.fetches.remove(&id) else { return };
         turn.node.timers.remove(fetch.timer_at, &Timer::ShareFetch(id));
         for token in &fetch.partitions {
@@ -154,6 +208,9 @@ impl Shares {
                     partition.fetches.shrink_to_fit();
                 }
             }
+        }
+        if let ShareResponse::Fetched(results) = &mut response {
+            results.extend(fetch.errors);
         }
         respond(turn, fetch.requester, response);
     }

@@ -3,7 +3,8 @@
 //!
 //! `window` is the state machine of a share-partition, `partition` ties it to the log (`source`) and to the share coordinator,
 //! `fetches` queues the requests that wait for records, and `dead_letters` writes rejected records to their topic. This module
-//! knows no connection and no encoding of a client's request.
+//! knows no connection and no encoding of a client's request. `salvage` handles corrupt batches, and `stored`
+//! a state that an administrator has replaced.
 //!
 //! Invariants:
 //! - a share-partition is loaded by its first fetch, and only while this broker leads the partition;
@@ -12,9 +13,11 @@
 mod dead_letters;
 mod fetches;
 mod partition;
+mod salvage;
 mod sessions;
 mod settings;
 mod source;
+mod stored;
 pub mod window;
 
 use std::sync::Arc;
@@ -22,7 +25,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use metadata::delta::Delta;
 use metadata::records::ResourceKind;
-use protocol::{ErrorCode, Map, Set, Uuid};
+use protocol::{ErrorCode, LeaderEpoch, Map, Set, Uuid};
 
 use crate::messages::ids::{CoreId, Issuer, PartitionKey, Requester, RequesterKind, Token};
 use crate::messages::log::Level;
@@ -48,12 +51,14 @@ pub struct Shares {
     settings: SettingsCache,
     /// No group is empty.
     groups: Map<Arc<str>, Map<PartitionKey, Token>>,
+    /// No topic is empty.
+    topics: Map<Uuid, Set<Token>>,
     partitions: Map<Token, Box<SharePartition>>,
     fetches: Map<FetchId, PendingFetch>,
-    /// Share-partitions that write their state at the end of the pass.
+    /// Share-partitions that write or verify their state at the end of the pass.
     unwritten: Vec<Token>,
-    /// The share-partition of each Produce in flight to another broker.
-    produces: Map<Token, Token>,
+    /// The share-partition of each Produce or Fetch in flight to another broker.
+    peer_requests: Map<Token, Token>,
 }
 
 /// Why a share-partition has sent a request; the `row` of its [`Requester`].
@@ -63,6 +68,7 @@ enum Purpose {
     Start,
     Plan,
     DeadLetters,
+    Salvage,
     /// The response is ignored.
     Untracked,
 }
@@ -79,6 +85,13 @@ impl Shares {
             ShareMessage::Session(requester, request) => {
                 let count_max = turn.node.identity.config.fixed.group_share_max_share_sessions as usize;
                 let lock_duration_ms = self.settings.get(turn.node, &request.group).limits.lock_duration_ms;
+                if request.epoch == 0 && self.sessions.count >= count_max {
+                    let members_max = turn.node.layers.settings.read::<i32>("group.share.max.size") as usize;
+                    if let Some(closed) = self.sessions.evict_for(&request, members_max) {
+                        turn.node.metrics.share.sessions_evicted += 1;
+                        announce(turn.node, &closed);
+                    }
+                }
                 let state = self.sessions.handle(request, count_max, lock_duration_ms);
                 if matches!(state, Err(ErrorCode::ShareSessionLimitReached)) {
                     turn.node.metrics.share.rejected += 1;
@@ -127,6 +140,10 @@ impl Shares {
     pub fn on_response(&mut self, turn: &mut Turn<'_>, token: Token, row: u32, response: ShardResponse) {
         let Some(partition) = self.partitions.get_mut(&token) else { return };
         let result = match response {
+            ShardResponse::ShareState(response) if partition.is_replaced(&response) => {
+                partition.log(turn, Level::Info, "share-partition state was replaced; loading it again", &[]);
+                return self.reload(turn, token);
+            }
             ShardResponse::ShareState(response) => {
                 partition.on_state(turn, *response).map(|()| partition.send_dead_letters(turn))
             }
@@ -140,6 +157,10 @@ impl Shares {
             }
             ShardResponse::Fetch(result) if row == Purpose::DeadLetters as u32 => {
                 partition.on_dead_letter_plan(turn, result);
+                Ok(())
+            }
+            ShardResponse::Fetch(result) if row == Purpose::Salvage as u32 => {
+                partition.on_measured(turn, &result);
                 Ok(())
             }
             ShardResponse::Produce { error, .. } => {
@@ -173,23 +194,27 @@ impl Shares {
                 }
             }
             ShareJobResult::DeadLetters(batch) => {
-                self.produces.extend(partition.produce_dead_letters(turn, batch).zip(Some(token)));
+                self.peer_requests.extend(partition.produce_dead_letters(turn, batch).zip(Some(token)));
             }
         }
         self.serve(turn, token);
     }
 
-    /// Another broker has responded to a Produce of dead letters, or has not.
+    /// Another broker has responded to a Produce of dead letters or a Fetch of corrupt records, or has not.
     pub fn on_peer_response(
         &mut self,
         turn: &mut Turn<'_>,
         request: Token,
         result: &Result<Bytes, PeerError>,
     ) {
-        let Some(token) = self.produces.remove(&request) else { return };
+        let Some(token) = self.peer_requests.remove(&request) else { return };
         if let Some(partition) = self.partitions.get_mut(&token) {
-            partition.on_dead_letters_written(turn, dead_letters::error_of(result));
-            self.settle(turn, token);
+            if partition.salvage.as_ref().and_then(|it| it.request()) == Some(request) {
+                partition.on_replica_response(turn, result);
+            } else {
+                partition.on_dead_letters_written(turn, dead_letters::error_of(result));
+            }
+            self.serve(turn, token);
         }
     }
 
@@ -203,35 +228,32 @@ impl Shares {
 
     /// Follows new configs, and unloads the share-partitions whose leader epoch has ended.
     pub fn publish(&mut self, turn: &mut Turn<'_>, delta: &Delta) {
-        let mut kinds = delta.configs.iter().map(|resource| resource.kind);
+        let configured = delta.configs.iter().filter(|resource| resource.kind == ResourceKind::GROUP);
+        let mut groups: Vec<&str> = configured.map(|resource| resource.name.as_str()).collect();
+        groups.iter().for_each(|group| self.settings.forget(group));
+        if delta.features && self.settings.follow_features(turn.node) {
+            groups = self.groups.keys().map(|group| &**group).collect();
+        }
         let mut changed = Vec::new();
-        if delta.features || kinds.any(|kind| kind == ResourceKind::GROUP || kind == ResourceKind::BROKER) {
-            self.settings = SettingsCache::default();
-            for (group, tokens) in &self.groups {
-                let settings = self.settings.get(turn.node, group);
-                for token in tokens.values() {
-                    let Some(partition) = self.partitions.get_mut(token) else { continue };
-                    if *partition.settings != *settings {
-                        partition.source.reset(turn, partition.origin);
-                        changed.push(*token);
-                    }
-                    partition.settings = Arc::clone(&settings);
+        for (group, tokens) in groups.into_iter().filter_map(|group| self.groups.get_key_value(group)) {
+            let settings = self.settings.get(turn.node, group);
+            for token in tokens.values() {
+                let Some(partition) = self.partitions.get_mut(token) else { continue };
+                if *partition.settings != *settings {
+                    partition.source.reset(turn, partition.origin);
+                    changed.push(*token);
                 }
+                partition.settings = Arc::clone(&settings);
             }
         }
-        if !delta.topics.is_empty() && !self.partitions.is_empty() {
-            let topics: Set<Uuid> = delta.topics.iter().map(|topic| topic.topic.id).collect();
-            let origins = self.partitions.values().map(|partition| partition.origin);
-            for origin in origins.filter(|origin| topics.contains(&origin.key.topic)).collect::<Vec<_>>() {
-                let error = match turn.node.image.partition(origin.key.topic, origin.key.partition) {
-                    Some(it) if it.leader == turn.node.identity.id && it.leader_epoch == origin.epoch => {
-                        continue;
-                    }
-                    Some(_) => ErrorCode::NotLeaderOrFollower,
-                    None => ErrorCode::UnknownTopicOrPartition,
-                };
-                self.unload(turn, origin.token, error);
-            }
+        let tokens = delta.topics.iter().filter_map(|topic| self.topics.get(&topic.topic.id)).flatten();
+        for origin in tokens.map(|token| self.partitions[token].origin).collect::<Vec<_>>() {
+            let error = match turn.node.image.partition(origin.key.topic, origin.key.partition) {
+                Some(it) if it.leader == turn.node.identity.id && it.leader_epoch == origin.epoch => continue,
+                Some(_) => ErrorCode::NotLeaderOrFollower,
+                None => ErrorCode::UnknownTopicOrPartition,
+            };
+            self.unload(turn, origin.token, error);
         }
         changed.into_iter().for_each(|token| self.serve(turn, token));
     }
@@ -246,7 +268,7 @@ impl Shares {
         for token in self.unwritten.drain(..) {
             if let Some(partition) = self.partitions.get_mut(&token) {
                 partition.is_listed = false;
-                partition.write(turn);
+                partition.send_due(turn);
             }
         }
     }
@@ -265,6 +287,7 @@ impl Shares {
     /// Panics if an invariant does not hold between two turns.
     pub fn check(&self) {
         assert_eq!(self.groups.values().map(Map::len).sum::<usize>(), self.partitions.len());
+        assert_eq!(self.topics.values().map(Set::len).sum::<usize>(), self.partitions.len());
         for partition in self.partitions.values() {
             partition.window.check();
             assert!(
@@ -310,18 +333,30 @@ impl Shares {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         let (_, epoch) = turn.partitions.leader(turn.node, key)?;
+        Ok(self.create(turn, group, key, epoch))
+    }
+
+    fn create(
+        &mut self,
+        turn: &mut Turn<'_>,
+        group: &Arc<str>,
+        key: PartitionKey,
+        epoch: LeaderEpoch,
+    ) -> &mut SharePartition {
         let origin = Origin { token: turn.node.token(Issuer::Share), key, epoch };
+        self.topics.entry(key.topic).or_default().insert(origin.token);
         let group = Arc::clone(self.groups.get_key_value(group).map_or(group, |(known, _)| known));
         self.groups.entry(Arc::clone(&group)).or_default().insert(key, origin.token);
         let settings = self.settings.get(turn.node, &group);
         let partition = SharePartition::new(turn.now.mono, origin, group, settings);
-        Ok(self.partitions.entry(origin.token).or_insert(partition))
+        self.partitions.entry(origin.token).or_insert(partition)
     }
 
-    /// Lists a share-partition for a write if one is due, or unloads it if it is unused.
+    /// Lists a share-partition for a write or a verification if one is due, or unloads it if it is unused.
     fn settle(&mut self, turn: &mut Turn<'_>, token: Token) {
         let Some(partition) = self.partitions.get_mut(&token) else { return };
-        if !partition.is_listed && partition.may_write(turn.now.mono) {
+        self.peer_requests.extend(partition.salvage.as_ref().and_then(|it| it.request()).zip(Some(token)));
+        if !partition.is_listed && partition.may_send(turn.now.mono) {
             partition.is_listed = true;
             self.unwritten.push(token);
         } else if partition.may_unload(turn.now.mono) {
@@ -334,6 +369,10 @@ impl Shares {
         self.fail_fetches(turn, token, error);
         let Some(mut partition) = self.partitions.remove(&token) else { return };
         partition.close(turn, error);
+        let topic = partition.origin.key.topic;
+        if self.topics.get_mut(&topic).is_some_and(|tokens| tokens.remove(&token) && tokens.is_empty()) {
+            self.topics.remove(&topic);
+        }
         if let Some(tokens) = self.groups.get_mut(&partition.group) {
             tokens.remove(&partition.origin.key);
             if tokens.is_empty() {
@@ -351,7 +390,7 @@ impl Shares {
             partition.window.release_all(turn.now.mono, holder, &partition.settings.limits);
             let own = partition.fetches.iter().filter(|id| self.fetches[*id].demand.holder == holder);
             for id in own.copied().collect::<Vec<_>>() {
-                self.cancel_fetch(turn, id);
+                self.abort_fetch(turn, id);
             }
             self.settle(turn, token);
         }

@@ -3,18 +3,21 @@
 //! Invariants:
 //! - it lives in one leader epoch;
 //! - its start offset is stored before its first record is delivered;
-//! - one write is in flight at a time, and what is queued meanwhile goes together in the next;
+//! - one read or write is in flight at a time, and what is queued meanwhile goes together in the next write;
 //! - an acknowledgement succeeds only when its write has.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 use coordinator::share_state::{self, Operation, PartitionState, SharePartitionKey};
+use metadata::config::keys::NO_OP_PERSISTERS;
 use protocol::{ErrorCode, Mono, Offset, Timestamp};
 
-use super::dead_letters::DeadLetters;
+use super::dead_letters::{DeadLetters, Outage};
+use super::salvage::Salvage;
 use super::settings::{OffsetReset, Settings};
 use super::source::{self, Located, Origin, Source};
+use super::stored::StoredState;
 use super::window::Window;
 use super::{Purpose, respond};
 use crate::coordinators::persister;
@@ -41,6 +44,8 @@ pub struct SharePartition {
     pub window: Window,
     pub source: Source,
     pub dead_letters: Option<Box<DeadLetters>>,
+    pub dead_letter_outage: Option<Outage>,
+    pub salvage: Option<Box<Salvage>>,
     /// Pending fetches, oldest first.
     pub fetches: VecDeque<FetchId>,
     /// The group's last session on this broker has closed. Its offsets may be altered now, so the state is unloaded once stored.
@@ -50,7 +55,7 @@ pub struct SharePartition {
     /// When a request last arrived, was served or completed.
     pub used_at: Mono,
     stage: Stage,
-    state_epoch: i32,
+    stored: StoredState,
     /// The acknowledgements that wait for the next write, and for the write in flight.
     queued: Vec<Requester>,
     writing: Option<Vec<Requester>>,
@@ -69,13 +74,15 @@ enum Stage {
     FindingStart,
     WritingStart,
     Active,
+    /// Active, with a read of the stored state in flight.
+    Verifying,
 }
 
 /// The result of a fetch on one share-partition.
 pub enum Attempt {
     /// For this fetch and all behind it.
     Nothing,
-    /// Less than this fetch's `MinBytes`.
+    /// Less than this fetch's `MinBytes`, or its session waits for a verification.
     TooFew,
     /// For a probe.
     Ready,
@@ -91,11 +98,13 @@ impl SharePartition {
             settings,
             source: Source::default(),
             dead_letters: None,
+            dead_letter_outage: None,
+            salvage: None,
             fetches: VecDeque::new(),
             is_abandoned: false,
             is_listed: false,
             stage: Stage::Unloaded,
-            state_epoch: 0,
+            stored: StoredState::new(),
             queued: Vec::new(),
             writing: None,
             retry_at: Mono(0),
@@ -110,19 +119,30 @@ impl SharePartition {
         &mut self,
         turn: &mut Turn<'_>,
         demand: &Demand,
+        generation: u64,
         is_probe: bool,
     ) -> Result<Attempt, ErrorCode> {
         let (now, limits) = (turn.now.mono, self.settings.limits);
         self.used_at = now;
-        if self.stage != Stage::Active {
+        if self.busy_since().is_none() {
+            self.busy_since = now;
+        }
+        let is_admitted = self.stored.admit(now, generation);
+        if !self.is_active() {
             self.maybe_load(turn);
             return Ok(Attempt::Nothing);
         }
+        if !is_admitted {
+            return Ok(Attempt::TooFew);
+        }
         let log_start = turn.partitions.leader(turn.node, self.origin.key)?.0.log.log_start();
-        self.window.truncate(log_start);
+        self.window.truncate(log_start, &limits);
         // A round that acquires nothing has archived something, or is the last.
         let mut previous = None;
-        while let Some(offset) = self.window.next_offset(&limits).filter(|offset| *offset >= log_start) {
+        while let Some(offset) = self.window.next_offset(&limits) {
+            if self.salvage.as_ref().is_some_and(|salvage| salvage.blocks(now, offset)) {
+                break;
+            }
             if previous.replace(offset) == Some(offset) {
                 return Ok(Attempt::TooFew);
             }
@@ -133,6 +153,10 @@ impl SharePartition {
             let (source, acquired) =
                 match self.source.locate(turn, self.origin, offset, demand.bytes_min, committed)? {
                     Located::Nothing => break,
+                    Located::Corrupt(end) => {
+                        self.maybe_salvage(turn, offset, end);
+                        continue;
+                    }
                     Located::TooFew => return Ok(Attempt::TooFew),
                     Located::Recent(_) | Located::Scanned if is_probe => return Ok(Attempt::Ready),
                     Located::Recent(range) => {
@@ -167,7 +191,9 @@ impl SharePartition {
         let (now, limits) = (turn.now.mono, self.settings.limits);
         self.used_at = now;
         let result = match self.stage {
-            Stage::Active => self.window.acknowledge(now, holder, acknowledgements, &limits),
+            Stage::Active | Stage::Verifying => {
+                self.window.acknowledge(now, holder, acknowledgements, &limits)
+            }
             _ => Err((ErrorCode::InvalidRecordState, None)),
         };
         if result.is_ok() {
@@ -184,21 +210,42 @@ impl SharePartition {
         }
     }
 
-    /// Whether [`Self::write`] is due.
-    pub fn may_write(&self, now: Mono) -> bool {
-        self.window.has_unwritten() && self.writing.is_none() && self.retry_at <= now
+    /// Whether a write or a verification is due.
+    pub fn may_send(&self, now: Mono) -> bool {
+        (self.window.has_unwritten() || self.stored.must_verify(now, false))
+            && self.stage == Stage::Active
+            && self.writing.is_none()
+            && self.retry_at <= now
     }
 
-    pub fn write(&mut self, turn: &mut Turn<'_>) {
+    pub fn send_due(&mut self, turn: &mut Turn<'_>) {
+        if self.stored.must_verify(turn.now.mono, self.window.has_unwritten()) {
+            self.stage = Stage::Verifying;
+            self.read(turn);
+        } else {
+            self.write(turn);
+        }
+    }
+
+    /// Whether a response of the share coordinator shows that the window belongs to an earlier state.
+    pub fn is_replaced(&self, response: &share_state::Response) -> bool {
+        match response.error {
+            ErrorCode::None => self.stage == Stage::Verifying && !self.stored.matches(&response.state),
+            error => error == ErrorCode::FencedStateEpoch && self.is_active(),
+        }
+    }
+
+    fn write(&mut self, turn: &mut Turn<'_>) {
         let update = self.window.begin_write();
         self.writing = Some(std::mem::take(&mut self.queued));
         let state = PartitionState {
-            state_epoch: self.state_epoch,
+            state_epoch: self.stored.epoch,
             leader_epoch: self.origin.epoch.0,
             start_offset: update.start.0,
             delivery_complete_count: update.complete_count,
             batches: update.batches,
         };
+        self.stored.begin_write(&state);
         self.send(turn, Operation::Write(state));
     }
 
@@ -208,6 +255,12 @@ impl SharePartition {
         turn: &mut Turn<'_>,
         response: share_state::Response,
     ) -> Result<(), ErrorCode> {
+        if self.stage == Stage::Verifying && response.error != ErrorCode::None {
+            // The write that has waited for this read fails with it.
+            self.stored.on_read_failed();
+            self.window.begin_write();
+            self.writing = Some(std::mem::take(&mut self.queued));
+        }
         let waiting = self.writing.take().unwrap_or_default();
         if response.error != ErrorCode::None {
             return self.on_state_error(turn, response.error, waiting);
@@ -215,15 +268,30 @@ impl SharePartition {
         match self.stage {
             Stage::ReadingState => {
                 let state = response.state;
-                self.state_epoch = state.state_epoch;
+                self.stored.on_read(turn.now.mono, &state);
+                if NO_OP_PERSISTERS
+                    .contains(&&*turn.node.identity.config.fixed.group_share_persister_class_name)
+                {
+                    self.stored.never_verify();
+                }
                 if state.start_offset < 0 {
                     return self.find_start(turn, self.settings.reset);
                 }
                 self.window = Window::load(Offset(state.start_offset), &state.batches, &self.settings.limits);
                 self.activate(turn);
             }
-            Stage::WritingStart => self.activate(turn),
-            Stage::Active => self.window.commit(),
+            Stage::WritingStart => {
+                self.stored.on_written();
+                self.activate(turn);
+            }
+            Stage::Active => {
+                self.stored.on_written();
+                self.window.commit();
+            }
+            Stage::Verifying => {
+                self.stored.on_read(turn.now.mono, &response.state);
+                self.stage = Stage::Active;
+            }
             Stage::Unloaded | Stage::FindingStart => {}
         }
         for requester in waiting {
@@ -268,7 +336,9 @@ impl SharePartition {
         }
         self.window.shrink();
         let letters_at = self.dead_letters.as_ref().map_or(Mono::NEVER, |letters| letters.retry_at);
-        let deadlines = [self.window.deadline(), self.source.deadline(), self.retry_at, letters_at];
+        let salvage_at = self.salvage.as_ref().map_or(Mono::NEVER, |salvage| salvage.retry_at());
+        let deadlines =
+            [self.window.deadline(), self.source.deadline(), self.retry_at, letters_at, salvage_at];
         let next = deadlines.into_iter().filter(|at| *at > now).fold(now.after_ms(IDLE_MS), Mono::min);
         self.wake_at(turn, next);
     }
@@ -284,7 +354,8 @@ impl SharePartition {
 
     /// Since when it loads its state or reads the log, if it does.
     pub fn busy_since(&self) -> Option<Mono> {
-        let is_loading = !matches!(self.stage, Stage::Unloaded | Stage::Active);
+        let is_loading =
+            if self.is_active() { self.stored.is_awaited() } else { self.stage != Stage::Unloaded };
         (is_loading || self.source.is_reading()).then_some(self.busy_since)
     }
 
@@ -343,8 +414,17 @@ impl SharePartition {
         if self.stage == Stage::Unloaded && self.retry_at <= turn.now.mono {
             (self.stage, self.busy_since) = (Stage::ReadingState, turn.now.mono);
             self.wake_at(turn, turn.now.mono.after_ms(IDLE_MS));
-            self.send(turn, Operation::Read { leader_epoch: self.origin.epoch.0 });
+            self.read(turn);
         }
+    }
+
+    fn read(&mut self, turn: &mut Turn<'_>) {
+        self.stored.begin_read();
+        self.send(turn, Operation::Read { leader_epoch: self.origin.epoch.0 });
+    }
+
+    fn is_active(&self) -> bool {
+        matches!(self.stage, Stage::Active | Stage::Verifying)
     }
 
     fn find_start(&mut self, turn: &mut Turn<'_>, reset: OffsetReset) -> Result<(), ErrorCode> {
@@ -368,7 +448,7 @@ impl SharePartition {
         };
         turn.node.metrics.share_loads.record(turn.now.mono.since(self.busy_since).as_millis() as u64);
         let fields =
-            [("start", self.window.start().to_string()), ("state.epoch", self.state_epoch.to_string())];
+            [("start", self.window.start().to_string()), ("state.epoch", self.stored.epoch.to_string())];
         self.log(turn, Level::Info, message, &fields);
     }
 
@@ -379,16 +459,13 @@ impl SharePartition {
         waiting: Vec<Requester>,
     ) -> Result<(), ErrorCode> {
         let (code, is_final) = crate::error::of_share_state(error);
+        let is_write = self.stage == Stage::Active || !waiting.is_empty();
         for requester in waiting {
             respond(turn, requester, ShareResponse::Acknowledged(Err((code, None))));
         }
-        let is_active = self.stage == Stage::Active;
-        let message = if is_active {
-            "failed to write share-partition state"
-        } else {
-            "failed to load share-partition"
-        };
-        turn.node.metrics.share.failed_writes += u64::from(is_active);
+        let message =
+            if is_write { "failed to write share-partition state" } else { "failed to load share-partition" };
+        turn.node.metrics.share.failed_writes += u64::from(is_write);
         self.log(
             turn,
             if is_final { Level::Info } else { Level::Warn },
@@ -405,9 +482,7 @@ impl SharePartition {
 
     /// Pending fetches keep waiting: the Java client treats a coordinator's error in a ShareFetch response as fatal.
     fn back_off(&mut self, turn: &mut Turn<'_>) {
-        if self.stage != Stage::Active {
-            self.stage = Stage::Unloaded;
-        }
+        self.stage = if self.is_active() { Stage::Active } else { Stage::Unloaded };
         self.retry_at = turn.now.mono.after_ms(RETRY_BACKOFF_MS);
         self.wake_at(turn, self.retry_at);
     }

@@ -3,7 +3,8 @@
 //! One shard keeps them all, so a request may come on any connection of any shard. A session ends when its client closes it or
 //! when the connection that opened it closes. Whether the member belongs to the group is not checked, as in Kafka.
 //!
-//! Invariant: the sessions, and the partitions in all of them together, are bounded.
+//! Invariant: the sessions, and the partitions in all of them together, are bounded, and one group cannot keep
+//! the others from either.
 
 use std::sync::Arc;
 
@@ -14,6 +15,7 @@ use crate::messages::share::{ConnectionTag, Holder, SessionRequest, SessionState
 
 /// About 40 MB.
 const ALL_PARTITIONS_COUNT_MAX: usize = 2_000_000;
+const GROUP_PARTITIONS_COUNT_MAX: usize = ALL_PARTITIONS_COUNT_MAX / 2;
 /// Every ShareFetch walks the partitions of its session.
 const SESSION_PARTITIONS_COUNT_MAX: usize = 50_000;
 
@@ -24,11 +26,15 @@ pub struct Sessions {
     pub count: usize,
     pub partitions_count: usize,
     last_holder: u64,
+    requests_count: u64,
 }
 
 struct Session {
     holder: Holder,
     connection: ConnectionTag,
+    /// `requests_count` at the last request, and at the last one that added partitions.
+    used_at: u64,
+    generation: u64,
     /// Of the next request.
     epoch: i32,
     fetch_count: usize,
@@ -62,7 +68,7 @@ impl Sessions {
             _ => {}
         }
         let before = known.map(|session| Arc::clone(&session.partitions)).unwrap_or_default();
-        let others_count = self.partitions_count - before.len();
+        let (before_count, others_count) = (before.len(), self.partitions_count - before.len());
         let (partitions, added) = match &update {
             Some(update) if epoch == 0 => (update.wanted.as_slice().into(), update.wanted.clone()),
             Some(update) if epoch > 0 => apply(before, update),
@@ -71,14 +77,34 @@ impl Sessions {
         if partitions.len() > SESSION_PARTITIONS_COUNT_MAX.min(ALL_PARTITIONS_COUNT_MAX - others_count) {
             return Err(ErrorCode::ShareSessionLimitReached);
         }
+        if partitions.len() > before_count && others_count + partitions.len() > GROUP_PARTITIONS_COUNT_MAX {
+            let sessions = self.groups.get(&group).into_iter().flat_map(Map::values);
+            let group_count: usize = sessions.map(|session| session.partitions.len()).sum();
+            if group_count - before_count + partitions.len() > GROUP_PARTITIONS_COUNT_MAX {
+                return Err(ErrorCode::ShareSessionLimitReached);
+            }
+        }
+        self.requests_count += 1;
         self.partitions_count = others_count + partitions.len();
         // A session that is opened again keeps its holder, and so its locks.
         let session = self.groups.entry(group).or_default().entry(member).or_insert_with(|| {
             self.count += 1;
             self.last_holder += 1;
             let holder = Holder(self.last_holder);
-            Session { holder, connection, epoch, fetch_count: 0, partitions: Arc::default() }
+            Session {
+                holder,
+                connection,
+                used_at: 0,
+                generation: 0,
+                epoch,
+                fetch_count: 0,
+                partitions: Arc::default(),
+            }
         });
+        session.used_at = self.requests_count;
+        if !added.is_empty() {
+            session.generation = self.requests_count;
+        }
         if epoch == 0 {
             (session.connection, session.fetch_count) = (connection, 0);
         }
@@ -88,7 +114,24 @@ impl Sessions {
         session.partitions = Arc::clone(&partitions);
         let fetch_count = session.fetch_count;
         session.fetch_count += usize::from(update.is_some());
-        Ok(SessionState { holder: session.holder, partitions, added, fetch_count, lock_duration_ms })
+        let Session { holder, generation, .. } = *session;
+        Ok(SessionState { holder, generation, partitions, added, fetch_count, lock_duration_ms })
+    }
+
+    /// Makes room for a new session of a group with fewer than `members_max`, at the cost of a group that has more
+    /// sessions than it can have members. That group loses its least recently used one.
+    pub fn evict_for(&mut self, request: &SessionRequest, members_max: usize) -> Option<Closed> {
+        let own = self.groups.get(&request.group);
+        if request.update.is_none()
+            || own.is_some_and(|it| it.len() >= members_max || it.contains_key(&request.member))
+        {
+            return None;
+        }
+        let oversized = self.groups.iter().filter(|(_, members)| members.len() > members_max);
+        let (group, members) = oversized.max_by_key(|(group, members)| (members.len(), *group))?;
+        let (member, _) = members.iter().min_by_key(|(_, session)| session.used_at)?;
+        let (group, member) = (Arc::clone(group), Arc::clone(member));
+        self.close(group, &member)
     }
 
     pub fn close(&mut self, group: Arc<str>, member: &str) -> Option<Closed> {

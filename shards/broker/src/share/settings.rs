@@ -1,4 +1,7 @@
-//! The configs of a share group that its partitions' leaders follow, resolved once per change of the metadata.
+//! The configs of a share group that its partitions' leaders follow.
+//!
+//! They change only with the group's own configs and with `share.version`: the broker settings that give their
+//! defaults and bounds are read-only.
 
 use std::sync::Arc;
 
@@ -36,11 +39,27 @@ pub enum OffsetReset {
 /// Holds an entry only for groups that have configs in the metadata.
 #[derive(Default)]
 pub struct SettingsCache {
+    /// The level of `share.version` that the entries follow.
+    version: i16,
     defaults: Option<Arc<Settings>>,
     groups: Map<Box<str>, Arc<Settings>>,
 }
 
 impl SettingsCache {
+    pub fn forget(&mut self, group: &str) {
+        self.groups.remove(group);
+    }
+
+    /// Returns whether all groups have to be resolved again.
+    pub fn follow_features(&mut self, node: &Node) -> bool {
+        let version = node.image.features.level(SHARE_VERSION);
+        let has_changed = version != self.version;
+        if has_changed {
+            *self = Self { version, ..Self::default() };
+        }
+        has_changed
+    }
+
     pub fn get(&mut self, node: &Node, group: &str) -> Arc<Settings> {
         if let Some(settings) = self.groups.get(group) {
             return Arc::clone(settings);

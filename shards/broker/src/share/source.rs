@@ -53,6 +53,8 @@ pub struct Source {
     scan_bytes: u32,
     /// The read in flight was started with other settings.
     is_outdated: bool,
+    /// The last read has found these offsets corrupt.
+    corrupt: Option<(Offset, Offset)>,
     /// No read starts before this.
     retry_at: Option<Mono>,
     /// The partition will report new records. One watch serves all pending fetches.
@@ -61,7 +63,7 @@ pub struct Source {
 
 struct Scan {
     source: BatchSource,
-    /// `None` for records from remote storage.
+    /// `None` for records from remote storage or from another replica.
     segment: Option<SegmentId>,
     /// Offsets from here to the first batch have no records.
     from: Offset,
@@ -79,6 +81,8 @@ pub enum Located {
     Recent(ReadRange),
     /// See [`Source::scanned`].
     Scanned,
+    /// This broker has no intact records up to this offset.
+    Corrupt(Offset),
 }
 
 impl Origin {
@@ -137,6 +141,9 @@ impl Source {
         if self.scan.as_ref().is_some_and(|scan| scan.covers(turn.now.mono, &partition.log, offset)) {
             return Ok(Located::Scanned);
         }
+        if let Some((_, end)) = self.corrupt.take().filter(|(from, _)| *from == offset) {
+            return Ok(Located::Corrupt(end));
+        }
         let end = partition.end_for(if committed { ReadEnd::LastStable } else { ReadEnd::HighWatermark });
         self.retry_at.take_if(|at| *at <= turn.now.mono);
         if self.is_reading() || self.retry_at.is_some() || (self.is_watching && offset >= end) {
@@ -155,6 +162,9 @@ impl Source {
             self.reading = Some(from);
             return Ok(Located::Nothing);
         };
+        if let Some(end) = result.corrupt_end().filter(|end| *end > offset) {
+            return Ok(Located::Corrupt(end));
+        }
         let has_aborted = result.aborted.as_ref().is_some_and(|aborted| !aborted.is_empty());
         let Some(range) = self.range_of(result)? else { return Ok(Located::Nothing) };
         if range.len < bytes_min && !range.on_older_segment {
@@ -187,9 +197,11 @@ impl Source {
         let is_current = !std::mem::take(&mut self.is_outdated);
         let (from, now) = (self.reading.take().filter(|_| is_current), turn.now.mono);
         if let Some((from, bytes)) = from.zip(result.remote_records()) {
-            let batches = scan_remote(bytes, from, result.aborted.as_deref().unwrap_or_default());
-            let (source, expires_at) = (BatchSource::Memory(bytes.clone()), now.after_ms(SCAN_LIFETIME_MS));
-            self.scan = Some(Box::new(Scan { source, segment: None, from, batches, expires_at }));
+            self.keep(now, from, bytes.clone(), result.aborted.as_deref().unwrap_or_default());
+            return Ok(());
+        }
+        self.corrupt = from.zip(result.corrupt_end()).filter(|(from, end)| from < end);
+        if self.corrupt.is_some() {
             return Ok(());
         }
         match (from, self.range_of(result)?) {
@@ -202,6 +214,13 @@ impl Source {
             _ => {}
         }
         Ok(())
+    }
+
+    /// Keeps checked batches that are not from the local log, while they are delivered.
+    pub fn keep(&mut self, now: Mono, from: Offset, bytes: Bytes, aborted: &[AbortedTransaction]) {
+        let batches = scan_remote(&bytes, from, aborted);
+        let (source, expires_at) = (BatchSource::Memory(bytes), now.after_ms(SCAN_LIFETIME_MS));
+        self.scan = Some(Box::new(Scan { source, segment: None, from, batches, expires_at }));
     }
 
     /// Drops the scan and the watch, which depend on the isolation level.

@@ -7,8 +7,9 @@
 //! - the ranges cover `start..end` without holes, and the first one is not done;
 //! - an offset with a pending transition is neither acquired nor acknowledged (KAFKA-18084);
 //! - no offset is delivered more often than the delivery count limit;
-//! - an offset is delivered for the first time only if it, or its batch, begins within the window's size from `start`, and never
-//!   more than `OVERSHOOT_COUNT_MAX` offsets beyond it.
+//! - an offset is delivered for the first time only if it, or its batch, begins within the window's size from the end of
+//!   the backlog, and never more than `OVERSHOOT_COUNT_MAX` offsets beyond it. The *backlog* is the leading
+//!   offsets that are done or wait for their dead letters.
 
 use coordinator::share_state::{BATCHES_COUNT_MAX, StateBatch};
 use protocol::{ErrorCode, Mono, Offset};
@@ -22,7 +23,11 @@ const SIZE_MAX: i64 = 10_000;
 /// How far a large batch is acquired beyond the window's size. Each offset can become a state batch of its own, and a write that
 /// the share coordinator rejects would make the same records come again without end.
 const OVERSHOOT_COUNT_MAX: i64 = 20_000;
-const _: () = assert!(SIZE_MAX + OVERSHOOT_COUNT_MAX <= BATCHES_COUNT_MAX as i64);
+/// The bounds of the backlog. Each of its ranges is one state batch.
+const BACKLOG_RANGES_COUNT_MAX: usize = 2_500;
+const BACKLOG_LETTERS_COUNT_MAX: i64 = 100_000;
+const _: () =
+    assert!(SIZE_MAX + OVERSHOOT_COUNT_MAX + BACKLOG_RANGES_COUNT_MAX as i64 <= BATCHES_COUNT_MAX as i64);
 
 /// The group's configs that the state machine follows.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -65,7 +70,7 @@ enum State {
     /// Waits for its dead letters.
     Archiving,
     /// Acknowledged or archived.
-    Done,
+    Done(Stored),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -123,6 +128,10 @@ impl Range {
         self.state == State::Available && self.pending == Pending::None
     }
 
+    fn is_done(&self) -> bool {
+        matches!(self.state, State::Done(_))
+    }
+
     /// The holder and the end of its lock, unless a transition is pending.
     fn lock(&self) -> Option<(Holder, Mono)> {
         match (self.state, self.pending) {
@@ -171,8 +180,10 @@ impl Window {
             window.extend_to(first);
             let count = batch.delivery_count.max(0);
             let is = |state: Stored| batch.delivery_state == state as i8;
-            window.ranges.push(if is(Stored::Acknowledged) || is(Stored::Archived) {
-                Range::new(first, end, State::Done, 0)
+            window.ranges.push(if is(Stored::Acknowledged) {
+                Range::new(first, end, State::Done(Stored::Acknowledged), count)
+            } else if is(Stored::Archived) {
+                Range::new(first, end, State::Done(Stored::Archived), count)
             } else if is(Stored::Archiving) {
                 let is_rejected = count < limits.delivery_count;
                 Range { is_rejected, ..Range::new(first, end, State::Archiving, count) }
@@ -313,13 +324,14 @@ impl Window {
         self.ranges.iter().filter_map(Range::lock).map(|(_, until)| until).min().unwrap_or(Mono::NEVER)
     }
 
-    /// Drops the offsets below the log start offset, up to the first one whose dead letter is pending.
-    pub fn truncate(&mut self, log_start: Offset) {
+    /// Drops the offsets below the log start offset, up to the first one that may still get a dead letter.
+    pub fn truncate(&mut self, log_start: Offset, limits: &Limits) {
         if log_start <= self.start {
             return;
         }
         let archiving = self.ranges.iter().find(|range| {
             range.state == State::Archiving
+                || (limits.has_dead_letters && matches!(range.state, State::Acquired { .. }))
                 || matches!(range.pending, Pending::Queued(next) | Pending::Writing(next) if next == Stored::Archiving)
         });
         let start = archiving.map_or(log_start, |range| range.first.min(log_start));
@@ -330,6 +342,22 @@ impl Window {
             range.first = start;
         }
         self.normalize();
+        self.skip(self.start, log_start);
+    }
+
+    /// Archives the available offsets of `first..end`, whose records are gone. Returns their count.
+    pub fn skip(&mut self, first: Offset, end: Offset) -> u64 {
+        let gone: Vec<_> = self.available(first, end).map(|range| (range.first, range.end, ())).collect();
+        self.extend_to(end);
+        self.edit(gone.iter().copied(), |range, ()| range.pending = Pending::Queued(Stored::Archived));
+        self.has_unwritten |= !gone.is_empty();
+        gone.iter().map(|(first, end, ())| end.0.abs_diff(first.0)).sum()
+    }
+
+    /// Whether pending dead letters hold up the delivery of other records.
+    #[must_use]
+    pub fn is_backlog_full(&self) -> bool {
+        self.backlog().1
     }
 
     #[must_use]
@@ -342,7 +370,7 @@ impl Window {
         self.has_unwritten = false;
         let (mut batches, mut complete_count) = (Vec::<StateBatch>::new(), 0);
         for range in &mut self.ranges {
-            let is_complete = range.state == State::Done
+            let is_complete = range.is_done()
                 || matches!(range.pending, Pending::Queued(Stored::Acknowledged | Stored::Archived));
             complete_count += if is_complete { range.len() } else { 0 };
             let Pending::Queued(stored) = range.pending else { continue };
@@ -376,7 +404,7 @@ impl Window {
                 Stored::Available => range.state = State::Available,
                 Stored::Archiving => range.state = State::Archiving,
                 Stored::Acknowledged | Stored::Archived => {
-                    *range = Range::new(range.first, range.end, State::Done, 0);
+                    *range = Range::new(range.first, range.end, State::Done(stored), range.delivery_count);
                 }
             }
         }
@@ -421,7 +449,7 @@ impl Window {
     /// Whether the stored state is all there is to know.
     #[must_use]
     pub fn is_stored(&self) -> bool {
-        !self.has_unwritten && self.ranges.iter().all(|it| it.is_available() || it.state == State::Done)
+        !self.has_unwritten && self.ranges.iter().all(|it| it.is_available() || it.is_done())
     }
 
     pub fn shrink(&mut self) {
@@ -436,11 +464,28 @@ impl Window {
             assert!(self.has_unwritten || !matches!(range.pending, Pending::Queued(_)), "{range:?}");
             end = range.end;
         }
-        assert!(self.ranges.first().is_none_or(|range| range.state != State::Done));
+        assert!(self.ranges.first().is_none_or(|range| !range.is_done()));
     }
 
     fn bound(&self, limits: &Limits) -> Offset {
-        Offset(self.start.0.saturating_add(limits.size))
+        Offset(self.backlog().0.0.saturating_add(limits.size))
+    }
+
+    /// The end of the backlog, and whether one of its bounds has set it.
+    fn backlog(&self) -> (Offset, bool) {
+        let mut letters_left = BACKLOG_LETTERS_COUNT_MAX;
+        for (index, range) in self.ranges.iter().enumerate() {
+            match range.state {
+                State::Available | State::Acquired { .. } => return (range.first, false),
+                _ if index == BACKLOG_RANGES_COUNT_MAX => return (range.first, true),
+                State::Archiving if range.len() > letters_left => {
+                    return (range.first.plus(letters_left), true);
+                }
+                State::Archiving => letters_left -= range.len(),
+                State::Done(_) => {}
+            }
+        }
+        (self.end(), false)
     }
 
     fn overlapping(&self, first: Offset, end: Offset) -> impl Iterator<Item = &Range> {
@@ -497,8 +542,9 @@ impl Window {
     /// Joins like neighbours and moves the start past what is done.
     fn normalize(&mut self) {
         self.ranges.dedup_by(|next, previous| previous.absorb(next));
-        if self.ranges.first().is_some_and(|range| range.state == State::Done) {
-            self.start = self.ranges.remove(0).end;
+        let done_count = self.ranges.iter().take_while(|range| range.is_done()).count();
+        if let Some(last) = self.ranges.drain(..done_count).next_back() {
+            self.start = last.end;
         }
         if self.ranges.is_empty() {
             self.shrink();

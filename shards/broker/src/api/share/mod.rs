@@ -26,7 +26,7 @@ use crate::messages::mesh::Mesh;
 use crate::messages::quota::QuotaKind;
 use crate::messages::share::{
     AcknowledgeType, Acknowledgement, ConnectionTag, Demand, Failure, Holder, Records, SESSIONS_SHARD,
-    SessionRequest, SessionState, SessionUpdate, ShareMessage, ShareResponse,
+    SessionRequest, SessionState, SessionUpdate, ShareMessage, ShareResponse, WAITING_ROWS_COUNT_MAX,
 };
 use crate::node::Node;
 use crate::node::moves::REQUEST_VOTES;
@@ -35,9 +35,6 @@ use acquire::Acquisition;
 /// The length of a UUID in its usual form.
 const MEMBER_ID_CHARS_MAX: usize = 36;
 const FINAL_EPOCH: i32 = -1;
-/// A fetch with more results than this before it acquires does not wait for records. A session can name 50,000 unknown
-/// partitions, and each small request in it would hold their errors for `MaxWaitMs`.
-const WAITING_ROWS_COUNT_MAX: usize = 1_000;
 
 /// A pending ShareFetch or ShareAcknowledge.
 pub struct ShareWait {
@@ -265,7 +262,7 @@ impl ShareWait {
         if self.rows.len() > WAITING_ROWS_COUNT_MAX {
             acquisition.hurry(cx.node, cx.request);
         }
-        if !acquisition.start(cx, &self.group, session.holder, readable) {
+        if !acquisition.start(cx, &self.group, &session, readable) {
             self.acquisition = None;
         }
     }

@@ -130,6 +130,11 @@ impl RemoteFetch {
         ShardResponse::Fetch(partition.objection(&self.params).unwrap_or_else(empty))
     }
 
+    /// The remote batch at the cursor is corrupt, and its end is unknown.
+    pub fn corrupt(&self) -> ShardResponse {
+        ShardResponse::Fetch(FetchResult::corrupt(self.cursor.plus(1)))
+    }
+
     pub fn local_request(&self) -> PartitionRequest {
         PartitionRequest::Fetch(FetchParams { offset: self.cursor, watch_below: 0, ..self.params })
     }
@@ -143,11 +148,12 @@ impl RemoteFetch {
         let mut spans = log.remote_spans(remote, offset);
         let Some(span) = spans.next() else {
             // At or above the local start the fetch has come here from a hole.
-            return fail(if offset < local_start {
-                ErrorCode::OffsetOutOfRange
-            } else {
-                ErrorCode::KafkaStorageError
-            });
+            if offset >= local_start {
+                return Step::Respond(ShardResponse::Fetch(FetchResult::corrupt(
+                    partition.behind_holes(offset),
+                )));
+            }
+            return fail(ErrorCode::OffsetOutOfRange);
         };
         let (mut following, mut following_bytes, mut next) = (Vec::new(), 0, span.end);
         while next < local_start

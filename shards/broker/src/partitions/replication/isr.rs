@@ -353,7 +353,8 @@ impl Isr {
         true
     }
 
-    fn follower(&self, id: BrokerId) -> Option<&Follower> {
+    #[must_use]
+    pub fn follower(&self, id: BrokerId) -> Option<&Follower> {
         self.followers.iter().find(|follower| follower.id == id)
     }
 }

@@ -197,3 +197,51 @@ fn a_new_leader_copies_a_rejected_record_once_its_high_watermark_has_caught_up()
     assert_eq!(Member::new(&mut rig, "a").fetch(&mut rig), "0-0");
     assert_eq!(written(&mut rig), ["k1 5 t 0 1 g 1 Offset rejected by client."]);
 }
+
+#[test]
+fn a_topic_without_a_leader_does_not_stop_deliveries_and_loses_only_letters_beyond_the_backlog() {
+    for (batches_count, kept_counts) in [(3, 750..=750), (8, 1..=1_999)] {
+        let mut rig = started(&[]);
+        create_topic(&mut rig);
+        configure(&mut rig, "errors.deadletterqueue.topic.name", "dlq.g");
+        configure(&mut rig, "share.partition.max.record.locks", "100");
+        rig.apply(&[partition_in(6, LETTERS, 0, &[1], &[1], -1)]);
+        let mut member = Member::new(&mut rig, "a").with(|it| it.max_wait_ms = 20_000);
+        for first in (0..batches_count).map(|index| index * 500) {
+            produce(&mut rig, 0, 500);
+            assert_eq!(member.fetch(&mut rig), format!("{first}-{}", first + 499));
+            assert_eq!(
+                member.acknowledge(&mut rig, &[(first, first + 499, &[REJECT, ACCEPT].repeat(250))]),
+                0
+            );
+        }
+        rig.apply(&[partition_in(7, LETTERS, 0, &[1], &[1], 1)]);
+        let count = written(&mut rig).len();
+        assert!(kept_counts.contains(&count), "{count}");
+    }
+}
+
+#[test]
+fn held_records_below_a_new_log_start_get_their_letters() {
+    let (mut rig, mut member) = holding(&[], 7);
+    create_topic(&mut rig);
+    produce(&mut rig, 0, 5);
+    delete_records(&mut rig, 7);
+    assert_eq!(member.fetch(&mut rig), "7-9");
+    assert_eq!(member.acknowledge(&mut rig, &[(0, 2, &[REJECT]), (3, 4, &[RELEASE])]), 0);
+    assert_eq!((written(&mut rig).len(), member.fetch(&mut rig)), (3, String::new()));
+    assert_eq!(stored(&mut rig), "7");
+}
+
+#[test]
+fn a_letter_to_a_compacted_topic_always_has_a_key() {
+    let (mut rig, mut member) = holding(&[], 7);
+    create_topic(&mut rig);
+    rig.apply(&[config(Resource::topic("dlq.g"), "cleanup.policy", "compact")]);
+    configure(&mut rig, "errors.deadletterqueue.copy.record.enable", "true");
+    rig.produce("t", 0, rig.now().wall.0);
+    assert_eq!(member.fetch(&mut rig), "5-5");
+    assert_eq!(member.acknowledge(&mut rig, &[(4, 5, &[REJECT])]), 0);
+    let written = written(&mut rig);
+    assert_eq!(Vec::from_iter(written.iter().filter_map(|it| it.split(' ').next())), ["k4", "g:t:0:5"]);
+}

@@ -1,7 +1,5 @@
 //! Which records a ShareFetch acquires from the log, and which fetch gets them.
 
-use protocol::client::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
-
 use super::*;
 use crate::trouble::LOG;
 
@@ -153,9 +151,7 @@ fn deleted_records_are_skipped_even_if_they_are_held() {
     (0..3).for_each(|_| produce(&mut rig, 0, 10));
     let mut member = Member::new(&mut rig, "a").with(|it| it.max_records = 1);
     assert_eq!(member.fetch(&mut rig), "0-9");
-    let partitions = vec![DeleteRecordsPartition { partition_index: 0, offset: 15 }];
-    let topics = vec![DeleteRecordsTopic { name: "t".into(), partitions }];
-    rig.ask_and_wait(2, &DeleteRecordsRequest { topics, timeout_ms: 1_000 });
+    delete_records(&mut rig, 15);
     assert_eq!(member.fetch(&mut rig), "15-19");
     assert_eq!((member.acknowledge(&mut rig, &[(0, 9, &[RELEASE])]), stored(&mut rig)), (0, "15".to_owned()));
 }
@@ -197,7 +193,7 @@ fn a_corrupt_batch_is_never_delivered() {
     rig.write(LOG, &log);
     rig.restart();
     let mut member = Member::new(&mut rig, "a").with(|it| it.max_wait_ms = 1_000);
-    assert_eq!([(); 3].map(|()| member.fetch(&mut rig)), ["0-9", "!56", "!56"]);
+    assert_eq!([(); 3].map(|()| member.fetch(&mut rig)), ["0-9", "!56", "20-29"]);
     assert_eq!(rig.lines("found corrupt batches"), 1);
 }
 

@@ -6,12 +6,14 @@
 mod dead_letters;
 mod delivery;
 mod remote;
+mod salvage;
 mod sessions;
 mod state;
 mod window;
 
 use broker::messages::ids::ListenerId;
 use metadata::records::{Resource, ResourceKind};
+use protocol::client::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 use protocol::client::initialize_share_group_state::{self as initialize, InitializeShareGroupStateRequest};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::client::read_share_group_state::{self as read, ReadShareGroupStateRequest};
@@ -101,6 +103,12 @@ fn produce_with(rig: &mut Rig, index: i32, mut batch: BatchBuilder, count: usize
     let request =
         ProduceRequest { transactional_id: Some("x".into()), acks: 1, timeout_ms: 1000, topic_data };
     assert_eq!(rig.ask_and_wait(9, &request).responses[0].partition_responses[0].error_code, 0);
+}
+
+fn delete_records(rig: &mut Rig, offset: i64) {
+    let partitions = vec![DeleteRecordsPartition { partition_index: 0, offset }];
+    let topics = vec![DeleteRecordsTopic { name: "t".into(), partitions }];
+    rig.ask_and_wait(2, &DeleteRecordsRequest { topics, timeout_ms: 1_000 });
 }
 
 /// Appends three transactional records to partition 0.

@@ -83,3 +83,18 @@ fn a_dead_letter_is_written_without_its_record_if_the_store_stays_down() {
     rig.pass(120_000);
     assert_eq!(dead_letters::written(&mut rig), ["- 0 t 0 0 g 1 Offset rejected by client."]);
 }
+
+#[test]
+fn a_corrupt_remote_batch_is_skipped_but_an_unreadable_object_is_not() {
+    let mut rig = offloaded();
+    for object in rig.bucket().objects.values_mut().filter(|it| it.segment.base == Offset(0)) {
+        let mut log = object.log.to_vec();
+        log[70] ^= 1;
+        object.log = log.into();
+    }
+    let mut member = Member::new(&mut rig, "a").with(|it| it.max_wait_ms = 5_000);
+    rig.bucket().faults.outage = Some(StoreError::Corrupt);
+    assert_eq!(member.fetch(&mut rig), "!56");
+    rig.bucket().faults.outage = None;
+    assert_eq!((member.fetch(&mut rig), stored(&mut rig)), ("1-1".to_owned(), "0 0-0:4x0".to_owned()));
+}

@@ -3,6 +3,7 @@
 use broker::messages::ids::PartitionKey;
 use protocol::client::share_fetch::ForgottenTopic;
 use protocol::enums::{AclOperation, ResourceType};
+use sim::rig::records::{broker, partition_in};
 
 use super::*;
 use crate::acls::{self, ANYONE, allow};
@@ -202,4 +203,46 @@ fn a_connection_that_moves_keeps_its_session_and_its_locks_until_it_closes() {
     rig.hang_up(pending);
     rig.pass(10);
     assert_eq!(poll(&mut rig, other).as_deref(), Some("0-0x2"));
+}
+
+#[test]
+fn a_group_with_more_sessions_than_members_makes_room_for_another() {
+    let mut rig = started(&[("group.share.max.share.sessions", "3"), ("group.share.max.size", "2")]);
+    initialize(&mut rig, "h", 1, 0);
+    let mut members = ["a", "b", "c"].map(|id| Member::new(&mut rig, id));
+    assert_eq!([0, 1, 2, 0].map(|index: usize| members[index].fetch(&mut rig)), [""; 4]);
+    let other = |id| Member::new(&mut rig, id).with(|it| it.group_id = Some("h".into())).fetch(&mut rig);
+    assert_eq!(["d", "e"].map(other), ["", "error 133"]);
+    assert_eq!(members.map(|mut member| member.fetch(&mut rig)), ["", "error 122", ""]);
+}
+
+/// KAFKA-20736. The failing partition is on the same shard or on another, and fails at once or in its load.
+#[test]
+fn a_fetch_waits_for_its_other_partitions_when_one_fails() {
+    let sessions: [&[i32]; 5] = [&[0, 3], &[1, 3], &[2, 3], &[0, 2, 3], &[0, 1, 2, 3]];
+    for (partitions, error) in sessions.into_iter().flat_map(|it| [(it, 6), (it, -1)]) {
+        let mut rig = started(&[]);
+        initialize_partitions(&mut rig, "h", (1, 0), 3);
+        if error == 6 {
+            rig.apply(&[broker(2, false), partition_in(6, TOPIC, 3, &[1, 2], &[1, 2], 2)]);
+        }
+        let mut member = Member::new(&mut rig, "a")
+            .of(partitions)
+            .with(|it| (it.group_id, it.max_wait_ms) = (Some("h".into()), 500));
+        for has_records in [false, true] {
+            let sent = member.send(&mut rig, &[]);
+            rig.pass(400);
+            assert_eq!(poll(&mut rig, sent), None, "{partitions:?}");
+            if has_records {
+                produce(&mut rig, partitions[0], 1)
+            } else {
+                rig.pass(120)
+            }
+            let shown = poll(&mut rig, sent).expect("a response");
+            assert!(
+                shown.ends_with(&format!("p3:!{error}")) && shown.contains("0-0") == has_records,
+                "{shown}"
+            );
+        }
+    }
 }

@@ -153,12 +153,60 @@ fn a_session_that_stays_open_does_not_hide_altered_offsets_or_a_new_group() {
         assert_eq!(silent.acknowledge(&mut rig, &[(0, 9, &[ACCEPT])]), 0);
         rig.pass(45_000);
         if state_epoch == 1 {
-            let partitions =
-                (0..PARTITIONS_COUNT).map(|partition| delete::PartitionData { partition }).collect();
-            let topics = vec![delete::DeleteStateData { topic_id: uuid(TOPIC), partitions }];
-            rig.ask_and_wait(0, &DeleteShareGroupStateRequest { group_id: "g".into(), topics });
+            delete_state(&mut rig);
         }
         initialize(&mut rig, "g", state_epoch, 3);
         assert_eq!(Member::new(&mut rig, "b").fetch(&mut rig), "3-9");
     }
+}
+
+#[test]
+fn a_replaced_state_takes_effect_at_once_although_a_former_member_holds_a_lock() {
+    type Act = fn(&mut Rig, &mut Member);
+    let acts: [Act; 5] = [
+        |_, _| {},
+        |rig, _| rig.pass(31_000),
+        |rig, old| old.close(rig),
+        |rig, old| assert_eq!(old.acknowledge(rig, &[(8, 9, &[ACCEPT])]), 6),
+        |rig, _| {
+            rig.apply(&[partition_in(6, STATE, 0, &[1], &[1], -1)]);
+            rig.apply(&[partition_in(7, STATE, 0, &[1], &[1], 1)]);
+            rig.pass(31_000);
+        },
+    ];
+    for (act, state_epoch) in acts.into_iter().flat_map(|act| [1, 7, 8].map(|epoch| (act, epoch))) {
+        let mut rig = started(&[]);
+        initialize(&mut rig, "g", 7, 0);
+        produce(&mut rig, 0, 10);
+        let mut old = Member::new(&mut rig, "a");
+        assert_eq!(
+            (old.fetch(&mut rig), old.acknowledge(&mut rig, &[(0, 7, &[ACCEPT])])),
+            ("0-9".to_owned(), 0)
+        );
+        if state_epoch <= 7 {
+            delete_state(&mut rig);
+        }
+        initialize(&mut rig, "g", state_epoch, 0);
+        act(&mut rig, &mut old);
+        assert_eq!(Member::new(&mut rig, "b").fetch(&mut rig), "0-9", "state epoch {state_epoch}");
+    }
+}
+
+#[test]
+fn a_session_that_keeps_fetching_notices_altered_offsets() {
+    let mut rig = started(&[]);
+    produce(&mut rig, 0, 10);
+    let mut member = Member::new(&mut rig, "a").with(|it| it.max_wait_ms = 3_000);
+    assert_eq!(
+        (member.fetch(&mut rig), member.acknowledge(&mut rig, &[(0, 9, &[ACCEPT])])),
+        ("0-9".to_owned(), 0)
+    );
+    initialize(&mut rig, "g", 2, 3);
+    assert_eq!([(); 3].map(|()| member.fetch(&mut rig)).concat(), "3-9");
+}
+
+fn delete_state(rig: &mut Rig) {
+    let partitions = (0..PARTITIONS_COUNT).map(|partition| delete::PartitionData { partition }).collect();
+    let topics = vec![delete::DeleteStateData { topic_id: uuid(TOPIC), partitions }];
+    rig.ask_and_wait(0, &DeleteShareGroupStateRequest { group_id: "g".into(), topics });
 }
