@@ -29,6 +29,7 @@ use metadata::replay::Replay;
 use metadata::topics::{LeaderRecovery, Partition};
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use protocol::client::share_fetch::{self, ShareFetchRequest};
 use protocol::compress::Scratch;
 use protocol::enums::{AclOperation, AclPermissionType, PatternType, ResourceType};
 use protocol::header::put_request_header;
@@ -66,6 +67,8 @@ pub struct Seen {
 /// See the module's comment.
 pub struct Stand {
     shard: Shard,
+    replay: Replay,
+    metadata_offset: Offset,
     now: Now,
     events: Vec<Event>,
     effects: Effects,
@@ -92,6 +95,8 @@ impl Stand {
         let now = Now { mono: Mono(1_000_000_000), wall: Timestamp(1_700_000_000_000) };
         let mut stand = Self {
             shard: Shard::new(CoreId(0), Arc::new(identity(&dir, acls_count > 0)), Rng::new(1)),
+            replay: Replay::new(Image::empty()),
+            metadata_offset: Offset::ZERO,
             now,
             events: Vec::with_capacity(1024),
             effects: Effects::default(),
@@ -120,11 +125,17 @@ impl Stand {
             partition: Arc::new(partition()),
         }));
         records.extend((0..acls_count).map(acl));
-        let mut replay = Replay::new(Image::empty());
-        for record in &records {
+        self.apply(&records);
+    }
+
+    /// Publishes these metadata records to the shard.
+    pub fn apply(&mut self, records: &[Record]) {
+        let replay = &mut self.replay;
+        for record in records {
             replay.apply(record).expect("the records fit one another");
         }
-        let offset = Offset(records.len() as i64);
+        let offset = self.metadata_offset.plus(records.len() as i64);
+        self.metadata_offset = offset;
         replay.advance(Provenance { last: offset, epoch: LeaderEpoch(1), timestamp: self.now.wall });
         let (image, delta) = replay.publish().expect("there is something to publish");
         let published = Arc::new(MetadataUpdate { image: Arc::new(image), delta, offset });
@@ -149,6 +160,15 @@ impl Stand {
         let question = Question::Partitions((0..partitions).map(key).collect());
         match self.shard.look(&question) {
             Some(Report::Partitions(told)) => told.len(),
+            _ => 0,
+        }
+    }
+
+    /// The share-partitions in memory.
+    #[must_use]
+    pub fn share_partitions_count(&self) -> u64 {
+        match self.shard.look(&Question::Core) {
+            Some(Report::Core(report)) => report.shard.map_or(0, |shard| shard.share.partitions),
             _ => 0,
         }
     }
@@ -219,6 +239,18 @@ pub fn produce(partition: i32, batch: &[u8]) -> Vec<u8> {
     let mut frame = Vec::new();
     put_request_header(&mut frame, ApiKey::Produce, PRODUCE_VERSION, 1, Some("bench")).expect("it fits");
     request.encode(&mut frame, PRODUCE_VERSION).expect("the version has these fields");
+    frame
+}
+
+/// A ShareFetch of partition 0 that opens a session.
+#[must_use]
+pub fn share_fetch(group: &str) -> Vec<u8> {
+    let topics = vec![share_fetch::FetchTopic { topic_id: TOPIC, partitions: vec![Default::default()] }];
+    let (group_id, member_id) = (Some(group.into()), Some("m".into()));
+    let request = ShareFetchRequest { group_id, member_id, max_records: 1, topics, ..Default::default() };
+    let mut frame = Vec::new();
+    put_request_header(&mut frame, ApiKey::ShareFetch, 2, 1, Some("bench")).expect("it fits");
+    request.encode(&mut frame, 2).expect("the version has these fields");
     frame
 }
 

@@ -9,6 +9,7 @@ use benches::allocations::{self, Counting};
 use benches::profile::Profile;
 use benches::stand::{self, Stand};
 use broker::report::SLICE_COUNT;
+use metadata::records::{Record, Resource, ResourceKind};
 
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
@@ -54,6 +55,28 @@ fn allocations_of(stand: &mut Stand, frame: &[u8], per_turn: usize) -> u64 {
     };
     run(WARM_COUNT);
     run(COUNTED)
+}
+
+#[test]
+fn a_config_change_allocates_nothing_for_other_share_groups() {
+    let config = |kind, name: &str, key: &str, value: &str| {
+        let resource = Resource { kind, name: name.to_owned() };
+        Record::Config { resource, key: key.to_owned(), value: Some(value.to_owned()) }
+    };
+    let of_group = |name: &str| config(ResourceKind::GROUP, name, "share.delivery.count.limit", "3");
+    let [alone, beside] = [0, 200].map(|groups_count| {
+        let mut stand = Stand::new(1, groups_count);
+        stand.apply(&[Record::FeatureLevel { name: "share.version".to_owned(), level: 1 }]);
+        for number in 0..groups_count {
+            stand.arrive(number, stand::share_fetch(&number.to_string())[..].into());
+            stand.apply(&[of_group(&number.to_string())]);
+        }
+        assert_eq!(stand.share_partitions_count(), groups_count);
+        let before = allocations::so_far().0;
+        stand.apply(&[of_group("other"), config(ResourceKind::BROKER, "", "log.retention.ms", "100000")]);
+        allocations::so_far().0 - before
+    });
+    assert!(beside < alone + 200, "{alone} allocations alone, {beside} beside 200 groups");
 }
 
 #[test]

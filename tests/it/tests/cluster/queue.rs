@@ -59,6 +59,36 @@ fn a_share_group_loses_and_repeats_nothing_while_nodes_are_killed() {
     }
 }
 
+#[test]
+fn dead_letters_reach_another_broker_that_was_down_while_the_queue_continued() {
+    let mut cluster = Cluster::up("letters", &[BOTH; 3], &[&SETTINGS[..], &SHORT_SESSIONS].concat());
+    let commands = [
+        (
+            "configs",
+            "--alter --group workers --add-config share.partition.max.record.locks=100,errors.deadletterqueue.topic.name=dlq.t",
+        ),
+        (
+            "topics",
+            "--create --if-not-exists --topic dlq.t --replica-assignment 2 --config errors.deadletterqueue.group.enable=true",
+        ),
+        ("topics", "--create --if-not-exists --topic t --replica-assignment 1"),
+        ("producer-perf-test", "--topic t --num-records 300 --record-size 1000 --throughput -1"),
+        ("share-groups", "--reset-offsets --group workers --topic t --to-earliest --execute"),
+    ];
+    for (name, args) in commands {
+        eventually(args, || cluster.tool(name, args).ok().filter(|out| !out.contains("Error")));
+    }
+    cluster[2].kill();
+    cluster.wait_for("dlq.t", "it has no leader", |partition| partition.leader < 0);
+    let args = "--topic t --group workers --max-messages 300 --reject --timeout-ms 30000 --formatter-property print.value=false";
+    cluster.tool("console-share-consumer", args).expect("it gets the records");
+    cluster.start([2]);
+    let rejected = BTreeSet::from_iter((0..300).map(|offset| (0, offset)));
+    eventually("each record has a letter", || {
+        (BTreeSet::from_iter(dead_letters(&cluster)) == rejected).then_some(())
+    });
+}
+
 fn run(kills: u64, rng: &mut Rng) {
     let mut cluster = Cluster::up("queue", &[BOTH; 3], &[&SETTINGS[..], &SHORT_SESSIONS].concat());
     let load = Load::start(&cluster, PARTITIONS as i32);
