@@ -523,7 +523,7 @@ pub fn check(originals: &Props, settings: &Settings) -> Result<NodeConfig, Confi
         "controller.quorum.auto.join.enable is only supported when process.roles contains the 'controller' role.".into()
     })?;
     check_listeners(&node, &listener_names)?;
-    check_sasl(&node, settings)?;
+    check_sasl(&node, originals, settings)?;
     Ok(node)
 }
 
@@ -560,11 +560,16 @@ fn check_early_start(
     Ok(())
 }
 
-fn check_sasl(node: &NodeConfig, settings: &Settings) -> Result<(), ConfigError> {
+fn check_sasl(node: &NodeConfig, originals: &Props, settings: &Settings) -> Result<(), ConfigError> {
     let uses_sasl =
         matches!(node.inter_broker_protocol, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl);
     let mechanism: String = settings.read("sasl.mechanism.inter.broker.protocol");
-    let enabled: Vec<String> = settings.read("sasl.enabled.mechanisms");
+    let own_key =
+        format!("listener.name.{}.sasl.enabled.mechanisms", node.inter_broker_listener.to_lowercase());
+    let enabled: Vec<String> = match originals.get(&own_key) {
+        Some(names) => names.split(',').map(|name| name.trim().to_owned()).collect(),
+        None => settings.read("sasl.enabled.mechanisms"),
+    };
     require(!uses_sasl || enabled.contains(&mechanism), || {
         "sasl.mechanism.inter.broker.protocol must be included in sasl.enabled.mechanisms when SASL is used for \
          inter-broker communication"
