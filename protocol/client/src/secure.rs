@@ -74,8 +74,7 @@ impl Security {
 
 /// The file that `-Djava.security.auth.login.config=` names in `KAFKA_OPTS`, if it does.
 pub fn jaas_file() -> Result<Option<jaas::File>, String> {
-    let properties =
-        jaas::system_properties(&std::env::var_os("KAFKA_OPTS").unwrap_or_default().to_string_lossy());
+    let properties = system_properties();
     let Some(location) = properties.get("java.security.auth.login.config") else { return Ok(None) };
     // A second `=` makes it Java's only JAAS file.
     let location = location.trim_start_matches('=');
@@ -85,6 +84,26 @@ pub fn jaas_file() -> Result<Option<jaas::File>, String> {
     jaas::File::parse(path, &String::from_utf8_lossy(&bytes), &properties)
         .map(Some)
         .map_err(|error| failed(&error))
+}
+
+/// The `-D` options of `KAFKA_OPTS`, over the properties that every JVM has.
+fn system_properties() -> BTreeMap<String, String> {
+    let variable = std::env::var_os;
+    let mut properties =
+        jaas::system_properties(&variable("KAFKA_OPTS").unwrap_or_default().to_string_lossy());
+    let built_in = [
+        ("user.home", std::env::home_dir().map(Into::into)),
+        ("user.dir", std::env::current_dir().ok().map(Into::into)),
+        ("user.name", variable("USER").or_else(|| variable("LOGNAME"))),
+        ("java.home", variable("JAVA_HOME")),
+        ("java.io.tmpdir", Some("/tmp".into())),
+        ("file.separator", Some("/".into())),
+        ("path.separator", Some(":".into())),
+    ];
+    for (name, value) in built_in.into_iter().filter_map(|(name, value)| Some((name, value?))) {
+        properties.entry(name.to_owned()).or_insert_with(|| value.to_string_lossy().into_owned());
+    }
+    properties
 }
 
 /// 32 bytes from the kernel.

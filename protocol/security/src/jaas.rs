@@ -24,6 +24,8 @@ pub struct Entry {
 pub struct File {
     pub path: String,
     pub sections: BTreeMap<String, Vec<Entry>>,
+    /// The sections with a `${name}` that is not known here. A JVM may know it, so it is an error only on use.
+    pub unexpanded: BTreeMap<String, Error>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -56,10 +58,10 @@ impl File {
     pub fn parse(path: &str, text: &str, properties: &BTreeMap<String, String>) -> Result<Self, Error> {
         let mut parser = Parser::new(text.trim_start_matches('\u{feff}'));
         parser.properties = Some(properties);
-        let mut sections = BTreeMap::new();
+        let (mut sections, mut unexpanded) = (BTreeMap::new(), BTreeMap::new());
         loop {
             let name = match parser.next()? {
-                Token::End => return Ok(Self { path: path.to_owned(), sections }),
+                Token::End => return Ok(Self { path: path.to_owned(), sections, unexpanded }),
                 Token::Text(name) => name,
                 Token::Mark(_) => return Err(parser.error("expected the name of a section")),
             };
@@ -73,6 +75,7 @@ impl File {
                 }
             }
             parser.expect(';', "expected ; after the } of a section")?;
+            unexpanded.extend(parser.unexpanded.take().map(|error| (name.clone(), error)));
             if sections.insert(name, entries).is_some() {
                 return Err(parser.error("two sections have the same name"));
             }
@@ -100,11 +103,13 @@ struct Parser<'a> {
     line: usize,
     /// Only a file expands `${name}`.
     properties: Option<&'a BTreeMap<String, String>>,
+    /// The first unknown property of the current section.
+    unexpanded: Option<Error>,
 }
 
 impl<'a> Parser<'a> {
     fn new(text: &'a str) -> Self {
-        Self { chars: text.chars().peekable(), line: 1, properties: None }
+        Self { chars: text.chars().peekable(), line: 1, properties: None, unexpanded: None }
     }
 
     fn error(&self, cause: &'static str) -> Error {
@@ -134,7 +139,10 @@ impl<'a> Parser<'a> {
                 "expected = after the name of an option; put a name with special characters in quotes",
             )?;
             let Token::Text(value) = self.next()? else { return Err(self.error(NEEDS_QUOTES)) };
-            options.insert(key, Secret::new(self.expand(value)?));
+            match self.expand(value) {
+                Ok(value) => _ = options.insert(key, Secret::new(value)),
+                Err(error) => _ = self.unexpanded.get_or_insert(error),
+            }
         }
     }
 
@@ -269,7 +277,8 @@ mod tests {
         );
 
         let line = |text| File::parse("f", text, &properties).unwrap_err().line;
-        assert_eq!(line("A {\n M required\n p=\"${unset}\"; };"), 3);
+        let file = File::parse("f", "A {\n M required\n p=\"${unset}\"; }; B { };", &properties).unwrap();
+        assert_eq!((file.unexpanded.len(), file.unexpanded["A"].line), (1, 3));
         assert_eq!(line("A {\n M required\n};"), 3);
         assert_eq!(line("A { };\nA { };"), 2);
     }

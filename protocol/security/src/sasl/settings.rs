@@ -221,9 +221,13 @@ impl<'a> Source<'a> {
                 (key, vec![Entry::parse(text).map_err(|error| format!("{key}: {}", error.cause))?])
             }
             (None, Some(file)) => {
-                let entries = sections.iter().find_map(|name| file.sections.get(*name));
+                let section = sections.iter().find_map(|name| file.sections.get_key_value(*name));
                 let missing = || format!("{key} is not set, and {} has no section {names}", file.path);
-                (file.path.as_str(), entries.ok_or_else(missing)?.clone())
+                let (name, entries) = section.ok_or_else(missing)?;
+                if let Some(error) = file.unexpanded.get(name) {
+                    return Err(format!("JAAS file {}: {error}", file.path));
+                }
+                (file.path.as_str(), entries.clone())
             }
             (None, None) => {
                 return Err(format!(
