@@ -2,6 +2,7 @@
 
 use crate::failure::Exception;
 use fancy_regex::Regex;
+use security::pattern::from_java;
 
 /// What `--topic` of several scripts takes: expressions with commas between them, quotes around it.
 #[derive(Debug)]
@@ -29,8 +30,9 @@ pub struct Whole(Regex);
 
 impl Whole {
     pub fn new(text: &str) -> Result<Self, Exception> {
+        // The library says what is wrong with a pattern that has no translation.
+        let text = &from_java(text).unwrap_or_else(|| text.to_owned());
         // By itself first: its parentheses are not to close those that are put around it.
-        let text = &translate(text);
         let regex = Regex::new(text).and_then(|_| Regex::new(&format!("^(?:{text})$")));
         let wrong = |why: fancy_regex::Error| {
             Exception::new("java.util.regex.PatternSyntaxException", why.to_string())
@@ -43,47 +45,6 @@ impl Whole {
     pub fn matches(&self, text: &str) -> bool {
         self.0.is_match(text).unwrap_or(false)
     }
-}
-
-/// Rewrites the parts of Java's syntax that our library reads differently:
-/// - between `\Q` and `\E` everything is literal;
-/// - in a character class, `-` after a predefined class such as `\w` is literal, and so are `--` and `~~`;
-/// - POSIX classes are written `\p{Alnum}`.
-fn translate(text: &str) -> String {
-    const POSIX: [&str; 13] = [
-        "Lower", "Upper", "ASCII", "Alpha", "Digit", "Alnum", "Punct", "Graph", "Print", "Blank", "Cntrl",
-        "XDigit", "Space",
-    ];
-    let (mut out, mut rest) = (String::new(), text);
-    let (mut depth, mut is_dash_literal) = (0usize, false);
-    while let Some(first) = rest.chars().next() {
-        if let Some(quoted) = rest.strip_prefix("\\Q") {
-            let (quoted, after) = quoted.split_once("\\E").unwrap_or((quoted, ""));
-            (rest, is_dash_literal) = (after, false);
-            out += &regex::escape(quoted);
-            continue;
-        }
-        let is_property = rest.starts_with("\\p{") || rest.starts_with("\\P{");
-        let length = match rest.find('}').filter(|_| is_property) {
-            Some(end) => end + 1,
-            None => rest.chars().take(if first == '\\' { 2 } else { 1 }).map(char::len_utf8).sum(),
-        };
-        let (token, after) = rest.split_at(length);
-        let posix = POSIX.iter().find(|name| is_property && token.get(3..length - 1) == Some(name));
-        match (token, posix) {
-            (_, Some(name)) => {
-                let negation = if token.starts_with("\\P") { "^" } else { "" };
-                out += &format!("[[:{negation}{}:]]", name.to_lowercase());
-            }
-            ("-", _) if depth > 0 && is_dash_literal => out += "\\-",
-            ("~", _) => out += "\\x7E",
-            _ => out += token,
-        }
-        depth = (depth + usize::from(token == "[")).saturating_sub(usize::from(token == "]"));
-        is_dash_literal = is_property || matches!(token, "\\w" | "\\W" | "\\d" | "\\D" | "\\s" | "\\S" | "-");
-        rest = after;
-    }
-    out
 }
 
 /// Whether Kafka keeps this topic for itself.

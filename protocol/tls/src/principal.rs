@@ -5,7 +5,7 @@
 use std::fmt::Write;
 
 use fancy_regex::{Captures, Regex};
-use security::pattern::with_ascii_classes;
+use security::pattern::from_java;
 use x509_parser::asn1_rs::{Tag, ToDer};
 use x509_parser::x509::{AttributeTypeAndValue, X509Name};
 
@@ -48,10 +48,11 @@ impl MappingRules {
                     rest.strip_prefix("RULE:").and_then(until_slash).ok_or_else(malformed)?;
                 let (replacement, after) = until_slash(after).ok_or_else(malformed)?;
                 let case = after.chars().next().filter(|flag| matches!(flag, 'L' | 'U'));
-                let compile = |text: &str| {
-                    Regex::new(&with_ascii_classes(text)).map_err(|error| format!("rule {number}: {error}"))
-                };
-                let (pattern, whole) = (compile(pattern)?, compile(&format!("\\A(?:{pattern})\\z"))?);
+                let compile =
+                    |text: &str| Regex::new(text).map_err(|error| format!("rule {number}: {error}"));
+                let pattern = from_java(pattern)
+                    .ok_or_else(|| format!("rule {number}: the pattern is malformed or not supported"))?;
+                let (pattern, whole) = (compile(&pattern)?, compile(&format!("\\A(?:{pattern})\\z"))?);
                 rules.push(Some(Rule { whole, pattern, replacement: replacement.to_owned(), case }));
                 rest = &after[usize::from(case.is_some())..];
             }
@@ -147,6 +148,11 @@ pub(crate) fn rfc2253(name: &X509Name<'_>) -> String {
     parts.join(",")
 }
 
+/// The name of an attribute type in RFC 2253.
+pub(crate) fn keyword(oid: &str) -> Option<&'static str> {
+    KEYWORDS.iter().find(|(known, _)| *known == oid).map(|(_, keyword)| *keyword)
+}
+
 fn attribute(attribute: &AttributeTypeAndValue<'_>) -> String {
     const STRINGS: [Tag; 6] = [
         Tag::PrintableString,
@@ -157,7 +163,7 @@ fn attribute(attribute: &AttributeTypeAndValue<'_>) -> String {
         Tag::BmpString,
     ];
     let (oid, value) = (attribute.attr_type().to_id_string(), attribute.attr_value());
-    let keyword = KEYWORDS.iter().find(|(known, _)| *known == oid).map(|(_, keyword)| *keyword);
+    let keyword = keyword(&oid);
     let mut out = format!("{}=", keyword.unwrap_or(&oid));
     if keyword.is_none() || !STRINGS.contains(&value.tag()) {
         out.push('#');
@@ -202,6 +208,29 @@ mod tests {
             ("", "CN=a", None),
         ] {
             assert_eq!(MappingRules::parse(rules).unwrap().apply(subject).as_deref(), name, "{rules}");
+        }
+    }
+
+    #[test]
+    fn a_pattern_matches_what_it_matches_in_java() {
+        for (pattern, matching, other) in [
+            (r"a\Q.b(\E+\Q)", "a.b(()", "axb()"),
+            (r"[\Qa-c\E]", "-", "b"),
+            (r"\p{Alpha}\p{Punct}\P{Digit}", "a$٣", "ä$x"),
+            (r"\p{IsLatin}\p{javaLowerCase}\pL\p{IsAlphabetic}", "Ääää", "ÄÄää"),
+            (r"(?U)\w\p{Alnum}", "ää", "ä-"),
+            (r"(?i)k[a-c][^x]ä", "KByä", "KByÄ"),
+            (r"(?iu)ä(?-i:b)", "Äb", "ÄB"),
+            (r"((?i)a)b\1", "AbA", "ABA"),
+            (r"\h\H\0101\u0042\x43\cI?\R?\Z", " aABC", "aaABC"),
+            (r"\<a\>\=", "<a>=", "a="),
+            (r"[\w-.]+[+--][]~~]", "a-.,~", "a-.,a"),
+            (r"[[:alpha:]][a-z&&[^b]]", ":a", "xa"),
+            (r"(?x) a [b c] \ d # e", "ab d", "a  d"),
+            (r"a++b{1,2}?.", "aabx", "aab\r"),
+        ] {
+            let rules = MappingRules::parse(&format!("RULE:{pattern}/x/")).expect(pattern);
+            assert!(rules.apply(matching).is_some() && rules.apply(other).is_none(), "{pattern}");
         }
     }
 

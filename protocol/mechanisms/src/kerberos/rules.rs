@@ -3,7 +3,7 @@
 //! A rule is `DEFAULT` or `RULE:[n:format](match)s/from/to/g/L`, where all behind the brackets is optional. The first that fits counts.
 
 use fancy_regex::Regex;
-use security::pattern::with_ascii_classes;
+use security::pattern::from_java;
 
 pub struct Rules {
     /// `None` is `DEFAULT`.
@@ -67,12 +67,12 @@ impl Rule {
         let (mut filter, mut substitution) = (None, None);
         if let Some(tail) = rest.strip_prefix('(') {
             let (pattern, tail) = tail.split_once(')')?;
-            (filter, rest) = (Some(Regex::new(&with_ascii_classes(&format!("^(?:{pattern})$"))).ok()?), tail);
+            (filter, rest) = (Some(Regex::new(&format!("^(?:{})$", from_java(pattern)?)).ok()?), tail);
         }
         if let Some(tail) = rest.strip_prefix("s/") {
             let (from, tail) = tail.split_once('/')?;
             let (to, tail) = tail.split_once('/')?;
-            let from = Regex::new(&with_ascii_classes(from)).ok()?;
+            let from = Regex::new(&from_java(from)?).ok()?;
             let to = replacement(to, from.captures_len())?;
             rest = tail.strip_prefix('g').unwrap_or(tail);
             substitution = Some((from, to, usize::from(!tail.starts_with('g'))));
