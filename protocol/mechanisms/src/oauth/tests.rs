@@ -142,6 +142,12 @@ fn verdict(acceptor: &Acceptor, token: &str) -> String {
     acceptor.validate(token, NOW_MS).map_or_else(|cause| cause, |(user, _)| user)
 }
 
+#[track_caller]
+fn eventually(mut holds: impl FnMut() -> bool) {
+    let mut polls = (0..6_000).inspect(|_| std::thread::sleep(Duration::from_millis(10)));
+    assert!(polls.any(|_| holds()));
+}
+
 #[test]
 fn kafkas_validator_rejects_a_token_that_breaks_any_rule() {
     let rsa = acceptor(&kafka(&format!("file://{DATA}/rsa.json"))).unwrap();
@@ -241,7 +247,7 @@ fn an_unknown_kid_fetches_the_keys_again_but_not_within_the_pause() {
     assert_eq!([verdict(&eager, RSA_TOKEN), verdict(&patient, RSA_TOKEN)], ["alice"; 2]);
     assert_eq!(verdict(&patient, EC_TOKEN), "the JWKS has no key with the token's kid");
     assert_eq!(provider.requests().len(), 2);
-    assert_eq!(verdict(&eager, EC_TOKEN), "alice");
+    eventually(|| verdict(&eager, EC_TOKEN) == "alice");
     assert_eq!(verdict(&eager, RSA_TOKEN), "the JWKS has no key with the token's kid");
 }
 
@@ -249,11 +255,30 @@ fn an_unknown_kid_fetches_the_keys_again_but_not_within_the_pause() {
 fn a_refresh_drops_a_revoked_key_and_a_failed_one_keeps_the_old_keys() {
     let provider = Provider::start(EC_KEYS);
     let settings = kafka(&provider.url) + "sasl.oauthbearer.jwks.endpoint.refresh.ms=0";
-    let (one, other) = (acceptor(&settings).unwrap(), acceptor(&settings).unwrap());
-    provider.respond(200, r#"{"keys":[]}"#);
-    assert_eq!(verdict(&one, EC_TOKEN), "the JWKS has no key with the token's kid");
+    let acceptor = acceptor(&settings).unwrap();
     provider.respond(500, "");
-    assert_eq!(verdict(&other, EC_TOKEN), "alice");
+    provider.requests();
+    // No login causes these fetches. The second shows that the first has ended.
+    (0..2).for_each(|_| eventually(|| !provider.requests().is_empty()));
+    assert_eq!(verdict(&acceptor, EC_TOKEN), "alice");
+    provider.respond(200, r#"{"keys":[]}"#);
+    eventually(|| verdict(&acceptor, EC_TOKEN) == "the JWKS has no key with the token's kid");
+}
+
+#[test]
+fn logins_end_while_a_fetch_of_the_keys_is_in_flight() {
+    let provider = Provider::start(EC_KEYS);
+    let settings = format!("oauth.jwks.endpoint.uri={} oauth.jwks.refresh.min.pause.seconds=0", provider.url);
+    let acceptor = acceptor(&strimzi(&settings)).unwrap();
+    // The provider cannot respond while its state is locked.
+    let mut stalled = provider.state.lock().unwrap();
+    assert_eq!(verdict(&acceptor, RSA_TOKEN), "the JWKS has no key with the token's kid");
+    assert_eq!(verdict(&acceptor, EC_TOKEN), "alice");
+    stalled.1 = RSA_KEYS.to_owned();
+    drop(stalled);
+    // This token requests no fetch, so the one in flight has brought the new keys.
+    eventually(|| verdict(&acceptor, EC_TOKEN) != "alice");
+    assert_eq!(verdict(&acceptor, RSA_TOKEN), "alice");
 }
 
 #[test]
