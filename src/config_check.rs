@@ -57,7 +57,8 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
             let _ = writeln!(report, "{title}:");
         }
         for (line, key, remark) in rows {
-            let place = line.map_or("--override".to_owned(), |line| format!("line {line}:"));
+            let origin = if key.starts_with("-D") { "environment:" } else { "--override" };
+            let place = line.map_or(origin.to_owned(), |line| format!("line {line}:"));
             let remark = remark.map(|remark| format!(" ({remark})")).unwrap_or_default();
             let _ = writeln!(report, "  {place} {}{remark}", console::visible(&key));
         }

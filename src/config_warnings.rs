@@ -40,6 +40,8 @@ pub fn find(settings: &Settings) -> Vec<Warning> {
         ];
         warnings.extend(reasons.into_iter().flatten().map(|reason| Warning { key: key.clone(), reason }));
     }
+    let of_jvm = tls::jvm::Options::of_process().warnings();
+    warnings.extend(of_jvm.into_iter().map(|(key, reason)| Warning { key, reason }));
     warnings
 }
 

@@ -41,7 +41,7 @@ pub fn report(settings: &Settings) {
             Purpose::Jmx => "there is no JMX port; metrics are served over HTTP on corelog.admin.listener",
             Purpose::Logging => "use --log-level and --log-format",
             Purpose::JavaOptions => {
-                "there is no JVM; only the options for JAAS, Kerberos and OAuth in KAFKA_OPTS are read"
+                "there is no JVM; only javax.net.ssl.trustStore* and the SASL options in KAFKA_OPTS are read"
             }
             Purpose::JvmTuning => "there is no JVM",
         };
@@ -87,6 +87,7 @@ fn is_read(option: &str) -> bool {
     let prefixes = [
         "-Djava.security.auth.login.config=",
         "-Djava.security.krb5.conf=",
+        "-Djavax.net.ssl.trustStore",
         "-Dorg.apache.kafka.sasl.oauthbearer.allowed.",
         "-Doauth.",
     ];

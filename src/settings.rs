@@ -77,7 +77,7 @@ pub struct OwnKey {
     pub doc: [&'static str; 2],
 }
 
-pub const OWN_KEYS: [OwnKey; 17] = [
+pub const OWN_KEYS: [OwnKey; 18] = [
     OwnKey {
         name: RUNTIME,
         doc: ["`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"],
@@ -152,6 +152,13 @@ pub const OWN_KEYS: [OwnKey; 17] = [
         doc: ["`false`", "Whether clients may push their metrics (KIP-714), shown at `/metrics`"],
     },
     OwnKey { name: PRODUCERS, doc: ["`1048576`", "How many producers a partition remembers"] },
+    OwnKey {
+        name: tls::CRL_LOCATION,
+        doc: [
+            "Revocation is not checked",
+            "Files with certificate revocation lists; can be set for one listener",
+        ],
+    },
 ];
 
 impl Settings {
@@ -168,6 +175,9 @@ impl Settings {
     /// The keys that neither Kafka nor Corelog has, in the order of the notices.
     pub fn unknown_keys(&self) -> impl Iterator<Item = UnknownKey<'_>> {
         let unknown = self.notices.unknown.iter().filter(|key| !OWN_KEYS.iter().any(|own| own.name == *key));
+        let unknown = unknown.filter(|key| {
+            !(key.starts_with("listener.name.") && key.splitn(4, '.').nth(3) == Some(tls::CRL_LOCATION))
+        });
         unknown.map(|key| {
             let hint = config_check::hint(key);
             // Text that resembles a real key is no part of a secret.

@@ -30,7 +30,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("protocol-codegen", &[]),
     ("bodies", &["protocol", "protocol-codegen"]),
     ("storage", &["protocol"]),
-    ("objects", &["it", "protocol", "storage", "metadata"]),
+    ("objects", &["tls", "it", "protocol", "storage", "metadata"]),
     ("raft", &["protocol"]),
     ("metadata", &["protocol", "security", "raft"]),
     ("coordinator", &["protocol"]),

@@ -112,7 +112,7 @@ fn replacement(name: &str, value: &str) -> Option<(Level, &'static str)> {
         ),
         "KAFKA_OPTS" | "EXTRA_ARGS" | "JAVA_TOOL_OPTIONS" => (
             Level::Warn,
-            "there is no JVM; only the options for JAAS, Kerberos and OAuth in KAFKA_OPTS are read",
+            "there is no JVM; only javax.net.ssl.trustStore* and the SASL options in KAFKA_OPTS are read",
         ),
         "KAFKA_HEAP_OPTS" => {
             (Level::Info, "there is no heap; KAFKA_QUEUED_MAX_REQUEST_BYTES bounds the buffers")

@@ -5,6 +5,8 @@
 pub mod checks;
 #[path = "../../tls/src/stores/jks.rs"]
 mod jks;
+#[path = "../../tls/src/path/mod.rs"]
+mod path;
 #[path = "../../tls/src/principal.rs"]
 mod principal;
 

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use rustls::SupportedProtocolVersion;
 use rustls::client::{ResolvesClientCert, Resumption};
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::ServerName;
@@ -14,13 +13,18 @@ use rustls::version::{TLS12, TLS13};
 use rustls::{
     ClientConfig, ClientConnection, ServerConfig, ServerConnection, SignatureAlgorithm, SignatureScheme,
 };
+use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
+use x509_parser::prelude::{FromDer, X509Name};
 
+use crate::jvm;
+use crate::path::name::Name;
+use crate::path::{self, Usage};
 use crate::principal::{self, MappingRules};
 use crate::replacement::Identity;
 use crate::session::Session;
 use crate::settings::{ClientAuth, Settings};
 use crate::stores::{self, Certificate, KeyEntry};
-use crate::verifier::{Verifier, parse};
+use crate::verifier::{Trust, Verifier, parse};
 
 #[derive(Debug)]
 pub struct Context {
@@ -46,8 +50,7 @@ struct Keys(Vec<Arc<CertifiedKey>>);
 impl Context {
     /// Reads files, so it must not run on a shard.
     pub fn load(settings: &Settings) -> Result<Self, String> {
-        let mut ignored = Vec::new();
-        let (provider, versions) = provider(settings, &mut ignored)?;
+        let provider = aws_lc_rs::default_provider();
         let mut keys = Vec::new();
         if let Some(store) = &settings.key_store {
             for entry in stores::keys(store, settings.key_password.as_ref())? {
@@ -58,13 +61,32 @@ impl Context {
             }
         }
         keys.sort_by_key(|certified| certified.key.algorithm() == SignatureAlgorithm::RSA);
+        Self::with_keys(settings, keys)
+    }
+
+    /// For settings that do not load: all of them but the key store, or else all but the stores. So a broken key
+    /// store does not keep a CA or a revoked certificate trusted. `None` if that changes nothing or fails too.
+    #[must_use]
+    pub fn load_partly(&self, settings: &Settings) -> Option<Self> {
+        let Settings { key_store, key_password, .. } = self.settings.clone();
+        let choices = [
+            Settings { key_store, key_password, ..settings.clone() },
+            settings.with_stores_of(self.settings.clone()),
+        ];
+        let new = choices.iter().find_map(|settings| Self::with_keys(settings, self.keys.0.clone()).ok())?;
+        (new.settings != self.settings || new.verifier.trust() != self.verifier.trust()).then_some(new)
+    }
+
+    fn with_keys(settings: &Settings, keys: Vec<Arc<CertifiedKey>>) -> Result<Self, String> {
+        let mut ignored = Vec::new();
+        let (provider, versions) = provider(settings, &mut ignored)?;
         let expiries =
             keys.iter().filter_map(|it| Some(parse(it.cert.first()?).ok()?.validity().not_after.timestamp()));
         let expires_at_s = expiries.min();
         let identities = keys.iter().filter_map(|it| Identity::of(it.cert.first()?)).collect();
         let keys = Arc::new(Keys(keys));
         let verifier =
-            Arc::new(Verifier::new(trusted(settings)?, settings, provider.signature_verification_algorithms));
+            Arc::new(Verifier::new(trust(settings)?, settings, provider.signature_verification_algorithms));
 
         let no_suite =
             |_| "ssl.cipher.suites has no suite for the versions in ssl.enabled.protocols".to_owned();
@@ -97,6 +119,33 @@ impl Context {
             expires_at_s,
             ignored,
         })
+    }
+
+    /// Fails if, as a listener, it would admit clients that a JVM option makes Kafka reject.
+    pub fn check_jvm_options(&self) -> Result<(), String> {
+        let (provider, versions) = provider(&self.settings, &mut Vec::new())?;
+        let suites = provider.cipher_suites.iter().filter(|suite| versions.contains(&suite.version()));
+        jvm::Options::of_process().check(&jvm::Listener {
+            client_auth: self.settings.client_auth,
+            has_crls: !self.settings.crl_files.is_empty(),
+            enabled: suites.flat_map(|suite| [suite_name(suite), version_name(suite.version())]).collect(),
+        })
+    }
+
+    /// Why nodes with these same settings would reject this node's certificate for its usage, if they would.
+    #[must_use]
+    pub fn missing_usage(&self) -> Option<&'static str> {
+        let lacks = |usage| {
+            self.keys.0.iter().filter_map(|it| it.cert.first()).any(|der| {
+                !self.verifier.trust().certificates.contains(der)
+                    && parse(der).is_ok_and(|own| path::check_usage(&own, usage).is_err())
+            })
+        };
+        if lacks(Usage::Server) {
+            return Some("its key usage must allow digitalSignature and serverAuth");
+        }
+        (self.settings.client_auth != ClientAuth::None && lacks(Usage::Client))
+            .then_some("its extended key usage must allow clientAuth, since nodes are clients of each other")
     }
 
     /// The server's side of a new connection.
@@ -137,7 +186,7 @@ impl Context {
         let block = |der| {
             format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", STANDARD.encode(der))
         };
-        own.chain(self.verifier.trusted()).map(block).collect()
+        own.chain(&self.verifier.trust().certificates).map(block).collect()
     }
 
     /// The user name of an accepted session's client; `None` if it has sent no certificate.
@@ -167,9 +216,11 @@ impl ResolvesServerCert for Keys {
 impl ResolvesClientCert for Keys {
     /// As in Java, a certificate is sent only if the server names one of its issuers, or names none.
     fn resolve(&self, issuers: &[&[u8]], schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        let names: Vec<Name> =
+            issuers.iter().filter_map(|der| Some(Name::of(&X509Name::from_der(der).ok()?.1))).collect();
         let is_named = |der: &Certificate| {
             parse(der).is_ok_and(|it| {
-                issuers.contains(&it.issuer().as_raw()) || issuers.contains(&it.subject().as_raw())
+                names.contains(&Name::of(it.issuer())) || names.contains(&Name::of(it.subject()))
             })
         };
         self.fitting(schemes)
@@ -187,14 +238,21 @@ fn provider(
     ignored: &mut Vec<String>,
 ) -> Result<(Arc<CryptoProvider>, Vec<&'static SupportedProtocolVersion>), String> {
     let mut provider = aws_lc_rs::default_provider();
-    // Java names TLS 1.3's suites without the version.
-    let suites =
-        provider.cipher_suites.iter().map(|it| (format!("{:?}", it.suite()).replace("TLS13_", "TLS_"), *it));
+    let suites = provider.cipher_suites.iter().map(|it| (suite_name(it), *it));
     provider.cipher_suites = choose("ssl.cipher.suites", &settings.cipher_suites, suites.collect(), ignored)?;
-    let versions = vec![("TLSv1.3".to_owned(), &TLS13), ("TLSv1.2".to_owned(), &TLS12)];
+    let versions = [&TLS13, &TLS12].map(|it| (version_name(it), it)).to_vec();
     let mut versions = choose("ssl.enabled.protocols", &settings.protocols, versions, ignored)?;
     versions.retain(|version| provider.cipher_suites.iter().any(|suite| suite.version() == *version));
     Ok((Arc::new(provider), versions))
+}
+
+/// Java names TLS 1.3's suites without the version.
+fn suite_name(suite: &SupportedCipherSuite) -> String {
+    format!("{:?}", suite.suite()).replace("TLS13_", "TLS_")
+}
+
+fn version_name(version: &SupportedProtocolVersion) -> String {
+    if *version == TLS13 { "TLSv1.3" } else { "TLSv1.2" }.to_owned()
 }
 
 /// The supported ones among `wanted`, in that order; all supported ones if it is empty.
@@ -231,13 +289,22 @@ fn certified(
     Ok(Arc::new(CertifiedKey::new(chain.clone(), key)))
 }
 
-fn trusted(settings: &Settings) -> Result<Vec<Certificate>, String> {
-    let Some(store) = &settings.trust_store else {
-        return Ok(rustls_native_certs::load_native_certs().certs);
+fn trust(settings: &Settings) -> Result<Trust, String> {
+    let mut trust = Trust::default();
+    for file in &settings.crl_files {
+        trust.crls.extend(stores::crls(file)?);
+    }
+    // The JVM's store has to load only where it authenticates clients. Elsewhere it may never be needed.
+    let jvm_store = settings.jvm_trust_store.as_ref().filter(|_| settings.client_auth != ClientAuth::None);
+    let Some(store) = settings.trust_store.as_ref().or(jvm_store) else {
+        return Ok(match jvm::Options::of_process().default_trusted() {
+            Ok(certificates) => Trust { certificates, ..trust },
+            Err(cause) => Trust { load_error: Some(cause), ..trust },
+        });
     };
-    let trusted = stores::trusted(store)?;
-    match trusted.iter().position(|der| parse(der).is_err()) {
+    let certificates = stores::trusted(store)?;
+    match certificates.iter().position(|der| parse(der).is_err()) {
         Some(at) => Err(format!("{}: certificate {} is malformed", stores::origin(store), at + 1)),
-        None => Ok(trusted),
+        None => Ok(Trust { certificates, ..trust }),
     }
 }

@@ -9,6 +9,7 @@ mod context;
 mod hostname;
 pub mod http;
 pub mod issue;
+pub mod jvm;
 mod path;
 pub mod principal;
 #[cfg(test)]
@@ -16,10 +17,13 @@ mod properties;
 mod replacement;
 mod session;
 mod settings;
+mod signature;
 mod stores;
+#[cfg(test)]
+mod verdicts;
 mod verifier;
 
 pub use context::Context;
 pub use session::Session;
-pub use settings::{ClientAuth, Settings};
+pub use settings::{CRL_LOCATION, ClientAuth, Settings};
 pub use stores::private_key;

@@ -182,6 +182,9 @@ fn describe(error: &Error) -> String {
             "the peer's certificate is not issued by a CA in the trust store"
         }
         Error::InvalidCertificate(CertificateError::Expired) => "the peer's certificate has expired",
+        Error::InvalidCertificate(CertificateError::Revoked) => {
+            "a certificate in the peer's chain is revoked"
+        }
         Error::InvalidCertificate(CertificateError::NotValidYet) => "the peer's certificate is not valid yet",
         Error::InvalidCertificate(CertificateError::InvalidPurpose) => {
             "the extended key usage of the peer's certificate does not allow this use"
@@ -197,6 +200,7 @@ fn describe(error: &Error) -> String {
             alert @ (Alert::UnknownCA
             | Alert::CertificateUnknown
             | Alert::BadCertificate
+            | Alert::CertificateRevoked
             | Alert::CertificateExpired),
         ) => {
             return format!("the peer rejected our certificate ({alert:?})");

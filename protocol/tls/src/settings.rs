@@ -4,6 +4,11 @@ use std::path::Path;
 
 use security::secret::Secret;
 
+use crate::jvm;
+
+/// The files with certificate revocation lists, separated by commas.
+pub const CRL_LOCATION: &str = "corelog.ssl.crl.location";
+
 /// `ssl.client.auth`, from the weakest to the strictest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum ClientAuth {
@@ -17,13 +22,16 @@ pub enum ClientAuth {
 pub struct Settings {
     pub(crate) key_store: Option<Store>,
     pub(crate) key_password: Option<Secret>,
-    /// `None` for the system's public roots.
     pub(crate) trust_store: Option<Store>,
+    /// `javax.net.ssl.trustStore`, which counts without `trust_store`. Without both, the public roots are trusted.
+    pub(crate) jvm_trust_store: Option<Store>,
+    pub(crate) crl_files: Vec<Store>,
     pub(crate) client_auth: ClientAuth,
     pub(crate) checks_host_name: bool,
     pub(crate) protocols: Vec<String>,
     /// Empty for all.
     pub(crate) cipher_suites: Vec<String>,
+    /// `DEFAULT` with SASL, which names the user itself.
     pub(crate) mapping_rules: String,
     pub(crate) allows_dn_changes: bool,
     pub(crate) allows_san_changes: bool,
@@ -66,22 +74,28 @@ impl Settings {
                 _ => return Err(format!("{key} must be required, requested or none")),
             },
         };
-        keys.read(client_auth)
+        let settings = keys.read(client_auth)?;
+        Ok(if has_sasl { Self { mapping_rules: "DEFAULT".into(), ..settings } } else { settings })
     }
 
     /// These settings with other stores, which are all that an open listener can change.
     #[must_use]
     pub fn with_stores_of(&self, new: Self) -> Self {
-        let Self { key_store, key_password, trust_store, .. } = new;
-        Self { key_store, key_password, trust_store, ..self.clone() }
+        let Self { key_store, key_password, trust_store, crl_files, .. } = new;
+        Self { key_store, key_password, trust_store, crl_files, ..self.clone() }
     }
 
+    /// Whether these settings may reject a client, or name it differently, that `other` admits.
     #[must_use]
-    pub fn has_stricter_client_auth(&self, other: &Self) -> bool {
-        self.client_auth > other.client_auth
+    pub fn may_be_stricter_than(&self, other: &Self) -> bool {
+        let sources = |it: &Self| {
+            Vec::from_iter(it.trust_store.iter().chain(&it.crl_files).map(|it| it.source.clone()))
+        };
+        let differs = sources(self) != sources(other) || self.mapping_rules != other.mapping_rules;
+        self.client_auth > other.client_auth || (other.client_auth != ClientAuth::None && differs)
     }
 
-    /// Whether a client certificate of any public CA authenticates a user.
+    /// Whether a client certificate of any public CA, or of the JVM's trust store, authenticates a user.
     #[must_use]
     pub fn trusts_public_clients(&self) -> bool {
         self.client_auth != ClientAuth::None && self.trust_store.is_none()
@@ -94,10 +108,17 @@ impl Settings {
 
     /// The files that the stores are read from.
     pub fn files(&self) -> impl Iterator<Item = &Path> {
-        self.key_store.iter().chain(&self.trust_store).filter_map(|store| match &store.source {
+        let trust_store = self.trust_store.as_ref().or(self.jvm_trust_store.as_ref());
+        self.key_store.iter().chain(trust_store).chain(&self.crl_files).filter_map(Store::path)
+    }
+}
+
+impl Store {
+    pub fn path(&self) -> Option<&Path> {
+        match &self.source {
             Source::File(path) => Some(Path::new(path)),
             Source::Pem(_) => None,
-        })
+        }
     }
 }
 
@@ -159,10 +180,13 @@ impl<'a> Keys<'a> {
             };
         let inline_trust =
             self.find_set("ssl.truststore.certificates").map(|(key, text)| (key, text.to_owned()));
+        let crl_file = |path| Store { key: CRL_LOCATION.into(), source: Source::File(path), password: None };
         Ok(Settings {
             key_store: self.store("ssl.keystore.location", "ssl.keystore.password", inline_key)?,
             key_password: self.secret("ssl.key.password"),
             trust_store: self.store("ssl.truststore.location", "ssl.truststore.password", inline_trust)?,
+            jvm_trust_store: jvm::Options::of_process().trust_store(),
+            crl_files: self.list(CRL_LOCATION).into_iter().map(crl_file).collect(),
             client_auth,
             checks_host_name: self
                 .find("ssl.endpoint.identification.algorithm")

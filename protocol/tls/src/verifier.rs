@@ -1,12 +1,13 @@
 //! Decides whether a peer's certificate is trusted, by Java's rules where those differ from the web's.
 //!
 //! 1. A certificate that is itself in the trust store passes, as in Java also after it has expired.
-//! 2. Otherwise webpki decides.
-//! 3. Only where webpki objects to version 1, to a CA certificate as the peer's own, or to the extended key usage, [`crate::path`]
-//!    decides instead.
+//! 2. Otherwise webpki builds and verifies a path, and [`crate::path`] adds the rules that only Java has.
+//! 3. Where the web's profile allows no path, [`crate::path`] searches for one that Java accepts.
 //!
-//! Then come the key usage and, for a server, its host name. Chains signed with SHA-1 and RSA keys below 2048 bits are rejected.
+//! Then comes a server's host name. Chains signed with SHA-1 and RSA keys below 2048 bits are rejected.
 //! The handshake's signature is checked against the bare public key, since rustls would parse the certificate with webpki again.
+
+use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key};
@@ -16,23 +17,34 @@ use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, 
 use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer;
 
-use crate::hostname;
-use crate::path::{self, Usage};
+use crate::path::name::Name;
+use crate::path::revocation::Crl;
+use crate::path::{self, Rejection, Usage, Validator};
 use crate::settings::{ClientAuth, Settings};
 use crate::stores::Certificate;
+use crate::{hostname, signature};
 
 /// The list of CA names in a handshake has a 16-bit length, and Java accepts no handshake message above 32 KiB.
 const SUBJECTS_SIZE_MAX: usize = 24 << 10;
 /// A chain with more certificates is rejected, as in Java (`jdk.tls.maxCertificateChainLength`).
-const CHAIN_COUNT_MAX: usize = 10;
+pub const CHAIN_COUNT_MAX: usize = 10;
 /// Path building tries every order of the intermediates that share a subject. Two allow for a cross-signed or renewed CA.
 const SAME_SUBJECT_COUNT_MAX: usize = 2;
 
+/// The contents of the trust store and of the CRL files.
+#[derive(Default, PartialEq, Debug)]
+pub struct Trust {
+    pub certificates: Vec<Certificate>,
+    pub crls: Vec<Crl>,
+    /// Why the JVM's trust store has not loaded. Every peer is rejected with it.
+    pub load_error: Option<String>,
+}
+
 #[derive(Clone, Debug)]
 pub struct Verifier {
-    trusted: Vec<Certificate>,
-    /// Those of `trusted` that may issue certificates.
-    issuers: Vec<Certificate>,
+    trust: Arc<Trust>,
+    /// The trusted certificates that may issue others, with their subjects.
+    issuers: Vec<(Name, Certificate)>,
     anchors: Vec<TrustAnchor<'static>>,
     /// A Java client sends its certificate only if its issuer is among these, or if there are none.
     subjects: Vec<DistinguishedName>,
@@ -43,16 +55,17 @@ pub struct Verifier {
 
 impl Verifier {
     /// Certificates that cannot be parsed trust nothing.
-    pub fn new(
-        trusted: Vec<Certificate>,
-        settings: &Settings,
-        algorithms: WebPkiSupportedAlgorithms,
-    ) -> Self {
+    pub fn new(trust: Trust, settings: &Settings, algorithms: WebPkiSupportedAlgorithms) -> Self {
         // As in Java, a trust anchor of version 1 may issue certificates: it has no extensions that could say so.
-        let may_issue = |der: &&Certificate| parse(der).is_ok_and(|it| it.version.0 == 0 || path::is_ca(&it));
-        let issuers: Vec<Certificate> = trusted.iter().filter(may_issue).cloned().collect();
-        let anchors =
-            issuers.iter().filter_map(|der| Some(webpki::anchor_from_trusted_cert(der).ok()?.to_owned()));
+        let as_issuer = |der: &Certificate| {
+            let certificate = parse(der).ok().filter(|it| it.version.0 < 2 || path::is_ca(it))?;
+            Some((Name::of(certificate.subject()), der.clone()))
+        };
+        let trusted = &trust.certificates;
+        let issuers: Vec<_> = trusted.iter().filter_map(as_issuer).collect();
+        let anchors = issuers
+            .iter()
+            .filter_map(|(_, der)| Some(webpki::anchor_from_trusted_cert(der).ok()?.to_owned()));
         let mut subjects: Vec<Vec<u8>> =
             trusted.iter().filter_map(|der| Some(parse(der).ok()?.subject().as_raw().to_vec())).collect();
         if subjects.iter().map(|name| name.len() + 2).sum::<usize>() > SUBJECTS_SIZE_MAX {
@@ -62,15 +75,15 @@ impl Verifier {
             anchors: anchors.collect(),
             subjects: subjects.into_iter().map(DistinguishedName::from).collect(),
             issuers,
-            trusted,
+            trust: Arc::new(trust),
             algorithms,
             client_auth: settings.client_auth,
             checks_host_name: settings.checks_host_name,
         }
     }
 
-    pub fn trusted(&self) -> &[Certificate] {
-        &self.trusted
+    pub fn trust(&self) -> &Trust {
+        &self.trust
     }
 
     pub fn without_host_name_check(&self) -> Self {
@@ -84,46 +97,51 @@ impl Verifier {
         usage: Usage,
         now: UnixTime,
     ) -> Result<(), Error> {
-        use webpki::Error as Webpki;
+        if let Some(cause) = &self.trust.load_error {
+            return Err(other(cause));
+        }
         if chain.len() >= CHAIN_COUNT_MAX {
             return Err(other(&format!("the peer's chain has more than {CHAIN_COUNT_MAX} certificates")));
         }
         let own = parse(der)?;
-        if self.trusted.contains(der) {
+        let crls = &self.trust.crls;
+        if self.trust.certificates.contains(der) {
+            let is_revoked = crls.iter().any(|crl| crl.lists(&own));
+            return if is_revoked { Err(CertificateError::Revoked.into()) } else { Ok(()) };
+        }
+        let now_s = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
+        let validator = Validator { usage, now_s, crls, is_signed: signature::is_signed };
+        let chain = intermediates(chain);
+        let parsed: Vec<_> = chain.iter().filter_map(|der| parse(der).ok()).collect();
+        let names: Vec<Name> = parsed.iter().chain([&own]).map(|it| Name::of(it.issuer())).collect();
+        let anchors = self.issuers.iter().filter(|(subject, _)| names.contains(subject));
+        let anchors: Vec<_> = anchors.filter_map(|(_, der)| parse(der).ok()).collect();
+
+        let by_webpki = || {
+            let wanted = match usage {
+                Usage::Server => webpki::KeyUsage::server_auth(),
+                Usage::Client => webpki::KeyUsage::client_auth(),
+            };
+            let peer = webpki::EndEntityCert::try_from(der).ok()?;
+            let found = peer
+                .verify_for_usage(self.algorithms.all, &self.anchors, &chain, now, wanted, None, None)
+                .ok()?;
+            let mut path = vec![&own];
+            for issuer in found.intermediate_certificates() {
+                path.push(parsed.iter().find(|it| *it.as_raw() == *issuer.der())?);
+            }
+            let anchor = anchors.iter().find(|it| {
+                webpki::anchor_from_trusted_cert(&it.as_raw().into()).is_ok_and(|it| it == *found.anchor())
+            });
+            validator.check(&path, anchor?).ok()
+        };
+        if by_webpki().is_some() {
             return Ok(());
         }
-        let chain = intermediates(chain);
-        let chain = &chain[..];
-        let wanted = match usage {
-            Usage::Server => webpki::KeyUsage::server_auth(),
-            Usage::Client => webpki::KeyUsage::client_auth(),
-        };
-        let verdict = webpki::EndEntityCert::try_from(der).and_then(|certificate| {
-            certificate
-                .verify_for_usage(self.algorithms.all, &self.anchors, chain, now, wanted, None, None)
-                .map(drop)
-        });
-        match verdict {
-            Ok(()) => {}
-            Err(
-                Webpki::UnsupportedCertVersion
-                | Webpki::CaUsedAsEndEntity
-                | Webpki::RequiredEkuNotFoundContext(_),
-            ) => {
-                path::verify(&own, chain, &self.issuers, usage, now, self.algorithms.all)?;
-            }
-            Err(Webpki::CertExpired { .. }) => return Err(CertificateError::Expired.into()),
-            Err(Webpki::CertNotValidYet { .. }) => return Err(CertificateError::NotValidYet.into()),
-            Err(Webpki::UnknownIssuer) => return Err(CertificateError::UnknownIssuer.into()),
-            Err(Webpki::UnsupportedSignatureAlgorithmContext(_)) => {
-                return Err(other("the certificate is signed with SHA-1 or another unsupported algorithm"));
-            }
-            Err(error) => return Err(other(&error.to_string())),
-        }
-        match own.key_usage() {
-            Ok(usage) if usage.as_ref().is_none_or(|usage| usage.value.digital_signature()) => Ok(()),
-            _ => Err(other("the certificate's key usage lacks digitalSignature")),
-        }
+        validator.search(&own, &parsed, &anchors).map_err(|rejection| match rejection {
+            Rejection::Standard(error) => error.into(),
+            Rejection::Rule(cause) => other(cause),
+        })
     }
 
     fn verify_signature(
@@ -134,19 +152,23 @@ impl Verifier {
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
         let own = parse(der)?;
-        let key = own.public_key().raw;
-        if is_tls13 {
-            return verify_tls13_signature_with_raw_key(
-                message,
-                &SubjectPublicKeyInfoDer::from(key),
-                signed,
-                &self.algorithms,
-            );
-        }
-        let of_scheme = self.algorithms.mapping.iter().find(|(scheme, _)| *scheme == signed.scheme);
-        match of_scheme
-            .is_some_and(|(_, algorithms)| path::is_signed(key, message, signed.signature(), algorithms))
-        {
+        let (key, bytes) = (SubjectPublicKeyInfoDer::from(own.public_key().raw), signed.signature());
+        let is_valid =
+            match signature::is_signed_with_pss_key(own.public_key(), signed.scheme, message, bytes) {
+                Some(is_valid) => is_valid,
+                None if is_tls13 => {
+                    return verify_tls13_signature_with_raw_key(message, &key, signed, &self.algorithms);
+                }
+                None => {
+                    let of_scheme =
+                        self.algorithms.mapping.iter().filter(|(scheme, _)| *scheme == signed.scheme);
+                    let mut algorithms = of_scheme.flat_map(|(_, algorithms)| *algorithms);
+                    webpki::RawPublicKeyEntity::try_from(&key).is_ok_and(|key| {
+                        algorithms.any(|it| key.verify_signature(*it, message, bytes).is_ok())
+                    })
+                }
+            };
+        match is_valid {
             true => Ok(HandshakeSignatureValid::assertion()),
             false => Err(CertificateError::BadSignature.into()),
         }
@@ -163,7 +185,7 @@ impl ServerCertVerifier for Verifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         self.verify(der, chain, Usage::Server, now)?;
-        // Name constraints are enforced on subject alternative names only, so under them the common name must not count.
+        // Name constraints do not cover every common name (not one with `*`), so under them it must not count.
         let is_constrained = || {
             self.anchors.iter().any(|anchor| anchor.name_constraints.is_some())
                 || chain.iter().any(|der| parse(der).map_or(true, |it| path::has_name_constraints(&it)))
@@ -238,7 +260,7 @@ impl ClientCertVerifier for Verifier {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
+        [&self.algorithms.supported_schemes()[..], &signature::PSS_KEY_SCHEMES].concat()
     }
 }
 
@@ -249,7 +271,7 @@ pub fn parse(der: &[u8]) -> Result<X509Certificate<'_>, Error> {
     }
 }
 
-pub fn other(cause: &str) -> Error {
+fn other(cause: &str) -> Error {
     let cause: Box<dyn std::error::Error + Send + Sync> = cause.into();
     CertificateError::Other(rustls::OtherError(cause.into())).into()
 }

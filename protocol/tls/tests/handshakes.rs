@@ -169,15 +169,13 @@ fn certificates_are_accepted_and_rejected_by_the_same_rules_on_both_paths() {
         ("KIND-below-lower.crt+lower.crt+middle.crt", "ca.crt", "ath", "ath"),
         ("KIND-weak.crt", "weak-ca.crt", "ignature", "ignature"),
         ("KIND-below-branch.crt+branch.crt", "root.crt", "", ""),
-        ("KIND-below-branch.crt+branch-mail.crt", "root.crt", "extended key usage", "extended key usage"),
+        ("KIND-below-branch.crt+branch-mail.crt", "root.crt", "", ""),
         ("KIND-below-branch.crt+branch-critical.crt", "root.crt", "Critical", "Critical"),
         ("KIND-below-branch.crt+branch-future.crt", "root.crt", "not valid yet", "not valid yet"),
-        ("ordinary-below-branch.crt+branch-constrained.crt", "root.crt", "not for this host name", ""),
-        ("odd-below-branch.crt+branch-constrained.crt", "root.crt", "name constraints", "name constraints"),
-        ("odd-malformed.crt", "root.crt", "BadEncoding", "BadEncoding"),
+        ("KIND-below-branch.crt+branch-constrained.crt", "root.crt", "name constraints", "name constraints"),
+        ("odd-malformed.crt", "root.crt", "", ""),
         ("bad-name.crt", "root.crt", "not for this host name", ""),
-        ("ordinary-constrained.crt", "constrained-ca.crt", "not for this host name", ""),
-        ("odd-constrained.crt", "constrained-ca.crt", "name constraints", "name constraints"),
+        ("KIND-constrained.crt", "constrained-ca.crt", "not for this host name", ""),
     ] {
         for (kind, version) in
             [("ordinary", "TLSv1.2"), ("ordinary", "TLSv1.3"), ("odd", "TLSv1.2"), ("odd", "TLSv1.3")]
@@ -260,6 +258,26 @@ fn client_auth_decides_whether_there_is_a_user() {
     let rules = "client.auth=required principal.mapping.rules=RULE:^.*,C=";
     assert_eq!(user(&format!("{rules}(..).*$/$1/L"), &with_certificate), Ok(Some("de".to_owned())));
     check(user(&format!("{rules}x/x/"), &with_certificate), "no rule of", "rules");
+}
+
+#[test]
+fn a_pkcs12_chain_includes_an_intermediate_that_keytool_has_imported() {
+    let server = format!("keystore.location=@paths/imported.p12 keystore.password=secret {CLIENT}");
+    check(connect(&server, "truststore.location=@paths/root.crt", "localhost"), "", "imported");
+}
+
+#[test]
+fn mapping_rules_do_not_apply_on_a_sasl_listener() {
+    let client = format!("{CLIENT} keystore.location=@renewed.pem");
+    let (_, session, _) = connect(&format!("{SERVER} client.auth=required"), &client, "localhost").unwrap();
+    let props = BTreeMap::from([
+        ("listener.name.a.ssl.client.auth", "required"),
+        ("ssl.principal.mapping.rules", "RULE:x/x/"),
+    ]);
+    for has_sasl in [false, true] {
+        let settings = Settings::of_listener(&|key| props.get(key).copied(), "A", has_sasl).unwrap();
+        assert_eq!(Context::load(&settings).unwrap().user(&session).is_ok(), has_sasl);
+    }
 }
 
 /// A resumed handshake would not notice that the client's certificate has expired.

@@ -241,7 +241,7 @@ mod tests {
             let store = concat!(env!("CARGO_MANIFEST_DIR"), "/../protocol/tls/tests/data/server.pem");
             let settings = tls::Settings::of_client(&|key| key.ends_with(".location").then_some(store));
             let context = Context::load(&settings.unwrap()).unwrap();
-            let tls = Arc::new(ListenerTls::new("A", context, Arc::new(|_, _| {})));
+            let tls = Arc::new(ListenerTls::new("A", context, false, Arc::new(|_, _| {})));
             let bell = Arc::new(Bell::new().unwrap());
             let host = Host { inbox: Inbox::new(Arc::clone(&bell)), load: Arc::default() };
             Self { worker: Worker::new(tls, Arc::default(), slots_count), bell, host, queue: mpsc::channel() }

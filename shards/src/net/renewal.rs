@@ -6,8 +6,8 @@
 //! Invariants:
 //! - a listener always has stores that loaded; new ones that do not load are logged and leave the old ones in use;
 //! - a listener whose TLS or SASL settings cannot be used is not opened, and is retried;
-//! - a dynamic `ssl.client.auth` applies from the start even if the dynamic stores do not load; where it cannot, every
-//!   client is rejected;
+//! - the dynamic `ssl.client.auth`, trust store and CRLs apply from the start even if the key store does not load;
+//!   where they cannot, every client is rejected;
 //! - no response quotes a value that came from a config provider.
 
 use std::os::unix::fs::MetadataExt;
@@ -322,7 +322,12 @@ impl Renewal {
         let settings = usage.settings(&self.props).map_err(|cause| usage.describe(&cause))?;
         let tried = version(Ok(settings.clone()));
         let context = usage.load(&settings).map_err(|cause| usage.describe(&cause))?;
-        let tls = Arc::new(ListenerTls::new(usage.name(), context, Arc::clone(&self.notify)));
+        let node = &self.file.node;
+        let is_between_nodes = usage.role == Role::Listener
+            && ((node.is_broker && usage.listener == node.inter_broker_listener)
+                || node.is_controller_listener(&usage.listener));
+        let tls =
+            Arc::new(ListenerTls::new(usage.name(), context, is_between_nodes, Arc::clone(&self.notify)));
         let opened_with = self.is_dynamic.then_some(settings);
         self.tracked.push(Tracked { tls: Arc::clone(&tls), usage, opened_with, tried });
         Ok(tls)
@@ -392,21 +397,30 @@ impl Tracked {
             return false;
         }
         // The other settings may be what does not load.
-        let mut client_auth = props.clone();
-        client_auth.retain(|key, _| key.ends_with("ssl.client.auth"));
+        let deciding = [
+            "ssl.client.auth",
+            "ssl.truststore.location",
+            "ssl.truststore.certificates",
+            "ssl.principal.mapping.rules",
+            tls::CRL_LOCATION,
+        ];
+        let wanted = |names: &[&str]| {
+            let mut props = props.clone();
+            props.retain(|key, _| names.iter().any(|name| key.ends_with(name)));
+            self.usage.settings(&props)
+        };
+        let wanted = wanted(&deciding).or_else(|_| wanted(&deciding[..1]));
         let context = self.tls.context();
         let used = context.settings();
-        self.usage.settings(&client_auth).is_ok_and(|wanted| wanted.has_stricter_client_auth(used))
+        wanted.is_ok_and(|wanted| wanted.may_be_stricter_than(used))
             || (used.trusts_public_clients()
                 && !self.settings(props).is_ok_and(|wanted| wanted.trusts_public_clients()))
     }
 
-    /// Applies all of these settings but their stores. Only the first dynamic config can differ in those.
+    /// Applies these settings, except for the stores that do not load.
     fn keep_stores(&self, settings: &Settings) {
-        let old = self.tls.context();
-        let settings = settings.with_stores_of(old.settings().clone());
-        if settings != *old.settings()
-            && let Ok(context) = self.usage.load(&settings)
+        if let Some(context) = self.tls.context().load_partly(settings)
+            && self.usage.check(&context).is_ok()
         {
             self.tls.replace(context);
         }
@@ -434,10 +448,14 @@ impl Usage {
 
     fn load(&self, settings: &Settings) -> Result<Context, String> {
         let context = Context::load(settings)?;
+        self.check(&context).map(|()| context)
+    }
+
+    fn check(&self, context: &Context) -> Result<(), String> {
         if self.role != Role::Link {
             context.accept()?;
         }
-        Ok(context)
+        if self.role == Role::Listener { context.check_jvm_options() } else { Ok(()) }
     }
 
     /// Whether the change sets or deletes one of this listener's store keys.

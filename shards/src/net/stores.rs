@@ -82,6 +82,8 @@ pub struct ListenerTls {
     pub failures: AtomicU64,
     /// The context would admit clients that the dynamic config, which has not loaded, rejects.
     pub(super) rejects_clients: AtomicBool,
+    /// Nodes connect to each other on this listener.
+    is_between_nodes: bool,
     context: Mutex<Arc<Context>>,
     log_window: Mutex<LogWindow>,
     notify: Notify,
@@ -187,16 +189,17 @@ impl SecurityValidator for Stores {
 }
 
 impl ListenerTls {
-    pub(super) fn new(name: &str, context: Context, notify: Notify) -> Self {
+    pub(super) fn new(name: &str, context: Context, is_between_nodes: bool, notify: Notify) -> Self {
         let tls = Self {
             name: name.to_owned(),
             failures: AtomicU64::new(0),
             rejects_clients: AtomicBool::new(false),
+            is_between_nodes,
             context: Mutex::new(Arc::new(context)),
             log_window: Mutex::default(),
             notify,
         };
-        tls.warn_of_ignored();
+        tls.log_warnings();
         tls
     }
 
@@ -226,7 +229,7 @@ impl ListenerTls {
     pub(super) fn replace(&self, context: Context) {
         *lock(&self.context) = Arc::new(context);
         self.log(Level::Info, "reloaded the TLS stores", Vec::new());
-        self.warn_of_ignored();
+        self.log_warnings();
     }
 
     pub(super) fn log(&self, level: Level, message: &'static str, mut fields: Vec<(&'static str, String)>) {
@@ -234,7 +237,14 @@ impl ListenerTls {
         (self.notify)(CoreId(0), LogLine::new(level, message, fields).into());
     }
 
-    fn warn_of_ignored(&self) {
+    fn log_warnings(&self) {
+        if let Some(reason) = self.context().missing_usage().filter(|_| self.is_between_nodes) {
+            self.log(
+                Level::Warn,
+                "other nodes will reject this node's certificate",
+                vec![("reason", reason.into())],
+            );
+        }
         let ignored = self.context().ignored.join(",");
         if !ignored.is_empty() {
             self.log(

@@ -1,45 +1,187 @@
-//! Path validation for the certificates that Java accepts and webpki does not: version 1, a CA certificate as the peer's own, and
-//! the extended key usage `any`.
+//! Certification paths by RFC 5280 as Java's PKIX trust manager applies it, where webpki lacks a rule.
 //!
-//! It implements a strict subset of RFC 5280. A path passes only if:
-//! - every signature verifies with a supported algorithm, up to a certificate of the trust store;
-//! - every certificate below that one is within its dates, allows the usage, and has no critical extension unknown here;
-//! - every issuer below that one is a version 3 CA whose path length allows what follows it;
-//! - no certificate has name constraints, which this file does not evaluate.
+//! AWS-LC's validator does not fill that gap: it has OpenSSL's rules for trust anchors, common names and the
+//! equality of names. This module has no cryptography, so the fuzz target `path` includes it as source.
+//!
+//! Invariants:
+//! - signatures are checked from the trust anchor down, so never with a key that only the peer vouches for;
+//! - a trust anchor is a name and a key: its dates, path length and policies do not count, as in Java;
+//! - a malformed extension that could restrict a certificate rejects it.
 
-use rustls::pki_types::{CertificateDer, SignatureVerificationAlgorithm, SubjectPublicKeyInfoDer, UnixTime};
-use rustls::{CertificateError, Error};
+mod constraints;
+pub mod name;
+mod policies;
+pub mod revocation;
+
+use rustls::CertificateError;
 use x509_parser::certificate::X509Certificate;
-use x509_parser::extensions::ParsedExtension;
-use x509_parser::oid_registry::OID_X509_EXT_NAME_CONSTRAINTS;
+use x509_parser::extensions::{ParsedExtension, X509Extension};
+use x509_parser::num_bigint::BigUint;
+use x509_parser::x509::{AlgorithmIdentifier, SubjectPublicKeyInfo};
 
-use crate::verifier::{other, parse};
+use name::Name;
+use revocation::Crl;
 
 /// Bounds the work that a peer can cause, and with it the length of a path.
 const ISSUERS_TRIED_MAX: usize = 16;
 const BAD_SIGNATURE: &str =
     "the certificate's signature is wrong, or uses SHA-1 or an RSA key below 2048 bits";
 
-#[derive(Clone, Copy)]
+// Extensions, by the last arc of 2.5.29.
+const KEY_USAGE: u8 = 15;
+const ALTERNATIVE_NAMES: u8 = 17;
+const BASIC_CONSTRAINTS: u8 = 19;
+const NAME_CONSTRAINTS: u8 = 30;
+const POLICIES: u8 = 32;
+const POLICY_MAPPINGS: u8 = 33;
+const POLICY_CONSTRAINTS: u8 = 36;
+const EXTENDED_KEY_USAGE: u8 = 37;
+const INHIBIT_ANY_POLICY: u8 = 54;
+
+#[derive(Clone, Copy, PartialEq)]
 pub enum Usage {
     Server,
     Client,
 }
 
-type Algorithms<'a> = &'a [&'a dyn SignatureVerificationAlgorithm];
+#[derive(Debug)]
+pub enum Rejection {
+    /// A cause with a TLS alert of its own.
+    Standard(CertificateError),
+    Rule(&'static str),
+}
 
-pub fn verify(
-    own: &X509Certificate<'_>,
-    chain: &[CertificateDer<'_>],
-    trusted: &[CertificateDer<'_>],
-    usage: Usage,
-    now: UnixTime,
-    algorithms: Algorithms<'_>,
-) -> Result<(), Error> {
-    let chain: Vec<_> = chain.iter().filter_map(|der| parse(der).ok()).collect();
-    let trusted: Vec<_> = trusted.iter().filter_map(|der| parse(der).ok()).collect();
-    let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
-    Search { chain: &chain, trusted: &trusted, usage, now, algorithms, tried: 0 }.extend(own, 0)
+/// Whether the owner of a key has signed a message: the key, the algorithm, the message and the signature.
+pub type IsSigned = fn(&SubjectPublicKeyInfo<'_>, &AlgorithmIdentifier<'_>, &[u8], &[u8]) -> bool;
+
+pub struct Validator<'a> {
+    pub usage: Usage,
+    /// Seconds since 1970.
+    pub now_s: i64,
+    /// Empty if revocation is not checked.
+    pub crls: &'a [Crl],
+    pub is_signed: IsSigned,
+}
+
+struct Search<'a> {
+    validator: &'a Validator<'a>,
+    /// The trust anchors, then the intermediates, each with its subject and whether it is an anchor.
+    issuers: &'a [(&'a X509Certificate<'a>, Name, bool)],
+    path: Vec<&'a X509Certificate<'a>>,
+    tried_count: usize,
+    /// Of the first complete path.
+    rejection: Option<Rejection>,
+}
+
+impl From<CertificateError> for Rejection {
+    fn from(error: CertificateError) -> Self {
+        Self::Standard(error)
+    }
+}
+
+impl Validator<'_> {
+    /// Looks for a valid path from the peer's certificate through some of `chain` to one of `anchors`.
+    pub fn search(
+        &self,
+        own: &X509Certificate<'_>,
+        chain: &[X509Certificate<'_>],
+        anchors: &[X509Certificate<'_>],
+    ) -> Result<(), Rejection> {
+        let issuers = anchors.iter().map(|it| (it, true)).chain(chain.iter().map(|it| (it, false)));
+        let issuers: Vec<_> =
+            issuers.map(|(it, is_anchor)| (it, Name::of(it.subject()), is_anchor)).collect();
+        let mut search =
+            Search { validator: self, issuers: &issuers, path: Vec::new(), tried_count: 0, rejection: None };
+        if search.extend(own) {
+            return Ok(());
+        }
+        Err(search.rejection.unwrap_or(CertificateError::UnknownIssuer.into()))
+    }
+
+    /// Checks all but the signatures of a path, which starts with the peer's certificate and lacks the anchor.
+    pub fn check(
+        &self,
+        path: &[&X509Certificate<'_>],
+        anchor: &X509Certificate<'_>,
+    ) -> Result<(), Rejection> {
+        if !path.last().is_some_and(|top| fits_authority_key_id(top, anchor)) {
+            return Err(Rejection::Rule(
+                "the authority key identifier is not that of the CA in the trust store",
+            ));
+        }
+        for (depth, certificate) in path.iter().enumerate() {
+            self.check_dates(certificate)?;
+            check_form(certificate)?;
+            if depth == 0 {
+                check_usage(certificate, self.usage)?;
+            } else {
+                check_path_length(certificate, &path[1..depth])?;
+                constraints::check(certificate, &path[..depth], true)?;
+            }
+            revocation::check(self, certificate, path.get(depth + 1).unwrap_or(&anchor))?;
+        }
+        // Java ignores an anchor's name constraints. Servers are held to them, as public roots expect.
+        if self.usage == Usage::Server {
+            constraints::check(anchor, path, false)?;
+        }
+        policies::check(path)
+    }
+
+    fn check_signatures(
+        &self,
+        path: &[&X509Certificate<'_>],
+        anchor: &X509Certificate<'_>,
+    ) -> Result<(), Rejection> {
+        let mut key = anchor.public_key();
+        for it in path.iter().rev() {
+            let (message, signature) = (it.tbs_certificate.as_ref(), &it.signature_value.data);
+            if it.signature.algorithm != it.signature_algorithm.algorithm
+                || !(self.is_signed)(key, &it.signature, message, signature)
+            {
+                return Err(Rejection::Rule(BAD_SIGNATURE));
+            }
+            key = it.public_key();
+        }
+        Ok(())
+    }
+
+    fn check_dates(&self, certificate: &X509Certificate<'_>) -> Result<(), CertificateError> {
+        if self.now_s < certificate.validity().not_before.timestamp() {
+            return Err(CertificateError::NotValidYet);
+        }
+        if self.now_s > certificate.validity().not_after.timestamp() {
+            return Err(CertificateError::Expired);
+        }
+        Ok(())
+    }
+}
+
+impl<'a> Search<'a> {
+    /// Whether the path so far can be completed with this certificate as its next.
+    fn extend(&mut self, certificate: &'a X509Certificate<'a>) -> bool {
+        self.path.push(certificate);
+        let wanted = Name::of(certificate.issuer());
+        for &(issuer, ref subject, is_anchor) in self.issuers {
+            if *subject != wanted || self.path.iter().any(|used| std::ptr::eq(*used, issuer)) {
+                continue;
+            }
+            self.tried_count += 1;
+            if self.tried_count > ISSUERS_TRIED_MAX {
+                break;
+            }
+            if is_anchor {
+                let signed = self.validator.check_signatures(&self.path, issuer);
+                let Err(cause) = signed.and_then(|()| self.validator.check(&self.path, issuer)) else {
+                    return true;
+                };
+                self.rejection.get_or_insert(cause);
+            } else if self.extend(issuer) {
+                return true;
+            }
+        }
+        self.path.pop();
+        false
+    }
 }
 
 pub fn is_ca(certificate: &X509Certificate<'_>) -> bool {
@@ -49,88 +191,87 @@ pub fn is_ca(certificate: &X509Certificate<'_>) -> bool {
 }
 
 pub fn has_name_constraints(certificate: &X509Certificate<'_>) -> bool {
-    certificate.extensions().iter().any(|extension| extension.oid == OID_X509_EXT_NAME_CONSTRAINTS)
+    extension(certificate, NAME_CONSTRAINTS).is_some()
 }
 
-/// Whether the owner of a SubjectPublicKeyInfo has signed the message with one of these algorithms.
-pub fn is_signed(key: &[u8], message: &[u8], signature: &[u8], algorithms: Algorithms<'_>) -> bool {
-    webpki::RawPublicKeyEntity::try_from(&SubjectPublicKeyInfoDer::from(key))
-        .is_ok_and(|key| algorithms.iter().any(|it| key.verify_signature(*it, message, signature).is_ok()))
+pub fn is_self_issued(certificate: &X509Certificate<'_>) -> bool {
+    Name::of(certificate.subject()) == Name::of(certificate.issuer())
 }
 
-struct Search<'a> {
-    chain: &'a [X509Certificate<'a>],
-    trusted: &'a [X509Certificate<'a>],
-    usage: Usage,
-    now: i64,
-    algorithms: Algorithms<'a>,
-    tried: usize,
+/// Whether a certificate's authority key identifier, if it has one, allows this issuer.
+pub fn fits_authority_key_id(certificate: &X509Certificate<'_>, issuer: &X509Certificate<'_>) -> bool {
+    parsed_extensions(certificate).all(|extension| {
+        let ParsedExtension::AuthorityKeyIdentifier(authority) = extension else { return true };
+        let has_key = parsed_extensions(issuer).all(|it| match (it, &authority.key_identifier) {
+            (ParsedExtension::SubjectKeyIdentifier(own), Some(wanted)) => own.0 == wanted.0,
+            _ => true,
+        });
+        let serial = authority.authority_cert_serial.filter(|_| issuer.version.0 == 2);
+        has_key && serial.is_none_or(|serial| BigUint::from_bytes_be(serial) == issuer.serial)
+    })
 }
 
-impl Search<'_> {
-    /// Checks a certificate and looks for its issuer. `depth` is 0 for the peer's own.
-    fn extend(&mut self, certificate: &X509Certificate<'_>, depth: u32) -> Result<(), Error> {
-        self.check(certificate)?;
-        let mut error = None;
-        let candidates =
-            self.trusted.iter().map(|it| (it, true)).chain(self.chain.iter().map(|it| (it, false)));
-        for (issuer, is_trusted) in
-            candidates.filter(|(it, _)| it.subject().as_raw() == certificate.issuer().as_raw())
-        {
-            self.tried += 1;
-            if self.tried > ISSUERS_TRIED_MAX {
-                break;
-            }
-            let (message, signature) =
-                (certificate.tbs_certificate.as_ref(), &certificate.signature_value.data);
-            let path_len_max =
-                issuer.basic_constraints().ok().flatten().and_then(|it| it.value.path_len_constraint);
-            let verdict = if has_name_constraints(issuer) {
-                Err(other("a CA with name constraints may only issue ordinary version 3 certificates"))
-            } else if is_trusted {
-                Ok(())
-            } else if !is_ca(issuer) || path_len_max.is_some_and(|max| depth > max) {
-                Err(other("an issuer in the chain is not a CA, or its path length is exceeded"))
-            } else {
-                self.extend(issuer, depth + 1)
-            };
-            // The signature comes last, so that the peer cannot make us compute with large keys of its own choice.
-            match verdict {
-                Ok(()) if is_signed(issuer.public_key().raw, message, signature, self.algorithms) => {
-                    return Ok(());
-                }
-                Ok(()) => error = error.or_else(|| Some(other(BAD_SIGNATURE))),
-                Err(cause) => error = error.or(Some(cause)),
-            }
+/// Only the peer's own certificate has to allow the usage.
+pub fn check_usage(own: &X509Certificate<'_>, usage: Usage) -> Result<(), Rejection> {
+    let allows = |server, client| if usage == Usage::Server { server } else { client };
+    parsed_extensions(own).try_for_each(|extension| match extension {
+        ParsedExtension::KeyUsage(it) if !it.digital_signature() => {
+            Err(Rejection::Rule("the certificate's key usage lacks digitalSignature"))
         }
-        Err(error.unwrap_or(CertificateError::UnknownIssuer.into()))
+        ParsedExtension::ExtendedKeyUsage(it) if !it.any && !allows(it.server_auth, it.client_auth) => {
+            Err(CertificateError::InvalidPurpose.into())
+        }
+        ParsedExtension::NSCertType(it) if !allows(it.ssl_server(), it.ssl_client()) => {
+            Err(Rejection::Rule("the certificate's Netscape type does not allow this use"))
+        }
+        _ => Ok(()),
+    })
+}
+
+fn check_path_length(
+    issuer: &X509Certificate<'_>,
+    cas_below: &[&X509Certificate<'_>],
+) -> Result<(), Rejection> {
+    let count = cas_below.iter().filter(|it| !is_self_issued(it)).count();
+    let count_max = issuer.basic_constraints().ok().flatten().and_then(|it| it.value.path_len_constraint);
+    if !is_ca(issuer) || count_max.is_some_and(|max| count > max as usize) {
+        return Err(Rejection::Rule("an issuer in the chain is not a CA, or its path length is exceeded"));
     }
+    Ok(())
+}
 
-    fn check(&self, certificate: &X509Certificate<'_>) -> Result<(), Error> {
-        if self.now < certificate.validity().not_before.timestamp() {
-            return Err(CertificateError::NotValidYet.into());
-        }
-        if self.now > certificate.validity().not_after.timestamp() {
-            return Err(CertificateError::Expired.into());
-        }
-        for extension in certificate.extensions() {
-            match (extension.parsed_extension(), self.usage) {
-                (ParsedExtension::ExtendedKeyUsage(it), Usage::Server) if it.any || it.server_auth => {}
-                (ParsedExtension::ExtendedKeyUsage(it), Usage::Client) if it.any || it.client_auth => {}
-                (ParsedExtension::ExtendedKeyUsage(_), _) => {
-                    return Err(CertificateError::InvalidPurpose.into());
-                }
-                (ParsedExtension::ParseError { .. }, _) => return Err(CertificateError::BadEncoding.into()),
-                (
-                    ParsedExtension::BasicConstraints(_)
-                    | ParsedExtension::KeyUsage(_)
-                    | ParsedExtension::SubjectAlternativeName(_),
-                    _,
-                ) => {}
-                _ if extension.critical => return Err(CertificateError::UnhandledCriticalExtension.into()),
-                _ => {}
-            }
-        }
-        Ok(())
+fn check_form(certificate: &X509Certificate<'_>) -> Result<(), CertificateError> {
+    let has_name = certificate.subject().iter().next().is_some()
+        || extension(certificate, ALTERNATIVE_NAMES).is_some_and(|it| it.critical);
+    // The map cannot be built if an extension occurs twice.
+    if !has_name || certificate.extensions_map().is_err() {
+        return Err(CertificateError::BadEncoding);
     }
+    for extension in certificate.extensions() {
+        let must_parse = match last_arc(extension) {
+            Some(ALTERNATIVE_NAMES | POLICIES) => extension.critical,
+            Some(KEY_USAGE | EXTENDED_KEY_USAGE | BASIC_CONSTRAINTS | NAME_CONSTRAINTS) => true,
+            Some(POLICY_MAPPINGS | POLICY_CONSTRAINTS | INHIBIT_ANY_POLICY) => true,
+            _ if extension.critical => return Err(CertificateError::UnhandledCriticalExtension),
+            _ => false,
+        };
+        if must_parse && extension.parsed_extension().error().is_some() {
+            return Err(CertificateError::BadEncoding);
+        }
+    }
+    Ok(())
+}
+
+fn parsed_extensions<'a>(
+    certificate: &'a X509Certificate<'_>,
+) -> impl Iterator<Item = &'a ParsedExtension<'a>> {
+    certificate.extensions().iter().map(|it| it.parsed_extension())
+}
+
+fn extension<'a>(certificate: &'a X509Certificate<'_>, arc: u8) -> Option<&'a X509Extension<'a>> {
+    certificate.extensions().iter().find(|it| last_arc(it) == Some(arc))
+}
+
+fn last_arc(extension: &X509Extension<'_>) -> Option<u8> {
+    if let [0x55, 29, arc] = extension.oid.as_bytes() { Some(*arc) } else { None }
 }

@@ -1,9 +1,13 @@
-//! What must hold for any JKS file, certificate subject and mapping rule. The fuzz targets `jks`, `subject` and `rules` include this file.
+//! What must hold for any JKS file, subject, certificate chain and mapping rule. The fuzz targets `jks`, `subject`,
+//! `path` and `rules` include this file.
 
-use x509_parser::prelude::FromDer;
+use x509_parser::asn1_rs::Any;
+use x509_parser::prelude::{FromDer, X509Certificate};
 use x509_parser::x509::X509Name;
 
 use super::jks::Store;
+use super::path::revocation::Crl;
+use super::path::{IsSigned, Usage, Validator};
 use super::principal::{MappingRules, rfc2253};
 
 /// No more comes out than went in, and a wrong password opens nothing.
@@ -46,5 +50,29 @@ pub fn rules(bytes: &[u8]) {
     if let Ok(longer) = MappingRules::parse(&format!("{rules},DEFAULT")) {
         let fallback = longer.apply(subject);
         assert!(fallback == name || (name.is_none() && fallback.as_deref() == Some(subject)), "{text:?}");
+    }
+}
+
+/// The input is certificates and CRLs in DER. Signatures are taken as valid, so that changed fields reach the rules.
+pub fn path(mut bytes: &[u8]) {
+    const NOW_S: i64 = 1_800_000_000;
+    let (mut certificates, mut crls) = (Vec::new(), Vec::new());
+    while let Ok((rest, _)) = Any::from_der(bytes) {
+        let der = &bytes[..bytes.len() - rest.len()];
+        certificates.extend(X509Certificate::from_der(der).map(|(_, certificate)| certificate));
+        crls.extend(Crl::parse(der));
+        bytes = rest;
+    }
+    let [own, chain @ .., anchor] = &certificates[..] else { return };
+    let anchors = std::slice::from_ref(anchor);
+    let (valid, wrong): (IsSigned, IsSigned) = (|_, _, _, _| true, |_, _, _, _| false);
+    for usage in [Usage::Client, Usage::Server] {
+        let plain = Validator { usage, now_s: NOW_S, crls: &[], is_signed: valid };
+        let passes = |validator: Validator<'_>| validator.search(own, chain, anchors).is_ok();
+        assert!(plain.search(own, &certificates[1..], &[]).is_err());
+        assert!(!passes(Validator { is_signed: wrong, ..plain }));
+        assert!(!passes(Validator { now_s: own.validity().not_after.timestamp() + 1, ..plain }));
+        let passes_with_crls = passes(Validator { crls: &crls, ..plain });
+        assert!(passes(plain) || !passes_with_crls);
     }
 }

@@ -1,11 +1,11 @@
-//! The properties of the fuzz targets `jks`, `subject` and `rules`, on seeded changes of their corpus.
+//! The properties of the fuzz targets `jks`, `subject`, `path` and `rules`, on seeded changes of their corpus.
 
 mod checks;
 #[path = "../../../security/tests/properties/mutations.rs"]
 mod mutations;
 
-use crate::principal;
 use crate::stores::jks;
+use crate::{path, principal};
 
 #[test]
 fn any_jks_file_is_read_within_its_size_and_not_with_a_wrong_password() {
@@ -29,4 +29,14 @@ fn the_first_matching_rule_decides_for_any_rules_and_subject() {
         include_bytes!("../../../fuzz/corpus/rules/seed-look-around"),
     ];
     mutations::inputs(&seeds, 400).iter().for_each(|input| checks::rules(input));
+}
+
+#[test]
+fn no_chain_passes_without_signatures_an_anchor_and_valid_dates() {
+    let seeds: [&[u8]; 3] = [
+        include_bytes!("../../../fuzz/corpus/path/seed-constraints"),
+        include_bytes!("../../../fuzz/corpus/path/seed-crls"),
+        include_bytes!("../../../fuzz/corpus/path/seed-policies"),
+    ];
+    mutations::inputs(&seeds, 3_000).iter().for_each(|input| checks::path(input));
 }

@@ -12,6 +12,7 @@ use std::io::Read;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use security::secret::Secret;
 
+use crate::path::revocation::Crl;
 use crate::settings::{Source, Store};
 
 /// Far above any real store; it stops a location such as `/dev/zero`.
@@ -47,6 +48,19 @@ pub fn trusted(store: &Store) -> Result<Vec<Certificate>, String> {
         Format::Jks => Ok(jks::Store::read(bytes, password)?.trusted()),
         Format::Pkcs12 => pkcs12::trusted(bytes, password),
         Format::Pem => pem::certificates(bytes),
+    })
+}
+
+/// One CRL in DER, or any number in PEM. Fails if there is none.
+pub fn crls(store: &Store) -> Result<Vec<Crl>, String> {
+    load(store, "CRL", |bytes| {
+        let lists = match bytes {
+            [0x30, ..] => vec![bytes.to_vec()],
+            _ => {
+                pem::labelled(bytes, "X509 CRL").map_err(|_| "it is not a complete CRL file in PEM or DER")?
+            }
+        };
+        lists.iter().map(|der| Ok(Crl::parse(der)?)).collect()
     })
 }
 
@@ -99,12 +113,15 @@ fn load<T>(
     }
 }
 
-fn read(path: &str) -> std::io::Result<Vec<u8>> {
+pub fn read(path: &str) -> std::io::Result<Vec<u8>> {
     // Opening a FIFO would block.
     if !std::fs::metadata(path)?.is_file() {
         return Err(std::io::Error::other("it is not a regular file"));
     }
     let mut bytes = Vec::new();
-    std::fs::File::open(path)?.take(FILE_SIZE_MAX).read_to_end(&mut bytes)?;
+    std::fs::File::open(path)?.take(FILE_SIZE_MAX + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > FILE_SIZE_MAX {
+        return Err(std::io::Error::other(format!("it is larger than {} MiB", FILE_SIZE_MAX >> 20)));
+    }
     Ok(bytes)
 }

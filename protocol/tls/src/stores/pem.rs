@@ -16,8 +16,11 @@ use super::{Certificate, KeyEntry};
 const ITERATIONS_MAX: i32 = 10_000_000;
 
 pub fn certificates(bytes: &[u8]) -> Result<Vec<Certificate>, String> {
-    let blocks = blocks(bytes)?.into_iter();
-    Ok(blocks.filter(|(label, _)| label == "CERTIFICATE").map(|(_, der)| der.into()).collect())
+    Ok(labelled(bytes, "CERTIFICATE")?.into_iter().map(Into::into).collect())
+}
+
+pub fn labelled(bytes: &[u8], wanted: &str) -> Result<Vec<Vec<u8>>, String> {
+    Ok(blocks(bytes)?.into_iter().filter(|(label, _)| label == wanted).map(|(_, der)| der).collect())
 }
 
 pub fn key(bytes: &[u8], password: Option<&str>) -> Result<KeyEntry, String> {

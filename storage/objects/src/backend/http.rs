@@ -41,7 +41,10 @@ impl Http {
         let builder = builder.map_err(|error| error.to_string())?;
         let builder = if checks_certificates {
             let mut roots = RootCertStore::empty();
-            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+            // A JVM trust store that does not load trusts nothing, and the node warns of it at the start.
+            roots.add_parsable_certificates(
+                tls::jvm::Options::of_process().default_trusted().unwrap_or_default(),
+            );
             builder.with_root_certificates(roots)
         } else {
             builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate(algorithms)))

@@ -12,6 +12,7 @@ mod providers;
 mod sasl;
 mod tls;
 mod tokens;
+mod trust;
 
 use std::time::Duration;
 
