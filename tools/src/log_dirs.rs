@@ -70,7 +70,10 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     Ok(0)
 }
 
-fn describe(cluster: &mut Cluster, id: i32) -> Result<DescribeLogDirsResponse<'static>, Exception> {
+pub(crate) fn describe(
+    cluster: &mut Cluster,
+    id: i32,
+) -> Result<DescribeLogDirsResponse<'static>, Exception> {
     cluster.ask("describeLogDirs", At::Broker(id), |connection| {
         let answer = connection.call_highest(&DescribeLogDirsRequest { topics: None })?;
         checked(answer.error_code, None).map(|()| answer.into_owned())

@@ -19,7 +19,7 @@ use crate::leader_election::elect;
 use crate::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::reassign_partitions::plan::Assignment;
 use crate::reassign_partitions::reassign;
-use crate::{Streams, Tool};
+use crate::{Streams, Tool, log_dirs};
 use protocol::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -150,10 +150,19 @@ pub fn drain(
         };
         lines.push(format!("{} stays with broker {broker}: {why}.", shown(name)));
     }
-    if led.is_empty() {
+    let hidden_count = hidden_count(cluster, broker).unwrap_or_else(|error| {
+        lines.push(format!("Topics that ACLs may hide were not checked: {:.300}", error.message()));
+        0
+    });
+    if hidden_count > 0 {
+        lines.push(format!(
+            "Broker {broker} may still lead {hidden_count} partitions, because you are not authorized to describe \
+             their topics. Run this again as a user who is."
+        ));
+    } else if led.is_empty() {
         lines.push(format!("Broker {broker} leads nothing."));
     }
-    Ok(Report { remaining_count: led.len(), lines, warning: unrecorded })
+    Ok(Report { remaining_count: led.len() + hidden_count, lines, warning: unrecorded })
 }
 
 /// Restores the replica order that `file` or the cluster's record holds, and deletes both when that is done.
@@ -314,6 +323,22 @@ fn delete(cluster: &mut Cluster, saved: &DrainFile, file: &str) -> Result<Option
             error.message()
         )
     }))
+}
+
+/// The broker's replicas in topics that the user may not describe. DescribeLogDirs ignores the ACLs of topics.
+fn hidden_count(cluster: &mut Cluster, broker: i32) -> Result<usize, Exception> {
+    // The broker may have stopped during the drain.
+    if !cluster.nodes()?.iter().any(|node| node.id == broker) {
+        return Ok(0);
+    }
+    let (dirs, visible) = (log_dirs::describe(cluster, broker)?.results, partitions(cluster)?);
+    let mut unlisted = Assignment::new();
+    for topic in dirs.iter().flat_map(|dir| &dir.topics) {
+        let names = topic.partitions.iter().map(|row| (topic.name.to_string(), row.partition_index));
+        unlisted.extend(names.filter(|name| !visible.contains_key(name)).map(|name| (name, Vec::new())));
+    }
+    retain_hidden(cluster, &mut unlisted)?;
+    Ok(unlisted.len())
 }
 
 /// Of partitions that the topic list lacks, keeps those that ACLs hide. The others were deleted.

@@ -86,6 +86,8 @@ fn the_file_is_enough_and_keeps_the_order_of_topics_that_a_restore_cannot_see() 
         });
     };
     change_acl("--add", "open\n");
+    let (is_done, output) = run(&folder, address, "drain");
+    assert!(!is_done && output.contains("may still lead 1 ") && !output.contains("nothing"), "{output}");
     let (is_done, output) = run(&folder, address, "restore");
     assert!(!is_done && output.starts_with("1 partitions are not restored"), "{output}");
     wait_for_order(&cluster, "open", [1, 2]);
