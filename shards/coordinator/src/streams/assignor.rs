@@ -269,8 +269,20 @@ mod tests {
     }
 
     #[test]
+    fn a_streams_failover_leaves_the_processes_even() {
+        let mut spec = spec(&[4; 6], &Vec::from_iter((0..20).map(|it| it / 4)), 1);
+        spec.subtopologies.values_mut().for_each(|shape| shape.is_stateful = true);
+        reassign(&mut spec);
+        spec.members.drain(..4);
+        let load = |threads: &[Tasks]| threads.iter().map(|it| active(it).len()).sum::<usize>();
+        assert_eq!(Vec::from_iter(assign(&spec).chunks(4).map(load)), [6; 4]);
+    }
+
+    #[test]
     fn the_tasks_of_any_lost_streams_instance_go_to_their_standbys() {
-        for (processes, threads, widths) in [(6, 1, &[3; 8][..]), (4, 2, &[4; 6]), (3, 4, &[12, 6, 6])] {
+        for (processes, threads, widths) in
+            [(6, 1, &[3; 8][..]), (4, 2, &[4; 6]), (3, 4, &[12, 6, 6]), (6, 4, &[5; 4])]
+        {
             let all: Vec<u64> = (0..processes * threads).map(|it| it / threads).collect();
             let mut spec = spec(widths, &all, 1);
             spec.subtopologies.values_mut().for_each(|shape| shape.is_stateful = true);

@@ -48,6 +48,7 @@ pub fn assign(slots: &mut [Slot], loads: &mut Loads) {
         }
     }
     placement.move_to_state();
+    placement.level_processes();
     let before = placement.set_final_loads();
     release_surplus(slots, loads, &before);
     deal(slots, loads, &before);
@@ -111,21 +112,45 @@ impl Placement<'_> {
         if let Some(&member) = self.slots[at].warm.iter().find(|member| self.has_capacity(**member)) {
             return self.give(at, member);
         }
-        for (at, member) in self.find_chain(at).into_iter().flatten() {
+        for (at, member) in self.find_chain(Node::Slot(at)).into_iter().flatten() {
             self.give(at, member);
         }
     }
 
-    fn find_chain(&mut self, start: usize) -> Option<Vec<(usize, usize)>> {
-        let (mut parents, mut queue) = (BTreeMap::new(), VecDeque::from([Node::Slot(start)]));
+    /// Passes tasks that move anyway on to less loaded processes that follow them too.
+    fn level_processes(&mut self) {
+        self.budget = Budget::new(self.slots.len());
+        let mut members = Vec::from_iter(self.above.iter().copied());
+        members.sort_by_key(|it| Reverse(self.loads.of_process(*it)));
+        for from in members {
+            for (at, member) in self.find_chain(Node::Member(from)).into_iter().flatten() {
+                self.give(at, member);
+            }
+        }
+    }
+
+    fn ends_chain(&self, start: Node, member: usize) -> bool {
+        let Node::Member(from) = start else { return self.has_capacity(member) };
+        self.loads.of(member) <= self.share
+            && self.loads.of_process_with(member, 1) < self.loads.of_process(from)
+    }
+
+    /// From a slot to a member with capacity, or from a member with an extra to a less loaded process.
+    fn find_chain(&mut self, start: Node) -> Option<Vec<(usize, usize)>> {
+        let is_leveling = matches!(start, Node::Member(_));
+        let (mut parents, mut queue) = (BTreeMap::new(), VecDeque::from([start]));
         let mut node = loop {
             let node = queue.pop_front()?;
             self.budget.spend(1)?;
             let next: Vec<Node> = match node {
-                Node::Member(member) if self.has_capacity(member) => break node,
+                Node::Member(member) if self.ends_chain(start, member) => break node,
                 Node::Member(member) => {
-                    let extra = (self.loads.of(member) == self.share).then_some(Node::Extra);
+                    let extra = (!is_leveling && self.loads.of(member) == self.share).then_some(Node::Extra);
                     self.received[member].iter().copied().map(Node::Slot).chain(extra).collect()
+                }
+                Node::Slot(at) if is_leveling => {
+                    let current = self.slots[at].warm[..self.slots[at].current_count].iter();
+                    current.flat_map(|it| self.loads.siblings(*it)).copied().map(Node::Member).collect()
                 }
                 Node::Slot(at) => {
                     let processes = self.slots[at].warm_processes.iter();
@@ -142,7 +167,7 @@ impl Placement<'_> {
             }
         };
         let mut moves = Vec::new();
-        while node != Node::Slot(start) {
+        while node != start {
             if let (Node::Slot(at), Node::Member(member)) = (parents[&node], node) {
                 moves.push((at, member));
             }
@@ -158,11 +183,14 @@ impl Placement<'_> {
         let before: Vec<usize> = members.clone().map(|member| self.loads.of(member)).collect();
         members.for_each(|member| self.loads.set(member, self.share));
         let needs_move = |member: usize| before[member] <= self.share;
+        // If a process gets no extra in any case, only the highest load is left to improve.
+        let is_lowest_fixed = self.above.len() >= self.extras_count
+            && self.loads.threads.iter().any(|threads| threads.iter().all(|it| needs_move(*it)));
         let mut ranked = Vec::new();
         for mut threads in self.loads.threads.iter().cloned() {
             threads.sort_by_key(|member| needs_move(*member));
             let count = threads.len();
-            let ranks = threads.into_iter().enumerate();
+            let ranks = (usize::from(is_lowest_fixed)..).zip(threads);
             ranked.extend(ranks.map(|(rank, it)| (needs_move(it), (rank << 20) / count, Reverse(count), it)));
         }
         ranked.sort_unstable();

@@ -44,8 +44,12 @@ impl Loads {
 
     /// Tasks per thread in the member's process, as a fixed-point number.
     pub fn of_process(&self, member: usize) -> usize {
+        self.of_process_with(member, 0)
+    }
+
+    pub fn of_process_with(&self, member: usize, added: usize) -> usize {
         let process = self.process[member];
-        (self.processes[process] << 20) / self.threads[process].len()
+        ((self.processes[process] + added) << 20) / self.threads[process].len()
     }
 
     /// The members of its process, itself included. They share one state directory.

@@ -22,6 +22,12 @@ struct Placement<'a> {
     held: Vec<BTreeSet<usize>>,
     /// For each member, its standbys by the process of their active task.
     followed: Vec<BTreeMap<usize, isize>>,
+    /// The same for each process.
+    followed_by_process: Vec<BTreeMap<usize, isize>>,
+    /// 1 for a member with more active tasks than the others, which has less capacity at a failover.
+    extras: Vec<isize>,
+    /// The active tasks per thread in each member's process.
+    active_loads: Vec<isize>,
     budget: Budget,
 }
 
@@ -46,16 +52,24 @@ pub fn assign(members: &[&Member], slots: &mut [Slot], loads: &mut Loads, standb
         share: (slots.len() + order.len() * standbys_count) / members.len(),
         held: vec![BTreeSet::new(); members.len()],
         followed: vec![BTreeMap::new(); members.len()],
+        followed_by_process: vec![BTreeMap::new(); loads.threads.len()],
+        active_loads: (0..members.len()).map(|it| loads.of_process(it) as isize).collect(),
+        extras: (0..members.len())
+            .map(|it| isize::from(loads.of(it) > slots.len() / members.len()))
+            .collect(),
         budget: Budget::new(slots.len()),
         members,
         slots,
         loads,
     };
     for (needs_other_tags, is_sticky) in [(true, true), (true, false), (false, true), (false, false)] {
-        for &(.., at) in &order {
-            while placement.slots[at].holders.len() <= standbys_count {
-                let Some(member) = placement.choose(at, needs_other_tags, is_sticky) else { break };
-                placement.add(at, member);
+        // One standby of every task comes first, so that those alone are spread well enough for a failover.
+        for count in [standbys_count.min(1), standbys_count] {
+            for &(.., at) in &order {
+                while placement.slots[at].holders.len() <= count {
+                    let Some(member) = placement.choose(at, needs_other_tags, is_sticky) else { break };
+                    placement.add(at, member);
+                }
             }
         }
     }
@@ -78,7 +92,13 @@ impl Placement<'_> {
         }
         let candidates = self.loads.sorted.iter().filter(|(_, it)| fits(it)).take(CANDIDATES_COUNT_MAX);
         let best = candidates.min_by_key(|&&(load, it)| {
-            (self.share.max(load + 1), self.followed(at, it), load, self.loads.of_process(it))
+            (
+                self.share.max(load + 1),
+                self.process_followed(at, it),
+                self.followed(at, it),
+                load,
+                self.loads.of_process(it),
+            )
         });
         best.map(|(_, member)| *member)
     }
@@ -110,9 +130,16 @@ impl Placement<'_> {
         self.loads.process[self.slots[at].holders[0]]
     }
 
-    /// How many standbys the member has for the process that runs this task.
+    /// How many standbys the member has for the process that runs this task, plus its extra.
     fn followed(&self, at: usize, member: usize) -> isize {
-        self.followed[member].get(&self.active_process(at)).copied().unwrap_or(0)
+        self.followed[member].get(&self.active_process(at)).copied().unwrap_or(0) + self.extras[member]
+    }
+
+    /// The active tasks per thread in the member's process if its standbys took over, as a fixed-point number.
+    fn process_followed(&self, at: usize, member: usize) -> isize {
+        let followed = self.followed_by_process[self.loads.process[member]].get(&self.active_process(at));
+        (followed.copied().unwrap_or(0) << 20) / self.loads.siblings(member).len() as isize
+            + self.active_loads[member]
     }
 
     /// Negative if the move spreads the standbys of a process more evenly.
@@ -125,6 +152,7 @@ impl Placement<'_> {
         self.slots[at].holders.push(member);
         self.held[member].insert(at);
         *self.followed[member].entry(process).or_default() += 1;
+        *self.followed_by_process[self.loads.process[member]].entry(process).or_default() += 1;
         self.loads.set(member, self.loads.of(member) + 1);
     }
 
@@ -133,6 +161,7 @@ impl Placement<'_> {
         self.slots[at].holders.retain(|holder| *holder != from);
         self.held[from].remove(&at);
         *self.followed[from].entry(process).or_default() -= 1;
+        *self.followed_by_process[self.loads.process[from]].entry(process).or_default() -= 1;
         self.loads.set(from, self.loads.of(from) - 1);
         self.add(at, to);
     }
