@@ -33,6 +33,7 @@ mod os;
 #[cfg(test)]
 mod reference;
 mod remote_metadata;
+mod retention_hold;
 mod sasl;
 mod settings;
 mod signal;

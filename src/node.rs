@@ -31,6 +31,7 @@ fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
     let (events, seen) = channel();
     let signals = signal::listen().map_err(|e| format!("no thread for signals: {e}"))?;
     forward(signals, events.clone());
+    let retention_hold = crate::retention_hold::start()?;
     let mut rng = settings::rng();
     protocol::map::seed_maps(rng.next_u64());
     let node = &settings.config.node;
@@ -56,6 +57,7 @@ fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
         seed: rng.next_u64(),
         secret_seed: client::random_secret().map_err(|e| format!("/dev/urandom: {e}"))?,
         https: settings.https_listeners(),
+        retention_hold,
         resolve: tools::providers::resolve_dynamic,
         notify: Arc::new(move |core, notice| on_notice(&events, core.0, notice)),
     };

@@ -11,6 +11,7 @@ use broker::machine::Machine;
 use broker::messages::ids::{CoreId, ListenerId};
 use broker::messages::log::LogLine;
 use broker::node::identity::{self, Origin, Refusal};
+pub use broker::node::retention_hold::RetentionHold;
 use broker::quorum::tiered;
 use broker::report::{Question, Report};
 use broker::{Effects, Event, Quorum, Shard};
@@ -56,6 +57,7 @@ pub struct Parts {
     pub secret_seed: security::secret::Secret,
     /// `corelog.admin.tls` and `corelog.metrics.tls`
     pub https: Vec<crate::HttpsListener>,
+    pub retention_hold: RetentionHold,
     /// For config providers in dynamic configs.
     pub resolve: crate::Resolve,
     /// Who is told of logs and of the node's life.
@@ -188,7 +190,9 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     let notify = Arc::clone(&parts.notify);
     let mut say = |line: LogLine| notify(CoreId(0), line.into());
     let identity = identity::read(origin, &*disk, &mut say);
-    let identity = Arc::new(identity.map_err(AssembleError::Dirs)?);
+    let mut identity = identity.map_err(AssembleError::Dirs)?;
+    identity.retention_hold = parts.retention_hold;
+    let identity = Arc::new(identity);
     let (for_machines, validator) = (Arc::clone(&identity), Arc::clone(&tls));
     let machine = move |seat: Seat| {
         let rng = Rng::new(seat.seed);

@@ -14,13 +14,7 @@ pub struct Dirs {
     pub logs: Vec<String>,
 }
 
-pub fn properties(
-    config: &Config,
-    address: Ipv4Addr,
-    dirs: &Dirs,
-    cpus: Option<&str>,
-    clock_lag_seconds: u64,
-) -> String {
+pub fn properties(config: &Config, address: Ipv4Addr, dirs: &Dirs, cpus: Option<&str>) -> String {
     let mut text = String::new();
     let mut number = 1;
     for entry in &config.broker {
@@ -56,10 +50,6 @@ pub fn properties(
     default("metadata.log.dir", &dirs.metadata);
     if let Some(cpus) = cpus {
         default("corelog.cpus", cpus);
-    }
-    if clock_lag_seconds > 0 {
-        // The hardware clock may be right, so producers get Kafka's default of an hour beyond it.
-        default("log.message.timestamp.after.max.ms", &((clock_lag_seconds + 3_600) * 1_000).to_string());
     }
     if !config.has_quorum() {
         default("controller.quorum.voters", &format!("{}@127.0.0.1:9093", node_id(config)));
@@ -109,7 +99,7 @@ mod tests {
     }
 
     fn entry(text: &str, key: &str) -> Entry {
-        let text = properties(&config(text), Ipv4Addr::new(192, 0, 2, 7), &Dirs::default(), Some("0-7"), 0);
+        let text = properties(&config(text), Ipv4Addr::new(192, 0, 2, 7), &Dirs::default(), Some("0-7"));
         let mut entries = parse(text.as_bytes()).unwrap();
         entries.retain(|entry| entry.key == key);
         assert_eq!(entries.len(), 1, "{key} in {text}");
@@ -159,12 +149,5 @@ mod tests {
         assert_eq!(quorum_option(&dynamic, true), ["--standalone"]);
         assert_eq!(quorum_option(&dynamic, false), ["--no-initial-controllers"]);
         assert!(quorum_option(&config(""), true).is_empty());
-    }
-
-    #[test]
-    fn producers_may_be_as_far_ahead_as_the_clock_is_held_back() {
-        let text = |lag| properties(&config(""), Ipv4Addr::LOCALHOST, &Dirs::default(), None, lag);
-        assert!(!text(0).contains("timestamp"));
-        assert!(text(86_400).contains("log.message.timestamp.after.max.ms=90000000\n"));
     }
 }

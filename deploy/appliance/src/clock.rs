@@ -1,28 +1,29 @@
 //! Keeps a jump of the hardware clock from expiring data.
 //!
-//! Segments, remote segments, tombstones, offsets, producer ids, transactional ids and tokens all expire by the
-//! system clock. So during a *hold* that clock continues from the last run, and data ages by running time.
+//! During a *hold* the broker expires data by the time in [`HOLD_FILE`], which continues from the last run.
 //!
 //! Invariants:
 //! - a hold ends when a time server responds, or after a bounded running time, which reboots do not restart;
-//! - the system clock is never set past the hardware clock, and the hardware clock is left to chronyd.
+//! - only chronyd sets the clock: it may be right, and certificates and new timestamps depend on it.
 
 use crate::config::Config;
 use crate::console::say;
 use crate::last_run::LastRun;
 use crate::network::Network;
+use crate::os::Context;
 use crate::supervisor::TICK;
 use crate::{os, power};
 use std::path::PathBuf;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
+pub const HOLD_FILE: &str = "/run/retention-hold";
 const HOUR: u64 = 3_600;
 const DAY: u64 = 24 * HOUR;
 const SYNC_WAIT: Duration = Duration::from_secs(30);
 const RECORD_INTERVAL: Duration = Duration::from_secs(60);
 const REPORT_INTERVAL: Duration = Duration::from_secs(300);
-/// A system clock that is further than this from where we set it has been stepped by chronyd.
+/// A system clock that is further than this from the hardware clock has been stepped by chronyd.
 const STEP_SECONDS_MIN: u64 = 60;
 
 /// A hardware clock that is far from the last run. Times are seconds, and `elapsed` counts from its detection.
@@ -39,8 +40,7 @@ enum Verdict {
     /// With what to record as the last run.
     Hold(LastRun),
     Confirmed,
-    /// With the time of the hardware clock.
-    Accept(u64),
+    Accept,
 }
 
 pub struct Clock {
@@ -64,17 +64,12 @@ impl Jump {
         })
     }
 
-    /// The system time at the start of the hold. A clock that is behind expires nothing, and may have been
-    /// corrected, so it is used. It is not recorded yet, or its repair would count as a jump.
-    fn start(self) -> u64 {
-        self.hardware.min(self.last.time)
-    }
-
+    /// A clock that is behind is not recorded either, or its repair would count as a jump.
     fn verdict(self, elapsed: u64, system: u64, is_synchronized: bool) -> Verdict {
-        if is_synchronized || system.abs_diff(self.start() + elapsed) > STEP_SECONDS_MIN {
+        if is_synchronized || system.abs_diff(self.hardware + elapsed) > STEP_SECONDS_MIN {
             Verdict::Confirmed
         } else if elapsed >= self.remaining {
-            Verdict::Accept(self.hardware + elapsed)
+            Verdict::Accept
         } else {
             let time = self.last.time.saturating_add(elapsed);
             Verdict::Hold(LastRun { time, held_seconds: self.last.held_seconds + elapsed })
@@ -90,7 +85,7 @@ impl Jump {
         }
         format!(
             "the hardware clock is {hours} h past the last run, and no time server has confirmed it\n\
-             retention is on hold: the clock continues from the last run for {} more minutes, then data expires by \
+             retention is by time is on hold for {} more minutes, then data expires by \
              the hardware clock\n\
              correct that clock, set appliance.ntp.servers, or accept it with appliance.clock.hold.seconds=0",
             self.remaining.saturating_sub(elapsed).div_ceil(60)
@@ -113,8 +108,12 @@ impl Clock {
             }
         }
         let jump = detect();
-        if let Some(jump) = jump.filter(|jump| jump.start() < jump.hardware) {
-            network.set_clock(jump.start())?;
+        if let Some(jump) = jump {
+            hold_at(jump.last.time)?;
+            // Before any file gets a doubtful time. The writer retries and reports a failure.
+            for disk in &disks {
+                let _ = jump.last.write(disk);
+            }
         }
         let (writer, records) = sync_channel::<LastRun>(1);
         std::thread::spawn(move || {
@@ -132,38 +131,38 @@ impl Clock {
         Ok(Clock { jump, began, record_at: began, report_at: began, writer })
     }
 
-    /// How far the system clock is behind the hardware clock.
-    pub fn lag_seconds(&self) -> u64 {
-        self.jump.map_or(0, |jump| jump.hardware - jump.start())
-    }
-
     /// Reports or ends the hold, and records the time.
-    pub fn poll(&mut self, network: &mut Network) {
-        let record = self.poll_hold(network).unwrap_or_else(|| LastRun { time: now(), held_seconds: 0 });
+    pub fn poll(&mut self) {
+        let record = self.poll_hold().unwrap_or_else(|| LastRun { time: now(), held_seconds: 0 });
         if Instant::now() >= self.record_at && self.writer.try_send(record).is_ok() {
             self.record_at = Instant::now() + RECORD_INTERVAL;
         }
     }
 
-    fn poll_hold(&mut self, network: &mut Network) -> Option<LastRun> {
+    fn poll_hold(&mut self) -> Option<LastRun> {
         let (jump, elapsed) = (self.jump?, self.began.elapsed().as_secs());
         match jump.verdict(elapsed, now(), os::is_clock_synchronized()) {
             Verdict::Hold(record) => {
                 if Instant::now() >= self.report_at {
                     say!("warning: {}", jump.warning(elapsed));
+                    hold_at(record.time).unwrap_or_else(|error| say!("warning: {error}"));
                     self.report_at = Instant::now() + REPORT_INTERVAL;
                 }
                 return Some(record);
             }
             Verdict::Confirmed => say!("a time server has set the clock; the hold is over"),
-            Verdict::Accept(time) => match network.set_clock(time) {
-                Ok(()) => say!("warning: the hold is over; data now expires by the hardware clock"),
-                Err(error) => say!("warning: {error}"),
-            },
+            Verdict::Accept => say!("warning: the hold is over; data now expires by the hardware clock"),
         }
+        std::fs::remove_file(HOLD_FILE).unwrap_or_else(|error| say!("warning: {HOLD_FILE}: {error}"));
         (self.jump, self.record_at) = (None, Instant::now());
         None
     }
+}
+
+fn hold_at(seconds: u64) -> Result<(), String> {
+    let temporary = format!("{HOLD_FILE}.new");
+    std::fs::write(&temporary, format!("{seconds}000\n")).context(&temporary)?;
+    std::fs::rename(&temporary, HOLD_FILE).context(HOLD_FILE)
 }
 
 fn now() -> u64 {
@@ -184,7 +183,7 @@ mod tests {
 
     #[test]
     fn only_a_jump_starts_a_hold() {
-        let start = |hours, config| detect(LAST, LAST.time + hours * HOUR, config).map(Jump::start);
+        let start = |hours, config| detect(LAST, LAST.time + hours * HOUR, config).map(|it| it.last.time);
         assert_eq!([start(0, ""), start(24, ""), start(25, "")], [None, None, Some(LAST.time)]);
         assert_eq!([1, 2].map(|hours| start(hours, "appliance.ntp.servers=a")), [None, Some(LAST.time)]);
         assert_eq!(start(700, "appliance.clock.hold.seconds=0"), None);
@@ -193,25 +192,24 @@ mod tests {
     #[test]
     fn hold_is_bounded_by_running_time_over_reboots() {
         let first = detect(LAST, AHEAD, "").unwrap();
-        let Verdict::Hold(last) = first.verdict(23 * HOUR, LAST.time + 23 * HOUR, false) else { panic!() };
+        let Verdict::Hold(last) = first.verdict(23 * HOUR, AHEAD + 23 * HOUR, false) else { panic!() };
         let second = detect(last, AHEAD + 9 * DAY, "").unwrap();
-        assert_eq!(second.start(), LAST.time + 23 * HOUR);
+        assert_eq!(second.last.time, LAST.time + 23 * HOUR);
         assert!(second.warning(0).contains("60 more minutes"));
-        assert_eq!(second.verdict(HOUR, LAST.time + DAY, false), Verdict::Accept(AHEAD + 9 * DAY + HOUR));
+        assert_eq!(second.verdict(HOUR, AHEAD + 9 * DAY + HOUR, false), Verdict::Accept);
         assert_eq!(detect(last, LAST.time + DAY, ""), None, "the hardware clock was corrected");
     }
 
     #[test]
-    fn time_from_a_server_is_never_replaced_by_the_hardware_clock() {
+    fn time_server_ends_the_hold_by_confirming_or_stepping_the_clock() {
         let jump = detect(LAST, AHEAD, "appliance.ntp.servers=a").unwrap();
-        assert_eq!(jump.verdict(DAY, LAST.time + DAY, true), Verdict::Confirmed);
+        assert_eq!(jump.verdict(HOUR, AHEAD + HOUR, true), Verdict::Confirmed);
         assert_eq!(jump.verdict(DAY, LAST.time + DAY + HOUR, false), Verdict::Confirmed);
     }
 
     #[test]
-    fn clock_that_is_behind_is_not_set_forward_and_its_repair_is_no_jump() {
+    fn repair_of_a_clock_that_is_behind_is_no_jump() {
         let jump = detect(LAST, DAY, "").unwrap();
-        assert_eq!(jump.start(), DAY);
         let Verdict::Hold(last) = jump.verdict(HOUR, DAY + HOUR, false) else { panic!() };
         assert_eq!(detect(last, LAST.time + 2 * HOUR, ""), None);
     }

@@ -1,4 +1,4 @@
-//! When the broker last ran, by its own clock. Every data disk has it, so that it outlives the boot disk.
+//! When the broker last ran, by a clock that was not in doubt. Every data disk has it, so that it outlives the boot disk.
 
 use crate::os::{names, read};
 use std::fs::{self, File};
@@ -24,11 +24,11 @@ impl LastRun {
             let (time, held) = text.split_once(' ')?;
             Some(LastRun { time: time.parse().ok()?, held_seconds: held.parse().ok()? })
         };
-        let recorded = disks.iter().filter_map(parse).max();
-        // Release 7404ebe6 records nothing, and a full disk may have no file.
-        let time =
-            disks.iter().filter_map(|disk| last_write(disk)).chain(recorded.map(|it| it.time)).max()?;
-        Some(LastRun { time, held_seconds: recorded.map_or(0, |it| it.held_seconds) })
+        // Release 7404ebe6 records nothing. File times are the second choice: a doubtful clock sets them too.
+        disks.iter().filter_map(parse).max().or_else(|| {
+            let time = disks.iter().filter_map(|disk| last_write(disk)).max()?;
+            Some(LastRun { time, held_seconds: 0 })
+        })
     }
 
     /// Overwrites the file in place, which takes one sector and no free space.
@@ -54,7 +54,7 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn last_run_is_the_latest_of_the_records_and_the_active_metadata_segment() {
+    fn last_run_is_the_record_or_else_the_time_of_the_active_metadata_segment() {
         let folder = Folder::new("appliance");
         let disks = [folder.join("a"), folder.join("b")];
         fs::create_dir_all(folder.join("a/metadata/__cluster_metadata-0")).unwrap();
@@ -66,8 +66,8 @@ mod tests {
             file.set_modified(UNIX_EPOCH + Duration::from_secs(time)).unwrap();
         }
         assert_eq!(LastRun::read(&disks), Some(LastRun { time: 500, held_seconds: 0 }));
-        for (written, time) in [(10_000, 10_000), (400, 500)] {
-            LastRun { time: written, held_seconds: 7 }.write(&disks[1]).unwrap();
+        for time in [10_000, 400] {
+            LastRun { time, held_seconds: 7 }.write(&disks[1]).unwrap();
             assert_eq!(LastRun::read(&disks), Some(LastRun { time, held_seconds: 7 }));
         }
     }

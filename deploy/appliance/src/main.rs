@@ -121,17 +121,13 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
     }
     let layout = tuning::layout(Path::new("/"), &config);
     let cpus = layout.as_ref().map(|layout| cpus::list(&layout.broker));
-    let configure = |address: Ipv4Addr, dirs: &Dirs, clock_lag_seconds: u64| {
-        std::fs::write(
-            PROPERTIES,
-            broker::properties(&config, address, dirs, cpus.as_deref(), clock_lag_seconds),
-        )
-        .context(PROPERTIES)
+    let configure = |address: Ipv4Addr, dirs: &Dirs| {
+        std::fs::write(PROPERTIES, broker::properties(&config, address, dirs, cpus.as_deref()))
+            .context(PROPERTIES)
     };
     configure(
         Ipv4Addr::LOCALHOST,
         &Dirs { metadata: "/data/metadata".into(), logs: vec!["/data/log".into()] },
-        0,
     )?;
     let are_keys_known = check_properties()?;
 
@@ -155,7 +151,7 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
     }
     let roots: Vec<_> = mounted.iter().map(|known| data.join(&known.uuid)).collect();
     let mut clock = Clock::start(roots.clone(), &config, &mut network)?;
-    configure(address, &dirs, clock.lag_seconds())?;
+    configure(address, &dirs)?;
     format_log_dirs(&config, stored_id, known.is_empty() && previous_usage.is_none())?;
     usage::record(data, &mounted, &config)?;
     os::sync();
@@ -179,9 +175,7 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
     if let (Ok(file), false) = (&mut wake_latency, config.is_untuned) {
         let _ = file.write_all(&WAKE_LATENCY_MICROS_MAX.to_ne_bytes());
     }
-    supervisor::run(boot, &mut network, drivers, &mut clock, |address, clock| {
-        configure(address, &dirs, clock.lag_seconds())
-    })
+    supervisor::run(boot, &mut network, drivers, &mut clock, |address| configure(address, &dirs))
 }
 
 /// Returns whether the broker knows every key. An unknown key may be a typo, so it prevents formatting. It does not stop a

@@ -90,12 +90,6 @@ impl<'a> Network<'a> {
         self.chrony.is_some()
     }
 
-    /// Restarts chronyd around the change, because it steps the clock only in its first updates.
-    pub fn set_clock(&mut self, seconds: u64) -> Result<(), String> {
-        self.stop_chrony();
-        os::set_clock(seconds).and(self.start_chrony())
-    }
-
     /// Applies new leases and restarts the services that have exited.
     pub fn poll(&mut self) {
         if let Err(error) = self.try_poll() {
@@ -167,15 +161,11 @@ impl<'a> Network<'a> {
         Ok(())
     }
 
-    fn stop_chrony(&mut self) {
+    fn start_chrony(&mut self) -> Result<(), String> {
         if let Some(mut old) = self.chrony.take() {
             let _ = old.kill().and_then(|()| old.wait());
             let _ = std::fs::remove_file("/run/chronyd.pid");
         }
-    }
-
-    fn start_chrony(&mut self) -> Result<(), String> {
-        self.stop_chrony();
         let offered = self.lease.iter().flat_map(|lease| &lease.ntp).map(Ipv4Addr::to_string);
         let servers = if self.config.ntp.is_empty() { offered.collect() } else { self.config.ntp.clone() };
         if servers.is_empty() {

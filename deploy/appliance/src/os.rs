@@ -147,13 +147,6 @@ pub fn is_clock_synchronized() -> bool {
     }
 }
 
-/// Sets the system clock, in seconds since 1970. The hardware clock keeps its time.
-pub fn set_clock(seconds: u64) -> Result<(), String> {
-    let time = libc::timespec { tv_sec: seconds as _, tv_nsec: 0 };
-    // SAFETY: `time` outlives the call.
-    check(unsafe { libc::clock_settime(libc::CLOCK_REALTIME, &time) }).context("set the clock")
-}
-
 pub fn sync() {
     // SAFETY: the call takes no argument.
     unsafe { libc::sync() };

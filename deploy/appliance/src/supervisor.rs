@@ -2,7 +2,7 @@
 //! no listener. Commits an update once the broker has stayed healthy.
 
 use crate::boot_disk::BootDisk;
-use crate::clock::Clock;
+use crate::clock::{self, Clock};
 use crate::console::{self, say};
 use crate::devices::Drivers;
 use crate::network::Network;
@@ -38,7 +38,7 @@ pub fn run(
     network: &mut Network,
     drivers: &mut Drivers,
     clock: &mut Clock,
-    configure: impl Fn(Ipv4Addr, &Clock) -> Result<(), String>,
+    configure: impl Fn(Ipv4Addr) -> Result<(), String>,
 ) -> Result<(), String> {
     let socket = UnixDatagram::bind(SOCKET).context(SOCKET)?;
     socket.set_read_timeout(Some(TICK)).context(SOCKET)?;
@@ -49,7 +49,7 @@ pub fn run(
         let mut buffer = [0; 64];
         let size = socket.recv(&mut buffer).unwrap_or(0);
         network.poll();
-        clock.poll(network);
+        clock.poll();
         if scanned.elapsed() > Duration::from_secs(5) {
             // A keyboard may be plugged in at any time, for Ctrl-Alt-Del.
             drivers.load(&["usb".into(), "hid".into()]);
@@ -57,7 +57,7 @@ pub fn run(
         }
         let Some(broker) = &mut running else {
             if let Some(address) = network.address().filter(|_| Instant::now() >= start_at) {
-                configure(address, clock)?;
+                configure(address)?;
                 running = Some(Broker::start(address)?);
             }
             continue;
@@ -98,6 +98,7 @@ impl Broker {
     fn start(address: Ipv4Addr) -> Result<Broker, String> {
         let mut command = os::corelog(&["start", PROPERTIES]);
         command.env("NOTIFY_SOCKET", SOCKET).env("WATCHDOG_USEC", WATCHDOG.as_micros().to_string());
+        command.env("CORELOG_RETENTION_HOLD_FILE", clock::HOLD_FILE);
         let mut child = os::spawn(command.stdout(Stdio::piped()))?;
         child.stdout.take().into_iter().for_each(console::forward);
         Ok(Broker { child, address, health: None })

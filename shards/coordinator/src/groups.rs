@@ -39,6 +39,8 @@ const WRITE_SIZE_MAX: usize = 10_000;
 /// What a coordinator looks at and does not own.
 pub struct World<'a> {
     pub now: Now,
+    /// The time by which offsets expire: `now.wall`, or earlier during a retention hold.
+    pub retention_time: protocol::Timestamp,
     pub topics: &'a dyn Topics,
     pub settings: &'a Settings,
     /// What is set for a group of that name.

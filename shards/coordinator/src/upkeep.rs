@@ -120,7 +120,7 @@ impl Groups {
             // A share group never expires. Its topics may have been deleted while no broker led this partition.
             return share::state::forget_topics(self, name, |id, _| world.topics.with_id(id).is_none(), out);
         }
-        let now = world.now.wall.0;
+        let now = world.retention_time.0;
         let mut is_all = true;
         let mut records = Vec::new();
         if !held.offsets.is_empty() {

@@ -4,6 +4,8 @@
 mod manual;
 #[path = "start_and_stop/operators.rs"]
 mod operators;
+#[path = "start_and_stop/retention_hold.rs"]
+mod retention_hold;
 
 use it::binary;
 use it::folder::Folder;

@@ -19,6 +19,7 @@ use protocol::{Now, PartitionIndex, ProducerId, Uuid};
 
 use crate::messages::mesh::MetadataUpdate;
 use crate::node::Node;
+use crate::node::retention_hold::RetentionHold;
 
 /// What the newest metadata says.
 pub struct View {
@@ -34,6 +35,7 @@ pub struct View {
     /// The offset in the metadata log at which topics, partitions or brokers have changed last.
     version: u64,
     changes: TopicChanges,
+    retention_hold: RetentionHold,
 }
 
 impl View {
@@ -50,6 +52,7 @@ impl View {
             fresh_producer_id: Cell::new(None),
             version: 0,
             changes: TopicChanges::default(),
+            retention_hold: node.identity.retention_hold.clone(),
         }
     }
 
@@ -95,6 +98,7 @@ impl View {
     pub fn show_transactions<R>(&self, now: Now, look: impl FnOnce(&transactions::World<'_>) -> R) -> R {
         look(&transactions::World {
             now,
+            retention_time: self.retention_hold.apply(now).wall,
             settings: &self.transactions,
             fresh_producer_id: &self.fresh_producer_id,
         })
@@ -114,7 +118,13 @@ impl View {
                 .config(&resource)
                 .map_or_else(|| self.defaults.clone(), |own| of_group(&self.layers, own))
         };
-        look(&World { now, topics: self, settings: &self.settings, group_settings: &group_settings })
+        look(&World {
+            now,
+            retention_time: self.retention_hold.apply(now).wall,
+            topics: self,
+            settings: &self.settings,
+            group_settings: &group_settings,
+        })
     }
 }
 

@@ -206,6 +206,7 @@ pub fn read(origin: Origin, disk: &dyn Disk, say: &mut dyn FnMut(LogLine)) -> Re
         throttles: Default::default(),
         cleaner_throttle: Default::default(),
         cold_bytes: Default::default(),
+        retention_hold: Default::default(),
         owners: super::owners::Owners::new(origin.shards),
         loads: super::moves::Loads::new(origin.shards),
         config: origin.config,

@@ -17,6 +17,7 @@ pub mod loggers;
 pub mod moves;
 pub mod owners;
 pub mod quotas;
+pub mod retention_hold;
 pub mod token_credentials;
 
 use std::collections::VecDeque;
@@ -218,6 +219,7 @@ pub struct Identity {
     pub throttles: [Bucket; 3],
     /// `log.cleaner.io.max.bytes.per.second`, likewise.
     pub cleaner_throttle: Bucket,
+    pub retention_hold: retention_hold::RetentionHold,
     pub owners: Owners,
     /// Bytes of cold reads that all shards hold between disks and sockets.
     pub cold_bytes: Arc<std::sync::atomic::AtomicU64>,

@@ -106,6 +106,7 @@ impl Expirer {
 
     fn apply_retention(&mut self, cx: &mut Context<'_, '_>, walk: Option<SizeWalk>) -> Step {
         let turn = &mut *cx.turn;
+        let held = turn.node.identity.retention_hold.apply(turn.now).wall;
         let Ok((partition, remote)) = turn.partitions.tiered(turn.node, cx.key, turn.effects) else {
             return Step::Idle;
         };
@@ -113,7 +114,7 @@ impl Expirer {
         let lineage = lineage_of(log);
         let limit = |retention: i64| u64::try_from(retention).ok().filter(|_| config.is_deleted());
         let by_time = limit(config.retention_ms).map_or(lineage.log_start, |_| {
-            lineage.start_by_time(remote, Timestamp(turn.now.wall.0.saturating_sub(config.retention_ms)))
+            lineage.start_by_time(remote, Timestamp(held.0.saturating_sub(config.retention_ms)))
         });
         let walked = limit(config.retention_bytes).map(|bytes| {
             let local = log.segments().map(|(base, size_bytes, _)| (base, size_bytes));

@@ -75,6 +75,8 @@ pub fn objection(settings: &Settings, request: &Request) -> Option<ErrorCode> {
 /// What the coordinator looks at and does not own.
 pub struct World<'a> {
     pub now: Now,
+    /// The time by which transactional ids expire: `now.wall`, or earlier during a retention hold.
+    pub retention_time: protocol::Timestamp,
     pub settings: &'a Settings,
     /// A producer id that nobody has had. Whoever takes it leaves `None`; the host puts the next one there when it has one.
     pub fresh_producer_id: &'a Cell<Option<ProducerId>>,

@@ -91,7 +91,7 @@ impl Transactions {
 
     /// Forgets ids that have not been used for long. Returns whether there are more to be looked at.
     fn forget_some(&mut self, world: &World<'_>, out: &mut Vec<Output>) -> bool {
-        let last = world.now.wall.0.saturating_sub(world.settings.id_expiration_ms);
+        let last = world.retention_time.0.saturating_sub(world.settings.id_expiration_ms);
         let from = self.upkeep.walk.take().map_or(Bound::Unbounded, Bound::Excluded);
         let (mut forgotten, mut expired) = (Vec::new(), Vec::new());
         let mut looked_at = None;

@@ -57,6 +57,7 @@ impl Life {
         let group_settings = |_: &str| crate::script::group_settings();
         let world = World {
             now: self.now,
+            retention_time: self.now.wall,
             topics: &self.topics,
             settings: &self.settings,
             group_settings: &group_settings,

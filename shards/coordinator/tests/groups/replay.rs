@@ -95,6 +95,7 @@ fn seen(host: &Host, groups: &mut Groups) -> Vec<Response> {
         let group_settings = |_: &str| -> GroupSettings { unreachable!("nobody speaks KIP-848 here") };
         let world = coordinator::groups::World {
             now: host.now,
+            retention_time: host.now.wall,
             topics: &host.topics,
             settings: &host.settings,
             group_settings: &group_settings,

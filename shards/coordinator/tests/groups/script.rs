@@ -283,6 +283,7 @@ impl Host {
         let group_settings = |_: &str| self.group_settings.clone();
         let world = World {
             now: self.now,
+            retention_time: self.now.wall,
             topics: &self.topics,
             settings: &self.settings,
             group_settings: &group_settings,

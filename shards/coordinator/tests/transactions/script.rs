@@ -112,7 +112,12 @@ impl Host {
     /// Lets the coordinator act, and does what it wants.
     pub fn act(&mut self, event: impl FnOnce(&mut Transactions, &World<'_>, &mut Vec<Output>)) {
         let fresh_producer_id = Cell::new(Some(ProducerId(self.next_producer)));
-        let world = World { now: self.now, settings: &self.settings, fresh_producer_id: &fresh_producer_id };
+        let world = World {
+            now: self.now,
+            retention_time: self.now.wall,
+            settings: &self.settings,
+            fresh_producer_id: &fresh_producer_id,
+        };
         let mut out = Vec::new();
         event(&mut self.transactions, &world, &mut out);
         if fresh_producer_id.get().is_none() {

@@ -102,8 +102,8 @@ impl Cleaner {
         self.dirty_ratio_max = ratio.max(self.dirty_ratio_max);
         let has_rolled = partition.log.roll_for_cleaner(now, &rules);
         self.candidates.retain(|(_, other)| *other != key);
-        if let Some(dirtiness) = partition.log.dirtiness(now.wall, &rules).filter(|_| !self.is_cleaning(key))
-        {
+        let held = node.identity.retention_hold.apply(now).wall;
+        if let Some(dirtiness) = partition.log.dirtiness(held, &rules).filter(|_| !self.is_cleaning(key)) {
             let urgency = (Reverse(partition.clean_failures), dirtiness);
             let place = self.candidates.partition_point(|(other, _)| *other >= urgency);
             self.candidates.insert(place, (urgency, key));
@@ -154,12 +154,15 @@ impl Cleaner {
         partition: Option<&mut Partition>,
         rng: &mut Rng,
     ) -> Option<Box<Cleaning>> {
+        let held = node.identity.retention_hold.apply(now).wall;
         let planned =
-            partition.and_then(|it| Some((it.key, it.log.plan_cleaning(now.wall, &rules(&it.config))?)));
-        let Some((key, plan)) = planned else {
+            partition.and_then(|it| Some((it.key, it.log.plan_cleaning(held, &rules(&it.config))?)));
+        let Some((key, mut plan)) = planned else {
             release(node);
             return None;
         };
+        // New delete horizons count from the wall clock, or they would be over when a hold ends.
+        plan.delete_retention_ms = plan.delete_retention_ms.saturating_add(now.wall.0 - held.0);
         let settings = &node.layers.settings;
         let bytes =
             settings.read::<i64>("log.cleaner.dedupe.buffer.size").max(0) as u64 / threads_count(node) as u64;

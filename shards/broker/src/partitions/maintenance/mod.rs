@@ -234,7 +234,7 @@ impl Partitions {
                 MaintenanceTask::IsrExpiration => part.iter().for_each(|key| self.check_lag(now, node, *key)),
                 MaintenanceTask::ProducerExpiration => part.iter().for_each(|key| {
                     if let Some(partition) = self.get(*key) {
-                        partition.log.expire_producers(now);
+                        partition.log.expire_producers(node.identity.retention_hold.apply(now));
                     }
                 }),
             }

@@ -89,7 +89,7 @@ impl Partitions {
         }
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         if !is_cleaning {
-            let deleted = partition.log.delete_old_segments(now);
+            let deleted = partition.log.delete_old_segments(node.identity.retention_hold.apply(now));
             partition.log_deleted_segments(now.mono, node, deleted, effects);
             // The last stable offset is never before the log start.
             partition.fire(&mut self.fired);
