@@ -26,7 +26,7 @@ pub struct Audit {
     pub missing: Vec<String>,
     /// Logs that are stored as they are, but not with the size in the metadata: key, size, expected size.
     pub wrong_size: Vec<(String, u64, u64)>,
-    /// Objects that are named like those of a segment and belong to none: key and size.
+    /// Objects in a partition's folder that have a segment's suffix and belong to none: key and size.
     pub orphaned: Vec<(String, u64)>,
 }
 
@@ -64,7 +64,8 @@ pub async fn compare(
             }
         }
     }
-    let is_of_a_segment = |key: &str| suffixes.iter().any(|suffix| key.ends_with(suffix));
+    let is_of_a_segment =
+        |key: &str| layout.is_in_partition_folder(key) && suffixes.iter().any(|suffix| key.ends_with(suffix));
     audit.orphaned = listing.into_iter().filter(|(key, _)| is_of_a_segment(key)).collect();
     Ok(audit)
 }

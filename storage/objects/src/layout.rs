@@ -1,9 +1,10 @@
 //! The keys of a segment's objects in both layouts, and the custom metadata of Aiven's plugin (`storage/FORMAT.md`).
 
 use bytes::Bytes;
+use metadata::topics::name_error;
 use object_store::path::Path;
 use protocol::wire::{Tags, put_string};
-use protocol::{EncodeError, Reader, varint};
+use protocol::{EncodeError, Reader, Uuid, varint};
 use storage::names;
 use storage::store::{IndexKind, StoredSegment};
 
@@ -94,6 +95,17 @@ impl Layout {
         }
     }
 
+    /// Whether this cluster could have written there. Other clusters and programs may share the store.
+    pub fn is_in_partition_folder(&self, key: &str) -> bool {
+        let names = Vec::from_iter(key.strip_prefix(self.prefix()).unwrap_or_default().split('/'));
+        let partition = match (self, &names[..]) {
+            (Self::Local, [folder, _]) => without_topic_id(folder).and_then(|rest| rest.rsplit_once('-')),
+            (Self::Aiven(_), [folder, index, _]) => without_topic_id(folder).zip(Some(*index)),
+            _ => None,
+        };
+        partition.is_some_and(|(topic, index)| name_error(topic).is_none() && index.parse::<u32>().is_ok())
+    }
+
     pub fn prefix(&self) -> &str {
         match self {
             Self::Local => "",
@@ -132,6 +144,12 @@ pub fn local_suffix(kind: IndexKind) -> &'static str {
         IndexKind::LeaderEpochs => LEADER_EPOCHS,
         IndexKind::Transactions => names::TXNINDEX,
     }
+}
+
+/// What precedes `-ID`. The id has 22 characters, and may have hyphens too.
+fn without_topic_id(folder: &str) -> Option<&str> {
+    let (rest, id) = folder.split_at_checked(folder.len().checked_sub(22)?)?;
+    Uuid::parse(id).and(rest.strip_suffix('-'))
 }
 
 /// Without prefix and suffix.

@@ -236,3 +236,18 @@ fn empty_segment_round_trips() {
         assert_eq!(rig.store.audit(|| Ok(Vec::new())).unwrap().objects_count, 0);
     }
 }
+
+#[test]
+fn audit_leaves_out_the_files_of_other_clusters_and_programs() {
+    let (folder, segment) = (Scratch::new(), Segment::new(0, 1000, 100));
+    let with_prefix = |prefix| Rig::new(&format!("{}.key.prefix={prefix}", aiven_folder(&folder)));
+    let rigs = [with_prefix(""), with_prefix("a/"), with_prefix("a/b/"), Rig::new(&local(&folder))];
+    for rig in &rigs {
+        rig.copy(&segment);
+    }
+    for path in ["app/2026", "kafka-tiered-storage/app"] {
+        fs::create_dir_all(folder.0.join(path)).unwrap();
+        fs::write(folder.0.join(path).join("access.log"), "").unwrap();
+    }
+    assert_eq!(rigs.map(|rig| rig.store.audit(|| Ok(Vec::new())).unwrap().orphaned.len()), [3, 3, 3, 6]);
+}
