@@ -1,5 +1,6 @@
 //! One attempt of each request to a bucket, through `object_store`, and what its errors mean.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -24,13 +25,33 @@ impl<T: ObjectStore + MultipartStore> Client for T {}
 
 pub struct Bucket {
     client: Box<dyn Client>,
+    /// The same client with a checksum header on uploads. S3 demands one under Object Lock, and some
+    /// compatible stores reject it.
+    checksum_client: Option<Box<dyn Client>>,
+    needs_checksums: AtomicBool,
     attributes: Attributes,
+    /// Azure deletes in batches, and `object_store` drops the error codes of their parts.
+    deletes_in_batches: bool,
 }
 
 impl Bucket {
     pub(super) fn new(client: impl ObjectStore + MultipartStore, storage_class: Option<&str>) -> Self {
         let attributes = storage_class.map(|class| (Attribute::StorageClass, class.to_owned()));
-        Self { client: Box::new(client), attributes: attributes.into_iter().collect() }
+        Self {
+            client: Box::new(client),
+            checksum_client: None,
+            needs_checksums: AtomicBool::new(false),
+            attributes: attributes.into_iter().collect(),
+            deletes_in_batches: false,
+        }
+    }
+
+    pub(super) fn with_checksum_client(self, client: impl ObjectStore + MultipartStore) -> Self {
+        Self { checksum_client: Some(Box::new(client)), ..self }
+    }
+
+    pub(super) fn with_batch_deletes(self) -> Self {
+        Self { deletes_in_batches: true, ..self }
     }
 
     pub(super) async fn get(&self, key: &Path, extent: &Extent) -> Outcome<Buffer> {
@@ -58,15 +79,20 @@ impl Bucket {
     }
 
     pub(super) async fn put(&self, key: &Path, pieces: &[Bytes]) -> Outcome<()> {
-        let put = self.client.put_opts(key, payload(pieces), self.attributes.clone().into()).await;
-        put.map(drop).map_err(|error| failure(key, &error))
+        let has_checksum = self.needs_checksums.load(Ordering::Relaxed);
+        let put =
+            self.uploader(has_checksum).put_opts(key, payload(pieces), self.attributes.clone().into()).await;
+        put.map(drop).map_err(|error| self.on_upload_error(key, has_checksum, &error))
     }
 
+    /// All parts must agree on checksums, so the returned id starts with that choice.
     pub(super) async fn begin_upload(&self, key: &Path) -> Outcome<String> {
-        let upload = self.client.create_multipart_opts(key, self.attributes.clone().into()).await;
-        let upload = upload.map_err(|error| failure(key, &error))?;
+        let has_checksum = self.needs_checksums.load(Ordering::Relaxed);
+        let upload =
+            self.uploader(has_checksum).create_multipart_opts(key, self.attributes.clone().into()).await;
+        let upload = upload.map_err(|error| self.on_upload_error(key, has_checksum, &error))?;
         (upload.len() <= UPLOAD_ID_LEN_MAX)
-            .then_some(upload)
+            .then(|| format!("{}{upload}", u8::from(has_checksum)))
             .ok_or_else(|| Failure::unavailable("the upload id is too long"))
     }
 
@@ -77,22 +103,31 @@ impl Bucket {
         number: usize,
         pieces: &[Bytes],
     ) -> Outcome<String> {
-        let part = self.client.put_part(key, &upload.to_owned(), number, payload(pieces)).await;
-        part.map(|part| part.content_id).map_err(|error| failure(key, &error))
+        let (has_checksum, id) = split_upload(upload);
+        let part = self.uploader(has_checksum).put_part(key, &id, number, payload(pieces)).await;
+        part.map(|part| part.content_id).map_err(|error| self.on_upload_error(key, has_checksum, &error))
     }
 
     pub(super) async fn complete_upload(&self, key: &Path, upload: &str, tags: &[String]) -> Outcome<()> {
         let parts = tags.iter().map(|tag| PartId { content_id: tag.clone() }).collect();
-        let completed = self.client.complete_multipart(key, &upload.to_owned(), parts).await;
+        let (has_checksum, id) = split_upload(upload);
+        let completed = self.uploader(has_checksum).complete_multipart(key, &id, parts).await;
         completed.map(drop).map_err(|error| failure(key, &error))
     }
 
     pub(super) async fn abort_upload(&self, key: &Path, upload: &str) -> Outcome<()> {
-        self.client.abort_multipart(key, &upload.to_owned()).await.map_err(|error| failure(key, &error))
+        self.client.abort_multipart(key, &split_upload(upload).1).await.map_err(|error| failure(key, &error))
     }
 
     pub(super) async fn delete(&self, key: &Path) -> Outcome<()> {
-        self.client.delete(key).await.map_err(|error| failure(key, &error))
+        match self.client.delete(key).await {
+            // A read tells a missing blob from a missing container.
+            Err(Error::NotFound { .. }) if self.deletes_in_batches => {
+                self.get(key, &Extent::Range(0..1)).await?;
+                Err(Failure::unavailable("the deletion did not find an object that exists"))
+            }
+            deleted => deleted.map_err(|error| failure(key, &error)),
+        }
     }
 
     pub(super) async fn list(&self, below: &Path) -> Outcome<Listing> {
@@ -106,6 +141,25 @@ impl Bucket {
             listing.insert(object.location.into(), object.size);
         }
     }
+
+    fn uploader(&self, has_checksum: bool) -> &dyn Client {
+        self.checksum_client.as_ref().filter(|_| has_checksum).unwrap_or(&self.client).as_ref()
+    }
+
+    /// If the store rejects an upload as invalid, the next ones are sent the other way.
+    fn on_upload_error(&self, key: &Path, has_checksum: bool, error: &Error) -> Failure {
+        const CODES: [&str; 4] = ["InvalidRequest", "InvalidArgument", "MissingContentMD5", "NotImplemented"];
+        let failure = failure(key, error);
+        if CODES.iter().any(|code| failure.cause.contains(code)) {
+            self.needs_checksums.store(!has_checksum, Ordering::Relaxed);
+        }
+        failure
+    }
+}
+
+/// Whether the upload has checksums, and the store's id for it.
+fn split_upload(upload: &str) -> (bool, String) {
+    (upload.starts_with('1'), upload[1..].to_owned())
 }
 
 fn payload(pieces: &[Bytes]) -> PutPayload {

@@ -92,7 +92,7 @@ pub fn azure(storage: &Options<'_>) -> Result<Bucket, String> {
         .map_err(|_| {
             azure.error("*", "the account key, the SAS token or the identity in the environment is invalid")
         })?;
-    Ok(Bucket::new(client, None))
+    Ok(Bucket::new(client, None).with_batch_deletes())
 }
 
 /// Name, key, SAS token and endpoint.

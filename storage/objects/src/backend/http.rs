@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use http_body_util::{BodyExt, Limited};
-use hyper::header::{HeaderValue, USER_AGENT};
+use hyper::header::{HeaderMap, HeaderValue, USER_AGENT};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector as TcpConnector;
@@ -81,18 +81,19 @@ impl HttpService for Http {
             HttpResponseBody::new(body.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error)))
         } else {
             let text = Limited::new(body, ERROR_BODY_BYTES_MAX).collect().await.map(|body| body.to_bytes());
-            error_code(&String::from_utf8_lossy(&text.unwrap_or_default()))
-                .unwrap_or_default()
-                .to_owned()
-                .into()
+            let text = text.unwrap_or_default();
+            error_code(&head.headers, &String::from_utf8_lossy(&text)).unwrap_or_default().to_owned().into()
         };
         Ok(HttpResponse::from_parts(head, body))
     }
 }
 
-/// All three stores put it into the element `Code`.
-fn error_code(body: &str) -> Option<&str> {
-    let (code, _) = body.split_once("<Code>")?.1.split_once("</Code>")?;
+/// All three stores put it into the element `Code`. Azure also has a header, which a response to HEAD keeps.
+fn error_code<'a>(headers: &'a HeaderMap, body: &'a str) -> Option<&'a str> {
+    let code = match headers.get("x-ms-error-code") {
+        Some(code) => code.to_str().ok()?,
+        None => body.split_once("<Code>")?.1.split_once("</Code>")?.0,
+    };
     (code.len() <= 64 && code.bytes().all(|byte| byte.is_ascii_alphanumeric())).then_some(code)
 }
 

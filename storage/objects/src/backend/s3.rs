@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use metadata::config::Props;
 use object_store::StaticCredentialProvider;
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
 use url::Url;
 
 use super::bucket::Bucket;
@@ -58,21 +58,57 @@ pub fn environment() -> Props {
 }
 
 pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, String> {
-    let (s3, aws, variables) =
-        (storage.under("s3."), storage.under("aws."), Options::new(environment, "AWS_"));
-    let (endpoint, is_bucket_in_host) = bucket_endpoint(&s3, &variables)?;
-    let client = with_credentials(&aws, &variables)?
-        .with_bucket_name(s3.name("bucket.name")?)
-        .with_region(s3.name("region")?)
+    let (s3, aws) = (storage.under("s3."), storage.under("aws."));
+    let plain = builder(&s3, &aws, &Options::new(environment, "AWS_"))?
+        .with_http_connector(Http::new(aws.flag("certificate.check.enabled")? != Some(false))?);
+    let build = |builder: AmazonS3Builder| builder.build().map_err(|error| s3.error("*", error));
+    // The signature needs this digest anyway.
+    let with_checksums = build(plain.clone().with_checksum_algorithm(Checksum::SHA256))?;
+    let storage_class = s3.token("storage.class")?;
+    Ok(match aws.flag("checksum.check.enabled")? {
+        Some(true) => Bucket::new(with_checksums, storage_class),
+        _ => Bucket::new(build(plain)?, storage_class).with_checksum_client(with_checksums),
+    })
+}
+
+fn builder(s3: &Options<'_>, aws: &Options<'_>, variables: &Options<'_>) -> Result<AmazonS3Builder, String> {
+    let (bucket, region) = (s3.name("bucket.name")?, s3.name("region")?);
+    let (endpoint, is_bucket_in_host) = bucket_endpoint(s3, variables)?;
+    let builder = with_credentials(aws, variables)?;
+    let sts = builder.get_config_value(&AmazonS3ConfigKey::StsEndpoint);
+    let sts = sts.unwrap_or_else(|| format!("https://sts.{region}.{}", domain(region)));
+    Ok(builder
+        .with_config(AmazonS3ConfigKey::StsEndpoint, sts)
+        .with_bucket_name(bucket)
+        .with_region(region)
+        // `object_store` creates its sessions at that host, whatever the endpoint is.
+        .with_s3_express(express_endpoint(bucket, region).is_some_and(|zonal| zonal == endpoint))
         .with_endpoint(endpoint)
         .with_virtual_hosted_style_request(is_bucket_in_host)
         // Not every S3-compatible store has DeleteObjects.
         .with_disable_bulk_delete(true)
-        .with_retry(no_retries())
-        .with_http_connector(Http::new(aws.flag("certificate.check.enabled")? != Some(false))?)
-        .build()
-        .map_err(|error| s3.error("*", error))?;
-    Ok(Bucket::new(client, s3.token("storage.class")?))
+        .with_retry(no_retries()))
+}
+
+const DOMAIN: &str = "amazonaws.com";
+/// The AWS partitions with a domain of their own, by the prefix of their regions.
+const DOMAINS: [(&str, &str); 6] = [
+    ("cn-", "amazonaws.com.cn"),
+    ("eusc-", "amazonaws.eu"),
+    ("us-iso-", "c2s.ic.gov"),
+    ("us-isob-", "sc2s.sgov.gov"),
+    ("us-isof-", "csp.hci.ic.gov"),
+    ("eu-isoe-", "cloud.adc-e.uk"),
+];
+
+fn domain(region: &str) -> &'static str {
+    DOMAINS.iter().find(|(prefix, _)| region.starts_with(prefix)).map_or(DOMAIN, |(_, domain)| domain)
+}
+
+/// The zonal endpoint of an S3 Express directory bucket, `NAME--ZONE--x-s3`, or of its access point.
+fn express_endpoint(bucket: &str, region: &str) -> Option<String> {
+    let (_, zone) = bucket.strip_suffix("--x-s3").or(bucket.strip_suffix("--xa-s3"))?.rsplit_once("--")?;
+    Some(format!("https://{bucket}.s3express-{zone}.{region}.{DOMAIN}")).filter(|url| Url::parse(url).is_ok())
 }
 
 /// Also returns whether the bucket is part of the host name, which Amazon's clients prefer.
@@ -81,8 +117,12 @@ fn bucket_endpoint(s3: &Options<'_>, variables: &Options<'_>) -> Result<(String,
     let sources = [(s3, "endpoint.url"), (variables, "ENDPOINT_URL_S3"), (variables, "ENDPOINT_URL")];
     let named =
         sources.into_iter().find_map(|(options, key)| endpoint(options, key).transpose()).transpose()?;
-    let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
-    let url = named.unwrap_or_else(|| format!("https://s3.{region}.{domain}"));
+    let url = match (named, express_endpoint(bucket, region)) {
+        (Some(named), _) => named,
+        (None, Some(zonal)) if domain(region) == DOMAIN => return Ok((zonal, true)),
+        (None, Some(_)) => return Err(s3.error("bucket.name", "S3 Express is not supported in this region")),
+        (None, None) => format!("https://s3.{region}.{}", domain(region)),
+    };
     let has_domain =
         Url::parse(&url).map_err(|_| s3.error("region", "is not valid in a host name"))?.domain().is_some();
     let is_label =
@@ -132,7 +172,11 @@ fn provider(
     let candidates = || PROVIDERS.iter().filter(|it| class.is_none_or(|class| class == it.class));
     let is_instance_disabled =
         variables.text("EC2_METADATA_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true"));
-    match candidates().find(|it| it.required.iter().all(|name| variables.text(name).is_some())) {
+    let found = candidates().find(|it| it.required.iter().all(|name| variables.text(name).is_some()));
+    if let Some(provider) = found.filter(|_| class.is_none()) {
+        provider.check_not_overruled(variables)?;
+    }
+    match found {
         Some(provider) if provider.required.is_empty() && is_instance_disabled => {
             Err(aws.error("access.key.id", "no credentials are set, and AWS_EC2_METADATA_DISABLED is true"))
         }
@@ -147,6 +191,26 @@ fn provider(
 }
 
 impl Provider {
+    /// Fails if Amazon's default chain would stop earlier, at a source that is not supported.
+    fn check_not_overruled(&self, variables: &Options<'_>) -> Result<(), String> {
+        let is_instance = self.required.is_empty();
+        let follows_profiles = is_instance || self.class == "ContainerCredentialsProvider";
+        let mut unsupported = [
+            (follows_profiles, "PROFILE", "profiles are not supported"),
+            (follows_profiles, "SHARED_CREDENTIALS_FILE", "profiles are not supported"),
+            (is_instance, "CONTAINER_CREDENTIALS_FULL_URI", "needs AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
+        ]
+        .into_iter();
+        let Some((_, name, cause)) =
+            unsupported.find(|(applies, name, _)| *applies && variables.text(name).is_some())
+        else {
+            return Ok(());
+        };
+        let advice =
+            "unset it, or choose an identity with rsm.config.storage.aws.credentials.file or .provider.class";
+        Err(variables.error(name, format_args!("{cause}; {advice}")))
+    }
+
     fn configure(
         &self,
         mut builder: AmazonS3Builder,
@@ -201,6 +265,30 @@ mod tests {
     }
 
     #[test]
+    fn hosts_follow_the_aws_partition_and_the_kind_of_bucket() {
+        use AmazonS3ConfigKey::{Endpoint, S3Express, StsEndpoint};
+        const EXPRESS: &str = "bucket.name=b--use1-az4--x-s3";
+        let value = |settings: &str, key| {
+            let all = props(&format!(
+                "bucket.name=b region=r AWS_WEB_IDENTITY_TOKEN_FILE=f AWS_ROLE_ARN=a {settings}"
+            ));
+            let keys = Options::new(&all, "");
+            builder(&keys, &keys, &Options::new(&all, "AWS_")).map(|it| it.get_config_value(&key).unwrap())
+        };
+        for (settings, key, expected) in [
+            ("region=cn-north-1", StsEndpoint, "https://sts.cn-north-1.amazonaws.com.cn"),
+            ("region=cn-north-1 AWS_ENDPOINT_URL_STS=https://own", StsEndpoint, "https://own"),
+            ("region=eusc-de-east-1", Endpoint, "https://b.s3.eusc-de-east-1.amazonaws.eu"),
+            (EXPRESS, Endpoint, "https://b--use1-az4--x-s3.s3express-use1-az4.r.amazonaws.com"),
+            (EXPRESS, S3Express, "true"),
+            (&format!("{EXPRESS} endpoint.url=http://own"), S3Express, "false"),
+        ] {
+            assert_eq!(value(settings, key).unwrap(), expected, "{settings}");
+        }
+        assert!(value(&format!("{EXPRESS} region=cn-north-1"), Endpoint).unwrap_err().contains("S3 Express"));
+    }
+
+    #[test]
     fn named_credentials_provider_uses_no_other_identity() {
         const KEYS: &str = "AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=secret AWS_SESSION_TOKEN=token";
         const WEB: &str = "AWS_WEB_IDENTITY_TOKEN_FILE=f AWS_ROLE_ARN=role AWS_ROLE_SESSION_NAME=s AWS_ENDPOINT_URL_STS=http://sts";
@@ -222,6 +310,11 @@ mod tests {
         assert_eq!(identity("DefaultCredentialsProvider", &[POD]).unwrap(), "http://agent/v1");
         assert_eq!(identity("", &["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI=/task"]).unwrap(), "/task");
         assert_eq!(identity("WebIdentityTokenFileCredentialsProvider", &[KEYS, WEB]).unwrap(), "role");
+        assert_eq!(identity("", &[WEB, "AWS_PROFILE=p"]).unwrap(), "role");
+        assert_eq!(
+            identity("ContainerCredentialsProvider", &[POD, "AWS_PROFILE=p"]).unwrap(),
+            "http://agent/v1"
+        );
         for (class, variables, expected) in [
             (
                 "EnvironmentVariableCredentialsProvider",
@@ -229,6 +322,13 @@ mod tests {
                 "needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
             ),
             ("InstanceProfileCredentialsProvider", KEYS, "AWS_EC2_METADATA_DISABLED is true"),
+            ("", "AWS_PROFILE=p", "AWS_PROFILE: profiles are not supported"),
+            ("", &format!("{POD} AWS_SHARED_CREDENTIALS_FILE=f"), "profiles are not supported"),
+            (
+                "",
+                "AWS_CONTAINER_CREDENTIALS_FULL_URI=http://agent",
+                "needs AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
+            ),
             ("com.example.Vault", KEYS, "com.example.Vault cannot be loaded"),
             ("", &POD.replace("http://", ""), "AWS_CONTAINER_CREDENTIALS_FULL_URI: must be a URL"),
         ] {

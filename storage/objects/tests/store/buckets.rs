@@ -96,3 +96,34 @@ fn google_access_token_is_reloaded_from_its_file() {
         mock.count(&["authorization: Bearer second"]) > 0
     });
 }
+
+#[test]
+fn azure_deletion_in_a_missing_container_is_retried() {
+    let (mock, segment) = (Mock::start(), Segment::new(0, 1000, 100));
+    let rig = Rig::new(&format!(
+        "{}.storage.azure.container.name=bucket\n.storage.azure.endpoint.url=http://127.0.0.1:{}\n\
+         .storage.azure.sas.token=sv=1&sig={SECRET}",
+        aiven("azure.AzureBlobStorage"),
+        mock.port
+    ));
+    // The batch itself succeeds, with a 404 inside.
+    mock.state().faults = [None, Some(Fault::Status(404, "ContainerNotFound"))].into();
+    rig.call(StoreRequest::Delete(segment.stored.clone())).unwrap();
+    assert!(rig.log().contains("ContainerNotFound"), "{}", rig.log());
+    assert!(mock.state().requests[1].starts_with("GET ") && mock.count(&["comp=batch"]) == 4);
+}
+
+#[test]
+fn s3_uploads_have_checksums_if_configured_or_once_the_bucket_demands_them() {
+    let (small, large) = (Segment::new(0, 1000, 100), Segment::new(0, 6 * MIB, 100_000));
+    for (is_enabled, fault, count) in
+        [(false, None, 0), (true, None, 7), (false, Some(Fault::Status(400, "InvalidRequest")), 7)]
+    {
+        let mock = Mock::start();
+        let rig = Rig::new(&format!("{}.storage.aws.checksum.check.enabled={is_enabled}", s3(mock.port)));
+        mock.state().faults = [fault].into();
+        rig.copy(&small);
+        rig.copy(&large);
+        assert_eq!(mock.count(&["PUT ", "x-amz-checksum-sha256: "]), count, "{fault:?}");
+    }
+}
