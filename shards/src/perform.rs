@@ -12,7 +12,7 @@ use broker::messages::event::Event;
 use broker::messages::ids::{CoreId, Token};
 use broker::messages::log::LogLine;
 use broker::messages::peer::{Peer, PeerError, PeerRequest};
-use storage::store::StoreError;
+use storage::store::{ClientWait, StoreError, StoreRequest};
 
 use crate::backend::Backend;
 use crate::channels::Parcel;
@@ -31,6 +31,14 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         self.files.write_out(&mut self.backend, &mut self.events);
         self.effects.list = list;
         self.effects.clear();
+    }
+
+    fn submit_to_store(&mut self, token: Token, request: StoreRequest, wait: Option<ClientWait>) {
+        let Some(store) = &self.remote_store else {
+            return self.events.push(Event::Store { token, result: Err(StoreError::Unavailable) });
+        };
+        let inbox = Arc::clone(&self.inbox);
+        store.submit(request, wait, move |result| inbox.put(Command::StoreDone { token, result }));
     }
 
     fn perform_one(&mut self, effect: Effect) {
@@ -83,13 +91,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.events.push(Event::CacheChecked { token, cached: cached.collect() });
             }
             Effect::Job { queue: lane, job } => self.jobs.run(lane, job),
-            Effect::Store { token, request } => match &self.remote_store {
-                Some(store) => {
-                    let inbox = Arc::clone(&self.inbox);
-                    store.submit(*request, move |result| inbox.put(Command::StoreDone { token, result }));
-                }
-                None => self.events.push(Event::Store { token, result: Err(StoreError::Unavailable) }),
-            },
+            Effect::Store { token, request } => self.submit_to_store(token, *request, None),
+            Effect::StoreRead { token, request, wait } => self.submit_to_store(token, *request, Some(wait)),
             Effect::Mesh { to, message } if to == self.channels.me() => {
                 self.events.push(Event::Mesh { from: to, message });
             }

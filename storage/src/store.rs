@@ -8,6 +8,7 @@
 //! - Records in a response are whole batches whose CRCs match and whose offsets rise within the segment's bounds.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use protocol::{LeaderEpoch, Offset, PartitionIndex, Timestamp, Uuid};
@@ -46,6 +47,15 @@ pub enum StoreRequest {
     Search { segment: StoredSegment, timestamp: Timestamp, from: Offset },
     /// Completes with `Aborted`.
     Aborted(StoredSegment),
+}
+
+/// The Fetch or ListOffsets that waits for a read.
+#[derive(Clone, Copy, Debug)]
+pub struct ClientWait {
+    /// The read then ends with `Throttled`. Its download continues into the cache.
+    pub timeout: Duration,
+    /// Records of an earlier read, which the fetch drops if this one fails. The quota is then refunded.
+    pub held_bytes: usize,
 }
 
 /// A closed segment with its indexes, in the formats of Kafka's files.
@@ -127,7 +137,8 @@ pub enum StoreError {
     /// The store is down, slow, throttling or denying access, and the retries are used up. The caller retries later; a client gets an error
     /// that it retries.
     Unavailable,
-    /// The fetch quota is used up, or too many requests are pending. No fault: a fetch gets no records for the partition.
+    /// The fetch quota is used up, too many requests are pending, or the client's wait has ended. No fault: a
+    /// fetch gets no records for the partition.
     Throttled,
     /// An object does not exist. The caller checks whether the segment was deleted in the meantime.
     NotFound,

@@ -1,7 +1,11 @@
 //! The store's memory: manifests, indexes and decoded blocks of segments, the least recently used evicted first.
 //!
-//! A load is a task of its own, so it finishes even if no request waits for it any more, and concurrent requests share it. A failure
-//! is passed to the waiting requests and is not cached.
+//! A load is a task of its own, so it outlives the fetch that started it, and concurrent requests share it. It
+//! holds no memory between its attempts, and starts none once its readers have stopped retrying. A failure is
+//! passed to the waiting requests and is not cached.
+//!
+//! A loaded entry is *leased* until its reader has passed it, for a few times its download at most. Further loads
+//! wait for that memory, so more readers than the cache has room for take turns and do not evict each other.
 //!
 //! Invariants:
 //! - Entries, loads in flight and the parts of uploads together stay within the capacity. A single load that is larger runs alone.
@@ -9,23 +13,32 @@
 
 use std::any::Any;
 use std::collections::{BTreeMap, HashMap};
+use std::pin::pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use protocol::{PartitionIndex, Uuid};
-use storage::store::{IndexKind, StoredSegment};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use storage::store::{IndexKind, StoreError, StoredSegment};
+use tokio::sync::{OwnedSemaphorePermit, watch};
+use tokio::time::{sleep, timeout};
 
+use crate::admission::{Admission, Grant, Lease, Request};
+use crate::backend::{Backend, Retries, Timeouts};
 use crate::failure::{Failure, Outcome};
 use crate::lock;
-use crate::monitor::Metrics;
+use crate::monitor::{Metrics, add};
 
 /// The bookkeeping of an entry.
 const ENTRY_BYTES: usize = 1024;
-/// Each holds a connection or a thread.
-const LOADS_COUNT_MAX: usize = 128;
+/// Queued, running or backing off.
+const LOADS_COUNT_MAX: usize = 32_768;
+/// A load that no request has needed for this long starts no attempt.
+const LOAD_IDLE: Duration = Duration::from_secs(5);
+/// A lease lasts so many times as long as its download, so what is cheap to load again delays no other load.
+const LEASE_FACTOR: u32 = 4;
+const LEASE_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Part {
@@ -33,13 +46,17 @@ pub enum Part {
     Index(IndexKind),
     Aborted,
     Block(u32),
+    /// The log between two positions, across a block boundary (`read`).
+    Span(u32, u32),
+    /// The spans that were requested last.
+    Spans,
 }
 
 /// More than the id, which faulty metadata may give to two segments.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct SegmentKey {
     id: Uuid,
-    topic_id: Uuid,
+    pub topic_id: Uuid,
     partition: PartitionIndex,
     size_bytes: u32,
 }
@@ -61,6 +78,7 @@ pub enum Entry<T> {
     /// This look-up started the load.
     Started(Pending),
     Loading(Pending),
+    Rejected,
 }
 
 impl<T: Send + Sync + 'static> Entry<T> {
@@ -72,6 +90,7 @@ impl<T: Send + Sync + 'static> Entry<T> {
         let mut pending = match self {
             Self::Ready(value) => return Ok(value),
             Self::Started(pending) | Self::Loading(pending) => pending,
+            Self::Rejected => return Err(Failure::new(StoreError::Throttled, "too many loads are pending")),
         };
         let outcome = pending.wait_for(Option::is_some).await.ok().and_then(|outcome| outcome.clone());
         outcome.unwrap_or_else(|| Err(Failure::stopping())).map(typed)
@@ -82,30 +101,11 @@ fn typed<T: Send + Sync + 'static>(value: Value) -> Arc<T> {
     value.downcast().expect("a part has one type")
 }
 
-/// A semaphore over bytes, first come first served.
-pub struct Allowance {
-    kibibytes: Arc<Semaphore>,
-    total_kibibytes: usize,
-}
-
-impl Allowance {
-    pub fn new(bytes: usize) -> Self {
-        let total_kibibytes = bytes.div_ceil(1024);
-        Self { kibibytes: Arc::new(Semaphore::new(total_kibibytes)), total_kibibytes }
-    }
-
-    /// A request for more than the total waits for all of it.
-    pub async fn take(&self, bytes: usize) -> OwnedSemaphorePermit {
-        let count = bytes.div_ceil(1024).min(self.total_kibibytes) as u32;
-        Arc::clone(&self.kibibytes).acquire_many_owned(count).await.expect("it is never closed")
-    }
-}
-
 pub struct Cache {
     pub capacity: usize,
     state: Mutex<State>,
-    room: Allowance,
-    loads: Semaphore,
+    pub admission: Admission,
+    timeouts: Timeouts,
     /// The sizes of the blocks of all [`PinnedSlice`]s. A shard drops those, so this is not under the lock.
     pinned_bytes: Arc<AtomicUsize>,
     metrics: Arc<Metrics>,
@@ -113,22 +113,34 @@ pub struct Cache {
 
 #[derive(Default)]
 struct State {
-    pending: HashMap<Key, Pending>,
-    /// The memory of all pending loads, reserved or not.
-    pending_bytes: usize,
+    pending: HashMap<Key, Load>,
     ready: HashMap<Key, Stored>,
-    ready_bytes: usize,
-    /// The keys of `ready` by their last use.
-    order: BTreeMap<u64, Key>,
+    /// For each [`Class`], the keys of `ready` by their last use.
+    orders: [BTreeMap<u64, Key>; 3],
+    class_bytes: [usize; 3],
     uses_count: u64,
     reserved_bytes: usize,
+}
+
+struct Load {
+    result: watch::Sender<Option<Outcome<Value>>>,
+    requested_at: Instant,
+}
+
+#[derive(Clone, Copy)]
+enum Class {
+    Block,
+    Leased,
+    /// Manifests and indexes.
+    Small,
 }
 
 struct Stored {
     value: Value,
     bytes: usize,
-    /// Its key in `order`.
+    /// Its key in `orders`.
     rank: u64,
+    lease: Option<Lease>,
     loaded_at: Instant,
     used_at: Instant,
 }
@@ -166,57 +178,69 @@ impl Drop for Reservation {
 }
 
 impl Cache {
-    pub fn new(capacity: usize, metrics: Arc<Metrics>) -> Arc<Self> {
-        let (room, loads) = (Allowance::new(capacity), Semaphore::new(LOADS_COUNT_MAX));
+    pub fn new(capacity: usize, backend: &Backend, metrics: Arc<Metrics>) -> Arc<Self> {
         Arc::new(Self {
             capacity,
             state: Mutex::default(),
-            room,
-            loads,
+            admission: Admission::new(capacity, !backend.is_folder()),
+            timeouts: backend.timeouts,
             pinned_bytes: Arc::default(),
             metrics,
         })
     }
 
-    /// `load` needs `bytes` while it runs, and returns the value with the bytes that it keeps. It must not use the cache.
-    pub fn get<T, F>(self: &Arc<Self>, key: Key, bytes: usize, load: impl FnOnce() -> F) -> Entry<T>
+    /// `prepare` returns a function for one attempt of the load. That needs `bytes` while it runs, and returns
+    /// the value with the bytes that it keeps. It must not use the cache.
+    pub fn get<T, A, F>(self: &Arc<Self>, key: Key, bytes: usize, prepare: impl FnOnce() -> A) -> Entry<T>
     where
         T: Send + Sync + 'static,
+        A: Fn() -> F + Send + Sync + 'static,
         F: Future<Output = Outcome<(T, usize)>> + Send + 'static,
     {
-        let (sender, pending) = {
+        let pending = {
             let mut state = lock(&self.state);
             if let Some(value) = state.touch(key) {
                 return Entry::Ready(typed(value));
             }
-            if let Some(pending) = state.pending.get(&key) {
-                return Entry::Loading(pending.clone());
+            if let Some(load) = state.pending.get_mut(&key) {
+                load.requested_at = Instant::now();
+                return Entry::Loading(load.result.subscribe());
             }
-            let (sender, pending) = watch::channel(None);
-            state.pending.insert(key, pending.clone());
-            state.pending_bytes += bytes;
-            (sender, pending)
+            if state.pending.len() >= LOADS_COUNT_MAX {
+                add(&self.metrics.rejected, 1);
+                return Entry::Rejected;
+            }
+            let (result, pending) = watch::channel(None);
+            state.pending.insert(key, Load { result, requested_at: Instant::now() });
+            pending
         };
-        let (cache, load) = (Arc::clone(self), load());
-        tokio::spawn(async move {
-            let _slot = cache.loads.acquire().await;
-            let mut reservation = cache.reserve(bytes).await;
-            let outcome = load.await.map(|(value, kept_bytes)| (Arc::new(value) as Value, kept_bytes));
-            cache.change(|state| {
-                state.pending.remove(&key);
-                state.pending_bytes -= bytes;
-                state.reserved_bytes -= std::mem::take(&mut reservation.bytes);
-                if let Ok((value, kept_bytes)) = &outcome {
-                    state.insert(key, Arc::clone(value), kept_bytes + ENTRY_BYTES);
-                }
-            });
-            sender.send_replace(Some(outcome.map(|(value, _)| value)));
-        });
+        tokio::spawn(Arc::clone(self).load(key, bytes, self.admission.request(key.0, bytes), prepare()));
         Entry::Started(pending)
     }
 
+    /// Whether it is cached or being loaded.
+    pub fn contains(&self, key: Key) -> bool {
+        let state = lock(&self.state);
+        state.ready.contains_key(&key) || state.pending.contains_key(&key)
+    }
+
+    /// Starts no load.
+    pub fn find<T: Send + Sync + 'static>(&self, key: Key) -> Option<Arc<T>> {
+        lock(&self.state).touch(key).map(typed)
+    }
+
+    /// Caches a part that is never loaded.
+    pub fn put<T: Send + Sync + 'static>(&self, key: Key, value: T, bytes: usize) {
+        drop(self.change(|state| (state.remove(key), state.insert(key, Arc::new(value), bytes, None))));
+    }
+
+    /// Lets other loads have the entry's memory.
+    pub fn end_lease(&self, key: Key) {
+        lock(&self.state).end_lease(key);
+    }
+
     pub async fn reserve(self: &Arc<Self>, bytes: usize) -> Reservation {
-        let permit = self.room.take(bytes).await;
+        let permit = self.admission.room.take(bytes).await;
         self.change(|state| state.reserved_bytes += bytes);
         Reservation { cache: Arc::clone(self), bytes, _permit: permit }
     }
@@ -232,12 +256,6 @@ impl Cache {
         })
     }
 
-    /// Read-ahead leaves half of the memory and of the loads to readers that wait.
-    pub fn has_room_ahead(&self, bytes: usize) -> bool {
-        let state = lock(&self.state);
-        state.pending_bytes + bytes <= self.capacity / 2 && state.pending.len() < LOADS_COUNT_MAX / 2
-    }
-
     pub fn remove(&self, key: Key) {
         drop(self.change(|state| state.remove(key)));
     }
@@ -250,8 +268,80 @@ impl Cache {
     /// Returns whether the cache is empty.
     pub fn remove_idle(&self, idle: Duration) -> bool {
         self.remove_all(|_, stored| stored.used_at.elapsed() >= idle);
-        let state = lock(&self.state);
-        state.ready_bytes + state.reserved_bytes == 0
+        self.admission.remove_idle();
+        lock(&self.state).used_bytes() == 0
+    }
+
+    async fn load<T, F>(
+        self: Arc<Self>,
+        key: Key,
+        bytes: usize,
+        mut request: Request,
+        attempt: impl Fn() -> F,
+    ) where
+        T: Send + Sync + 'static,
+        F: Future<Output = Outcome<(T, usize)>>,
+    {
+        let mut retries = None;
+        while let Some(mut grant) = self.admit(key, request).await {
+            let (began, retries) =
+                (Instant::now(), retries.get_or_insert_with(|| Retries::new(self.timeouts)));
+            self.change(|state| state.reserved_bytes += bytes);
+            let outcome = self.admission.run(&mut grant, Box::pin(attempt())).await;
+            self.change(|state| state.reserved_bytes -= bytes);
+            let delay = match outcome {
+                Some(Ok((value, kept_bytes))) => {
+                    let lease = grant.into_lease(kept_bytes + ENTRY_BYTES);
+                    return self.complete(key, Arc::new(value), kept_bytes, lease, began.elapsed());
+                }
+                Some(Err(failure)) => retries.backoff_after(failure),
+                None => Ok(Duration::ZERO),
+            };
+            drop(grant);
+            match delay {
+                Ok(delay) => sleep(delay).await,
+                Err(failure) => return lock(&self.state).respond(key, Err(failure)),
+            }
+            request = self.admission.request(key.0, bytes);
+        }
+    }
+
+    /// `None` if the load has become idle, and is removed.
+    async fn admit(&self, key: Key, request: Request) -> Option<Grant> {
+        let mut admitted = pin!(self.admission.admit(request));
+        loop {
+            let grant = timeout(LOAD_IDLE, &mut admitted).await.ok();
+            let mut state = lock(&self.state);
+            let load = &state.pending[&key];
+            if load.result.is_closed() && load.requested_at.elapsed() >= LOAD_IDLE {
+                state.pending.remove(&key);
+                return None;
+            }
+            if grant.is_some() {
+                return grant;
+            }
+        }
+    }
+
+    fn complete(
+        self: Arc<Self>,
+        key: Key,
+        value: Value,
+        bytes: usize,
+        lease: Lease,
+        download_time: Duration,
+    ) {
+        let loaded_at = self.change(|state| {
+            state.respond(key, Ok(Arc::clone(&value)));
+            state.insert(key, value, bytes, Some(lease))
+        });
+        tokio::spawn(async move {
+            sleep((download_time * LEASE_FACTOR).min(LEASE_MAX)).await;
+            let mut state = lock(&self.state);
+            if state.ready.get(&key).is_some_and(|stored| stored.loaded_at == loaded_at) {
+                state.end_lease(key);
+            }
+        });
     }
 
     fn remove_all(&self, is_removed: impl Fn(&Key, &Stored) -> bool) {
@@ -267,43 +357,87 @@ impl Cache {
         let mut evicted = Vec::new();
         let mut state = lock(&self.state);
         let result = change(&mut state);
-        // The newest entry stays, so that one larger than the capacity is not loaded again for every read.
-        while state.ready_bytes + state.reserved_bytes + self.pinned_bytes.load(Ordering::Relaxed)
-            > self.capacity
-            && state.order.len() > usize::from(state.reserved_bytes == 0)
-            && let Some((_, key)) = state.order.pop_first()
+        while state.used_bytes() + self.pinned_bytes.load(Ordering::Relaxed) > self.capacity
+            && let Some(key) = state.next_to_evict(self.capacity / 8)
         {
             evicted.push(state.remove(key));
         }
-        self.metrics.cache_bytes.store((state.ready_bytes + state.reserved_bytes) as u64, Ordering::Relaxed);
+        self.metrics.cache_bytes.store(state.used_bytes() as u64, Ordering::Relaxed);
         drop(state);
         result
     }
 }
 
 impl State {
+    fn respond(&mut self, key: Key, outcome: Outcome<Value>) {
+        self.pending
+            .remove(&key)
+            .expect("only its own task removes a load")
+            .result
+            .send_replace(Some(outcome));
+    }
+
     fn touch(&mut self, key: Key) -> Option<Value> {
         let stored = self.ready.get_mut(&key)?;
-        self.order.remove(&stored.rank);
+        let order = &mut self.orders[stored.class(key) as usize];
+        order.remove(&stored.rank);
         self.uses_count += 1;
         (stored.rank, stored.used_at) = (self.uses_count, Instant::now());
-        self.order.insert(stored.rank, key);
+        order.insert(stored.rank, key);
         Some(Arc::clone(&stored.value))
     }
 
-    fn insert(&mut self, key: Key, value: Value, bytes: usize) {
+    /// Returns the entry's `loaded_at`.
+    fn insert(&mut self, key: Key, value: Value, bytes: usize, lease: Option<Lease>) -> Instant {
         self.uses_count += 1;
-        let (rank, now) = (self.uses_count, Instant::now());
-        self.order.insert(rank, key);
-        self.ready_bytes += bytes;
-        let before = self.ready.insert(key, Stored { value, bytes, rank, loaded_at: now, used_at: now });
-        assert!(before.is_none(), "a key is loaded once at a time");
+        let (rank, now, bytes) = (self.uses_count, Instant::now(), bytes + ENTRY_BYTES);
+        self.link(key, Stored { value, bytes, rank, lease, loaded_at: now, used_at: now });
+        now
     }
 
-    fn remove(&mut self, key: Key) -> Option<Value> {
+    fn end_lease(&mut self, key: Key) {
+        if let Some(stored) = self.remove(key) {
+            self.link(key, Stored { lease: None, ..stored });
+        }
+    }
+
+    fn link(&mut self, key: Key, stored: Stored) {
+        self.orders[stored.class(key) as usize].insert(stored.rank, key);
+        self.class_bytes[stored.class(key) as usize] += stored.bytes;
+        assert!(self.ready.insert(key, stored).is_none(), "a key is loaded once at a time");
+    }
+
+    fn remove(&mut self, key: Key) -> Option<Stored> {
         let stored = self.ready.remove(&key)?;
-        self.order.remove(&stored.rank);
-        self.ready_bytes -= stored.bytes;
-        Some(stored.value)
+        self.orders[stored.class(key) as usize].remove(&stored.rank);
+        self.class_bytes[stored.class(key) as usize] -= stored.bytes;
+        Some(stored)
+    }
+
+    fn used_bytes(&self) -> usize {
+        self.class_bytes.iter().sum::<usize>() + self.reserved_bytes
+    }
+
+    /// Small parts are evicted last while they fit into their share, since no block is read without them.
+    fn next_to_evict(&self, small_share_bytes: usize) -> Option<Key> {
+        let oldest = |class: Class| self.orders[class as usize].first_key_value();
+        let small = oldest(Class::Small);
+        let excess = small.filter(|_| self.class_bytes[Class::Small as usize] > small_share_bytes);
+        // A single block stays, so that one larger than the capacity is not loaded again for every read.
+        if self.reserved_bytes == 0 && self.ready.len() - self.orders[Class::Small as usize].len() <= 1 {
+            return excess.map(|(_, key)| *key);
+        }
+        let unprotected = oldest(Class::Block).into_iter().chain(excess).min_by_key(|(rank, _)| **rank);
+        unprotected.or(oldest(Class::Leased)).or(small).map(|(_, key)| *key)
+    }
+}
+
+impl Stored {
+    fn class(&self, (_, part): Key) -> Class {
+        match part {
+            _ if self.lease.is_some() => Class::Leased,
+            Part::Block(_) | Part::Span(..) => Class::Block,
+            _ => Class::Small,
+        }
     }
 }

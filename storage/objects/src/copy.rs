@@ -19,8 +19,9 @@ use storage::{Disk, FileRef, names};
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::task::JoinSet;
 
+use crate::admission::Allowance;
 use crate::buffer::Buffer;
-use crate::cache::{Allowance, Reservation};
+use crate::cache::Reservation;
 use crate::failure::{Failure, Outcome, blocking};
 use crate::layout::{Aiven, Compression, INDEX_KINDS, INDEXES, Layout, MANIFEST, local_suffix};
 use crate::load::{INDEX_BYTES_MAX, Loader};

@@ -9,6 +9,7 @@
 //!   or the segment that the metadata describes.
 //! - No key, token or signature reaches a log message or an error.
 
+mod admission;
 mod audit;
 mod backend;
 mod buffer;

@@ -39,23 +39,33 @@ impl Format {
 
     /// The memory that the load of a block needs.
     pub fn load_bytes(&self, block: u32) -> usize {
-        let stored = if self.transform.is_identity() { 0..0 } else { self.stored_range(block) };
-        self.block_len(block) as usize + (stored.end - stored.start) as usize
+        self.range_load_bytes(&self.block_range(block))
     }
 
-    fn chunks(&self, block: u32) -> Range<u32> {
-        let (start, chunk_size) = (block * self.block_size, self.manifest.chunk_size);
-        start / chunk_size..(start + self.block_len(block)).div_ceil(chunk_size)
+    pub fn block_range(&self, block: u32) -> Range<u32> {
+        let start = block * self.block_size;
+        start..start + self.block_size.min(self.manifest.file_size - start)
     }
 
-    /// The block's chunks in `.log`.
-    fn stored_range(&self, block: u32) -> Range<u64> {
-        let chunks = self.chunks(block);
+    /// What can be loaded at once for these bytes: from their first chunk to the end of their last block.
+    pub fn span(&self, bytes: Range<u32>) -> Range<u32> {
+        let unit = if self.transform.is_identity() { 1 } else { self.manifest.chunk_size };
+        bytes.start / unit * unit..self.block_range((bytes.end - 1) / self.block_size).end
+    }
+
+    fn range_load_bytes(&self, range: &Range<u32>) -> usize {
+        let stored = if self.transform.is_identity() { 0..0 } else { self.stored_range(range) };
+        range.len() + (stored.end - stored.start) as usize
+    }
+
+    fn chunks(&self, range: &Range<u32>) -> Range<u32> {
+        range.start / self.manifest.chunk_size..range.end.div_ceil(self.manifest.chunk_size)
+    }
+
+    /// Those chunks in `.log`.
+    fn stored_range(&self, range: &Range<u32>) -> Range<u64> {
+        let chunks = self.chunks(range);
         self.manifest.stored_position(chunks.start)..self.manifest.stored_position(chunks.end)
-    }
-
-    fn block_len(&self, block: u32) -> u32 {
-        self.block_size.min(self.manifest.file_size - block * self.block_size)
     }
 }
 
@@ -72,8 +82,7 @@ impl Loader {
             let manifest = Manifest::plain(segment.size_bytes);
             return Entry::Ready(Arc::new(Format::new(manifest, Transform::default(), self.block_size)));
         }
-        let load = || Arc::clone(self).load_format(segment.clone());
-        self.cache.get((segment.into(), Part::Format), SMALL_OBJECT_BYTES, load)
+        self.cached(segment, Part::Format, SMALL_OBJECT_BYTES, Self::load_format)
     }
 
     /// `block` must start within the segment.
@@ -83,15 +92,28 @@ impl Loader {
         format: &Arc<Format>,
         block: u32,
     ) -> Entry<Bytes> {
-        let load = || Arc::clone(self).load_block(segment.clone(), Arc::clone(format), block);
-        self.cache.get((segment.into(), Part::Block(block)), format.load_bytes(block), load)
+        self.range(segment, format, Part::Block(block), format.block_range(block))
+    }
+
+    /// `range` is that of the block or span that `part` names.
+    pub fn range(
+        self: &Arc<Self>,
+        segment: &StoredSegment,
+        format: &Arc<Format>,
+        part: Part,
+        range: Range<u32>,
+    ) -> Entry<Bytes> {
+        let (bytes, format) = (format.range_load_bytes(&range), Arc::clone(format));
+        self.cached(segment, part, bytes, move |loader, segment| {
+            loader.load_range(segment, Arc::clone(&format), range.clone())
+        })
     }
 
     pub async fn index(self: &Arc<Self>, segment: &StoredSegment, kind: IndexKind) -> Outcome<Bytes> {
         let format = self.format(segment).value().await?;
         let bytes = self.index_bytes(segment, &format, kind);
-        let entry = self.cache.get((segment.into(), Part::Index(kind)), bytes, || {
-            let (loader, segment) = (Arc::clone(self), segment.clone());
+        let entry = self.cached(segment, Part::Index(kind), bytes, move |loader, segment| {
+            let format = Arc::clone(&format);
             async move {
                 let index = loader.load_index(&segment, &format, kind).await?;
                 let len = index.len();
@@ -104,8 +126,8 @@ impl Loader {
     pub async fn aborted(self: &Arc<Self>, segment: &StoredSegment) -> Outcome<Arc<[AbortedTxn]>> {
         let format = self.format(segment).value().await?;
         let bytes = 2 * self.index_bytes(segment, &format, IndexKind::Transactions);
-        let entry = self.cache.get((segment.into(), Part::Aborted), bytes, || {
-            let (loader, segment) = (Arc::clone(self), segment.clone());
+        let entry = self.cached(segment, Part::Aborted, bytes, move |loader, segment| {
+            let format = Arc::clone(&format);
             async move {
                 let index = loader.load_index(&segment, &format, IndexKind::Transactions).await?;
                 let aborted = txn_index::decode(&index, segment.base, segment.last.plus(1))
@@ -114,6 +136,27 @@ impl Loader {
             }
         });
         Ok(Arc::clone(&*entry.value().await?))
+    }
+
+    pub fn has_room_ahead(&self, segment: &StoredSegment, bytes: usize) -> bool {
+        self.cache.admission.has_room_ahead(segment.into(), bytes)
+    }
+
+    fn cached<T, F>(
+        self: &Arc<Self>,
+        segment: &StoredSegment,
+        part: Part,
+        bytes: usize,
+        attempt: impl Fn(Arc<Self>, StoredSegment) -> F + Send + Sync + 'static,
+    ) -> Entry<T>
+    where
+        T: Send + Sync + 'static,
+        F: Future<Output = Outcome<(T, usize)>> + Send + 'static,
+    {
+        self.cache.get((segment.into(), part), bytes, || {
+            let (loader, segment) = (Arc::clone(self), segment.clone());
+            move || attempt(Arc::clone(&loader), segment.clone())
+        })
     }
 
     async fn load_format(self: Arc<Self>, segment: StoredSegment) -> Outcome<(Format, usize)> {
@@ -132,25 +175,26 @@ impl Loader {
         .await
     }
 
-    async fn load_block(
+    async fn load_range(
         self: Arc<Self>,
         segment: StoredSegment,
         format: Arc<Format>,
-        block: u32,
+        wanted: Range<u32>,
     ) -> Outcome<(Bytes, usize)> {
         let key = self.layout.key(&segment, names::LOG)?;
-        let (start, len) = (block * format.block_size, format.block_len(block));
+        let (start, len) = (wanted.start, wanted.end - wanted.start);
         if format.transform.is_identity() {
             let range = u64::from(start)..u64::from(start + len);
             return Ok((self.backend.get(&key, Extent::Range(range)).await?.freeze(), len as usize));
         }
-        let range = format.stored_range(block);
+        let range = format.stored_range(&wanted);
         let origin = range.start;
         let mut stored = self.backend.get(&key, Extent::Range(range)).await?;
         blocking(move || {
             let mut out = Buffer::new(len as usize);
             let at = |chunk| (format.manifest.stored_position(chunk) - origin) as usize;
-            for (chunk, out) in format.chunks(block).zip(out.chunks_mut(format.manifest.chunk_size as usize))
+            for (chunk, out) in
+                format.chunks(&wanted).zip(out.chunks_mut(format.manifest.chunk_size as usize))
             {
                 format.transform.decode(&mut stored[at(chunk)..at(chunk + 1)], out)?;
             }

@@ -29,6 +29,10 @@ impl Quota {
         self.update(|balance| balance.bytes -= bytes as f64);
     }
 
+    pub fn refund(&self, bytes: usize) {
+        self.update(|balance| balance.bytes += bytes as f64);
+    }
+
     /// The throttle time; `None` within the quota.
     pub fn delay(&self) -> Option<Duration> {
         let seconds = self.update(|balance| -balance.bytes / balance.bytes_per_second);

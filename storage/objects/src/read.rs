@@ -1,5 +1,8 @@
 //! Finds batches in a remote segment, by offset or by timestamp, and checks them.
 //!
+//! In a crowded cache, the retries of a read that crosses a block boundary might never find both blocks at once.
+//! Such a read loads all that it needs as one *span*.
+//!
 //! Invariants:
 //! - An index entry is trusted only if the log agrees with it; otherwise the segment is walked from its start.
 //! - No batch is returned unless its CRC matches, and none is skipped because of a corrupt header.
@@ -16,12 +19,15 @@ use storage::search::find_record;
 use storage::store::{IndexKind, StoreError, StoredSegment};
 
 use crate::buffer::Buffer;
+use crate::cache::Part;
 use crate::failure::{Failure, Outcome, blocking};
 use crate::load::{Format, Loader};
 use crate::slices::slices;
 
 /// A read returns no more, unless one batch is larger.
 pub const READ_BYTES_MAX: u32 = 16 << 20;
+/// Remembered for each segment.
+const SPANS_COUNT_MAX: usize = 16;
 const SEARCH_STEP_BYTES: u32 = 256 << 10;
 
 /// A position at which a batch starts or the segment ends.
@@ -40,13 +46,24 @@ pub struct Batches {
     pub next: Offset,
 }
 
+/// A block or a span.
+struct Loaded {
+    part: Part,
+    range: Range<u32>,
+    bytes: Bytes,
+}
+
 /// The log of one segment, for one request.
 pub struct SegmentLog<'a> {
     loader: &'a Arc<Loader>,
     segment: &'a StoredSegment,
     pub format: Arc<Format>,
-    /// The block that was used last.
-    block: Option<(u32, Bytes)>,
+    /// The block or span that was used last.
+    loaded: Option<Loaded>,
+    /// The lowest position that was used, which a retry needs again.
+    first_position: u32,
+    /// A search waits long enough to need no spans.
+    is_search: bool,
     /// Whether the request needed anything that was not cached.
     pub has_waited: bool,
 }
@@ -55,7 +72,15 @@ impl<'a> SegmentLog<'a> {
     pub async fn open(loader: &'a Arc<Loader>, segment: &'a StoredSegment) -> Outcome<Self> {
         let entry = loader.format(segment);
         let has_waited = !entry.is_ready();
-        Ok(Self { loader, segment, format: entry.value().await?, block: None, has_waited })
+        Ok(Self {
+            loader,
+            segment,
+            format: entry.value().await?,
+            loaded: None,
+            first_position: u32::MAX,
+            is_search: false,
+            has_waited,
+        })
     }
 
     /// A mark at or before the batch that holds `offset`.
@@ -123,6 +148,7 @@ impl<'a> SegmentLog<'a> {
         timestamp: Timestamp,
         from: Offset,
     ) -> Outcome<Option<(Offset, Timestamp, LeaderEpoch)>> {
+        self.is_search = true;
         let mut offset = from;
         if !self.is_one_block() {
             let index = self.loader.index(self.segment, IndexKind::Time).await?;
@@ -152,6 +178,13 @@ impl<'a> SegmentLog<'a> {
     /// The blocks that hold these batches.
     pub fn blocks_of(&self, batches: &Batches) -> Range<u32> {
         batches.start.position / self.format.block_size..batches.end.position.div_ceil(self.format.block_size)
+    }
+
+    /// The reader continues at `position`: ends the lease of the last block or span if it has passed that.
+    pub fn release_below(&self, position: u32) {
+        if let Some(passed) = self.loaded.as_ref().filter(|loaded| loaded.range.end <= position) {
+            self.loader.cache.end_lease((self.segment.into(), passed.part));
+        }
     }
 
     /// Walking it is faster than another request for an index.
@@ -189,7 +222,7 @@ impl<'a> SegmentLog<'a> {
         let mut checker = self.checker(at);
         let (mut position, end) = (at.position, at.position + header.size);
         while position < end {
-            let piece = self.piece(position, end).await?;
+            let piece = self.piece(position, end, end).await?;
             checker.take(&piece).map_err(|_| corrupt_batch(at.position))?;
             position += piece.len() as u32;
         }
@@ -215,55 +248,94 @@ impl<'a> SegmentLog<'a> {
     }
 
     /// A range within the segment: `len_min` bytes, and up to `len_max` as far as their blocks are cached.
-    ///
-    /// Nothing is allocated while the store is awaited. A client retries a fetch that timed out, so many reads may be waiting.
     async fn bytes(&mut self, position: u32, len_min: u32, len_max: u32) -> Outcome<Bytes> {
-        let (block_size, mut pieces, mut len) = (self.format.block_size, Vec::new(), 0);
+        let (mut pieces, mut len) = (Vec::new(), 0);
         while len < len_max {
-            if len >= len_min
-                && !self.loader.block(self.segment, &self.format, (position + len) / block_size).is_ready()
-            {
+            if len >= len_min && !self.is_cached(position + len) {
                 self.has_waited = true;
                 break;
             }
-            let piece = self.piece(position + len, position + len_max).await?;
+            let piece = self.piece(position + len, position + len_min, position + len_max).await?;
             len += piece.len() as u32;
             pieces.push(piece);
         }
         // A slice keeps its whole block in memory until the response is sent, so a small one is copied.
-        let block_len = block_size.min(self.segment.size_bytes);
+        let block_len = self.loaded.as_ref().map_or(0, |loaded| loaded.bytes.len() as u32);
         if let [piece] = &pieces[..]
             && len >= block_len / 8
             && let Some(slice) = self.loader.cache.pin(piece, block_len as usize)
         {
             return Ok(slice);
         }
-        let (mut buffer, mut filled) = (Buffer::new(len as usize), 0);
-        for piece in pieces {
-            for slice in slices(piece.len()) {
-                buffer[filled..][slice.clone()].copy_from_slice(&piece[slice]);
-            }
-            filled += piece.len();
-        }
-        Ok(buffer.freeze())
+        Ok(joined(&pieces))
     }
 
-    /// From `position` to `end` or to the end of its block.
-    async fn piece(&mut self, position: u32, end: u32) -> Outcome<Bytes> {
-        let wanted = position / self.format.block_size;
-        let block = match self.block.take() {
-            Some((number, block)) if number == wanted => block,
-            _ => {
-                let entry = self.loader.block(self.segment, &self.format, wanted);
+    fn is_cached(&self, position: u32) -> bool {
+        let block = Part::Block(position / self.format.block_size);
+        self.loader.cache.find::<Bytes>((self.segment.into(), block)).is_some()
+    }
+
+    /// From `position` to `end` or to the end of its block. The caller cannot stop before `end_min`.
+    async fn piece(&mut self, position: u32, end_min: u32, end: u32) -> Outcome<Bytes> {
+        self.first_position = self.first_position.min(position);
+        self.release_below(position);
+        let loaded = match self.loaded.take().filter(|loaded| loaded.range.contains(&position)) {
+            Some(loaded) => loaded,
+            None => {
+                let block = position / self.format.block_size;
+                let (part, range) = match self.span_for(position, end_min) {
+                    Some(span) => (Part::Span(span.start, span.end), span),
+                    None => (Part::Block(block), self.format.block_range(block)),
+                };
+                let entry = self.loader.range(self.segment, &self.format, part, range.clone());
                 self.has_waited |= !entry.is_ready();
-                Bytes::clone(&*entry.value().await?)
+                Loaded { part, range, bytes: Bytes::clone(&*entry.value().await?) }
             }
         };
-        let origin = wanted * self.format.block_size;
-        let piece = block.slice((position - origin) as usize..block.len().min((end - origin) as usize));
-        self.block = Some((wanted, block));
-        Ok(piece)
+        let Loaded { range, bytes, .. } = self.loaded.insert(loaded);
+        Ok(bytes.slice((position - range.start) as usize..(end.min(range.end) - range.start) as usize))
     }
+
+    /// The span to use in place of the block of `position`, if any.
+    fn span_for(&self, position: u32, end_min: u32) -> Option<Range<u32>> {
+        if self.is_search || self.is_cached(position) {
+            return None;
+        }
+        let (cache, key, block_size) = (&self.loader.cache, self.segment.into(), self.format.block_size);
+        let recent = cache.find::<Vec<Range<u32>>>((key, Part::Spans)).unwrap_or_default();
+        let is_usable = |span: &&Range<u32>| {
+            span.start <= self.first_position
+                && position < span.end
+                && cache.contains((key, Part::Span(span.start, span.end)))
+        };
+        if let Some(span) = recent.iter().find(is_usable) {
+            return Some(span.clone());
+        }
+        let block = position / block_size;
+        let needed = self.first_position..end_min.max(position + 1);
+        if needed.start / block_size == block
+            || needed.len() > READ_BYTES_MAX as usize
+            || cache.contains((key, Part::Block(block)))
+            || self.loader.has_room_ahead(self.segment, self.format.load_bytes(block))
+        {
+            return None;
+        }
+        let span = self.format.span(needed);
+        let spans = Vec::from_iter([&span].into_iter().chain(&*recent).take(SPANS_COUNT_MAX).cloned());
+        cache.put((key, Part::Spans), spans, 0);
+        Some(span)
+    }
+}
+
+fn joined(pieces: &[Bytes]) -> Bytes {
+    let (mut buffer, mut filled) = (Buffer::new(pieces.iter().map(Bytes::len).sum()), 0);
+    for piece in pieces {
+        for slice in slices(piece.len()) {
+            buffer[filled..][slice.clone()].copy_from_slice(&piece[slice]);
+        }
+        filled += piece.len();
+    }
+    buffer.freeze()
 }
 
 fn corrupt_batch(position: u32) -> Failure {

@@ -93,6 +93,7 @@ impl Readers {
             window_bytes,
             at: Instant::now(),
         };
+        log.release_below(batches.end.position);
         let first_block = reader.blocks.start;
         let is_alone = self.record(read, reader);
         if let Some(last) = last.filter(|_| is_alone) {
@@ -114,9 +115,15 @@ impl Readers {
 
     /// The reader that this read continues or repeats, and the number of all readers.
     fn find(&self, read: &SegmentRead) -> (Option<Reader>, usize) {
-        let table = lock(&self.0);
-        let readers = table.partitions.get(&(read.segment.topic_id, read.segment.partition));
-        (readers.and_then(|readers| Some(readers[position(readers, read.offset)?].clone())), table.count)
+        let mut table = lock(&self.0);
+        let readers = table.partitions.get_mut(&(read.segment.topic_id, read.segment.partition));
+        let reader = readers.and_then(|readers| {
+            let index = position(readers, read.offset)?;
+            // A reader whose fetches time out is not idle.
+            readers[index].at = Instant::now();
+            Some(readers[index].clone())
+        });
+        (reader, table.count)
     }
 
     /// Returns whether the partition has no other reader.
@@ -168,7 +175,7 @@ fn load_ahead(
     load_blocks(loader, &read.segment, format, position, window_bytes);
     let mut left = window_bytes.saturating_sub((read.segment.size_bytes - position).into());
     for segment in read.following.iter().take(FOLLOWING_COUNT_MAX) {
-        if !loader.cache.has_room_ahead(0) || segment.size_bytes > i32::MAX as u32 {
+        if !loader.has_room_ahead(segment, 0) || segment.size_bytes > i32::MAX as u32 {
             return;
         }
         match loader.format(segment) {
@@ -181,7 +188,7 @@ fn load_ahead(
                     }
                 });
             }
-            Entry::Loading(_) => {}
+            Entry::Loading(_) | Entry::Rejected => {}
         }
         if left == 0 {
             return;
@@ -196,7 +203,7 @@ fn load_blocks(loader: &Arc<Loader>, segment: &StoredSegment, format: &Arc<Forma
         return;
     }
     for block in position / format.block_size..end.div_ceil(format.block_size) {
-        if !loader.cache.has_room_ahead(format.load_bytes(block)) {
+        if !loader.has_room_ahead(segment, format.load_bytes(block)) {
             return;
         }
         loader.block(segment, format, block);

@@ -1,23 +1,28 @@
 //! The running store: takes requests from any thread, runs each as a task, logs failures and returns the result.
 //!
-//! Invariant: the number of pending requests is bounded, separately for reads and writes, so that neither starves the other.
+//! Invariants:
+//! - The number of pending requests is bounded, separately for reads and writes. The readers of a few segments
+//!   cannot reach the bound for the others.
+//! - A client's read ends with its wait. The fetch quota is charged only for records that arrive in time.
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use protocol::Uuid;
 use storage::Disk;
-use storage::store::{StoreError, StoreRequest, StoreResponse, StoreResult, StoredSegment};
+use storage::store::{ClientWait, StoreError, StoreRequest, StoreResponse, StoreResult, StoredSegment};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::{Semaphore, watch};
+use tokio::time::{Instant, timeout_at};
 
+use crate::admission::Allowance;
 use crate::audit::{self, Audit, Expected};
 use crate::backend::{Backend, Target};
 use crate::buffer::Buffer;
-use crate::cache::{Allowance, Cache};
+use crate::cache::Cache;
 use crate::config::{Config, Limits, PART_SIZE_MIN, Place};
 use crate::copy::{Cancel, Copier};
 use crate::failure::{Failure, Outcome};
@@ -28,7 +33,10 @@ use crate::quota::Quota;
 use crate::read::SegmentLog;
 use crate::read_ahead::Readers;
 
-const PENDING_READS_MAX: u64 = 1024;
+const PENDING_READS_MAX: u64 = 16_384;
+/// Beyond so many pending reads, a segment gets only [`SEGMENT_READS_COUNT`].
+const SHARED_READS_MAX: u64 = 1024;
+const SEGMENT_READS_COUNT: u32 = 4;
 const PENDING_WRITES_MAX: u64 = 16_384;
 const DELETES_IN_FLIGHT_MAX: usize = 16;
 const CACHE_IDLE: Duration = Duration::from_secs(60);
@@ -62,6 +70,8 @@ struct Shared {
     limits: Mutex<Limits>,
     /// The pending copies, by segment id.
     copies: Mutex<HashMap<Uuid, watch::Sender<bool>>>,
+    /// The number of pending reads, by segment id.
+    reads: Mutex<HashMap<Uuid, u32>>,
     copy_slots: Semaphore,
     delete_slots: Semaphore,
     is_delete_enabled: bool,
@@ -94,7 +104,12 @@ impl Store {
     }
 
     /// Never blocks. `done` is called once, on any thread, unless the store is dropped first.
-    pub fn submit(&self, request: StoreRequest, done: impl FnOnce(StoreResult) + Send + 'static) {
+    pub fn submit(
+        &self,
+        request: StoreRequest,
+        wait: Option<ClientWait>,
+        done: impl FnOnce(StoreResult) + Send + 'static,
+    ) {
         let Some((runtime, shared)) = &self.running else {
             return done(match request {
                 StoreRequest::Copy(_) => Ok(StoreResponse::Copied { custom_metadata: Bytes::new() }),
@@ -102,9 +117,10 @@ impl Store {
                 _ => Err(StoreError::NotFound),
             });
         };
-        let (pending, pending_max) = shared.pending(&request);
-        if pending.fetch_add(1, Ordering::Relaxed) >= pending_max {
-            pending.fetch_sub(1, Ordering::Relaxed);
+        let deadline = wait.map(|wait| Instant::now() + wait.timeout);
+        let held_bytes = wait.map_or(0, |wait| wait.held_bytes);
+        if !shared.begin(&request) {
+            shared.fetch_quota.refund(held_bytes);
             add(&self.metrics.rejected, 1);
             return done(Err(StoreError::Throttled));
         }
@@ -117,9 +133,25 @@ impl Store {
         };
         let shared = Arc::clone(shared);
         runtime.spawn(async move {
-            let outcome = shared.perform(&request, cancel).await;
+            let performed = shared.perform(&request, cancel);
+            let outcome = match deadline {
+                Some(deadline) => timeout_at(deadline, performed).await.unwrap_or_else(|_| {
+                    add(
+                        &shared.monitor.metrics.cache_misses,
+                        matches!(request, StoreRequest::Read(_)).into(),
+                    );
+                    Err(Failure::new(StoreError::Throttled, "the client's wait has ended"))
+                }),
+                None => performed.await,
+            };
+            let is_in_time = deadline.is_none_or(|deadline| Instant::now() < deadline);
+            match outcome.as_ref().ok().filter(|_| is_in_time) {
+                Some(StoreResponse::Records { batches, .. }) => shared.fetch_quota.count(batches.len()),
+                Some(_) => {}
+                None => shared.fetch_quota.refund(held_bytes),
+            }
             let result = outcome.map_err(|failure| shared.report(&request, &failure));
-            shared.pending(&request).0.fetch_sub(1, Ordering::Relaxed);
+            shared.end(&request);
             done(result);
         });
     }
@@ -181,10 +213,11 @@ impl Shared {
         // Large blocks save requests to a bucket. From a folder they would only lengthen the store's bursts of CPU time.
         let is_folder = matches!(place.target, Target::Folder(_));
         let block_size = if is_folder { 1 << 20 } else { ((capacity >> 26).clamp(1, 4) as u32) << 20 };
+        let backend = Backend::new(place.target, place.timeouts, Arc::clone(&monitor));
         let loader = Arc::new(Loader {
             layout: place.layout,
-            backend: Backend::new(place.target, place.timeouts, Arc::clone(&monitor)),
-            cache: Cache::new(capacity, Arc::clone(&metrics)),
+            cache: Cache::new(capacity, &backend, Arc::clone(&metrics)),
+            backend,
             block_size,
         });
         Self {
@@ -204,20 +237,42 @@ impl Shared {
             fetch_quota: Quota::new(limits.fetch_bytes_per_second),
             limits: Mutex::new(limits),
             copies: Mutex::default(),
+            reads: Mutex::default(),
             copy_slots: Semaphore::new(limits.copies_count as usize),
             delete_slots: Semaphore::new(DELETES_IN_FLIGHT_MAX),
             is_delete_enabled: place.is_delete_enabled,
         }
     }
 
-    /// The count of pending requests of this kind, and its bound.
-    fn pending(&self, request: &StoreRequest) -> (&AtomicU64, u64) {
-        match request {
-            StoreRequest::Copy(_) | StoreRequest::Delete(_) => {
-                (&self.monitor.metrics.pending_writes, PENDING_WRITES_MAX)
-            }
-            _ => (&self.monitor.metrics.pending_reads, PENDING_READS_MAX),
+    /// Counts the request as pending, unless a bound is reached.
+    fn begin(&self, request: &StoreRequest) -> bool {
+        let Metrics { pending_reads, pending_writes, .. } = &*self.monitor.metrics;
+        if is_write(request) {
+            let one_more = |count| (count < PENDING_WRITES_MAX).then_some(count + 1);
+            return pending_writes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_ok();
         }
+        let (id, mut reads) = (describe(request).1.id, lock(&self.reads));
+        let is_busy = reads.get(&id).is_some_and(|count| *count >= SEGMENT_READS_COUNT);
+        let count_max = if is_busy { SHARED_READS_MAX } else { PENDING_READS_MAX };
+        if pending_reads.load(Ordering::Relaxed) >= count_max {
+            return false;
+        }
+        *reads.entry(id).or_default() += 1;
+        add(pending_reads, 1);
+        true
+    }
+
+    fn end(&self, request: &StoreRequest) {
+        let Metrics { pending_reads, pending_writes, .. } = &*self.monitor.metrics;
+        if is_write(request) {
+            pending_writes.fetch_sub(1, Ordering::Relaxed);
+            return;
+        }
+        let (id, mut reads) = (describe(request).1.id, lock(&self.reads));
+        if let Some(count @ 2..) = reads.remove(&id) {
+            reads.insert(id, count - 1);
+        }
+        pending_reads.fetch_sub(1, Ordering::Relaxed);
     }
 
     async fn perform(&self, request: &StoreRequest, cancel: Option<Cancel>) -> Outcome<StoreResponse> {
@@ -253,7 +308,6 @@ impl Shared {
             StoreRequest::Read(read) => {
                 let (batches, has_waited) = self.readers.read(&self.loader, read).await?;
                 add(if has_waited { &metrics.cache_misses } else { &metrics.cache_hits }, 1);
-                self.fetch_quota.count(batches.bytes.len());
                 Ok(StoreResponse::Records { batches: batches.bytes, next: batches.next })
             }
         }
@@ -323,6 +377,10 @@ impl Shared {
             }
         }
     }
+}
+
+fn is_write(request: &StoreRequest) -> bool {
+    matches!(request, StoreRequest::Copy(_) | StoreRequest::Delete(_))
 }
 
 fn describe(request: &StoreRequest) -> (&'static str, &StoredSegment) {

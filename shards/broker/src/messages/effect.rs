@@ -11,7 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use metadata::config::dynamic::Layers;
 use protocol::compress::Scratch;
-use storage::store::StoreRequest;
+use storage::store::{ClientWait, StoreRequest};
 use storage::{Disk, FileRef};
 
 use super::ids::{ConnId, CoreId, Token};
@@ -114,6 +114,12 @@ pub enum Effect {
     Store {
         token: Token,
         request: Box<StoreRequest>,
+    },
+    /// The same for a read that a client waits for.
+    StoreRead {
+        token: Token,
+        request: Box<StoreRequest>,
+        wait: ClientWait,
     },
     /// Sends a message to another core.
     Mesh {

@@ -56,6 +56,31 @@ impl Timeouts {
     }
 }
 
+/// The attempts of one request.
+pub struct Retries {
+    timeouts: Timeouts,
+    began: Instant,
+    attempts_count: u32,
+    backoff: Duration,
+}
+
+impl Retries {
+    pub fn new(timeouts: Timeouts) -> Self {
+        Self { timeouts, began: Instant::now(), attempts_count: 0, backoff: BACKOFF_MIN }
+    }
+
+    /// The delay before the next attempt, or the failure if it is final.
+    pub fn backoff_after(&mut self, failure: Failure) -> Outcome<Duration> {
+        let [jitter] = random::<1>()?;
+        let delay = self.backoff / 2 + self.backoff * u32::from(jitter) / 512;
+        self.attempts_count += 1;
+        self.backoff = (self.backoff * 2).min(BACKOFF_MAX);
+        let is_retried = failure.error == StoreError::Unavailable
+            && self.timeouts.allows_retry(self.attempts_count, self.began.elapsed() + delay);
+        if is_retried { Ok(delay) } else { Err(failure) }
+    }
+}
+
 #[derive(Clone)]
 pub enum Extent {
     Range(Range<u64>),
@@ -84,7 +109,7 @@ fn not_found(key: &Path) -> Failure {
 
 pub struct Backend {
     target: Target,
-    timeouts: Timeouts,
+    pub timeouts: Timeouts,
     monitor: Arc<Monitor>,
     /// For each operation, whether its last attempt failed.
     is_failing: [AtomicBool; 3],
@@ -111,14 +136,15 @@ impl Backend {
         matches!(self.target, Target::Folder(_))
     }
 
+    /// One attempt. The cache retries, so that a load holds no memory while it backs off.
     pub async fn get(&self, key: &Path, extent: Extent) -> Outcome<Buffer> {
         let len = match &extent {
             Extent::Range(range) if range.is_empty() => return Ok(Buffer::new(0)),
             Extent::Range(range) => range.end - range.start,
             Extent::Whole { .. } => 0,
         };
-        let extent = &extent;
-        let buffer = self.call(Operation::Get, key, len, || on_target!(self, get(key, extent))).await?;
+        let (extent, limit) = (&extent, self.attempt_time(Instant::now(), len));
+        let buffer = self.attempt(Operation::Get, key, limit, on_target!(self, get(key, extent))).await?;
         add(&self.monitor.metrics.of(Operation::Get).bytes, buffer.len() as u64);
         Ok(buffer)
     }
@@ -231,45 +257,50 @@ impl Backend {
     where
         F: Future<Output = Outcome<T>>,
     {
+        let mut retries = Retries::new(self.timeouts);
+        loop {
+            match self.attempt(operation, key, self.attempt_time(retries.began, len), attempt()).await {
+                Ok(value) => return Ok(value),
+                Err(failure) => sleep(retries.backoff_after(failure)?).await,
+            }
+        }
+    }
+
+    async fn attempt<T>(
+        &self,
+        operation: Operation,
+        key: &Path,
+        limit: Duration,
+        attempt: impl Future<Output = Outcome<T>>,
+    ) -> Outcome<T> {
         let (metrics, is_failing) =
             (self.monitor.metrics.of(operation), &self.is_failing[operation as usize]);
         let fields = || vec![("operation", operation.name().to_owned()), ("key", key.to_string())];
-        let (began, mut backoff) = (Instant::now(), BACKOFF_MIN);
-        let mut attempts_count = 0;
-        loop {
-            attempts_count += 1;
-            let (attempt_began, limit) = (Instant::now(), self.attempt_time(began, len));
-            let mut pending = pin!(attempt());
-            let mut outcome = timeout(limit.min(SLOW), &mut pending).await;
-            if outcome.is_err() && limit > SLOW {
-                self.monitor.log(Severity::Warn, "remote store is slow", fields());
-                outcome = timeout(limit - SLOW, &mut pending).await;
-            }
-            add(&metrics.requests, 1);
-            add(&metrics.time_us, attempt_began.elapsed().as_micros() as u64);
-            let failure = match outcome {
-                Err(_) => Failure::unavailable(format_args!("no response within {} ms", limit.as_millis())),
-                Ok(Err(failure)) if failure.error == StoreError::Unavailable => failure,
-                Ok(outcome) => {
-                    if is_failing.swap(false, Ordering::Relaxed) {
-                        self.monitor.log(Severity::Info, "remote store responds again", fields());
-                    }
-                    return outcome;
-                }
-            };
-            add(&metrics.errors, 1);
-            is_failing.store(true, Ordering::Relaxed);
-            let [jitter] = random::<1>()?;
-            let delay = backoff / 2 + backoff * u32::from(jitter) / 512;
-            if !self.timeouts.allows_retry(attempts_count, began.elapsed() + delay) {
-                return Err(failure);
-            }
-            let mut fields = fields();
-            fields.push(("error", failure.cause.to_string()));
-            self.monitor.log(Severity::Warn, "remote store request failed; retrying", fields);
-            sleep(delay).await;
-            backoff = (backoff * 2).min(BACKOFF_MAX);
+        let began = Instant::now();
+        let mut pending = pin!(attempt);
+        let mut outcome = timeout(limit.min(SLOW), &mut pending).await;
+        if outcome.is_err() && limit > SLOW {
+            self.monitor.log(Severity::Warn, "remote store is slow", fields());
+            outcome = timeout(limit - SLOW, &mut pending).await;
         }
+        add(&metrics.requests, 1);
+        add(&metrics.time_us, began.elapsed().as_micros() as u64);
+        let failure = match outcome {
+            Err(_) => Failure::unavailable(format_args!("no response within {} ms", limit.as_millis())),
+            Ok(Err(failure)) if failure.error == StoreError::Unavailable => failure,
+            Ok(outcome) => {
+                if is_failing.swap(false, Ordering::Relaxed) {
+                    self.monitor.log(Severity::Info, "remote store responds again", fields());
+                }
+                return outcome;
+            }
+        };
+        add(&metrics.errors, 1);
+        is_failing.store(true, Ordering::Relaxed);
+        let mut fields = fields();
+        fields.push(("error", failure.cause.to_string()));
+        self.monitor.log(Severity::Warn, "remote store request failed; retrying", fields);
+        Err(failure)
     }
 
     fn attempt_time(&self, began: Instant, len: u64) -> Duration {

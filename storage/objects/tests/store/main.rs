@@ -5,6 +5,7 @@
 mod buckets;
 mod config;
 mod corruption;
+mod isolation;
 mod layouts;
 mod mock;
 mod reading;

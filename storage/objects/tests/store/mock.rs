@@ -27,6 +27,8 @@ pub enum Fault {
     Body(&'static str),
     /// Never responds.
     Hang,
+    /// Performs the request, and responds after so many milliseconds.
+    Delay(u64),
 }
 
 #[derive(Default)]
@@ -117,6 +119,9 @@ fn serve(socket: impl Read + Write, state: &Mutex<State>) -> io::Result<()> {
             _ => state.perform(&head, body),
         };
         drop(state);
+        if let Some(Fault::Delay(ms)) = fault {
+            std::thread::sleep(std::time::Duration::from_millis(ms));
+        }
         if let Some(Fault::LoseResponse) = fault {
             return Ok(());
         }

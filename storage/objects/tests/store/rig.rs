@@ -16,8 +16,8 @@ use storage::FileHandle;
 use storage::index::{Entry, OffsetEntry, TimeEntry};
 use storage::jobs::disk::StdDisk;
 use storage::store::{
-    IndexKind, IndexSource, SegmentCopy, SegmentRead, StoreError, StoreRequest, StoreResponse, StoreResult,
-    StoredSegment,
+    ClientWait, IndexKind, IndexSource, SegmentCopy, SegmentRead, StoreError, StoreRequest, StoreResponse,
+    StoreResult, StoredSegment,
 };
 use storage::txn_index::AbortedTxn;
 
@@ -163,8 +163,12 @@ impl Rig {
     }
 
     pub fn submit(&self, request: StoreRequest) -> Receiver<StoreResult> {
+        self.submit_with(request, None)
+    }
+
+    pub fn submit_with(&self, request: StoreRequest, wait: Option<ClientWait>) -> Receiver<StoreResult> {
         let (sender, receiver) = channel();
-        self.store.submit(request, move |result| drop(sender.send(result)));
+        self.store.submit(request, wait, move |result| drop(sender.send(result)));
         receiver
     }
 

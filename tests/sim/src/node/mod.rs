@@ -533,7 +533,7 @@ impl RunningNode {
                 events.push(Event::CacheChecked { token, cached: vec![self.hold.evictions; ranges.len()] });
             }
             Effect::Job { queue: lane, job } => self.job(queue, core, lane, job),
-            Effect::Store { token, request } => {
+            Effect::Store { token, request } | Effect::StoreRead { token, request, .. } => {
                 self.remote.send(queue, &mut self.dice, (self.run, core), token, request)
             }
             Effect::Mesh { to, message } => {

@@ -135,6 +135,10 @@ impl RemoteFetch {
         ShardResponse::Fetch(FetchResult::corrupt(self.cursor.plus(1)))
     }
 
+    pub fn held_bytes(&self) -> usize {
+        self.records.as_ref().map_or(0, |(batches, _)| batches.len())
+    }
+
     pub fn local_request(&self) -> PartitionRequest {
         PartitionRequest::Fetch(FetchParams { offset: self.cursor, watch_below: 0, ..self.params })
     }

@@ -6,7 +6,7 @@
 //!
 //! Invariants:
 //! - A pending request has at most one store request in flight, under its own token.
-//! - It gets exactly one response, at its deadline at the latest. A later result of the store is dropped, and stays in the store's cache.
+//! - It gets exactly one response, at its deadline at the latest. The store's read ends then too.
 
 mod fetch;
 mod offsets;
@@ -14,7 +14,7 @@ mod offsets;
 use protocol::{ErrorCode, Map, Mono, Now, Offset, Uuid};
 use storage::log::{ClosedSegment, RestoredEpochs};
 use storage::remote::{RemoteLog, RemoteSegment};
-use storage::store::{StoreError, StoreRequest, StoreResult, StoredSegment};
+use storage::store::{ClientWait, StoreError, StoreRequest, StoreResult, StoredSegment};
 
 use super::Partitions;
 use super::lifecycle::Entry;
@@ -153,6 +153,11 @@ impl Partitions {
         result: StoreResult,
         effects: &mut Effects,
     ) {
+        let is_due =
+            self.remote_reads.pending.get(&token).is_some_and(|pending| pending.deadline <= now.mono);
+        if is_due && matches!(result, Err(StoreError::Throttled)) {
+            return self.on_remote_due(now, node, token, effects);
+        }
         match self.remote_reads.pending.remove(&token) {
             Some(pending) => self.resume_remote(now, node, token, pending, Some(result), effects),
             None => self.on_restore_step(now, node, token, result, effects),
@@ -223,7 +228,9 @@ impl Partitions {
         let (requester, deadline) = (pending.requester, pending.deadline);
         let response = match step {
             Step::Store(segment, request) => {
-                effects.push(Effect::Store { token, request: Box::new(request) });
+                let held_bytes = if let Goal::Fetch(fetch) = &pending.goal { fetch.held_bytes() } else { 0 };
+                let wait = ClientWait { timeout: deadline.since(now.mono), held_bytes };
+                effects.push(Effect::StoreRead { token, request: Box::new(request), wait });
                 self.remote_reads.pending.insert(token, Pending { segment: Some(segment), ..pending });
                 return None;
             }
