@@ -24,6 +24,10 @@ pub const INDEX_BYTES_MAX: u64 = 256 << 20;
 /// The reservation for an object of unknown size.
 const SMALL_OBJECT_BYTES: usize = 64 << 10;
 
+/// Stands in for a chunk that cannot be decoded. No batch header starts with it, so the reader's checks reject
+/// the batches in that chunk, and the rest of the block stays readable.
+const CORRUPT_CHUNK_FILL: u8 = 0xff;
+
 /// How one segment is stored.
 pub struct Format {
     manifest: Manifest,
@@ -190,17 +194,38 @@ impl Loader {
         let range = format.stored_range(&wanted);
         let origin = range.start;
         let mut stored = self.backend.get(&key, Extent::Range(range)).await?;
-        blocking(move || {
-            let mut out = Buffer::new(len as usize);
+        let shared = Arc::clone(&format);
+        let (bytes, failure) = blocking(move || {
+            let (format, mut out, mut failure) = (shared, Buffer::new(len as usize), None);
             let at = |chunk| (format.manifest.stored_position(chunk) - origin) as usize;
             for (chunk, out) in
                 format.chunks(&wanted).zip(out.chunks_mut(format.manifest.chunk_size as usize))
             {
-                format.transform.decode(&mut stored[at(chunk)..at(chunk + 1)], out)?;
+                if let Err(cause) = format.transform.decode(&mut stored[at(chunk)..at(chunk + 1)], out) {
+                    out.fill(CORRUPT_CHUNK_FILL);
+                    failure = Some(cause);
+                }
             }
-            Ok((out.freeze(), len as usize))
+            Ok((out.freeze(), failure))
         })
-        .await
+        .await?;
+        if let Some(failure) = failure
+            && !self.is_format_confirmed(&segment, &format).await?
+        {
+            return Err(failure);
+        }
+        Ok((bytes, len as usize))
+    }
+
+    /// Whether the objects agree with the manifest's sizes and key. If not, a chunk that fails may be intact.
+    async fn is_format_confirmed(&self, segment: &StoredSegment, format: &Format) -> Outcome<bool> {
+        let manifest = &format.manifest;
+        let size = manifest.stored_position(manifest.file_size.div_ceil(manifest.chunk_size));
+        if self.backend.size(&self.layout.key(segment, names::LOG)?).await? != Some(size) {
+            return Ok(false);
+        }
+        Ok(format.transform.cipher.is_none()
+            || !self.load_index(segment, format, IndexKind::Time).await?.is_empty())
     }
 
     /// An estimate, where no manifest gives the size.

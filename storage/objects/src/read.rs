@@ -4,7 +4,7 @@
 //! Such a read loads all that it needs as one *span*.
 //!
 //! Invariants:
-//! - An index entry is trusted only if the log agrees with it; otherwise the segment is walked from its start.
+//! - An index entry is trusted only if the log agrees with it; otherwise the walk starts earlier.
 //! - No batch is returned unless its CRC matches, and none is skipped because of a corrupt header.
 
 use std::ops::Range;
@@ -90,13 +90,38 @@ impl<'a> SegmentLog<'a> {
             return Ok(start);
         }
         let index = self.loader.index(self.segment, IndexKind::Offset).await?;
-        let Some(entry) = entry_below::<OffsetEntry>(&index, self.segment.base, offset) else {
-            return Ok(start);
-        };
-        match self.header(entry.position).await? {
-            Some(header) if header.last <= entry.offset => Ok(Mark { position: entry.position, ..start }),
-            _ => Ok(start),
+        let count = count_below::<OffsetEntry>(&index, self.segment.base, offset);
+        // Doubling steps get out of a corrupt range without a walk of the whole segment.
+        for number in (0..usize::BITS).map_while(|power| count.checked_sub(1 << power)) {
+            if let Some((position, _)) = self.indexed(&index, number).await? {
+                return Ok(Mark { position, ..start });
+            }
         }
+        Ok(start)
+    }
+
+    /// The position and the header that an entry of the offset index points to, if the log agrees with it.
+    async fn indexed(&mut self, index: &[u8], number: usize) -> Outcome<Option<(u32, Header)>> {
+        let Some(bytes) = index.chunks_exact(OffsetEntry::BYTES).nth(number) else { return Ok(None) };
+        let entry = OffsetEntry::decode(bytes, self.segment.base);
+        let header = self.header(entry.position).await?;
+        Ok(header.filter(|it| it.last <= entry.offset).map(|it| (entry.position, it)))
+    }
+
+    /// An indexed batch after the corrupt header at `corrupt` that starts at or before `offset`.
+    async fn resume(&mut self, corrupt: Mark, offset: Offset) -> Outcome<Mark> {
+        let index = self.loader.index(self.segment, IndexKind::Offset).await?;
+        let count = count_below::<OffsetEntry>(&index, self.segment.base, offset);
+        for number in (count.saturating_sub(1)..=count).rev() {
+            if let Some((position, header)) = self.indexed(&index, number).await?
+                && position > corrupt.position
+                && header.base > corrupt.floor
+                && header.base <= offset
+            {
+                return Ok(Mark { position, ..corrupt });
+            }
+        }
+        Err(corrupt_batch(corrupt.position))
     }
 
     /// Whole batches from the one that holds `offset`, which is at or after `from`.
@@ -200,8 +225,10 @@ impl<'a> SegmentLog<'a> {
                 break None;
             }
             let header = self.header(at.position).await?;
-            let header =
-                header.filter(|header| header.base >= at.floor).ok_or_else(|| corrupt_batch(at.position))?;
+            let Some(header) = header.filter(|header| header.base >= at.floor) else {
+                at = self.resume(at, offset).await?;
+                continue;
+            };
             if header.last >= offset {
                 break Some(header);
             }
@@ -344,17 +371,22 @@ fn corrupt_batch(position: u32) -> Failure {
 
 /// The last entry whose key is below `key`.
 fn entry_below<E: Entry>(index: &[u8], base: Offset, key: E::Key) -> Option<E> {
-    let (mut low, mut high, mut best) = (0, index.len() / E::BYTES, None);
+    let number = count_below::<E>(index, base, key).checked_sub(1)?;
+    Some(E::decode(&index[number * E::BYTES..], base))
+}
+
+fn count_below<E: Entry>(index: &[u8], base: Offset, key: E::Key) -> usize {
+    let (mut low, mut high) = (0, index.len() / E::BYTES);
     while low < high {
         let middle = low.midpoint(high);
         let entry = E::decode(&index[middle * E::BYTES..], base);
         if entry.key() < key {
-            (low, best) = (middle + 1, Some(entry));
+            low = middle + 1;
         } else {
             high = middle;
         }
     }
-    best
+    low
 }
 
 /// `batches` are whole and checked.

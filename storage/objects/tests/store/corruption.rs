@@ -182,3 +182,28 @@ fn metadata_with_an_overlong_key_sends_no_request() {
     assert_eq!(rig.records(read(&stored, Offset(0), 1)), Err(StoreError::Corrupt));
     assert_eq!(mock.count(&[]), 0);
 }
+
+#[test]
+fn a_chunk_that_cannot_be_decoded_costs_only_its_batches() {
+    let segment = Segment::new(0, 3000, 100);
+    for transform in [COMPRESSED.to_owned(), encrypted()] {
+        let folder = Scratch::new();
+        let settings = aiven_folder(&folder) + &transform + ".chunk.size=400";
+        let stored = Rig::new(&settings).copy(&segment);
+        let mut log = fs::read(folder.file(".log")).unwrap();
+        log[0] ^= 1;
+        fs::write(folder.file(".log"), &log).unwrap();
+        let rig = Rig::new(&settings);
+        for offset in (0..=stored.last.0).map(Offset) {
+            let expected = match segment.position_of(offset) {
+                ..400 => (Vec::new(), Some(StoreError::CorruptBatch)),
+                position => (segment.log[position..].to_vec(), None),
+            };
+            assert_eq!(rig.consume(&stored, offset, MIB), expected, "from {offset}");
+        }
+        // The manifest does not describe this object, so its chunks may be intact.
+        log.insert(0, 0);
+        fs::write(folder.file(".log"), &log).unwrap();
+        assert_eq!(Rig::new(&settings).consume(&stored, Offset(0), MIB).1, Some(StoreError::Corrupt));
+    }
+}
