@@ -1,8 +1,8 @@
 //! Gets a share-partition past corrupt batches, since a share consumer cannot seek.
 //!
 //! The leader finds how far neither its log nor remote storage has the records, and then fetches them from the
-//! other replicas, as a consumer would. What a replica returns is delivered from memory. A replica that lacks
-//! two offsets of the leader's hole is taken to lack those between them.
+//! other replicas, as a consumer would. What a replica returns is delivered from memory. An error does not show
+//! where a replica's own hole ends, so the offsets are tried one by one.
 //!
 //! Invariant: offsets are skipped only when every copy has been seen to lack them. A replica or a store that
 //! does not respond makes the share-partition wait.
@@ -23,15 +23,14 @@ use crate::turn::Turn;
 
 const RETRY_BACKOFF_MS: i64 = 1_000;
 const FETCH_BYTES_MAX: i32 = 1 << 20;
-/// A corrupt remote batch has no known end, so its offsets are tried one by one: so many in one search.
-const MEASURED_COUNT_MAX: i64 = 10_000;
+/// How many offsets one search tries in remote storage, and on each replica.
+const PROBES_COUNT_MAX: i64 = 10_000;
 
 /// The search for an intact copy of the offsets `from..end`.
 pub struct Salvage {
     from: Offset,
     end: Offset,
-    /// No replica has the offsets from `from` up to here.
-    lost_end: Offset,
+    rounds_count: i64,
     /// The previous search found no copy up to here. A replica's or a store's error may be transient, so two
     /// searches have to agree.
     suspected_end: Option<Offset>,
@@ -49,6 +48,8 @@ enum Stage {
 /// One offset is fetched from each replica in turn.
 struct Round {
     offset: Offset,
+    /// The replicas that have responded lack the offsets from `offset` up to here.
+    lost_end: Offset,
     remaining: Vec<BrokerId>,
     /// A replica that may or may not have it.
     unavailable: Option<BrokerId>,
@@ -58,8 +59,8 @@ struct Round {
 enum Finding {
     /// So many bytes of the response are valid batches from that offset on.
     Intact(usize),
-    /// With the replica's next offset, if the response shows it.
-    Missing(Option<Offset>),
+    /// The replica lacks the offsets up to this one.
+    Missing(Offset),
     Unknown,
 }
 
@@ -88,7 +89,7 @@ impl SharePartition {
         }
         let suspected_end = self.salvage.take().filter(|it| it.from == from).and_then(|it| it.suspected_end);
         let (reads_committed, stage) = (self.settings.reads_committed, Stage::Measuring);
-        self.measure(turn, Salvage { from, end, lost_end: from, suspected_end, reads_committed, stage });
+        self.measure(turn, Salvage { from, end, rounds_count: 0, suspected_end, reads_committed, stage });
     }
 
     /// The result of the read at the end of the corrupt range.
@@ -123,11 +124,8 @@ impl SharePartition {
                     &fields,
                 );
             }
-            Some((Finding::Intact(_), _)) => {
-                salvage.end = round.offset;
-                return self.bisect(turn, salvage);
-            }
-            Some((Finding::Missing(next), _)) => salvage.end = salvage.end.min(next.unwrap_or(salvage.end)),
+            Some((Finding::Intact(_), _)) => return self.conclude(turn, round.offset, salvage),
+            Some((Finding::Missing(end), _)) => round.lost_end = round.lost_end.min(end),
             Some((Finding::Unknown, _)) | None => round.unavailable = Some(replica),
         }
         self.continue_round(turn, round, salvage);
@@ -136,7 +134,7 @@ impl SharePartition {
     fn measure(&mut self, turn: &mut Turn<'_>, salvage: Salvage) {
         let leader = turn.partitions.leader(turn.node, self.origin.key);
         let may_continue = leader.is_ok_and(|(it, _)| it.is_served_remotely(salvage.end))
-            && salvage.end.0 - salvage.from.0 < MEASURED_COUNT_MAX;
+            && salvage.end.0 - salvage.from.0 < PROBES_COUNT_MAX;
         if may_continue && self.origin.plan(turn, Purpose::Salvage, self.origin.params(salvage.end)).is_none()
         {
             self.salvage = Some(Box::new(salvage));
@@ -156,12 +154,19 @@ impl SharePartition {
         if remaining.is_empty() && is_local {
             return self.skip(turn, salvage.from, salvage.end);
         }
-        self.continue_round(turn, Round { offset, remaining, unavailable: None }, salvage);
+        self.continue_round(
+            turn,
+            Round { offset, lost_end: salvage.end, remaining, unavailable: None },
+            salvage,
+        );
     }
 
     fn continue_round(&mut self, turn: &mut Turn<'_>, mut round: Round, mut salvage: Salvage) {
         if let Some(replica) = round.remaining.pop() {
-            salvage.stage = Stage::Fetching(self.fetch_from(turn, replica, round.offset), replica, round);
+            // Only the records at `from` are delivered. Elsewhere one batch is enough.
+            let max_bytes = if round.offset == salvage.from { FETCH_BYTES_MAX } else { 1 };
+            let request = self.fetch_from(turn, replica, round.offset, max_bytes);
+            salvage.stage = Stage::Fetching(request, replica, round);
             self.salvage = Some(Box::new(salvage));
         } else if let Some(replica) = round.unavailable {
             let fields = [("from", salvage.from.to_string()), ("node.id", replica.to_string())];
@@ -172,22 +177,18 @@ impl SharePartition {
                 &fields,
             );
             self.search_later(turn, Salvage { suspected_end: None, ..salvage });
+        } else if round.lost_end < salvage.end && salvage.rounds_count < PROBES_COUNT_MAX {
+            salvage.rounds_count += 1;
+            self.start_round(turn, round.lost_end, salvage);
         } else {
-            salvage.lost_end = round.offset.plus(1);
-            if round.offset == salvage.from && salvage.lost_end < salvage.end {
-                self.start_round(turn, salvage.end.plus(-1), salvage);
-            } else {
-                self.bisect(turn, salvage);
-            }
+            self.conclude(turn, round.lost_end, salvage);
         }
     }
 
-    /// Narrows down the first offset that a replica has, and skips the offsets before it.
-    fn bisect(&mut self, turn: &mut Turn<'_>, salvage: Salvage) {
-        let Salvage { from, lost_end, end, .. } = salvage;
+    /// The search has found no copy up to `end`. Skips the offsets on which the previous search agrees.
+    fn conclude(&mut self, turn: &mut Turn<'_>, end: Offset, salvage: Salvage) {
         match salvage.suspected_end {
-            _ if lost_end < end => self.start_round(turn, lost_end.plus((end.0 - lost_end.0) / 2), salvage),
-            Some(suspected_end) => self.skip(turn, from, end.min(suspected_end)),
+            Some(suspected_end) => self.skip(turn, salvage.from, end.min(suspected_end)),
             None => self.search_later(turn, Salvage { suspected_end: Some(end), ..salvage }),
         }
     }
@@ -206,18 +207,17 @@ impl SharePartition {
         self.log(turn, Level::Error, "skipping corrupt records that have no intact copy", &fields);
     }
 
-    fn fetch_from(&self, turn: &mut Turn<'_>, replica: BrokerId, offset: Offset) -> Token {
+    fn fetch_from(&self, turn: &mut Turn<'_>, replica: BrokerId, offset: Offset, max_bytes: i32) -> Token {
         let partitions = vec![FetchPartition {
             partition: self.origin.key.partition.0,
             current_leader_epoch: self.origin.epoch.0,
             fetch_offset: offset.0,
-            partition_max_bytes: FETCH_BYTES_MAX,
+            partition_max_bytes: max_bytes,
             ..Default::default()
         }];
         let topics = vec![FetchTopic { topic_id: self.origin.key.topic, partitions, ..Default::default() }];
         let isolation_level = self.settings.reads_committed.into();
-        let request =
-            FetchRequest { max_bytes: FETCH_BYTES_MAX, isolation_level, topics, ..Default::default() };
+        let request = FetchRequest { max_bytes, isolation_level, topics, ..Default::default() };
         peers::ask(turn.node, Issuer::Share, Peer::Broker(replica), &request, None, turn.effects)
             .expect("numbers can always be encoded")
     }
@@ -240,13 +240,14 @@ impl SharePartition {
         let is_behind =
             partition.isr.follower(replica).is_some_and(|it| (Offset::ZERO..=offset).contains(&it.end));
         let records = data.records.as_deref().unwrap_or_default();
+        let missing = Finding::Missing(offset.plus(1));
         match ErrorCode::try_from(data.error_code) {
             Ok(ErrorCode::None) if !records.is_empty() => {}
             Ok(ErrorCode::None | ErrorCode::OffsetNotAvailable) if is_behind => {
-                return Finding::Missing(None);
+                return Finding::Missing(Offset(i64::MAX));
             }
-            Ok(ErrorCode::KafkaStorageError) if is_online => return Finding::Missing(None),
-            Ok(ErrorCode::CorruptMessage | ErrorCode::OffsetOutOfRange) => return Finding::Missing(None),
+            Ok(ErrorCode::KafkaStorageError) if is_online => return missing,
+            Ok(ErrorCode::CorruptMessage | ErrorCode::OffsetOutOfRange) => return missing,
             _ => return Finding::Unknown,
         }
         let end = partition.end_for(if self.settings.reads_committed {
@@ -256,13 +257,19 @@ impl SharePartition {
         });
         let (mut len, mut next) = (0, offset);
         let finding = loop {
-            let Ok(header) = Header::parse(&records[len..]) else { break Finding::Missing(None) };
+            let Ok(header) = Header::parse(&records[len..]) else { break missing };
             let batch = records[len..].get(..header.size as usize);
             if header.last < next || !batch.is_some_and(|batch| header.crc_fits(batch)) {
-                break Finding::Missing(None);
+                break missing;
             }
-            if header.magic == 2 && header.base > next && (len == 0 || !partition.log.config().has_gaps) {
-                break Finding::Missing(Some(header.base));
+            if header.magic == 2 && header.base > next {
+                // No checksum covers the base offset, so only a log with gaps is believed.
+                if !partition.log.config().has_gaps {
+                    break missing;
+                }
+                if len == 0 {
+                    break Finding::Missing(header.base);
+                }
             }
             // A replica outside the ISR may have records that it has yet to truncate.
             let may_diverge =

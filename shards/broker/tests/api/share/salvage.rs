@@ -10,14 +10,14 @@ use sim::rig::records::{broker, partition_in};
 use super::*;
 use crate::trouble::LOG;
 
-/// Four batches of ten records, of which the two in the middle are corrupt. Also returns the intact log.
-fn corrupted() -> (Rig, Vec<u8>) {
+/// Batches of ten records, corrupt except for the first and the last. Also returns the intact log.
+fn corrupted(count: usize) -> (Rig, Vec<u8>) {
     let mut rig = started(&[]);
-    (0..4).for_each(|_| produce(&mut rig, 0, 10));
+    (0..count).for_each(|_| produce(&mut rig, 0, 10));
     rig.stop();
     let intact = rig.read(LOG).expect("it is there");
     let mut log = intact.clone();
-    [3, 5].into_iter().for_each(|eighth| log[intact.len() * eighth / 8] ^= 1);
+    (1..count - 1).for_each(|index| log[intact.len() * (2 * index + 1) / (2 * count)] ^= 1);
     rig.write(LOG, &log);
     rig.restart();
     (rig, intact)
@@ -49,7 +49,7 @@ fn deliveries(rig: &mut Rig, member: &mut Member, replica: impl Fn(usize) -> (i1
 
 #[test]
 fn corrupt_batches_of_the_only_replica_are_skipped_logged_and_counted() {
-    let (mut rig, _) = corrupted();
+    let (mut rig, _) = corrupted(4);
     let mut member = Member::new(&mut rig, "a");
     assert_eq!([(); 3].map(|()| member.fetch(&mut rig)), ["0-9", "!56", "30-39"]);
     assert_eq!(stored(&mut rig), "0 10-29:4x0");
@@ -63,19 +63,25 @@ fn corrupt_batches_of_the_only_replica_are_skipped_logged_and_counted() {
 
 #[test]
 fn corrupt_batches_are_skipped_only_where_the_other_replica_lacks_them_too() {
-    let cases =
-        [(0..0, "10-19 20-29 30-39"), (10..20, "20-29 30-39"), (20..30, "10-19 30-39"), (10..30, "30-39")];
+    let cases: [(&[usize], &str); 5] = [
+        (&[], "10-19 20-29 30-39 40-49"),
+        (&[1], "20-29 30-39 40-49"),
+        (&[2, 3], "10-19 40-49"),
+        (&[1, 3], "20-29 40-49"),
+        (&[1, 2, 3], "40-49"),
+    ];
     for ((lacking, expected), is_kafka) in cases.iter().flat_map(|case| [(case, false), (case, true)]) {
-        let (mut rig, intact) = corrupted();
+        let (mut rig, intact) = corrupted(5);
         rig.apply(&[broker(2, false), partition_in(6, TOPIC, 0, &[1, 2], &[1], 1)]);
         rig.join();
         let mut member = Member::new(&mut rig, "a");
         assert_eq!(deliveries(&mut rig, &mut member, |_| (6, Vec::new())), "0-9", "it may have them");
         let replica = |offset: usize| {
-            let mut batch = intact.chunks(intact.len() / 4).nth(offset / 10).expect("in the log").to_vec();
-            batch[100] ^= u8::from(lacking.contains(&offset));
+            let mut batch = intact.chunks(intact.len() / 5).nth(offset / 10).expect("in the log").to_vec();
+            let is_corrupt = lacking.contains(&(offset / 10));
+            batch[100] ^= u8::from(is_corrupt);
             // Kafka serves a corrupt batch as it is.
-            if lacking.contains(&offset) && !is_kafka { (56, Vec::new()) } else { (0, batch) }
+            if is_corrupt && !is_kafka { (56, Vec::new()) } else { (0, batch) }
         };
         assert_eq!(deliveries(&mut rig, &mut member, replica), *expected);
     }
