@@ -169,3 +169,35 @@ fn apply(before: Arc<[PartitionKey]>, update: &SessionUpdate) -> (Arc<[Partition
     after.sort();
     (after.into(), added)
 }
+
+#[cfg(test)]
+mod tests {
+    use protocol::{PartitionIndex, Uuid};
+
+    use super::*;
+
+    #[test]
+    fn partitions_are_bounded_per_group_and_per_broker() {
+        let key = |index| PartitionKey { topic: Uuid::ZERO, partition: PartitionIndex(index) };
+        let keys = Vec::from_iter((0..50_000).map(key));
+        let open = |sessions: &mut Sessions, group: &str, member: usize, count: usize| {
+            let update = Some(SessionUpdate { wanted: keys[..count].to_vec(), forgotten: Vec::new() });
+            let (group, member) = (group.into(), member.to_string().into());
+            let request = SessionRequest { group, member, epoch: 0, connection: ConnectionTag(0), update };
+            sessions.handle(request, 100, 0).err()
+        };
+        let (mut sessions, rejected) = (Sessions::default(), Some(ErrorCode::ShareSessionLimitReached));
+        for group in ["g", "h"] {
+            for member in 0..20 {
+                assert_eq!(open(&mut sessions, group, member, keys.len()), None);
+            }
+            assert_eq!(open(&mut sessions, group, 20, 1), rejected);
+            assert_eq!(open(&mut sessions, group, 0, keys.len()), None, "a session may be opened again");
+        }
+        assert_eq!(open(&mut sessions, "i", 0, 1), rejected);
+        assert_eq!((sessions.count, sessions.partitions_count), (40, ALL_PARTITIONS_COUNT_MAX));
+        sessions.close("g".into(), "0");
+        assert_eq!(open(&mut sessions, "h", 20, 1), rejected);
+        assert_eq!(open(&mut sessions, "i", 0, keys.len()), None);
+    }
+}
