@@ -5,9 +5,9 @@
 //! leads the letter's partition. A letter may be written twice if a response or the leader is lost. A transaction marker is
 //! delivered like a record, and so can reach the limit too; it is archived without a letter.
 //!
-//! Invariant: a share-partition does not wait for its dead-letter topic without end. If the topic is unusable, or the retries run
-//! out, the records are archived without letters, as in Kafka, and that is logged and counted. Meanwhile
-//! other records are delivered; if the window's backlog fills up in an outage, the oldest letters are dropped.
+//! Invariant: deliveries do not wait for the dead-letter topic without end. Records are archived without
+//! letters, which is logged and counted, only if the topic is unusable or an outage has filled the window's
+//! backlog. The oldest letters are dropped first.
 
 use std::sync::Arc;
 
@@ -38,8 +38,11 @@ use crate::turn::Turn;
 const LETTERS_COUNT_MAX: usize = 1_000;
 const PRODUCE_TIMEOUT_MS: i32 = 10_000;
 const RETRY_BACKOFF_MS: i64 = 250;
-/// How long letters are retried: a producer's default `delivery.timeout.ms`.
-const DELIVERY_TIMEOUT_MS: i64 = 120_000;
+/// After so long an outage, retries slow down. So long a time without a failure ends the outage.
+const LONG_OUTAGE_MS: i64 = 120_000;
+const LONG_OUTAGE_BACKOFF_MS: i64 = 5_000;
+/// How long letters wait for records that cannot be read.
+const SOURCE_TIMEOUT_MS: i64 = 120_000;
 /// How long an outage may hold up deliveries once the backlog is full. It outlasts a leader election.
 const STALL_MS_MAX: i64 = 15_000;
 /// What a source batch may decompress to. The letters of records beyond it have no key and value.
@@ -54,7 +57,8 @@ pub struct DeadLetters {
     topic: Option<Arc<TopicEntry>>,
     /// `NEVER` while an attempt is in flight.
     pub retry_at: Mono,
-    give_up_at: Mono,
+    /// Set while the records cannot be read.
+    source_deadline: Option<Mono>,
 }
 
 /// The first and the last failed attempt since letters were last written.
@@ -77,7 +81,7 @@ impl SharePartition {
         if self.dead_letters.as_ref().is_some_and(|it| now < it.retry_at) {
             return;
         }
-        // Later letters do not join a retry, whose delivery timeout has partly passed.
+        // Later letters do not join a retry, whose source timeout may have partly passed.
         let letters: Vec<DeadLetter> = match &self.dead_letters {
             Some(attempt) => attempt.letters.clone(),
             None => self.window.dead_letters().take(LETTERS_COUNT_MAX).collect(),
@@ -85,11 +89,14 @@ impl SharePartition {
         let Some(first) = letters.first().map(|letter| letter.offset) else { return };
         // Only the log shows whether an offset that has reached the limit is a marker.
         let needs_source = self.settings.copies_records || letters.iter().any(|letter| !letter.is_rejected);
-        let give_up_at =
-            self.dead_letters.take().map_or(now.after_ms(DELIVERY_TIMEOUT_MS), |it| it.give_up_at);
+        let source_deadline = self.dead_letters.take().and_then(|it| it.source_deadline);
         let topic = self.dead_letter_topic(turn);
-        let attempt =
-            DeadLetters { letters, topic: topic.as_ref().ok().cloned(), retry_at: Mono::NEVER, give_up_at };
+        let attempt = DeadLetters {
+            letters,
+            topic: topic.as_ref().ok().cloned(),
+            retry_at: Mono::NEVER,
+            source_deadline,
+        };
         self.dead_letters = Some(Box::new(attempt));
         if let Err(obstacle) = topic {
             return self.on_obstacle(turn, obstacle);
@@ -107,26 +114,29 @@ impl SharePartition {
     }
 
     /// The partition has located the records of the letters. A new leader's high watermark may still be below them, and a remote read
-    /// may have failed. Both are retried until the delivery timeout; the letters are then written without keys and values.
+    /// may have failed. Both are retried until the source timeout; the letters are then written without keys and values.
     pub fn on_dead_letter_plan(&mut self, turn: &mut Turn<'_>, result: FetchResult) {
         if let (Some(end), Some(attempt)) = (result.corrupt_end(), &mut self.dead_letters) {
             // The records after the corrupt ones are left for the next batch.
             attempt.letters.truncate(attempt.letters.partition_point(|letter| letter.offset < end).max(1));
             return self.build_dead_letters(turn, None);
         }
-        let attempt = self.dead_letters.as_ref().filter(|attempt| self.may_retry(turn.now.mono, attempt));
-        if let Some(first) = attempt.and_then(|attempt| attempt.letters.first()).map(|letter| letter.offset) {
+        let (now, may_retry) = (turn.now.mono, self.may_retry(turn.now.mono));
+        let Some(attempt) = &mut self.dead_letters else { return };
+        let reason = attempt.letters.first().and_then(|&DeadLetter { offset: first, .. }| {
             if result.error == ErrorCode::None && first >= result.hw {
-                return self
-                    .on_obstacle(turn, Obstacle::Transient("the records are above the high watermark"));
+                return Some("the records are above the high watermark");
             }
             let leader = turn.partitions.leader(turn.node, self.origin.key);
             let is_remote = leader.is_ok_and(|(it, _)| it.is_served_remotely(first.max(it.log.log_start())));
             let is_missing = result.plan.is_none() && result.remote_records().is_none();
-            if is_remote && is_missing && (result.error == ErrorCode::None || result.error.retriable()) {
-                let obstacle = Obstacle::Transient("the records cannot be read from remote storage");
-                return self.on_obstacle(turn, obstacle);
-            }
+            (is_remote && is_missing && (result.error == ErrorCode::None || result.error.retriable()))
+                .then_some("the records cannot be read from remote storage")
+        });
+        let deadline = attempt.source_deadline.unwrap_or(now.after_ms(SOURCE_TIMEOUT_MS));
+        attempt.source_deadline = reason.and(Some(deadline));
+        if let Some(reason) = reason.filter(|_| may_retry && now < deadline) {
+            return self.on_obstacle(turn, Obstacle::Transient(reason));
         }
         self.build_dead_letters(turn, Some(result));
     }
@@ -263,14 +273,14 @@ impl SharePartition {
         }
     }
 
-    fn may_retry(&self, now: Mono, attempt: &DeadLetters) -> bool {
+    fn may_retry(&self, now: Mono) -> bool {
         let is_long = self.outage(now).first_at.after_ms(STALL_MS_MAX) <= now;
-        now < attempt.give_up_at && !(is_long && self.window.is_backlog_full())
+        !(is_long && self.window.is_backlog_full())
     }
 
     /// The outage that a failure at this time belongs to.
     fn outage(&self, now: Mono) -> Outage {
-        let current = self.dead_letter_outage.filter(|it| now < it.last_at.after_ms(DELIVERY_TIMEOUT_MS));
+        let current = self.dead_letter_outage.filter(|it| now < it.last_at.after_ms(LONG_OUTAGE_MS));
         Outage { first_at: current.map_or(now, |it| it.first_at), last_at: now }
     }
 
@@ -279,8 +289,10 @@ impl SharePartition {
         let Some(mut attempt) = self.dead_letters.take() else { return };
         self.dead_letter_outage = Some(self.outage(now));
         match obstacle {
-            Obstacle::Transient(_) if self.may_retry(now, &attempt) => {
-                (attempt.topic, attempt.retry_at) = (None, now.after_ms(RETRY_BACKOFF_MS));
+            Obstacle::Transient(_) if self.may_retry(now) => {
+                let is_long = self.outage(now).first_at.after_ms(LONG_OUTAGE_MS) <= now;
+                let backoff_ms = if is_long { LONG_OUTAGE_BACKOFF_MS } else { RETRY_BACKOFF_MS };
+                (attempt.topic, attempt.retry_at) = (None, now.after_ms(backoff_ms));
                 self.wake_at(turn, attempt.retry_at);
                 self.dead_letters = Some(attempt);
             }

@@ -245,3 +245,16 @@ fn a_letter_to_a_compacted_topic_always_has_a_key() {
     let written = written(&mut rig);
     assert_eq!(Vec::from_iter(written.iter().filter_map(|it| it.split(' ').next())), ["k4", "g:t:0:5"]);
 }
+
+#[test]
+fn letters_outlast_a_long_outage_while_the_backlog_has_room() {
+    let (mut rig, mut member) = holding(&[], 7);
+    create_topic(&mut rig);
+    rig.apply(&[partition_in(6, LETTERS, 0, &[1], &[1], -1)]);
+    assert_eq!(member.acknowledge(&mut rig, &[(0, 4, &[REJECT])]), 0);
+    (0..40).for_each(|_| rig.pass(10_000));
+    assert_eq!(stored(&mut rig), "0 0-4:3x1");
+    rig.apply(&[partition_in(7, LETTERS, 0, &[1], &[1], 1)]);
+    rig.pass(5_000);
+    assert_eq!((written(&mut rig).len(), stored(&mut rig)), (5, "0 0-4:4x1".to_owned()));
+}
