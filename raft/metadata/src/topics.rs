@@ -212,6 +212,9 @@ impl Partition {
 /// The name of the log of the quorum, which is no topic.
 pub const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
 
+/// The topic that lists the remote segments of tiered topics (KIP-405).
+pub const REMOTE_LOG_METADATA_TOPIC: &str = "__remote_log_metadata";
+
 /// Whether clients see the topic flagged internal.
 #[must_use]
 pub fn is_internal(name: &str) -> bool {

@@ -1,6 +1,4 @@
 //! Configs of a topic: what they may be as a whole, and the plain values a partition works with.
-//!
-//! Knows no topic.
 
 use super::Props;
 use super::describe::topic_settings;
@@ -63,6 +61,28 @@ impl TopicConfig {
     /// The topic's own configs over those of its broker.
     pub fn resolve(layers: &Layers, topic: &Props) -> TopicConfig {
         TopicConfig::read(&topic_settings(layers, topic))
+    }
+
+    /// What a broker applies to the topic `name`. A change of a broker default is not validated against
+    /// existing topics, so defaults that would lose remote records are left out here.
+    pub fn effective(layers: &Layers, name: &str, topic: &Props) -> TopicConfig {
+        let mut config = TopicConfig::resolve(layers, topic);
+        let is_metadata = name == crate::topics::REMOTE_LOG_METADATA_TOPIC;
+        if (is_metadata || config.remote_storage_enable) && !topic.contains_key("cleanup.policy") {
+            config.cleanup_policy.retain(|policy| policy != "compact");
+        }
+        if is_metadata {
+            // A replica deletes its local segment as soon as it has read COPY_SEGMENT_FINISHED.
+            config.flush_messages = 1;
+            let own_or = |key: &str, own, other| if topic.contains_key(key) { own } else { other };
+            config.retention_ms = own_or("retention.ms", config.retention_ms, -1);
+            config.retention_bytes = own_or("retention.bytes", config.retention_bytes, -1);
+            if config.retention_ms < 0 {
+                // A roll gives up the space that is reserved for a full disk.
+                config.segment_ms = own_or("segment.ms", config.segment_ms, i64::MAX);
+            }
+        }
+        config
     }
 
     /// The defaults of Kafka, before any broker or topic changes them.
@@ -148,7 +168,7 @@ pub(super) fn check(layers: &Layers, before: &Props, after: &Props) -> Result<()
         return check_remote_storage(layers, &config);
     }
     let was_remote =
-        before.get("remote.storage.enable").is_some_and(|text| text.eq_ignore_ascii_case("true"));
+        before.get("remote.storage.enable").is_some_and(|text| text.trim().eq_ignore_ascii_case("true"));
     if was_remote && !config.remote_log_delete_on_disable {
         return Err(ConfigError::invalid_config(
             "It is invalid to disable remote storage without deleting remote data. If you want to keep the remote data and turn \

@@ -409,6 +409,7 @@ impl Turn<'_> {
                 asked.name, asked.count
             ));
         }
+        self.protect_remote_metadata(&asked.name)?;
         let additional = (asked.count - present) as usize;
         let replication = topic.partitions.values().next().map_or(1, |p| p.replicas.len());
         let partitions = match &asked.assignments {

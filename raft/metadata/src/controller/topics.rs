@@ -13,7 +13,9 @@ use crate::config::policy::Asked;
 use crate::config::topic::created_configs;
 use crate::image::ConfigMap;
 use crate::records::{Record, Resource};
-use crate::topics::{CLUSTER_METADATA_TOPIC, Partition, collision_form, name_error};
+use crate::topics::{
+    CLUSTER_METADATA_TOPIC, Partition, REMOTE_LOG_METADATA_TOPIC, collision_form, name_error,
+};
 use protocol::client::create_topics::{
     CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse,
 };
@@ -33,6 +35,9 @@ impl Turn<'_> {
     ) -> Result<Outcome, Refusal> {
         if !request.topics.is_empty() {
             check_timeout(request.timeout_ms)?;
+        }
+        if let Some(outcome) = self.maybe_report_window(caller, request) {
+            return Ok(outcome);
         }
         let (mut seen, mut duplicates) = (BTreeSet::new(), BTreeSet::new());
         for topic in &request.topics {
@@ -383,6 +388,24 @@ impl Turn<'_> {
             .collect()
     }
 
+    /// Rejects deleting or growing `__remote_log_metadata` while a topic is tiered. After either, brokers
+    /// could not find the remote segments.
+    pub(super) fn protect_remote_metadata(&self, name: &str) -> Result<(), Refusal> {
+        if name != REMOTE_LOG_METADATA_TOPIC {
+            return Ok(());
+        }
+        let state = self.state();
+        let mut values =
+            state.topics_from("").filter_map(|it| state.topic_config(&it.name)?.get("remote.storage.enable"));
+        if !values.any(|value| value.trim().eq_ignore_ascii_case("true")) {
+            return Ok(());
+        }
+        let text = format!(
+            "{name} cannot be deleted or get more partitions while a topic has remote.storage.enable=true."
+        );
+        Err(Refusal::new(ErrorCode::PolicyViolation, text))
+    }
+
     // DeleteTopics.
 
     pub(super) fn delete_topics(
@@ -473,7 +496,8 @@ impl Turn<'_> {
         let doomed: Vec<_> = sized.collect();
         let mut records = Vec::with_capacity(doomed.len());
         for (topic_id, name, count) in doomed {
-            let refusal = self.mutate(caller, 5, count).err();
+            let refusal =
+                self.protect_remote_metadata(&name).and_then(|()| self.mutate(caller, 5, count)).err();
             if refusal.is_none() {
                 self.remember_deleted(topic_id);
                 records.push(Record::RemoveTopic { id: topic_id });

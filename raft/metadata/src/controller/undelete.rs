@@ -3,10 +3,14 @@
 //! Kafka has no request for it. It is asked for by CreateTopics with the one config [`UNDELETE`], which a controller of Kafka's refuses, and
 //! the records are those of any new topic. What was deleted is known to the controller that did it, and to no later one.
 
-use super::{RECORDS_PER_REQUEST_MAX, Refusal, Turn};
+use super::api::{Caller, Response};
+use super::{Outcome, RECORDS_PER_REQUEST_MAX, Refusal, Turn};
 use crate::image::ConfigMap;
 use crate::topics::{Partition, Topic};
-use protocol::client::create_topics::CreateTopicsRequest;
+use protocol::client::create_topics::{
+    CreatableTopic, CreatableTopicConfig, CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse,
+};
+use protocol::enums::AclOperation;
 use protocol::{ErrorCode, LeaderEpoch, Mono, Offset, Uuid};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -31,7 +35,45 @@ pub(super) fn asked<'a>(request: &'a CreateTopicsRequest<'_>) -> Option<&'a str>
     config.value.as_deref().filter(|_| config.name == UNDELETE)
 }
 
+/// A broker's query whether the topic `id` can still be undeleted. The topic name is empty, so a controller
+/// that does not know the query rejects it.
+#[must_use]
+pub fn window_request(id: Uuid) -> CreateTopicsRequest<'static> {
+    let configs = vec![CreatableTopicConfig { name: UNDELETE.into(), value: Some(id.to_string().into()) }];
+    let topic = CreatableTopic { num_partitions: -1, replication_factor: -1, configs, ..Default::default() };
+    CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, validate_only: true }
+}
+
+/// Whether the response to [`window_request`] makes the deletion final. A rejection of the query does:
+/// Kafka's controller undeletes nothing.
+#[must_use]
+pub fn is_window_closed(response: &CreateTopicsResponse<'_>) -> bool {
+    let rejections =
+        [ErrorCode::InvalidTopicException, ErrorCode::InvalidConfig, ErrorCode::TopicAuthorizationFailed];
+    let code = response.topics.first().and_then(|topic| ErrorCode::try_from(topic.error_code).ok());
+    code.is_some_and(|code| code == ErrorCode::UnknownTopicId || rejections.contains(&code))
+}
+
 impl Turn<'_> {
+    /// Responds to [`window_request`]: UNKNOWN_TOPIC_ID if the topic neither exists nor can be undeleted.
+    pub(super) fn maybe_report_window(
+        &self,
+        caller: &Caller<'_>,
+        request: &CreateTopicsRequest<'_>,
+    ) -> Option<Outcome> {
+        let id = Uuid::parse(asked(request)?)?;
+        let is_query = request.validate_only && request.topics[0].name.is_empty();
+        if !is_query || !caller.allows_cluster(AclOperation::ClusterAction) {
+            return None;
+        }
+        let is_open = self.state().topic(id).is_some()
+            || self.active.deleted.topics.iter().any(|(it, .., until)| it.id == id && self.now.mono < *until);
+        let error = if is_open { ErrorCode::None } else { ErrorCode::UnknownTopicId };
+        let topics = vec![CreatableTopicResult { error_code: error.code(), ..Default::default() }];
+        let response = Response::CreateTopics(CreateTopicsResponse { topics, ..Default::default() });
+        Some(Outcome { records: Vec::new(), response })
+    }
+
     /// A topic is about to be deleted.
     pub(super) fn remember_deleted(&mut self, id: Uuid) {
         let Some(topic) = self.state().topic(id).map(Arc::clone) else { return };
