@@ -35,6 +35,8 @@ pub struct LogConfig {
     /// Whether a new segment's space is kept at once and whole (`preallocate`). Kafka fills it with zeros; here it is
     /// space beyond the end of the file.
     pub preallocate: bool,
+    /// Space that stays allocated after the log end, so that appends succeed on a full disk.
+    pub reserve_bytes: u64,
     /// Producers without an open transaction are forgotten after this (`producer.id.expiration.ms`).
     pub producer_expiration_ms: i64,
     /// Producers remembered at most; the longest silent ones are forgotten beyond it.
@@ -75,6 +77,7 @@ impl Default for LogConfig {
             has_gaps: false,
             file_delete_delay_ms: 60_000,
             preallocate: false,
+            reserve_bytes: 0,
             producer_expiration_ms: 86_400_000,
             producers_max: 1 << 20,
             recent_batches_max: 4096,

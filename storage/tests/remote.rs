@@ -165,8 +165,17 @@ fn segments_that_an_unclean_election_has_cut_off_are_not_counted() {
     let unclean = epochs(&[(0, 0), (2, 120)]);
     assert_eq!(lineage(&unclean, 0, 400).start_by_time(&log, Timestamp(1_000)), Offset(100));
     let later = epochs(&[(2, 130)]);
-    assert_eq!(numbers(lineage(&later, 130, 400).expired(&log)), [0, 1, 2]);
-    assert_eq!(numbers(lineage(&later, 0, 400).expired(&log)), [], "lost epochs prove nothing");
+    assert_eq!(numbers(lineage(&later, 130, 400).expired(&log, Some(Timestamp(1_000)))), [0, 1, 2]);
+    assert_eq!(
+        numbers(lineage(&later, 130, 400).expired(&log, None)),
+        [0],
+        "the others are within retention"
+    );
+    assert_eq!(
+        numbers(lineage(&later, 0, 400).expired(&log, Some(Timestamp(1_000)))),
+        [],
+        "lost epochs prove nothing"
+    );
 }
 
 #[test]
@@ -202,7 +211,10 @@ fn overlapping_segments_are_deleted_once_the_log_start_has_passed_them() {
     {
         let before = epochs(&[(0, 0), (1, 120)]);
         assert_eq!(lineage(&before, 0, 300).start_by_time(&log, Timestamp(limit)), Offset(start));
-        assert_eq!(numbers(lineage(&epochs(entries), start, 300).expired(&log)), expired);
+        assert_eq!(
+            numbers(lineage(&epochs(entries), start, 300).expired(&log, Some(Timestamp(1_000)))),
+            expired
+        );
     }
     let cut = epochs(&[(0, 100), (1, 120)]);
     assert_eq!(
@@ -228,6 +240,23 @@ fn a_dead_copy_is_deleted_only_when_another_has_its_offsets() {
     assert_eq!(numbers(lineage(&known, 0, 300).unfinished(&log)), []);
     log.apply(update(1, CopyFinished));
     assert_eq!(numbers(lineage(&known, 0, 300).unfinished(&log)), [0]);
+}
+
+#[test]
+fn a_dead_copy_stays_if_the_finished_ones_are_later_partial_or_of_another_epoch() {
+    let mut log = copied(&[(199, &[(0, 100)]), (99, &[(0, 50)]), (99, &[(1, 0)])]);
+    log.apply(Change::Add(segment(7, 99, &[(0, 0)])));
+    let known = epochs(&[(0, 0)]);
+    assert_eq!(numbers(lineage(&known, 49, 300).unfinished(&log)), []);
+    assert_eq!(numbers(lineage(&known, 50, 300).unfinished(&log)), [7]);
+}
+
+#[test]
+fn only_deletion_records_raise_the_log_start_to_the_first_remote_segment() {
+    let (log, mut remote) = (offloaded(300), copied(&[(99, &[(0, 50)]), (299, &[(0, 200)])]));
+    assert_eq!([&RemoteLog::default(), &remote].map(|it| log.first_stored(it).0), [0, 0]);
+    remote.apply(update(0, DeleteStarted));
+    assert_eq!(log.first_stored(&remote), Offset(100));
 }
 
 #[test]
@@ -285,7 +314,7 @@ fn records_with_extreme_values_cause_no_panic() {
         let lineage = lineage(log.epochs(), 0, 200);
         assert!(lineage.start_by_time(&remote, Timestamp(1_000)) <= Offset(200));
         assert!(start_by_size(lineage, &remote, &[], 10).0 <= 200);
-        assert!(lineage.expired(&remote).chain(lineage.unfinished(&remote)).count() <= 8);
+        assert!(lineage.expired(&remote, None).chain(lineage.unfinished(&remote)).count() <= 8);
     }
     assert!(applied_count > 300);
 }

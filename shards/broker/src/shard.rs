@@ -95,6 +95,9 @@ impl Shard {
         self.partitions.check();
         self.coordinators.check();
         self.shares.check();
+        if let Some(tiered) = &self.tiered {
+            tiered.check(&self.partitions);
+        }
         self.requests.check(self.node.core, &self.partitions);
     }
 

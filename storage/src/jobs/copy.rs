@@ -11,7 +11,7 @@ use super::open::Files;
 use super::recover::{Noted, walk_headers};
 use crate::checker::{Checker, Unsound};
 use crate::file::{Disk, FileRef, read_full};
-use crate::log::{ClosedSegment, LoadedSegment};
+use crate::log::{ClosedSegment, Hole, LoadedSegment};
 use crate::producers::Producers;
 use crate::segment::Tip;
 use crate::store::{IndexSource, SegmentCopy, StoredSegment};
@@ -19,13 +19,15 @@ use crate::{names, snapshot};
 
 const READ_BYTES: u32 = 256 << 10;
 
-/// A check of all batches of a closed segment, which may take several jobs.
+/// A check of all batches of a closed segment outside of its known holes, which may take several jobs.
 pub struct SegmentCheck {
     log: FileRef,
     size_bytes: u32,
     /// Of the next read.
     position: u32,
     checker: Checker,
+    holes: Vec<Hole>,
+    end: Offset,
 }
 
 pub enum CheckResult {
@@ -38,12 +40,22 @@ impl SegmentCheck {
     #[must_use]
     pub fn new(closed: &ClosedSegment) -> Box<Self> {
         let checker = Checker::new(0, closed.base, closed.end);
-        Box::new(Self { log: closed.log.clone(), size_bytes: closed.size_bytes, position: 0, checker })
+        Box::new(Self {
+            log: closed.log.clone(),
+            size_bytes: closed.size_bytes,
+            position: 0,
+            checker,
+            holes: closed.holes.clone(),
+            end: closed.end,
+        })
     }
 
     /// Reads at most `bytes_max` more.
     pub fn run(mut self: Box<Self>, disk: &dyn Disk, bytes_max: u32) -> io::Result<CheckResult> {
-        let end = self.size_bytes.min(self.position.saturating_add(bytes_max));
+        let ahead = self.holes.iter().filter(|hole| hole.position_end > self.position);
+        let hole = ahead.min_by_key(|hole| hole.position).copied();
+        let limit = hole.map_or(self.size_bytes, |hole| hole.position.clamp(self.position, self.size_bytes));
+        let end = limit.min(self.position.saturating_add(bytes_max));
         let mut buffer = vec![0; READ_BYTES.min(end - self.position) as usize];
         while self.position < end {
             let piece = &mut buffer[..READ_BYTES.min(end - self.position) as usize];
@@ -55,6 +67,12 @@ impl SegmentCheck {
                 return Ok(CheckResult::Corrupt(self.checker.here()));
             }
             self.position += len as u32;
+        }
+        if let Some(hole) = hole.filter(|_| end == limit) {
+            self.holes.retain(|other| *other != hole);
+            self.position = hole.position_end.min(self.size_bytes);
+            self.checker = Checker::new(self.position.into(), hole.end, self.end);
+            return Ok(CheckResult::Paused(self));
         }
         Ok(if end < self.size_bytes {
             CheckResult::Paused(self)

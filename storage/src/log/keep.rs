@@ -10,6 +10,7 @@ use protocol::{Now, Offset, Timestamp};
 
 use super::{Loaded, Log};
 use crate::remote::RemoteLog;
+use crate::remote::retention::SLICE_COUNT;
 use crate::segment::Segment;
 use crate::work::{DeleteSegments, Piece, Work};
 use crate::{names, snapshot};
@@ -62,6 +63,35 @@ impl Log {
             by_time: self.delete_by_time(now, tiering.local_retention_ms, Some(remote)),
             ..Deleted::default()
         }
+    }
+
+    /// The log start after the closed local segments that `retention.ms` or `retention.bytes` has passed,
+    /// copied or not. `remote` is the index if it is loaded.
+    #[must_use]
+    pub fn start_by_total_retention(&self, now: Now, remote: Option<&RemoteLog>) -> Option<Offset> {
+        if !self.config.delete || !self.is_copying() {
+            return None;
+        }
+        let (keep_ms, keep_bytes) = (self.config.retention_ms, self.config.retention_bytes);
+        let is_old = |timestamp: Timestamp| keep_ms >= 0 && now.wall.0.saturating_sub(timestamp.0) > keep_ms;
+        // Retention by time stops at the first segment that is not due, which may be a remote one.
+        let mut is_first = self.log_start >= self.local_start()
+            || remote.is_some_and(|remote| {
+                let earlier =
+                    remote.finished_from(self.log_start).take_while(|it| it.base < self.local_start());
+                earlier.enumerate().all(|(count, it)| count < SLICE_COUNT && is_old(it.max_timestamp))
+            });
+        let (mut start, mut left_bytes) = (self.log_start, self.size_bytes() as i64);
+        for (segment, next) in self.segments.iter().zip(self.segments.iter().skip(1)) {
+            left_bytes -= i64::from(segment.written.size);
+            let is_due =
+                (0..=left_bytes).contains(&keep_bytes) || (is_first && is_old(segment.largest_timestamp()));
+            if !is_due || next.base > self.high_watermark {
+                break;
+            }
+            (start, is_first) = (next.base, true);
+        }
+        (start > self.log_start).then_some(start)
     }
 
     pub(super) fn is_copying(&self) -> bool {
@@ -154,8 +184,11 @@ impl Log {
         if keep < 0 {
             return 0;
         }
-        self.delete_while(now, remote, |segment, _| {
-            now.wall.0.saturating_sub(segment.largest_timestamp().0) > keep
+        self.delete_while(now, remote, |segment, next| {
+            // KAFKA-20609: a copied segment with a timestamp in the future ages by its last append.
+            let is_ahead = remote.is_some() && next.is_some() && segment.largest_timestamp() > now.wall;
+            let timestamp = if is_ahead { segment.modified } else { segment.largest_timestamp() };
+            now.wall.0.saturating_sub(timestamp.0) > keep
         })
     }
 

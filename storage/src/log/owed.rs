@@ -171,8 +171,11 @@ impl Log {
     }
 
     /// With `preallocate=true`, the rest of the active segment unless it has space already; at most `bytes_max`, the log's share of
-    /// free space. Other logs preallocate nothing: `fallocate` holds the file's lock, so appends would wait for it.
+    /// free space. Other logs preallocate only their reserve: `fallocate` holds the file's lock, so appends would wait for it.
     pub fn preallocation(&mut self, bytes_max: u64) -> Option<Preallocate> {
+        if self.config.reserve_bytes > 0 {
+            return self.extend_reserve();
+        }
         if !self.config.preallocate || self.preallocated_bytes() > 0 {
             return None;
         }
@@ -183,6 +186,18 @@ impl Log {
         if len == 0 {
             return None;
         }
+        segment.allocated = from + len;
+        Some(Preallocate { file: segment.log.clone(), from, len })
+    }
+
+    /// Only the new range is requested, because tmpfs frees the whole range of an allocation that fails.
+    fn extend_reserve(&mut self) -> Option<Preallocate> {
+        let (reserve_bytes, left_bytes) = (self.config.reserve_bytes, self.preallocated_bytes());
+        if left_bytes > reserve_bytes / 2 {
+            return None;
+        }
+        let segment = self.active_mut();
+        let (from, len) = (u64::from(segment.tip.size) + left_bytes, reserve_bytes - left_bytes);
         segment.allocated = from + len;
         Some(Preallocate { file: segment.log.clone(), from, len })
     }

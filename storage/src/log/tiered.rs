@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use bytes::Bytes;
 use protocol::{LeaderEpoch, Offset, Timestamp};
 
-use super::Log;
+use super::{Hole, Log};
 use crate::epochs::EpochStart;
 use crate::file::FileRef;
 use crate::remote::{RemoteLog, RemoteSegment};
@@ -35,6 +35,8 @@ pub struct ClosedSegment {
     pub epochs: Vec<EpochStart>,
     pub is_txn_index_empty: bool,
     pub file: SegmentId,
+    /// The corruption that is known already, also before the log start.
+    pub(crate) holes: Vec<Hole>,
     pub(crate) dir: PathBuf,
     pub(crate) log: FileRef,
     pub(crate) offset_index: IndexSource,
@@ -84,6 +86,9 @@ impl Log {
         // The metadata has no way to describe a segment without leader epochs.
         epochs.latest()?;
         let bytes_after = self.segments.range(at + 1..).map(|it| u64::from(it.written.size)).sum();
+        let cleared = self.cleared_holes.iter().filter(|(file, _)| *file == self.segments[at].id());
+        let holes = self.holes.iter().chain(cleared.map(|(_, hole)| hole));
+        let holes = holes.filter(|hole| hole.segment == base).copied().collect();
         let segment = &mut self.segments[at];
         let index = |file, len| match len {
             0 => IndexSource::Bytes(Bytes::new()),
@@ -98,6 +103,7 @@ impl Log {
             epochs: epochs.entries().to_vec(),
             is_txn_index_empty: segment.aborted.is_empty(),
             file: segment.id(),
+            holes,
             dir: self.dir.clone(),
             log: segment.log.clone(),
             offset_index: index(segment.index_file(), segment.written.index_entries * 8),
@@ -175,7 +181,8 @@ impl Log {
     }
 
     /// The first offset that either tier may still have. It is above the log start if this replica has missed a deletion by an
-    /// earlier leader.
+    /// earlier leader. A segment that the index merely lacks is no evidence of that: a deletion leaves records,
+    /// or has truncated the leader epochs.
     #[must_use]
     pub fn first_stored(&self, remote: &RemoteLog) -> Offset {
         let local_start = self.local_start();
@@ -183,6 +190,11 @@ impl Log {
         let mut starts = segments.map(|segment| segment.base.max(self.log_start));
         let may_be_own =
             |at: &Offset| self.epochs.epoch_for(*at).is_none() || self.remote_span(remote, *at).is_some();
-        starts.find(may_be_own).unwrap_or(local_start)
+        let deleted_end = remote.highest_deleted().map(|last| Offset(last.0.saturating_add(1)));
+        let decided = deleted_end.max(self.epochs.entries().first().map(|first| first.start));
+        let Some(decided) = decided.filter(|it| *it > self.log_start) else { return self.log_start };
+        let first = starts.find(may_be_own).unwrap_or(local_start).min(decided);
+        let sole = remote.sole_copies(self.log_start..first).next();
+        sole.map_or(first, |segment| segment.base.max(self.log_start))
     }
 }

@@ -12,7 +12,7 @@ pub mod retention;
 mod segment;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 
 use protocol::{LeaderEpoch, Offset, Uuid};
 
@@ -32,8 +32,19 @@ pub struct RemoteLog {
     /// The highest `last` of the finished segments whose deletion has started.
     highest_deleted: Option<Offset>,
     is_loaded: bool,
-    may_lack_deletions: bool,
+    pending_deletions: Option<PendingDeletions>,
 }
+
+/// Why records that delete finished segments may still be in flight.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum PendingDeletions {
+    /// Tiering may have been disabled and enabled again just before the index was loaded.
+    BeforeLoad,
+    Switched,
+}
+
+/// A dead copy that only more segments than this cover stays until the log start passes it.
+const COVERING_COUNT_MAX: usize = 256;
 
 /// A segment's base offset and id: its place in the index.
 type Position = (Offset, Uuid);
@@ -43,7 +54,7 @@ struct Entry {
     segment: RemoteSegment,
     /// The highest `last` of this and all earlier entries. A search for an offset goes back only while this reaches it.
     reach: Offset,
-    /// Higher for a copy that finished later.
+    /// Higher for a copy that finished later, or, if unfinished, started later.
     copy_number: u64,
 }
 
@@ -61,12 +72,18 @@ impl RemoteLog {
     /// Whether records that delete finished segments may still be in flight. Local retention then relies on no segment.
     #[must_use]
     pub fn may_lack_deletions(&self) -> bool {
-        self.may_lack_deletions
+        self.pending_deletions.is_some()
     }
 
     /// Tiering was disabled or enabled. The deletions of a disabled tier precede the next finished copy in the metadata topic.
     pub fn on_tiering_switched(&mut self) {
-        self.may_lack_deletions = true;
+        let reason = if self.is_loaded { PendingDeletions::Switched } else { PendingDeletions::BeforeLoad };
+        self.pending_deletions = Some(reason);
+    }
+
+    /// The writes that were in flight when the index was loaded have completed or timed out.
+    pub fn on_load_settled(&mut self) {
+        self.pending_deletions.take_if(|reason| *reason == PendingDeletions::BeforeLoad);
     }
 
     /// Applies the next record. As in Kafka, one that names an unknown segment or an impossible transition is ignored.
@@ -120,6 +137,33 @@ impl RemoteLog {
         self.unfinished.iter().map(|position| &self.entries[position].segment)
     }
 
+    /// The unfinished copies with offsets in `range` that no finished segment has, by rising base offset.
+    pub fn sole_copies(&self, range: Range<Offset>) -> impl Iterator<Item = &RemoteSegment> {
+        let Range { start, end } = range;
+        let unfinished = self.unfinished().take_while(move |it| it.base.max(start) < end);
+        unfinished
+            .take(retention::SLICE_COUNT)
+            .filter(move |it| it.state == SegmentState::CopyStarted && !self.covers(it, start..end))
+    }
+
+    /// Higher for a later attempt to copy a segment.
+    #[must_use]
+    pub fn copy_number(&self, segment: &RemoteSegment) -> Option<u64> {
+        self.entries.get(&(segment.base, segment.id)).map(|entry| entry.copy_number)
+    }
+
+    /// Whether finished segments have each offset of `segment` within `range`, in the same leader epoch.
+    fn covers(&self, segment: &RemoteSegment, range: Range<Offset>) -> bool {
+        segment.runs().all(|run| {
+            let after = |offset: &Offset| {
+                let last = self.segment_at(run.epoch, *offset)?.last_of_epoch(run.epoch, *offset)?;
+                last.0.checked_add(1).map(Offset)
+            };
+            let ends = std::iter::successors(Some(run.first.max(range.start)), after);
+            ends.take(COVERING_COUNT_MAX).any(|end| end > run.last || end >= range.end)
+        })
+    }
+
     /// The number and the total size of the finished segments of any lineage.
     #[must_use]
     pub fn finished_size(&self) -> (usize, u64) {
@@ -162,7 +206,8 @@ impl RemoteLog {
         let reach = self.reach_before(position).max(segment.last);
         self.bases.insert(segment.id, segment.base);
         self.unfinished.insert(position);
-        self.entries.insert(position, Box::new(Entry { segment, reach, copy_number: 0 }));
+        self.copies_count += 1;
+        self.entries.insert(position, Box::new(Entry { segment, reach, copy_number: self.copies_count }));
         self.update_reaches(position, reach);
     }
 
@@ -174,7 +219,7 @@ impl RemoteLog {
         match (entry.segment.state, state) {
             (SegmentState::CopyStarted, SegmentState::CopyFinished) => {
                 self.copies_count += 1;
-                self.may_lack_deletions = false;
+                self.pending_deletions.take_if(|_| self.is_loaded);
                 entry.copy_number = self.copies_count;
                 self.finished_bytes += size_bytes;
                 self.unfinished.remove(&position);

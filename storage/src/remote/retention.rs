@@ -97,14 +97,20 @@ impl Lineage<'_> {
         Walked::Done(self.log_start)
     }
 
-    /// The finished segments that no replica will read again, oldest first: those below the log start, and those that an unclean
-    /// election has left with epochs older than the log's first.
-    pub fn expired<'r>(&self, remote: &'r RemoteLog) -> impl Iterator<Item = &'r RemoteSegment> {
+    /// The finished segments to delete, oldest first: those below the log start, and those that are older than
+    /// `limit` and than the log's first epoch. Epochs alone decide nothing: a replica that has lost its
+    /// directory starts a new lineage too.
+    pub fn expired<'r>(
+        &self,
+        remote: &'r RemoteLog,
+        limit: Option<Timestamp>,
+    ) -> impl Iterator<Item = &'r RemoteSegment> {
         // Epochs that start above the log start are incomplete, and prove nothing.
         let first = self.epochs.entries().first().copied().filter(|first| first.start <= self.log_start);
         let log_start = self.log_start;
         let is_outdated = move |segment: &RemoteSegment| {
-            first.is_some_and(|first| segment.epochs().all(|it| it.epoch < first.epoch))
+            Some(segment.max_timestamp) < limit
+                && first.is_some_and(|first| segment.epochs().all(|it| it.epoch < first.epoch))
         };
         remote
             .finished()
@@ -113,11 +119,12 @@ impl Lineage<'_> {
     }
 
     /// The segments whose deletion is to be resumed, and copies that died. Another broker may still finish such a copy, and replicas
-    /// would then rely on it. So it is deleted only when its offsets are no longer needed from it.
+    /// would then rely on it, or its COPY_SEGMENT_FINISHED was lost. So it is deleted only when finished
+    /// segments have all of its offsets from the log start on.
     pub fn unfinished<'r>(&self, remote: &'r RemoteLog) -> impl Iterator<Item = &'r RemoteSegment> {
-        let needed_from = remote.highest_copied(self.epochs).map_or(Offset::ZERO, |last| last.plus(1));
-        let needed_from = needed_from.max(self.log_start);
+        let needed = self.log_start..Offset(i64::MAX);
         let unfinished = remote.unfinished().take(SLICE_COUNT);
-        unfinished.filter(move |it| it.state == SegmentState::DeleteStarted || it.last < needed_from)
+        unfinished
+            .filter(move |it| it.state == SegmentState::DeleteStarted || remote.covers(it, needed.clone()))
     }
 }

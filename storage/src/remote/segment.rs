@@ -44,10 +44,10 @@ enum SegmentEpochs {
 
 /// The records of one epoch in a segment. Never empty.
 #[derive(Clone, Copy, Debug)]
-struct Run {
-    epoch: LeaderEpoch,
-    first: Offset,
-    last: Offset,
+pub(super) struct Run {
+    pub epoch: LeaderEpoch,
+    pub first: Offset,
+    pub last: Offset,
 }
 
 impl RemoteSegment {
@@ -132,7 +132,7 @@ impl RemoteSegment {
         }
     }
 
-    fn runs(&self) -> impl Iterator<Item = Run> + '_ {
+    pub(super) fn runs(&self) -> impl Iterator<Item = Run> + '_ {
         let entries = self.epoch_entries();
         entries.iter().enumerate().filter_map(move |(index, entry)| {
             let last = entries.get(index + 1).map_or(self.last, |next| next.start.plus(-1).min(self.last));

@@ -138,13 +138,22 @@ impl Bucket {
         match request {
             StoreRequest::Copy(copy) => {
                 let object = Object::of(copy, disk).ok_or(StoreError::Abandoned)?;
-                let before = self.objects.insert(object.segment.id, object);
-                assert!(before.is_none(), "O4 a segment id is used for two copies");
+                // A failed copy is uploaded again to probe the store.
+                let is_same =
+                    self.objects.get(&object.segment.id).is_none_or(|it| it.segment == object.segment);
+                assert!(is_same, "O4 a segment id is used for two segments");
+                self.objects.insert(object.segment.id, object);
                 Ok(StoreResponse::Copied { custom_metadata: Bytes::new() })
             }
             StoreRequest::Delete(segment) => {
                 self.objects.remove(&segment.id);
                 Ok(StoreResponse::Deleted)
+            }
+            // A leader's first request to find out whether an unfinished copy is complete.
+            StoreRequest::Index(segment, IndexKind::LeaderEpochs)
+                if self.objects.get(&segment.id).is_some_and(|object| object.indexes.is_none()) =>
+            {
+                Err(StoreError::NotFound)
             }
             StoreRequest::Index(segment, kind) => Ok(StoreResponse::Index(self.get(&segment)?.index(kind))),
             StoreRequest::Read(read) => {

@@ -521,7 +521,10 @@ impl Node {
 
     fn entry(&self, name: &Arc<str>, id: Uuid, partitions: i32) -> TopicEntry {
         let config = match self.image.topic_config(name) {
-            Some(own) => Arc::new(TopicConfig::resolve(&self.layers, own)),
+            Some(own) => Arc::new(TopicConfig::effective(&self.layers, name, own)),
+            None if &**name == metadata::topics::REMOTE_LOG_METADATA_TOPIC => {
+                Arc::new(TopicConfig::effective(&self.layers, name, &Props::new()))
+            }
             None => Arc::clone(&self.plain_topic),
         };
         let target = config.codec().map(|codec| match config.codec_level(codec) {

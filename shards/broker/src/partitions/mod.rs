@@ -79,6 +79,8 @@ pub struct Partitions {
     pub in_doubt: Vec<PartitionKey>,
     /// The remote segments of this shard's tiered partitions, whether their logs are open or not. Only `tiered/` changes them.
     pub remote_logs: Map<PartitionKey, RemoteLog>,
+    /// Those of them whose topic is deleted, until the controller confirms that it cannot be undeleted.
+    pub restorable: protocol::Set<PartitionKey>,
     remote_reads: remote::RemoteReads,
     /// Batches that wait for those answers.
     admission: Admission<transactions::Batch>,
@@ -157,6 +159,7 @@ impl Partitions {
             verifications: verifications::Verifications::default(),
             in_doubt: Vec::new(),
             remote_logs: Map::default(),
+            restorable: protocol::Set::default(),
             remote_reads: remote::RemoteReads::default(),
             admission: Admission::new(Patience::of(identity)),
             core,
@@ -705,12 +708,11 @@ pub fn damaged(partition: &Partition, hole: &Hole) -> Vec<(&'static str, String)
 fn log_config(topic: &TopicEntry, node: &Node) -> LogConfig {
     let config = &topic.config;
     let is_tiered = config.remote_storage_enable
-        && !config.is_compacted()
         && !metadata::topics::is_internal(&topic.name)
         && &*topic.name != METADATA_TOPIC;
     let or_total = |local, total| if local == -2 { total } else { local };
     let tiering = is_tiered.then(|| Tiering {
-        is_copying: !config.remote_log_copy_disable,
+        is_copying: !config.remote_log_copy_disable && node.identity.config.remote_log.is_some(),
         local_retention_ms: or_total(config.local_retention_ms, config.retention_ms),
         local_retention_bytes: or_total(config.local_retention_bytes, config.retention_bytes),
     });
@@ -729,6 +731,7 @@ fn log_config(topic: &TopicEntry, node: &Node) -> LogConfig {
         has_gaps: config.is_compacted(),
         file_delete_delay_ms: config.file_delete_delay_ms,
         preallocate: config.preallocate,
+        reserve_bytes: if &*topic.name == METADATA_TOPIC { remote::METADATA_RESERVE_BYTES } else { 0 },
         producers_max: node.identity.producers_max,
         producer_expiration_ms: i64::from(node.layers.settings.read::<i32>("producer.id.expiration.ms")),
         tiering,

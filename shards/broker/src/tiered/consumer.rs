@@ -10,17 +10,16 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
-use protocol::{
-    BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Offset, PartitionIndex, Request, Timestamp, Uuid,
-};
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Offset, PartitionIndex, Timestamp, Uuid};
 use storage::ReadRange;
 use storage::file::read_full;
 use storage::remote::records::METADATA_TOPIC;
 
 use super::cursor::{Activity, Cursor, Stage};
 use super::decode::decode;
+use super::send;
 use super::topic::{self, Led, check};
-use crate::messages::ids::{Issuer, PartitionKey, Token};
+use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
@@ -73,10 +72,15 @@ impl Consumer {
         let partition = topic::partition_of(turn.node, key);
         let Some(cursor) = self.cursors.get_mut(&partition) else { return };
         cursor.remove(key);
-        if cursor.is_unused() {
+        if cursor.keys().next().is_none() {
             cancel_watch(turn.node, self.topic_id, partition, cursor);
             self.cursors.remove(&partition);
         }
+    }
+
+    /// The tiered partitions whose records are read.
+    pub fn keys(&self) -> impl Iterator<Item = &PartitionKey> {
+        self.cursors.values().flat_map(Cursor::keys)
     }
 
     pub fn has_applied(&self, node: &Node, key: PartitionKey, offset: Offset) -> bool {
@@ -99,7 +103,7 @@ impl Consumer {
             }
         }
         if let Some((_, count)) = found.filter(|(_, count)| *count != configured && turn.node.core.0 == 0) {
-            let message = "__remote_log_metadata does not have the configured number of partitions; tiered partitions cannot load";
+            let message = "__remote_log_metadata does not have the configured number of partitions; tiered partitions cannot load unless their records are found";
             let fields = || vec![("partitions", count.to_string()), ("configured", configured.to_string())];
             turn.node.log_limiter.log(turn.now.mono, turn.effects, Level::Error, message, fields);
         }
@@ -113,11 +117,12 @@ impl Consumer {
             return self.retry_at;
         }
         self.retry_at = None;
-        // With another count the records may be in other partitions, and an index would seem empty.
+        // A topic cannot shrink, so with fewer partitions than configured the setting is wrong.
         let count = turn.node.topic_named(METADATA_TOPIC)?.partitions;
-        let can_load = count == topic::partitions_count(turn.node);
+        let can_load = count >= topic::partitions_count(turn.node);
         let mut fetches: BTreeMap<BrokerId, (Vec<(Led, Offset)>, bool)> = BTreeMap::new();
         for (partition, cursor) in &mut self.cursors {
+            cursor.may_be_misplaced = count > topic::partitions_count(turn.node);
             let Some(led) = topic::leader_of(turn.node, *partition) else { continue };
             if let Activity::BackingOff(until) = cursor.activity {
                 if now < until {
@@ -126,10 +131,10 @@ impl Consumer {
                 }
                 cursor.activity = Activity::Idle;
             }
-            if cursor.wants_pass() && can_load {
+            if cursor.needs_end_offset() && can_load {
                 cancel_watch(turn.node, self.topic_id, *partition, cursor);
                 if cursor.activity == Activity::Idle {
-                    cursor.stage = Stage::ListingStart;
+                    cursor.list_end();
                 }
             }
             let is_listing = matches!(cursor.stage, Stage::ListingStart | Stage::ListingEnd);
@@ -142,9 +147,9 @@ impl Consumer {
                     cursor.activity = Activity::InFlight(list_offset(turn, led, cursor.stage))
                 }
                 Activity::Idle if led.leader == turn.node.identity.id => {
-                    cursor.activity = Activity::InFlight(fetch_here(turn.node, led, cursor.next));
+                    cursor.activity = Activity::InFlight(fetch_here(turn.node, led, cursor.fetch_offset()));
                 }
-                Activity::Idle => fetches.entry(led.leader).or_default().0.push((led, cursor.next)),
+                Activity::Idle => fetches.entry(led.leader).or_default().0.push((led, cursor.fetch_offset())),
                 _ => {}
             }
         }
@@ -185,10 +190,10 @@ impl Consumer {
             ShardResponse::Fetch(result) => {
                 let Some(cursor) = self.cursors.get_mut(&partition) else { return };
                 match result.plan {
-                    Some(range) => read_here(turn, token, partition, cursor.next, range),
+                    Some(range) => read_here(turn, token, partition, cursor.fetch_offset(), range),
                     None if result.readiness == Readiness::Watching => {
                         (cursor.activity, cursor.failures_count) = (Activity::Watching(token), 0);
-                        self.is_dirty |= cursor.wants_pass();
+                        self.is_dirty |= cursor.needs_end_offset();
                     }
                     None => self.fail(turn, partition, ErrorCode::OffsetNotAvailable),
                 }
@@ -264,7 +269,7 @@ impl Consumer {
         for row in response.responses.iter().flat_map(|topic| &topic.partitions) {
             let partition = PartitionIndex(row.partition_index);
             let cursor = self.cursors.get(&partition).filter(|it| it.activity == Activity::InFlight(token));
-            let Some(from) = cursor.map(|cursor| cursor.next) else { continue };
+            let Some(from) = cursor.map(Cursor::fetch_offset) else { continue };
             match (check(row.error_code), row.records.as_deref()) {
                 (Err(error), _) => self.fail(turn, partition, error),
                 (Ok(()), Some(records)) if !records.is_empty() => {
@@ -308,7 +313,7 @@ impl Consumer {
         if cursor.failures_count == LASTING_FAILURES_COUNT {
             let fields = vec![
                 ("partition", partition.to_string()),
-                ("offset", cursor.next.to_string()),
+                ("offset", cursor.fetch_offset().to_string()),
                 ("error", error.name().to_owned()),
             ];
             turn.effects.log(Level::Warn, "cannot read __remote_log_metadata; retrying", fields);
@@ -336,7 +341,11 @@ fn list_offset(turn: &mut Turn<'_>, led: Led, stage: Stage) -> Token {
         timestamp,
     };
     let topics = vec![ListOffsetsTopic { name: METADATA_TOPIC.into(), partitions: vec![row] }];
-    send(turn, led.leader, &ListOffsetsRequest { replica_id: -1, topics, ..Default::default() })
+    send(
+        turn,
+        Peer::RemoteLogMetadata(led.leader),
+        &ListOffsetsRequest { replica_id: -1, topics, ..Default::default() },
+    )
 }
 
 fn fetch(turn: &mut Turn<'_>, leader: BrokerId, rows: &[(Led, Offset)], max_wait_ms: i32) -> Token {
@@ -354,13 +363,7 @@ fn fetch(turn: &mut Turn<'_>, leader: BrokerId, rows: &[(Led, Offset)], max_wait
     }];
     let request =
         FetchRequest { max_wait_ms, min_bytes: 1, max_bytes: FETCH_BYTES_MAX, topics, ..Default::default() };
-    send(turn, leader, &request)
-}
-
-fn send<'m>(turn: &mut Turn<'_>, leader: BrokerId, request: &impl Request<'m>) -> Token {
-    let token =
-        peers::ask(turn.node, Issuer::Tiered, Peer::RemoteLogMetadata(leader), request, None, turn.effects);
-    token.expect("numbers and the topic's name can always be encoded")
+    send(turn, Peer::RemoteLogMetadata(leader), &request)
 }
 
 fn fetch_here(node: &mut Node, led: Led, offset: Offset) -> Token {

@@ -4,11 +4,11 @@
 //!
 //! Invariants:
 //! - No object is written before its segment is in the metadata, so each can be found and deleted.
-//! - No corrupt segment is copied while the partition has other replicas, which would then delete their intact ones.
-//! - A copy is finished only by the leader, in the epoch in which it started it.
+//! - No corrupt segment is copied while another replica may have its batches, and would then delete them.
+//! - A copy is finished only by the leader, in the epoch in which it started it, or by `recovery`.
 //! - A copy is abandoned only if it can no longer become finished.
 
-use protocol::{LeaderEpoch, Mono, Offset, Rng, Timestamp, Uuid};
+use protocol::{BrokerId, LeaderEpoch, Mono, Offset, Rng, Timestamp, Uuid};
 use storage::jobs::copy::{CheckResult, SegmentCheck};
 use storage::log::ClosedSegment;
 use storage::remote::records::Change;
@@ -16,8 +16,9 @@ use storage::remote::{RemoteLog, RemoteSegment, SegmentState};
 use storage::store::{SegmentCopy, StoreError, StoreRequest, StoreResponse, StoreResult, StoredSegment};
 use storage::{Log, SegmentId};
 
+use super::recovery::Recovery;
 use super::task::{Context, Outcome, Step};
-use super::topic;
+use super::{corrupt, topic};
 use crate::messages::log::Level;
 use crate::messages::partition::{FetchParams, FetchedBy, PartitionRequest};
 use crate::node::Node;
@@ -25,8 +26,10 @@ use crate::partitions::partition::{Partition, Role};
 use crate::partitions::remote::NotReady;
 use crate::report::Backlog;
 
-/// With so many failed copies that cannot be deleted either, no new one starts.
-const ABANDONED_COUNT_MAX: usize = 256;
+/// Further failed copies are not remembered. The leader deletes them as it does those of a broker that died.
+pub const ABANDONED_COUNT_MAX: usize = 256;
+/// After so many failed uploads in a row, the copier probes the store before it starts another copy.
+const FAILED_UPLOADS_COUNT_MAX: u32 = 3;
 /// If every replica's segment is corrupt, the leadership returns to this broker. It does not resign again within this time.
 const RESIGN_INTERVAL_MS: i64 = 600_000;
 
@@ -41,6 +44,11 @@ pub struct Copier {
     checked: Option<(LeaderEpoch, SegmentId)>,
     /// The last resignation because of a corrupt segment.
     resigned: Option<(LeaderEpoch, Mono)>,
+    /// The last segment with batches that no replica has, and the bounds of its holes.
+    irreparable: Option<(SegmentId, Vec<Offset>)>,
+    failed_uploads_count: u32,
+    /// Unfinished copies in the index that `recovery` has found to lack an object.
+    incomplete: Vec<Uuid>,
     /// The closed segments that are not copied yet.
     pub lag: Backlog,
 }
@@ -52,7 +60,19 @@ enum State {
     Checking(SegmentId),
     Preparing(RemoteSegment),
     Starting(Box<SegmentCopy>),
-    Uploading(StoredSegment),
+    Uploading(Box<SegmentCopy>),
+    /// A failed copy is uploaded again until the store accepts it, so an outage writes no metadata records and
+    /// leaves their reserved space intact. It is then abandoned, because a late request of an earlier attempt
+    /// could overwrite its objects. The task stays in this state between two attempts.
+    Probing(Box<SegmentCopy>),
+    /// The other replicas are asked for the batches at `holes`.
+    Comparing {
+        file: SegmentId,
+        holes: Vec<Offset>,
+        fetches: Vec<(BrokerId, Offset)>,
+    },
+    Recovering(Box<Recovery>),
+    Recovered,
     /// The objects are stored. The task stays in this state after a failed write, whose outcome is unknown.
     Finishing(StoredSegment),
 }
@@ -65,14 +85,25 @@ impl Copier {
     pub fn start(&mut self, cx: &mut Context<'_, '_>) -> Step {
         let step = match std::mem::take(&mut self.state) {
             State::Finishing(segment) => self.finish(cx, segment),
-            _ => self.plan(cx),
+            State::Probing(copy) => self.probe(cx, copy),
+            _ => match self.plan(cx) {
+                Step::Idle => match Recovery::plan(cx, &mut self.incomplete) {
+                    Some(recovery) => self.recover(cx, Box::new(recovery), None),
+                    None => Step::Idle,
+                },
+                step => step,
+            },
         };
         counted(cx, step)
     }
 
     pub fn on_outcome(&mut self, cx: &mut Context<'_, '_>, outcome: Outcome) -> Step {
         let step = match (std::mem::take(&mut self.state), outcome) {
-            (State::Checking(_) | State::Preparing(_), _) if !self.is_still_copying(cx) => Step::Again,
+            (State::Checking(_) | State::Comparing { .. } | State::Preparing(_), _)
+                if !self.is_still_copying(cx) =>
+            {
+                Step::Again
+            }
             (State::Checking(file), Outcome::Checked(Ok(result))) => self.on_checked(cx, file, result),
             (State::Preparing(segment), Outcome::Prepared(Ok(copy))) => {
                 self.state = State::Starting(Box::new(copy));
@@ -85,13 +116,28 @@ impl Copier {
                 if self.is_still_copying(cx) && leaves_no_gap(cx, copy.segment.base) =>
             {
                 cx.counts().remote_copies += 1;
-                self.state = State::Uploading(copy.segment.clone());
+                self.state = State::Uploading(copy.clone());
                 Step::Store(vec![StoreRequest::Copy(*copy)])
             }
             (State::Starting(copy), Outcome::Written(Ok(()))) => abandon(cx, copy.segment),
-            (State::Uploading(segment), Outcome::Stored(mut results)) => {
-                self.on_uploaded(cx, segment, results.pop().unwrap_or(Err(StoreError::Abandoned)))
+            (State::Uploading(copy), Outcome::Stored(mut results)) => {
+                self.on_uploaded(cx, copy, results.pop().unwrap_or(Err(StoreError::Abandoned)))
             }
+            (State::Probing(copy), Outcome::Stored(results)) => match results[..] {
+                [Err(error)] if error != StoreError::Abandoned => {
+                    self.state = State::Probing(copy);
+                    Step::store_failed(error)
+                }
+                _ => abandon(cx, copy.segment),
+            },
+            (State::Comparing { file, holes, fetches }, Outcome::ReplicaFetched { lacks_batch: true }) => {
+                self.compare(cx, file, holes, fetches)
+            }
+            (State::Comparing { file, .. }, _) => corrupt_segment(file),
+            (State::Recovering(recovery), Outcome::Stored(mut results)) => {
+                self.recover(cx, recovery, results.pop())
+            }
+            (State::Recovered, Outcome::Written(Ok(()))) => Step::Again,
             (State::Finishing(segment), Outcome::Written(Ok(()))) => self.finish(cx, segment),
             (state, Outcome::Written(Err(error))) => {
                 if let State::Finishing(_) = state {
@@ -115,26 +161,24 @@ impl Copier {
         let Some(epoch) = copying_epoch(partition) else { return Step::Idle };
         let log = &partition.log;
         let from = first_uncopied(log, remote);
-        let ends = log.segments().skip(1).map(|(base, ..)| base);
-        let uncopied = log.segments().zip(ends).filter(|(_, end)| *end > from);
-        self.lag = uncopied.map(|((_, size_bytes, _), _)| size_bytes).collect();
+        self.lag = lag_from(log, from);
         if self.stopped_in == Some(epoch) {
             return Step::Idle;
         }
         let closed =
             partition.log.closed_segment(from).filter(|closed| is_due(partition, closed, turn.now.wall));
         let Some(closed) = closed else { return Step::Idle };
-        if !partition.may_copy(&closed) {
-            return self.on_corrupt_segment(cx, epoch, closed.base);
-        }
-        // Corrupt batches before the log start are never repaired.
-        let needs_check = partition.replica_count > 1 && closed.base >= partition.log.log_start();
-        if needs_check && self.checked != Some((epoch, closed.file)) {
-            (self.state, self.epoch) = (State::Checking(closed.file), epoch);
-            return Step::Check(SegmentCheck::new(&closed));
-        }
-        if cx.abandoned.len() >= ABANDONED_COUNT_MAX {
-            return Step::Failed("too many failed copies are waiting to be deleted".to_owned());
+        if partition.replica_count > 1 {
+            let holes = partition.hole_bounds(&closed);
+            let is_irreparable =
+                self.irreparable.as_ref().is_some_and(|it| it.0 == closed.file && it.1 == holes);
+            if !holes.is_empty() && !is_irreparable {
+                return self.on_corrupt_segment(cx, epoch, closed.file, holes);
+            }
+            if self.checked != Some((epoch, closed.file)) {
+                (self.state, self.epoch) = (State::Checking(closed.file), epoch);
+                return Step::Check(SegmentCheck::new(&closed));
+            }
         }
         let segment = RemoteSegment::new(
             segment_id(turn.node),
@@ -187,25 +231,77 @@ impl Copier {
     }
 
     /// Later segments wait for this one, and local disks fill up meanwhile. So the leader resigns in favour of an in-sync replica.
-    fn on_corrupt_segment(&mut self, cx: &mut Context<'_, '_>, epoch: LeaderEpoch, base: Offset) -> Step {
+    /// If the leadership has returned, it finds out whether any replica has the batches.
+    fn on_corrupt_segment(
+        &mut self,
+        cx: &mut Context<'_, '_>,
+        epoch: LeaderEpoch,
+        file: SegmentId,
+        holes: Vec<Offset>,
+    ) -> Step {
         let (now, turn) = (cx.turn.now, &mut *cx.turn);
         let may_resign = self
             .resigned
             .is_none_or(|(last, at)| last == epoch || now.mono >= at.after_ms(RESIGN_INTERVAL_MS));
         if may_resign && turn.partitions.resign_corrupt(now, turn.node, cx.key, turn.effects) {
             self.resigned = Some((epoch, now.mono));
+        } else if let Some(fetches) = corrupt::plan_fetches(turn.node, cx.key, &holes) {
+            self.epoch = epoch;
+            return self.compare(cx, file, holes, fetches);
         }
-        Step::Failed(format!(
-            "the segment at offset {base} is corrupt; another replica must lead and copy it"
-        ))
+        corrupt_segment(file)
     }
 
-    fn on_uploaded(
+    fn compare(
         &mut self,
         cx: &mut Context<'_, '_>,
-        mut segment: StoredSegment,
-        result: StoreResult,
+        file: SegmentId,
+        holes: Vec<Offset>,
+        mut fetches: Vec<(BrokerId, Offset)>,
     ) -> Step {
+        if let Some((replica, offset)) = fetches.pop() {
+            self.state = State::Comparing { file, holes, fetches };
+            return Step::FetchReplica(replica, offset);
+        }
+        let message = "a segment is corrupt on every replica; copying it to remote storage as it is";
+        cx.log(Level::Error, message, &[("base", file.base.to_string())]);
+        self.irreparable = Some((file, holes));
+        Step::Again
+    }
+
+    fn recover(
+        &mut self,
+        cx: &mut Context<'_, '_>,
+        mut recovery: Box<Recovery>,
+        result: Option<StoreResult>,
+    ) -> Step {
+        let step = recovery.step(cx, result, &mut self.incomplete);
+        self.state = match step {
+            Step::Store(_) => State::Recovering(recovery),
+            Step::Write(_) => State::Recovered,
+            _ => State::Idle,
+        };
+        step
+    }
+
+    fn probe(&mut self, cx: &mut Context<'_, '_>, copy: Box<SegmentCopy>) -> Step {
+        let is_listed =
+            cx.index().get(copy.segment.id).is_some_and(|it| it.state == SegmentState::CopyStarted);
+        if !is_listed || copy.log.is_gone() || !self.is_still_copying(cx) {
+            return abandon(cx, copy.segment);
+        }
+        if let Some(log) = cx.turn.partitions.reported_log(cx.key) {
+            self.lag = lag_from(log, copy.segment.base);
+        }
+        cx.counts().remote_copies += 1;
+        self.state = State::Probing(copy.clone());
+        Step::Store(vec![StoreRequest::Copy(*copy)])
+    }
+
+    fn on_uploaded(&mut self, cx: &mut Context<'_, '_>, copy: Box<SegmentCopy>, result: StoreResult) -> Step {
+        let mut segment = copy.segment.clone();
+        self.failed_uploads_count =
+            if result.is_ok() { 0 } else { self.failed_uploads_count.saturating_add(1) };
         if let Ok(StoreResponse::Copied { custom_metadata }) = &result {
             segment.custom_metadata = custom_metadata.clone();
         }
@@ -222,8 +318,14 @@ impl Copier {
                 self.stopped_in = Some(self.epoch);
                 abandon(cx, segment)
             }
+            // Retention has deleted the segment.
+            Err(StoreError::Abandoned) if copy.log.is_gone() => abandon(cx, segment),
             Err(error) => {
-                cx.abandoned.push(segment);
+                if error != StoreError::Abandoned && self.failed_uploads_count >= FAILED_UPLOADS_COUNT_MAX {
+                    self.state = State::Probing(copy);
+                } else {
+                    abandon(cx, segment);
+                }
                 Step::store_failed(error)
             }
         }
@@ -262,7 +364,21 @@ impl Copier {
     }
 }
 
-fn first_uncopied(log: &Log, remote: &RemoteLog) -> Offset {
+fn corrupt_segment(file: SegmentId) -> Step {
+    Step::Failed(format!(
+        "the segment at offset {} is corrupt; another replica must lead and copy it",
+        file.base
+    ))
+}
+
+/// The closed segments that end after `from`.
+fn lag_from(log: &Log, from: Offset) -> Backlog {
+    let ends = log.segments().skip(1).map(|(base, ..)| base);
+    let uncopied = log.segments().zip(ends).filter(|(_, end)| *end > from);
+    uncopied.map(|((_, size_bytes, _), _)| size_bytes).collect()
+}
+
+pub fn first_uncopied(log: &Log, remote: &RemoteLog) -> Offset {
     remote.highest_copied(log.epochs()).map_or(Offset::ZERO, |last| last.plus(1)).max(log.log_start())
 }
 
@@ -289,7 +405,9 @@ fn counted(cx: &mut Context<'_, '_>, step: Step) -> Step {
 }
 
 fn abandon(cx: &mut Context<'_, '_>, segment: StoredSegment) -> Step {
-    cx.abandoned.push(segment);
+    if cx.abandoned.len() < ABANDONED_COUNT_MAX {
+        cx.abandoned.push(segment);
+    }
     Step::Again
 }
 

@@ -113,9 +113,9 @@ impl Expirer {
         let (log, config) = (&partition.log, &partition.config);
         let lineage = lineage_of(log);
         let limit = |retention: i64| u64::try_from(retention).ok().filter(|_| config.is_deleted());
-        let by_time = limit(config.retention_ms).map_or(lineage.log_start, |_| {
-            lineage.start_by_time(remote, Timestamp(held.0.saturating_sub(config.retention_ms)))
-        });
+        let oldest =
+            limit(config.retention_ms).map(|_| Timestamp(held.0.saturating_sub(config.retention_ms)));
+        let by_time = oldest.map_or(lineage.log_start, |oldest| lineage.start_by_time(remote, oldest));
         let walked = limit(config.retention_bytes).map(|bytes| {
             let local = log.segments().map(|(base, size_bytes, _)| (base, size_bytes));
             let walk = walk.filter(|walk| walk.retention_bytes == bytes);
@@ -136,10 +136,11 @@ impl Expirer {
             cx.log(Level::Info, "remote retention raises the log start offset", &fields);
             return self.raise_log_start(start);
         }
-        if start > self.durable_start && lineage.expired(remote).next().is_some() {
+        if start > self.durable_start && lineage.expired(remote, oldest).next().is_some() {
             return self.raise_log_start(start);
         }
-        let due: Vec<&RemoteSegment> = lineage.unfinished(remote).chain(lineage.expired(remote)).collect();
+        let due: Vec<&RemoteSegment> =
+            lineage.unfinished(remote).chain(lineage.expired(remote, oldest)).collect();
         self.lag = due.iter().map(|segment| segment.size_bytes).collect();
         let batch =
             due.iter().take(BATCH_COUNT_MAX).map(|it| it.stored(cx.topic, cx.key.topic, cx.key.partition));
@@ -171,6 +172,9 @@ impl Expirer {
 
     /// Starts to delete `batch` and the abandoned copies.
     fn delete(&mut self, cx: &mut Context<'_, '_>, mut batch: Vec<StoredSegment>) -> Step {
+        // A leader may have found the objects complete, and finished the copy.
+        let index = &cx.turn.partitions.remote_logs[&cx.key];
+        cx.abandoned.retain(|segment| !index.get(segment.id).is_some_and(RemoteSegment::is_finished));
         self.abandoned_count = cx.abandoned.len().min(BATCH_COUNT_MAX);
         for segment in &cx.abandoned[..self.abandoned_count] {
             batch.retain(|other| other.id != segment.id);

@@ -1,17 +1,21 @@
 //! Which tiered partitions a shard keeps an index of, and who deletes the remote segments of a deleted topic.
 //!
-//! That is its leader, once the topic can no longer be undeleted. In case the leader dies, the other live replicas follow one after
-//! the other, and where there is at most one of them, a broker without a replica does too. A broker that restarts takes up the topics
-//! whose `-delete` directories it finds, and keeps those directories, emptied, until their remote segments are deleted.
+//! That is its leader, once the controller has confirmed that the topic can no longer be undeleted. In case
+//! the leader dies, the other live replicas follow one after the other, and where there is at most one of
+//! them, a broker without a replica does too. A broker that restarts takes up the topics whose `-delete`
+//! directories it finds, and keeps those directories, emptied, until their remote segments are deleted.
 //!
 //! Invariant: a topic counts as deleted only on the evidence of its deletion, never because the metadata lacks it. Metadata may be
 //! behind, or restored from a backup.
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+use metadata::controller::undelete;
 use metadata::delta::{Delta, TopicChange, TopicDelta};
 use metadata::image::Image;
 use metadata::records::ResourceKind;
+use protocol::client::create_topics::CreateTopicsRequest;
 use protocol::{BrokerId, Mono, PartitionIndex};
 use storage::remote::records::METADATA_TOPIC;
 use storage::store::StoredSegment;
@@ -20,13 +24,18 @@ use super::copy::Copier;
 use super::expiry::Expirer;
 use super::{Kind, Run, Tiered};
 use crate::messages::ids::PartitionKey;
+use crate::messages::peer::PeerError;
 use crate::node::Node;
+use crate::peers;
 use crate::turn::Turn;
 
 /// How long each further broker waits before it takes over the deletion of a topic's segments.
 const TAKEOVER_MS: i64 = 30_000;
 /// How long the empty index of a deleted topic is kept, for copies that another broker had in flight.
 const LINGER_MS: i64 = 60_000;
+/// Bounds of the back-off between two queries whether a topic can still be undeleted.
+const QUERY_BACKOFF_MS_MIN: i64 = 500;
+const QUERY_BACKOFF_MS_MAX: i64 = 60_000;
 
 #[derive(Default)]
 pub(super) struct Member {
@@ -36,6 +45,8 @@ pub(super) struct Member {
     pub copier: Copier,
     pub expirer: Expirer,
     pub abandoned: Vec<StoredSegment>,
+    /// When a task first found the index loaded.
+    pub loaded_at: Option<Mono>,
     /// By `Kind`.
     pub runs: [Run; 2],
 }
@@ -46,6 +57,9 @@ pub(super) enum MemberState {
     Replica,
     /// The replica has moved away, or the topic has nothing remote any more.
     Departed,
+    /// The topic is deleted. From `query_from` on this broker asks the controller whether that is final, since
+    /// each node has its own `log.segment.delete.delay.ms`. `rank` brokers delete the segments before this one.
+    Restorable { query_from: Mono, rank: usize },
     /// This broker deletes the segments that remain at that time.
     Deleted { from: Mono },
 }
@@ -84,12 +98,7 @@ impl Tiered {
     /// Whether the partition can be dropped. Called only while its expirer is not running.
     pub(super) fn is_over(&mut self, turn: &Turn<'_>, key: PartitionKey) -> bool {
         let Some(member) = self.members.get_mut(&key) else { return true };
-        let index = &turn.partitions.remote_logs[&key];
-        let has_nothing = if index.is_loaded() {
-            index.is_empty()
-        } else {
-            turn.node.topic_named(METADATA_TOPIC).is_none()
-        };
+        let has_nothing = !turn.partitions.may_have_remote_segments(turn.node, key);
         if member.state == MemberState::Replica && has_nothing && !is_tiered(turn.node, key) {
             member.state = MemberState::Departed;
         }
@@ -99,13 +108,38 @@ impl Tiered {
             MemberState::Replica => false,
             // The leader deletes the abandoned copies that this broker cannot.
             MemberState::Departed => is_quiet && (member.abandoned.is_empty() || has_failed),
-            MemberState::Deleted { from } => {
+            MemberState::Restorable { query_from: from, .. } | MemberState::Deleted { from } => {
                 is_quiet
                     && member.abandoned.is_empty()
                     && has_nothing
                     && turn.now.mono >= from.after_ms(LINGER_MS)
             }
         }
+    }
+
+    /// The controller has responded whether the partition's topic can still be undeleted.
+    pub(super) fn on_window_response(
+        &mut self,
+        turn: &mut Turn<'_>,
+        key: PartitionKey,
+        result: &Result<Bytes, PeerError>,
+    ) {
+        let (now, mut backoff_ms) = (turn.now.mono, 0);
+        let member = self.members.get_mut(&key).expect("a member stays while its tasks run");
+        if let MemberState::Restorable { query_from, rank } = member.state
+            && query_from <= now
+        {
+            let response =
+                result.as_deref().ok().and_then(|it| peers::read::<CreateTopicsRequest<'_>>(it).ok());
+            if response.as_ref().is_some_and(undelete::is_window_closed) {
+                member.state = MemberState::Deleted { from: now.after_ms(rank as i64 * TAKEOVER_MS) };
+                turn.partitions.restorable.remove(&key);
+            } else {
+                let waited_ms = now.since(query_from).as_millis() as i64;
+                backoff_ms = (waited_ms / 4).clamp(QUERY_BACKOFF_MS_MIN, QUERY_BACKOFF_MS_MAX);
+            }
+        }
+        self.schedule(key, Kind::Expiry, now.after_ms(backoff_ms));
     }
 
     fn reconsider(&mut self, turn: &mut Turn<'_>, key: PartitionKey) {
@@ -161,6 +195,15 @@ impl Tiered {
         let is_new = !self.members.contains_key(&key);
         if is_new {
             self.consumer.add(turn, key);
+            // This broker has not seen the topic's history, which may end with a disabled tier.
+            if turn.node.topic(key.topic).is_some_and(|it| it.config.remote_log_delete_on_disable) {
+                turn.partitions.remote_logs.entry(key).or_default().on_tiering_switched();
+            }
+        }
+        if let MemberState::Restorable { .. } = state {
+            turn.partitions.restorable.insert(key);
+        } else {
+            turn.partitions.restorable.remove(&key);
         }
         let member = self.members.entry(key).or_default();
         (member.topic, member.state) = (Arc::clone(topic), state);
@@ -178,9 +221,9 @@ fn is_tiered(node: &Node, key: PartitionKey) -> bool {
         .is_some_and(|it| it.config.remote_storage_enable || it.config.remote_log_delete_on_disable)
 }
 
-/// The controller undeletes a topic until this margin before its directories are removed.
+/// A controller with the same settings undeletes a topic until this margin before its directories are removed.
 fn deleted(node: &Node, now: Mono, rank: usize) -> MemberState {
     let delay_ms: i64 = node.layers.settings.read("log.segment.delete.delay.ms");
     let margin_ms = i64::from(node.identity.config.fixed.broker_session_timeout_ms).min(delay_ms / 2);
-    MemberState::Deleted { from: now.after_ms(delay_ms - margin_ms).after_ms(rank as i64 * TAKEOVER_MS) }
+    MemberState::Restorable { query_from: now.after_ms(delay_ms - margin_ms), rank }
 }

@@ -2,7 +2,8 @@
 //!
 //! `members` says which partitions those are. `consumer`, `cursor` and `decode` read `__remote_log_metadata`, and `topic` writes it.
 //! `copy` and `expiry` decide what happens to segments, as `task`s whose steps this file performs. Reading remote segments and local
-//! retention are in `partitions`, which only looks at the indexes.
+//! retention are in `partitions`, which only looks at the indexes. The copier uses `corrupt` for a segment
+//! with holes, and `recovery` for a copy whose last record was lost.
 //!
 //! Invariants:
 //! - An index changes only by records that were read from the topic, so all brokers see the same history, this one's writes included.
@@ -12,17 +13,20 @@
 
 mod consumer;
 mod copy;
+mod corrupt;
 mod cursor;
 mod decode;
 mod expiry;
 mod members;
+mod recovery;
 mod task;
 mod topic;
 
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use protocol::{ErrorCode, Map, Mono, Offset, PartitionIndex};
+use metadata::controller::undelete;
+use protocol::{ErrorCode, Map, Mono, Offset, PartitionIndex, Request};
 use storage::remote::records::METADATA_TOPIC;
 use storage::store::{StoreError, StoreResult};
 
@@ -32,11 +36,12 @@ use crate::messages::io::io_result;
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
-use crate::messages::peer::PeerError;
+use crate::messages::peer::{Peer, PeerError};
 use crate::messages::tiered::TieredJobResult;
 use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::partitions::Partitions;
+use crate::peers;
 use crate::report::{PartitionReport, RemoteReport};
 use crate::turn::Turn;
 use consumer::Consumer;
@@ -49,6 +54,8 @@ const STARTS_COUNT_MAX: usize = 8;
 const LOADING_INTERVAL_MS: i64 = 1_000;
 /// How long a higher log start waits for the followers.
 const FOLLOWERS_WAIT_MS: i64 = 5_000;
+/// How long the deletion records of a leader that has missed a config change may be in flight.
+const SETTLE_MS: i64 = 30_000;
 /// How much of a segment one job checks.
 const CHECK_BYTES_MAX: u32 = 32 << 20;
 
@@ -84,6 +91,13 @@ struct Run {
     /// The results of its store requests, of which `pending_count` are still in flight.
     results: Vec<StoreResult>,
     pending_count: usize,
+    /// Its request in flight to another node, unless that is a Produce.
+    query: Option<Query>,
+}
+
+enum Query {
+    UndeleteWindow,
+    Replica(Offset),
 }
 
 impl Kind {
@@ -130,7 +144,14 @@ impl Tiered {
 
     pub fn on_peer_response(&mut self, turn: &mut Turn<'_>, token: Token, result: Result<Bytes, PeerError>) {
         match self.operations.remove(&token) {
-            Some((key, kind, _)) => self.on_produced(turn, key, kind, topic::produced(&result)),
+            Some((key, kind, _)) => match self.run(key, kind).query.take() {
+                Some(Query::UndeleteWindow) => self.on_window_response(turn, key, &result),
+                Some(Query::Replica(offset)) => {
+                    let lacks_batch = result.is_ok_and(|body| corrupt::lacks_batch(&body, offset));
+                    self.resume(turn, key, kind, Some(Outcome::ReplicaFetched { lacks_batch }));
+                }
+                None => self.on_produced(turn, key, kind, topic::produced(&result)),
+            },
             None => self.consumer.on_peer_response(turn, token, result),
         }
         self.advance(turn);
@@ -193,6 +214,36 @@ impl Tiered {
         }
     }
 
+    /// Panics if an invariant does not hold between two turns.
+    pub fn check(&self, partitions: &Partitions) {
+        assert_eq!(partitions.remote_logs.len(), self.members.len(), "an index has no member");
+        assert_eq!(self.consumer.keys().count(), self.members.len(), "a member is not read exactly once");
+        assert!(self.consumer.keys().chain(&partitions.restorable).all(|key| self.members.contains_key(key)));
+        for (key, member) in &self.members {
+            let is_restorable = matches!(member.state, MemberState::Restorable { .. });
+            assert_eq!(partitions.restorable.contains(key), is_restorable);
+            assert!(member.abandoned.len() <= copy::ABANDONED_COUNT_MAX);
+            for (kind, run) in Kind::ALL.into_iter().zip(&member.runs) {
+                let requests = self.operations.values().map(|(key, kind, _)| (key, *kind));
+                let writes = self.unread.iter().map(|(key, kind, ..)| (key, *kind));
+                let in_flight_count = requests.chain(writes).filter(|task| *task == (key, kind)).count();
+                if let Some(due) = run.due {
+                    assert!(self.queues[kind as usize].contains(&(due, *key)), "a task is lost");
+                    assert_eq!(in_flight_count, 0, "a queued task is running");
+                } else {
+                    assert_eq!(in_flight_count, run.pending_count.max(1), "a running task awaits nothing");
+                    let is_query = matches!(run.query, Some(Query::UndeleteWindow));
+                    assert!(
+                        is_query || partitions.remote_logs[key].is_loaded(),
+                        "a task runs before the load"
+                    );
+                }
+            }
+        }
+        let queued = self.members.values().flat_map(|member| &member.runs).filter(|run| run.due.is_some());
+        assert_eq!(self.queues.iter().map(BTreeSet::len).sum::<usize>(), queued.count());
+    }
+
     /// Runs the tasks that are due, and sets the timer for the next one.
     fn advance(&mut self, turn: &mut Turn<'_>) {
         if turn.partitions.are_closing() {
@@ -243,9 +294,23 @@ impl Tiered {
             {
                 self.queues[Kind::Copy as usize].remove(&(due, key));
             }
+            turn.partitions.restorable.remove(&key);
             return self.consumer.remove(turn, key);
         }
-        if turn.partitions.remote_logs[&key].is_loaded() {
+        let (now, member) = (turn.now.mono, self.members.get_mut(&key).expect("its task was queued"));
+        if let (Kind::Expiry, MemberState::Restorable { query_from, .. }) = (kind, member.state) {
+            if now < query_from {
+                return self.schedule(key, kind, query_from);
+            }
+            self.run(key, kind).query = Some(Query::UndeleteWindow);
+            let token = send(turn, Peer::Controller, &undelete::window_request(key.topic));
+            self.operations.insert(token, (key, kind, 0));
+            return;
+        }
+        if let Some(index) = turn.partitions.remote_logs.get_mut(&key).filter(|index| index.is_loaded()) {
+            if now >= member.loaded_at.get_or_insert(now).after_ms(SETTLE_MS) {
+                index.on_load_settled();
+            }
             return self.resume(turn, key, kind, None);
         }
         let is_enabled = turn.node.topic(key.topic).is_some_and(|topic| topic.config.remote_storage_enable);
@@ -336,6 +401,10 @@ impl Tiered {
                     PartitionRequest::DeleteRecords { before, deadline: now.after_ms(FOLLOWERS_WAIT_MS) };
                 topic::ask_owner(turn.node, key, request)
             }
+            Step::FetchReplica(replica, offset) => {
+                self.run(key, kind).query = Some(Query::Replica(offset));
+                send(turn, Peer::Broker(replica), &corrupt::fetch_request(key, offset))
+            }
             Step::Store(requests) => {
                 let run = self.run(key, kind);
                 (run.results, run.pending_count) =
@@ -372,6 +441,11 @@ impl Tiered {
         &mut self.members.get_mut(&key).expect("a member stays while its tasks are queued or run").runs
             [kind as usize]
     }
+}
+
+fn send<'m>(turn: &mut Turn<'_>, peer: Peer, request: &impl Request<'m>) -> Token {
+    let token = peers::ask(turn.node, Issuer::Tiered, peer, request, None, turn.effects);
+    token.expect("numbers and short constant strings can always be encoded")
 }
 
 fn backoff_ms(node: &mut Node, failures_count: u32) -> i64 {

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use protocol::{ErrorCode, Mono, Offset};
+use protocol::{BrokerId, ErrorCode, Mono, Offset};
 use storage::jobs::copy::{CheckResult, SegmentCheck};
 use storage::log::ClosedSegment;
 use storage::names::DirName;
@@ -28,6 +28,8 @@ pub enum Step {
     Store(Vec<StoreRequest>),
     /// Raises the log start, durably and on the live followers.
     RaiseLogStart(Offset),
+    /// Fetches the batch at an offset from another replica.
+    FetchReplica(BrokerId, Offset),
     /// The task has more to do, and yields to other partitions.
     Again,
     /// Nothing to do until the next interval.
@@ -45,6 +47,9 @@ pub enum Outcome {
     /// In the order of the requests.
     Stored(Vec<StoreResult>),
     LogStartRaised(ErrorCode),
+    ReplicaFetched {
+        lacks_batch: bool,
+    },
 }
 
 /// A tiered partition, for the duration of one step.

@@ -13,6 +13,7 @@ use sim::disk::Crash;
 use sim::queue::WALL_BEGIN;
 use sim::rig::Rig;
 use sim::rig::records::{config, partition_in, uuid};
+use storage::remote::records::{Change, SegmentRecord};
 use storage::store::{IndexKind, StoreError};
 use storage::{Disk, snapshot};
 
@@ -461,4 +462,63 @@ fn segments_before_the_first_leader_epoch_are_copied() {
     });
     assert_eq!((starts(&mut rig), fetch(&mut rig, 0)), ((0, 6), "0 1".into()));
     assert_eq!(rig.text(EPOCHS), "0\n1\n5 0\n");
+}
+
+/// KAFKA-20609.
+#[test]
+fn local_retention_goes_by_the_last_append_for_a_timestamp_in_the_future() {
+    let mut rig = empty(1);
+    set(&mut rig, &[("local.retention.bytes", "-1"), ("local.retention.ms", "3000")]);
+    (0..5).for_each(|_| rig.produce("t", 0, WALL_BEGIN + 1_000_000));
+    for expected in [(0, 0), (0, 4)] {
+        rig.pass(2_000);
+        assert_eq!(starts(&mut rig), expected);
+    }
+}
+
+#[test]
+fn a_broker_without_tiered_storage_applies_total_retention_to_a_tiered_topic() {
+    let mut rig = Rig::shards(&SETTINGS[6..]);
+    rig.topic("t", 1, 1);
+    tier(&mut rig);
+    set(&mut rig, &[("retention.bytes", "200")]);
+    produce(&mut rig, 7);
+    rig.pass(2_000);
+    assert_eq!(starts(&mut rig), (4, 4));
+}
+
+#[test]
+fn remote_segments_stay_readable_after_the_metadata_topic_has_grown() {
+    let mut rig = offloaded(1);
+    rig.apply(&[partition_in(5, 9, 1, &[1], &[1], 1)]);
+    rig.restart();
+    rig.pass(2_000);
+    assert_eq!(fetch(&mut rig, 0), "0 1");
+}
+
+/// KAFKA-16780.
+#[test]
+fn the_search_for_aborts_does_not_read_every_segment_that_lacks_txn_index_empty() {
+    let mut rig = empty(1);
+    produce_in_transaction(&mut rig, 1);
+    end_transaction(&mut rig, 1, true);
+    produce(&mut rig, 21);
+    rig.pass(5_000);
+    let name = "__remote_log_metadata-0/00000000000000000000.log";
+    let mut untagged = Vec::new();
+    for batch in Batches::new(&rig.read(name).unwrap()).map(Result::unwrap) {
+        let value = batch.records().unwrap().next().unwrap().unwrap().value.unwrap();
+        let mut record = SegmentRecord::decode(value).unwrap().unwrap();
+        if let Change::Add(segment) = &mut record.change {
+            segment.is_txn_index_empty = false;
+        }
+        let mut builder = BatchBuilder::new(batch.base_offset());
+        builder.append(rig.now().wall, None, Some(&record.encode(1, rig.now().wall)), []);
+        untagged.extend(builder.finish());
+    }
+    rig.write(name, &untagged);
+    rig.restart();
+    rig.pass(2_000);
+    rig.bucket().objects.retain(|_, object| object.segment.base.0 < 8);
+    assert_eq!((starts(&mut rig), fetch_committed(&mut rig, 0)), ((0, 22), "0 1".into()));
 }

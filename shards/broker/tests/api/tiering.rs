@@ -9,6 +9,7 @@ use protocol::client::incremental_alter_configs::{
 };
 use protocol::records::Batches;
 use sim::assemble::Shape;
+use sim::disk::Crash;
 use sim::faults::Kind;
 use sim::rig::Rig;
 use storage::remote::records::{Change, METADATA_TOPIC, SegmentRecord};
@@ -73,16 +74,17 @@ fn produce(rig: &mut Rig, topic: &str, count: usize) {
 }
 
 fn alter(rig: &mut Rig, configs: Configs<'_>) {
+    alter_resource(rig, 2, "t", configs);
+}
+
+fn alter_resource(rig: &mut Rig, resource_type: i8, name: &str, configs: Configs<'_>) {
     let configs = configs.iter().map(|(key, value)| AlterableConfig {
         name: (*key).into(),
         config_operation: 0,
         value: Some((*value).into()),
     });
-    let resources = vec![AlterConfigsResource {
-        resource_type: 2,
-        resource_name: "t".into(),
-        configs: configs.collect(),
-    }];
+    let resources =
+        vec![AlterConfigsResource { resource_type, resource_name: name.into(), configs: configs.collect() }];
     let response = rig.ask(1, &IncrementalAlterConfigsRequest { resources, validate_only: false });
     assert_eq!(response.responses[0].error_code, 0, "{response:?}");
     rig.pass(ROUNDS_MS);
@@ -195,7 +197,7 @@ fn an_outage_is_retried_with_back_off_and_its_failed_copies_are_deleted() {
     rig.pass(2 * ROUNDS_MS);
     let histories = histories(&mut rig);
     let failed_count = histories.iter().filter(|history| *history == "4: 023").count();
-    assert!((5..20).contains(&failed_count) && histories.len() == failed_count + 6, "{histories:?}");
+    assert!(failed_count == 3 && histories.len() == failed_count + 6, "{histories:?}");
     assert_eq!((remote(&rig), local(&rig)), (vec![0, 1, 2, 3, 4, 5], vec![6]));
 }
 
@@ -333,6 +335,7 @@ fn a_restart_after_a_long_store_outage_still_deletes_the_objects_of_a_deleted_to
     for _ in 0..2 {
         rig.pass(90_000);
         assert_eq!(rig.names(&deleted(&rig).expect("it is kept")), ["partition.metadata"]);
+        assert!(rig.running().seen.lines.iter().any(|line| line.contains("keeping an emptied -delete")));
         assert_eq!(remote(&rig), [0, 1, 2, 3]);
         rig.restart();
     }
@@ -378,4 +381,128 @@ fn a_topic_is_tiered_from_when_it_is_enabled_and_so_are_its_new_partitions() {
     (0..2).for_each(|_| rig.produce_sized("t", 1, VALUE_BYTES));
     rig.pass(ROUNDS_MS);
     assert_eq!(remote(&rig), [0, 0, 1]);
+}
+
+const METADATA_LOG: &str = "__remote_log_metadata-0/00000000000000000000.log";
+
+/// Restarts the node with only the first batches of the metadata topic. Returns the file as it was.
+fn lose_metadata(rig: &mut Rig, kept_count: usize) -> Vec<u8> {
+    let bytes = rig.read(METADATA_LOG).unwrap();
+    let after = |at: usize, _| at + storage::batch::Header::parse(&bytes[at..]).unwrap().size as usize;
+    rig.write(METADATA_LOG, &bytes[..(0..kept_count).fold(0, after)]);
+    rig.restart();
+    rig.pass(ROUNDS_MS);
+    bytes
+}
+
+#[test]
+fn a_default_cleanup_policy_with_compaction_does_not_apply_to_a_tiered_topic() {
+    let mut rig = tiered(&[("local.retention.bytes", "1")]);
+    for policy in ["compact,delete", "compact", "delete"] {
+        alter_resource(&mut rig, 4, "", &[("log.cleanup.policy", policy)]);
+        rig.restart();
+        produce(&mut rig, "t", 1);
+    }
+    assert_eq!((offsets_from(&mut rig, 0), local(&rig)), (Vec::from_iter(0..8), vec![7]));
+}
+
+#[test]
+fn metadata_records_are_durable_before_local_segments_are_deleted() {
+    let mut rig = node(&[]);
+    create_tiered(&mut rig, "t", &[("local.retention.bytes", "1")]);
+    for count in 1..5 {
+        produce(&mut rig, "t", 2);
+        let before = rig.read(METADATA_LOG);
+        rig.restart_after(Crash::Machine);
+        assert!(rig.read(METADATA_LOG).unwrap().starts_with(&before.unwrap()), "round {count}");
+    }
+}
+
+#[test]
+fn a_copy_whose_last_record_was_lost_is_finished_only_if_its_objects_exist() {
+    for (exists, history) in [(true, "3: 01"), (false, "3: 0")] {
+        let mut rig = tiered(&[("local.retention.bytes", "1")]);
+        rig.bucket().objects.retain(|_, object| exists || object.segment.base.0 != 3);
+        lose_metadata(&mut rig, 7);
+        produce(&mut rig, "t", 1);
+        assert_eq!(histories(&mut rig)[3..], [history, "4: 01"]);
+        assert_eq!(delete_records::fetched(&mut rig, 3).0, if exists { 0 } else { 56 });
+    }
+}
+
+#[test]
+fn an_empty_metadata_topic_does_not_raise_the_log_start() {
+    let mut rig = tiered(&[("local.retention.bytes", "1")]);
+    let backup = lose_metadata(&mut rig, 0);
+    assert_eq!(log_start(&mut rig), 0);
+    rig.write(METADATA_LOG, &backup);
+    rig.restart();
+    rig.pass(ROUNDS_MS);
+    assert_eq!(offsets_from(&mut rig, 0), [0, 1, 2, 3, 4]);
+}
+
+#[test]
+fn the_metadata_topic_is_neither_grown_nor_deleted_while_a_topic_is_tiered() {
+    let mut rig = tiered(&[]);
+    let errors = |rig: &mut Rig| {
+        let topics = vec![CreatePartitionsTopic { name: METADATA_TOPIC.into(), count: 7, assignments: None }];
+        let grown = rig.ask(3, &CreatePartitionsRequest { topics, timeout_ms: 1000, validate_only: false });
+        let topic_names = vec![METADATA_TOPIC.into()];
+        let deleted =
+            rig.ask(5, &DeleteTopicsRequest { topic_names, timeout_ms: 1000, ..Default::default() });
+        [grown.results[0].error_code, deleted.responses[0].error_code]
+    };
+    assert_eq!(errors(&mut rig), [44, 44]);
+    delete_topic(&mut rig);
+    assert_eq!(errors(&mut rig), [0, 0]);
+}
+
+#[test]
+fn a_broker_with_a_shorter_delay_than_the_controllers_window_deletes_nothing_within_it() {
+    let mut rig = tiered(&[("local.retention.bytes", "1")]);
+    alter_resource(&mut rig, 4, "", &[("log.segment.delete.delay.ms", "60000")]);
+    alter_resource(&mut rig, 4, "1", &[("log.segment.delete.delay.ms", "1000")]);
+    delete_topic(&mut rig);
+    rig.pass(40_000);
+    create(&mut rig, "t", -1, &[(UNDELETE, "")]);
+    rig.pass(ROUNDS_MS);
+    assert_eq!(offsets_from(&mut rig, 0), [0, 1, 2, 3, 4]);
+}
+
+#[test]
+fn a_long_outage_leaves_the_reserved_space_of_the_metadata_topic_and_copying_resumes() {
+    let mut rig = tiered(&[]);
+    assert!(rig.seen().allocated.iter().any(|(_, len)| *len == 256 << 10));
+    rig.bucket().faults.outage = Some(StoreError::Unavailable);
+    produce(&mut rig, "t", 1);
+    rig.pass(ROUNDS_MS);
+    let before = histories(&mut rig);
+    rig.pass(600_000);
+    assert_eq!(histories(&mut rig), before);
+    rig.bucket().faults.outage = None;
+    rig.pass(2 * ROUNDS_MS);
+    assert_eq!(remote(&rig), [0, 1, 2, 3, 4]);
+}
+
+#[test]
+fn total_retention_deletes_uncopied_segments_while_the_store_is_down() {
+    for (key, value, left) in [("retention.bytes", "540", vec![8, 9]), ("retention.ms", "1000", vec![10])] {
+        let mut rig = tiered(&[("local.retention.bytes", "1")]);
+        rig.bucket().faults.outage = Some(StoreError::Unavailable);
+        produce(&mut rig, "t", 5);
+        alter(&mut rig, &[(key, value)]);
+        rig.pass(ROUNDS_MS);
+        rig.restart();
+        assert_eq!((log_start(&mut rig), local(&rig)), (left[0], left), "{key}");
+    }
+}
+
+#[test]
+fn after_a_restart_local_retention_waits_for_the_deletion_records_of_a_disabled_tier() {
+    let mut rig = tiered(&[("remote.log.delete.on.disable", "true")]);
+    rig.restart();
+    alter(&mut rig, &[("local.retention.bytes", "1")]);
+    assert_eq!(local(&rig), [0, 1, 2, 3, 4]);
+    rig.pass(30_000);
+    assert_eq!(local(&rig), [4]);
 }

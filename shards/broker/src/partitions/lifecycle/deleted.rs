@@ -86,6 +86,10 @@ impl Partitions {
         if self.lifecycle.deleted.get(&key).is_none_or(|deleted| deleted.path.as_ref() != Some(path)) {
             return true;
         }
+        // An undelete would bring back remote segments without the log that they belong to.
+        if self.restorable.contains(&key) && self.awaits_remote_deletion(node, key) {
+            return false;
+        }
         let is_opening = self.entries.get(&key).is_some_and(|entry| matches!(entry.life, Life::Opening));
         !is_opening && !is_wanted(node, key) && self.lifecycle.deleted.remove(&key).is_some()
     }

@@ -9,7 +9,6 @@ use protocol::{Mono, Now};
 use storage::Disk;
 use storage::jobs::{dir, perform};
 use storage::names::DirName;
-use storage::remote::records::METADATA_TOPIC;
 use storage::work::DeleteSegments;
 
 use crate::messages::effect::Effects;
@@ -87,6 +86,7 @@ impl Partitions {
             let deleted = partition.log.delete_copied_segments(now, remote);
             partition.log_deleted_local_segments(now.mono, node, deleted, effects);
         }
+        self.apply_total_retention(now, node, key, effects);
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         if !is_cleaning {
             let deleted = partition.log.delete_old_segments(node.identity.retention_hold.apply(now));
@@ -109,6 +109,10 @@ impl Partitions {
                     self.retention.remove_later(now, node, REMOVAL_RETRY_MS, removal);
                 }
                 Removal::Deleted(key, path) if self.awaits_remote_deletion(node, key) => {
+                    let message =
+                        "keeping an emptied -delete directory until its remote segments are deleted";
+                    let fields = || vec![("dir", path.display().to_string())];
+                    node.log_limiter.log(now.mono, effects, Level::Info, message, fields);
                     self.retention.remove(node, Removal::Contents(path.clone()), effects);
                     self.retention.remove_later(now, node, REMOVAL_RETRY_MS, Removal::Marker(key, path));
                 }
@@ -118,13 +122,6 @@ impl Partitions {
                 _ => self.retention.remove(node, removal, effects),
             }
         }
-    }
-
-    /// Whether the partition's topic is deleted, and may still have remote segments.
-    fn awaits_remote_deletion(&self, node: &Node, key: PartitionKey) -> bool {
-        let Some(index) = self.remote_logs.get(&key) else { return false };
-        node.topic(key.topic).is_none()
-            && if index.is_loaded() { !index.is_empty() } else { node.topic_named(METADATA_TOPIC).is_some() }
     }
 }
 

@@ -27,6 +27,9 @@ use crate::partitions::partition::Partition;
 
 /// After so many segments without aborts the search reads a producer snapshot, which usually ends it.
 const WALK_COUNT_MAX: usize = 64;
+/// What a segment counts for if its transaction index is read. Older Kafka versions wrote no `TxnIndexEmpty`,
+/// so that may be every segment (KAFKA-16780).
+const INDEX_READ_COUNT: usize = WALK_COUNT_MAX / 2;
 
 pub(super) struct RemoteFetch {
     params: FetchParams,
@@ -37,6 +40,8 @@ pub(super) struct RemoteFetch {
     /// The records, and the offset after them.
     records: Option<(Bytes, Offset)>,
     aborted: Vec<AbortedTransaction>,
+    /// Segments searched since the last producer snapshot.
+    walked_count: usize,
 }
 
 impl Partition {
@@ -65,7 +70,14 @@ impl Partitions {
     ) -> Option<ShardResponse> {
         let wait_ms = node.layers.settings.read::<i32>("remote.fetch.max.wait.ms");
         let (cursor, deadline) = (params.offset, now.mono.after_ms(wait_ms.into()));
-        let fetch = RemoteFetch { params, cursor, span_end: cursor, records: None, aborted: Vec::new() };
+        let fetch = RemoteFetch {
+            params,
+            cursor,
+            span_end: cursor,
+            records: None,
+            aborted: Vec::new(),
+            walked_count: 0,
+        };
         let pending = Pending { requester, key, deadline, segment: None, goal: Goal::Fetch(fetch) };
         self.start_remote(now, node, pending, effects)
     }
@@ -157,7 +169,7 @@ impl RemoteFetch {
                     partition.behind_holes(offset),
                 )));
             }
-            return fail(ErrorCode::OffsetOutOfRange);
+            return Step::Unlisted(offset);
         };
         let (mut following, mut following_bytes, mut next) = (Vec::new(), 0, span.end);
         while next < local_start
@@ -181,22 +193,28 @@ impl RemoteFetch {
 
     fn find_aborted(&mut self, partition: &Partition, remote: &RemoteLog) -> Step {
         let (log, end) = (&partition.log, self.records.as_ref().map_or(self.cursor, |(_, end)| *end));
-        let mut walked_count = 0;
         while self.cursor < log.local_start() {
+            let last = self.cursor.plus(-1);
+            if self.walked_count >= WALK_COUNT_MAX
+                && self.cursor >= end
+                && let Some(span) = log.remote_span(remote, last).filter(|span| span.segment.last == last)
+            {
+                self.walked_count = 0;
+                let request =
+                    StoreRequest::Index(partition.stored(span.segment), IndexKind::ProducerSnapshot);
+                return Step::Store(span.segment.id, request);
+            }
             // Without that segment's aborts the records could be wrong.
             let Some(span) = log.remote_span(remote, self.cursor) else {
                 return fail(ErrorCode::KafkaStorageError);
             };
             let segment = span.segment;
             if !segment.is_txn_index_empty {
+                self.walked_count += INDEX_READ_COUNT;
                 self.span_end = span.end;
                 return Step::Store(segment.id, StoreRequest::Aborted(partition.stored(segment)));
             }
-            (self.cursor, walked_count) = (span.end, walked_count + 1);
-            if walked_count >= WALK_COUNT_MAX && span.end > segment.last && span.end >= end {
-                let request = StoreRequest::Index(partition.stored(segment), IndexKind::ProducerSnapshot);
-                return Step::Store(segment.id, request);
-            }
+            (self.cursor, self.walked_count) = (span.end, self.walked_count + 1);
         }
         self.aborted.extend(log.aborted(self.cursor, end).map(on_the_wire));
         self.complete(partition)

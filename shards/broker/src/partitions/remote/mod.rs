@@ -10,6 +10,7 @@
 
 mod fetch;
 mod offsets;
+mod retention;
 
 use protocol::{ErrorCode, Map, Mono, Now, Offset, Uuid};
 use storage::log::{ClosedSegment, RestoredEpochs};
@@ -26,6 +27,10 @@ use crate::messages::partition::{FetchResult, ShardResponse};
 use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::report::RemoteReadsReport;
+
+/// Allocated ahead in each partition of `__remote_log_metadata`, because a full disk is freed only by copies
+/// that are recorded there. Half of it holds the records of about 400 copies.
+pub(super) const METADATA_RESERVE_BYTES: u64 = 256 << 10;
 
 /// Kafka's error while a partition's remote metadata is not read to its end. Clients retry it.
 const NOT_LOADED: ErrorCode = ErrorCode::ReplicaNotAvailable;
@@ -67,16 +72,19 @@ enum Step {
     Store(Uuid, StoreRequest),
     /// Continues after so many milliseconds.
     Pause(i64),
+    /// The index has no segment for this offset, which is not local either.
+    Unlisted(Offset),
     /// The remote tier has nothing more for it.
     ContinueLocally,
 }
 
 impl Partition {
-    /// A segment with a hole is not copied if there are other replicas, because they would delete their intact copies.
+    /// The first and the last offset of each hole in a segment, from the log start on.
     #[must_use]
-    pub fn may_copy(&self, closed: &ClosedSegment) -> bool {
-        self.replica_count == 1
-            || !self.log.holes().iter().any(|hole| hole.from < closed.end && hole.end > closed.base)
+    pub fn hole_bounds(&self, closed: &ClosedSegment) -> Vec<Offset> {
+        let from = closed.base.max(self.log.log_start());
+        let holes = self.log.holes().iter().filter(|hole| hole.from < closed.end && hole.end > from);
+        holes.flat_map(|hole| [hole.from.max(from), hole.end.min(closed.end).plus(-1)]).collect()
     }
 
     /// Whether a consumer's fetch at `offset` is served from remote storage.
@@ -238,6 +246,15 @@ impl Partitions {
                 node.timers.insert(now.mono.after_ms(ms), Timer::RemoteRead(token));
                 self.remote_reads.pending.insert(token, Pending { segment: None, ..pending });
                 return None;
+            }
+            Step::Unlisted(offset) => {
+                if let Some(partition) = self.get(key).filter(|it| matches!(it.role, Role::Leader(_))) {
+                    let message = "__remote_log_metadata lists no segment for an offset of the log";
+                    let fields = || vec![partition.name_field(), ("offset", offset.to_string())];
+                    node.log_limiter.log(now.mono, effects, Level::Warn, message, fields);
+                }
+                // OFFSET_OUT_OF_RANGE would make the consumer skip records that may still be in the store.
+                Some(pending.goal.fail(ErrorCode::KafkaStorageError))
             }
             Step::Respond(response) => Some(response),
             Step::ContinueLocally => match pending.goal {

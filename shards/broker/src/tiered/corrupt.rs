@@ -1,0 +1,44 @@
+//! Finds out whether the other replicas have the batches that the leader's segment lacks.
+//!
+//! If none has them, nothing can repair the segment, and it is copied as it is. Otherwise it would hold back
+//! all later segments. The leader fetches as a consumer does, so the other replica may be Kafka's.
+//!
+//! Invariant: a replica that is out of sync, or does not respond, counts as having the batches.
+
+use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use protocol::records::Batches;
+use protocol::{BrokerId, ErrorCode, Offset};
+
+use crate::messages::ids::PartitionKey;
+use crate::node::Node;
+use crate::peers;
+
+/// Each other replica with each of `offsets`. `None` unless all replicas are in sync.
+pub fn plan_fetches(node: &Node, key: PartitionKey, offsets: &[Offset]) -> Option<Vec<(BrokerId, Offset)>> {
+    let state =
+        node.image.partition(key.topic, key.partition).filter(|it| it.isr.len() == it.replicas.len())?;
+    let others = state.replicas.iter().filter(|id| **id != node.identity.id);
+    Some(others.flat_map(|id| offsets.iter().map(|offset| (*id, *offset))).collect())
+}
+
+pub fn fetch_request(key: PartitionKey, offset: Offset) -> FetchRequest<'static> {
+    let row = FetchPartition {
+        partition: key.partition.0,
+        fetch_offset: offset.0,
+        partition_max_bytes: 1,
+        ..Default::default()
+    };
+    let topics = vec![FetchTopic { topic_id: key.topic, partitions: vec![row], ..Default::default() }];
+    FetchRequest { max_bytes: 1, topics, ..Default::default() }
+}
+
+/// Whether the response to [`fetch_request`] shows a hole, a corrupt batch or a gap at `offset`.
+pub fn lacks_batch(body: &[u8], offset: Offset) -> bool {
+    let Ok(response) = peers::read::<FetchRequest<'_>>(body) else { return false };
+    let Some(row) = response.responses.first().and_then(|topic| topic.partitions.first()) else {
+        return false;
+    };
+    let first = Batches::new(row.records.as_deref().unwrap_or_default()).next().and_then(Result::ok);
+    [ErrorCode::KafkaStorageError, ErrorCode::CorruptMessage].map(ErrorCode::code).contains(&row.error_code)
+        || first.is_some_and(|batch| batch.check_crc().is_err() || batch.base_offset() > offset)
+}
