@@ -1,18 +1,26 @@
 //! The local side of tiered storage: the two start offsets, local retention, and Fetch and ListOffsets below the local start.
 
+use broker::messages::event::Event;
+use broker::messages::ids::CoreId;
+use broker::messages::mesh::Mesh;
 use metadata::records::{Record, Resource};
-use protocol::client::fetch::{FetchPartition, FetchRequest, FetchResponse};
+use protocol::client::api_versions::{ApiVersion, ApiVersionsResponse};
+use protocol::client::create_topics::{CreatableTopicResult, CreateTopicsResponse};
+use protocol::client::fetch::{
+    FetchPartition, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData,
+};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::client::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
 };
 use protocol::records::{BatchBuilder, Batches};
-use protocol::{Offset, ProducerEpoch, ProducerId, Uuid};
+use protocol::{ApiKey, Offset, ProducerEpoch, ProducerId, Uuid};
 use sim::asker::list_offsets;
 use sim::disk::Crash;
 use sim::queue::WALL_BEGIN;
 use sim::rig::Rig;
-use sim::rig::records::{config, partition_in, uuid};
+use sim::rig::clients::encode;
+use sim::rig::records::{broker, config, partition_in, uuid};
 use storage::remote::records::{Change, SegmentRecord};
 use storage::store::{IndexKind, StoreError};
 use storage::{Disk, snapshot};
@@ -521,4 +529,73 @@ fn the_search_for_aborts_does_not_read_every_segment_that_lacks_txn_index_empty(
     rig.pass(2_000);
     rig.bucket().objects.retain(|_, object| object.segment.base.0 < 8);
     assert_eq!((starts(&mut rig), fetch_committed(&mut rig, 0)), ((0, 22), "0 1".into()));
+}
+
+#[test]
+fn a_deleted_topic_keeps_both_tiers_until_the_controller_closes_the_undelete_window() {
+    let mut rig = offloaded(1);
+    rig.apply(&[config(Resource::cluster(), "log.segment.delete.delay.ms", "100")]);
+    rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
+    // The window is open; NOT_CONTROLLER; UNKNOWN_TOPIC_ID.
+    for (error_code, expected) in [(0, (3, true)), (41, (3, true)), (100, (0, false))] {
+        rig.pass(3_000);
+        for (question, request) in
+            rig.asked().into_iter().filter(|it| it.1.key == ApiKey::CreateTopics.code())
+        {
+            let topics = vec![CreatableTopicResult { error_code, ..Default::default() }];
+            rig.controller_answers(
+                question,
+                request.version,
+                &CreateTopicsResponse { topics, ..Default::default() },
+            );
+        }
+        for core in 0..2 {
+            rig.tell(core, Event::Mesh { from: CoreId(0), message: Mesh::MetadataCurrent(rig.now().mono) });
+        }
+        rig.pass(3_000);
+        let has_dir = rig.names("").iter().any(|name| name.ends_with("-delete"));
+        assert_eq!((rig.bucket().objects.len(), has_dir), expected, "{error_code}");
+    }
+}
+
+/// Starts to tier a partition with a second replica. The batch at `corrupt` in its first segment is corrupt.
+fn replicated_with_corruption(corrupt: usize, log_start: i64) -> Rig {
+    tiered_after(|rig| {
+        rig.ask_and_wait(2, &delete_records::request("t", &[(0, log_start)]));
+        rig.disk().rot(&rig.path("t-0/00000000000000000000.log"), |bytes| bytes[73 * corrupt + 70] ^= 1);
+        rig.apply(&[broker(2, false), partition_in(6, 1, 0, &[1, 2], &[1, 2], 1)]);
+        rig.join();
+    })
+}
+
+#[test]
+fn a_segment_that_straddles_the_log_start_is_copied_only_if_it_is_intact_from_there() {
+    for (corrupt, copies_count) in [(0, 3), (1, 0)] {
+        assert_eq!(replicated_with_corruption(corrupt, 1).bucket().objects.len(), copies_count);
+    }
+}
+
+#[test]
+fn a_corrupt_segment_is_copied_once_the_other_replica_lacks_the_batch_too() {
+    let mut rig = replicated_with_corruption(1, 0);
+    rig.apply(&[partition_in(8, 1, 0, &[1, 2], &[1, 2], 1)]);
+    // NOT_LEADER_OR_FOLLOWER proves nothing, and KAFKA_STORAGE_ERROR is a hole.
+    for (error_code, wait_s, copies_count) in [(6, 6, 0), (56, 20, 3)] {
+        for _ in 0..wait_s {
+            rig.pass(1_000);
+            while let Some(call) = rig.call() {
+                let body = if call.key == ApiKey::ApiVersions {
+                    let api_keys = vec![ApiVersion { api_key: 1, min_version: 4, max_version: 18 }];
+                    encode(call.version, &ApiVersionsResponse { api_keys, ..Default::default() })
+                } else {
+                    let partitions = vec![PartitionData { error_code, ..Default::default() }];
+                    let responses = vec![FetchableTopicResponse { partitions, ..Default::default() }];
+                    encode(call.version, &FetchResponse { responses, ..Default::default() })
+                };
+                rig.reply(&call, Some(&body));
+            }
+        }
+        assert_eq!(rig.bucket().objects.len(), copies_count);
+    }
+    assert_eq!([0, 2].map(|offset| show(&rig.ask_and_wait(11, &fetch_from(offset, 1)))), ["0", "2"]);
 }

@@ -1,6 +1,6 @@
 //! Copying to the remote store and deleting from it, on a whole node: lag, failures, retention, disabling, topic deletion.
 
-use ::metadata::controller::undelete::UNDELETE;
+use ::metadata::controller::undelete::{UNDELETE, is_window_closed, window_request};
 use protocol::client::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};
 use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use protocol::client::delete_topics::DeleteTopicsRequest;
@@ -458,15 +458,15 @@ fn the_metadata_topic_is_neither_grown_nor_deleted_while_a_topic_is_tiered() {
 }
 
 #[test]
-fn a_broker_with_a_shorter_delay_than_the_controllers_window_deletes_nothing_within_it() {
-    let mut rig = tiered(&[("local.retention.bytes", "1")]);
-    alter_resource(&mut rig, 4, "", &[("log.segment.delete.delay.ms", "60000")]);
-    alter_resource(&mut rig, 4, "1", &[("log.segment.delete.delay.ms", "1000")]);
+fn the_controller_reports_an_open_undelete_window_until_its_delay_is_over() {
+    let mut rig = tiered(&[]);
+    let request = window_request(rig.bucket().objects.values().next().unwrap().segment.topic_id);
+    assert!(!is_window_closed(&rig.ask(7, &request)));
     delete_topic(&mut rig);
-    rig.pass(40_000);
-    create(&mut rig, "t", -1, &[(UNDELETE, "")]);
-    rig.pass(ROUNDS_MS);
-    assert_eq!(offsets_from(&mut rig, 0), [0, 1, 2, 3, 4]);
+    for is_closed in [false, true] {
+        rig.pass(30_000);
+        assert_eq!(is_window_closed(&rig.ask(7, &request)), is_closed);
+    }
 }
 
 #[test]
