@@ -141,6 +141,8 @@ enum Operation {
     Forget,
     /// Those of the log dir that it moves to are written with it.
     Note,
+    /// They are written with a log start of at least this, before retention deletes the segments below it.
+    CheckpointStart(Offset),
     /// A copy of it in another log dir is worked on.
     Move,
     /// Its log is cut, or the checkpoint files are written behind that.
@@ -535,6 +537,7 @@ impl Partitions {
             | Operation::Rename(_)
             | Operation::Forget
             | Operation::Note
+            | Operation::CheckpointStart(_)
             | Operation::Move
             | Operation::Truncate
             | Operation::Append

@@ -118,6 +118,8 @@ pub struct Partition {
     pub replica_count: i32,
     /// The segment with records of the future that was last told of.
     pub dated_ahead: Option<(Offset, Timestamp)>,
+    /// In a tiered log, the segments below this offset may be deleted without another checkpoint.
+    pub checkpointed_start: Offset,
     /// The cleaner has met records that it cannot read, and leaves the log alone until the next start: so many bytes were for it when they
     /// were last counted.
     pub uncleanable_bytes: Option<u64>,
@@ -181,6 +183,7 @@ impl Partition {
             deletions: Vec::new(),
             replica_count: 1,
             dated_ahead: None,
+            checkpointed_start: Offset::ZERO,
             uncleanable_bytes: None,
             producers_dropped: 0,
             in_doubt: Map::default(),

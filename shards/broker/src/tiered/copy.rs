@@ -378,12 +378,22 @@ fn lag_from(log: &Log, from: Offset) -> Backlog {
     uncopied.map(|((_, size_bytes, _), _)| size_bytes).collect()
 }
 
+/// After the last copied offset, unless the oldest local segment has a gap in its copies, which would stop
+/// local retention. Lost metadata leaves such a gap, and so does an earlier leader with a higher log start.
 pub fn first_uncopied(log: &Log, remote: &RemoteLog) -> Offset {
-    remote.highest_copied(log.epochs()).map_or(Offset::ZERO, |last| last.plus(1)).max(log.log_start())
+    let next =
+        remote.highest_copied(log.epochs()).map_or(Offset::ZERO, |last| last.plus(1)).max(log.log_start());
+    let mut offset = log.local_start();
+    let end = log.segments().map(|(base, ..)| base).find(|base| *base > offset).unwrap_or(offset);
+    while offset < end.min(next) && log.epochs().epoch_for(offset).is_some() {
+        let Some(span) = log.remote_span(remote, offset) else { return offset };
+        offset = span.end;
+    }
+    next
 }
 
-/// If tiering was disabled for a moment, earlier segments may have been deleted since the copy at `base` was planned. They would
-/// never be copied again after it.
+/// If tiering was disabled for a moment, earlier segments may have been deleted since the copy at `base` was planned. They are
+/// copied first.
 fn leaves_no_gap(cx: &mut Context<'_, '_>, base: Offset) -> bool {
     let turn = &mut *cx.turn;
     turn.partitions.tiered(turn.node, cx.key, turn.effects).is_ok_and(|(partition, remote)| {

@@ -599,3 +599,17 @@ fn a_corrupt_segment_is_copied_once_the_other_replica_lacks_the_batch_too() {
     }
     assert_eq!([0, 2].map(|offset| show(&rig.ask_and_wait(11, &fetch_from(offset, 1)))), ["0", "2"]);
 }
+
+#[test]
+fn the_log_start_is_checkpointed_before_uncopied_segments_below_it_are_deleted() {
+    let mut rig = offloaded(1);
+    rig.bucket().faults.outage = Some(StoreError::Unavailable);
+    produce(&mut rig, 4);
+    // DeleteRecords itself writes the checkpoint only when this follower has caught up.
+    rig.apply(&[broker(2, false), partition_in(6, 1, 0, &[1, 2], &[1], 1)]);
+    rig.bucket().faults.delay_ms = 60_000;
+    rig.send(2, &delete_records::request("t", &[(0, 10)]));
+    rig.pass(300);
+    assert!(rig.read("t-0/00000000000000000008.log").is_none());
+    assert!(rig.text("log-start-offset-checkpoint").contains("\nt 0 10\n"));
+}

@@ -506,3 +506,13 @@ fn after_a_restart_local_retention_waits_for_the_deletion_records_of_a_disabled_
     rig.pass(30_000);
     assert_eq!(local(&rig), [4]);
 }
+
+#[test]
+fn a_local_segment_that_the_metadata_no_longer_lists_is_copied_again() {
+    let mut rig = tiered(&[]);
+    rig.ask(2, &delete_records::request(METADATA_TOPIC, &[(0, 4)]));
+    rig.restart();
+    alter(&mut rig, &[("local.retention.bytes", "1")]);
+    rig.pass(ROUNDS_MS);
+    assert_eq!((offsets_from(&mut rig, 0), local(&rig)), (vec![0, 1, 2, 3, 4], vec![4]));
+}

@@ -62,6 +62,10 @@ impl Partitions {
                 self.noted(now, node, key, effects);
                 self.step(node, key, effects);
             }
+            Some((key, Operation::CheckpointStart(start))) => {
+                self.on_start_checkpointed(now, node, key, start, effects);
+                self.step(node, key, effects);
+            }
             Some((key, Operation::Truncate)) if !is_durable && self.may_truncate_again(node, key) => {
                 self.on_unwritable(now, node, key, 0, IoFailure::Full(Shortage::Space), effects);
                 self.try_later(

@@ -80,7 +80,16 @@ impl Retention {
 
 impl Partitions {
     /// Deletes the segments that retention no longer keeps.
-    pub(super) fn retain(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+    pub(in crate::partitions) fn retain(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) {
+        if self.maybe_checkpoint_start(node, key) {
+            return;
+        }
         let is_cleaning = self.cleaner.is_cleaning(key);
         if !is_cleaning && let Ok((partition, remote)) = self.tiered(node, key, effects) {
             let deleted = partition.log.delete_copied_segments(now, remote);

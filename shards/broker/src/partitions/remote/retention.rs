@@ -1,17 +1,18 @@
 //! What retention and the removal of deleted directories need to know of the remote tier.
 
-use protocol::Now;
+use protocol::{Now, Offset};
 use storage::remote::records::METADATA_TOPIC;
 
+use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{Issuer, PartitionKey, Requester, RequesterKind};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::PartitionRequest;
 use crate::node::Node;
-use crate::partitions::Partitions;
 use crate::partitions::lifecycle::Entry;
 use crate::partitions::partition::Role;
+use crate::partitions::{Operation, Partitions};
 
 impl Partitions {
     /// False only if the index is known to be empty, or there is no metadata topic to load it from.
@@ -24,6 +25,45 @@ impl Partitions {
 
     pub(in crate::partitions) fn awaits_remote_deletion(&self, node: &Node, key: PartitionKey) -> bool {
         node.topic(key.topic).is_none() && self.may_have_remote_segments(node, key)
+    }
+
+    /// The files do not tell a tiered log's start. If a crash rolled it back after uncopied segments below it
+    /// were deleted, neither tier would have those offsets. Returns whether retention waits for a checkpoint.
+    pub(in crate::partitions) fn maybe_checkpoint_start(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+    ) -> bool {
+        let partition = self.get(key).filter(|it| it.log.config().tiering.is_some() && !it.log.is_held());
+        let Some(partition) = partition else { return false };
+        let (dir, start) = (partition.dir, partition.log.log_start());
+        let ends = partition.log.segments().skip(1).map(|(base, ..)| base).chain([partition.log.end()]);
+        if ends.take_while(|end| *end <= start).all(|end| end <= partition.checkpointed_start) {
+            return false;
+        }
+        let mut entries = CheckpointEntries::of(dir);
+        entries.open(partition);
+        entries.tell_noted(self.core, self.begin(node, key, Operation::CheckpointStart(start)));
+        node.send(self.identity.dir_owner(dir), Mesh::CheckpointRequest(Box::new(entries)));
+        true
+    }
+
+    /// Retention also continues after a failed checkpoint, since it is what frees a full disk.
+    pub(in crate::partitions) fn on_start_checkpointed(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        start: Offset,
+        effects: &mut Effects,
+    ) {
+        if !self.are_closing()
+            && let Some(partition) =
+                self.get(key).filter(|it| it.role != Role::Offline && it.following.cut.is_none())
+        {
+            partition.checkpointed_start = start;
+            self.retain(now, node, key, effects);
+        }
     }
 
     /// On a leader, raises the log start past local segments that are out of retention. This needs neither the
@@ -43,8 +83,7 @@ impl Partitions {
         let message = "retention raises the log start offset past local segments";
         let fields = || vec![partition.name_field(), partition.epoch_field(), ("offset", before.to_string())];
         node.log_limiter.log(now.mono, effects, Level::Info, message, fields);
-        // DeleteRecords writes the checkpoint, since the files do not tell a tiered log's start. Its response
-        // is ignored: the next retention check retries.
+        // The response is ignored: the next retention check retries.
         let kind = RequesterKind::Internal(node.token(Issuer::Tiered));
         let requester = Requester { kind, row: 0, core: node.core };
         let request = PartitionRequest::DeleteRecords { before, deadline: now.mono.after_ms(1_000) };
