@@ -53,7 +53,7 @@ impl Recovery {
     ) -> Step {
         let StoredSegment { id, base, .. } = self.segment;
         match (result, self.requests.pop()) {
-            (Some(Err(StoreError::NotFound | StoreError::Corrupt)), _) => {
+            (Some(Err(StoreError::NotFound | StoreError::Corrupt | StoreError::CorruptBatch)), _) => {
                 incomplete.push(id);
                 Step::Again
             }
