@@ -242,3 +242,15 @@ fn what_is_too_old_is_compacted_by_the_clock() {
     rig.pass(60_000);
     assert_eq!(offsets(&mut rig), [3]);
 }
+
+#[test]
+fn a_cleaner_without_space_warns_and_compacts_later() {
+    let mut rig = compacted(&[]);
+    (0..4).for_each(|value| put(&mut rig, "a", &value.to_string()));
+    rig.fill();
+    rig.pass(16_000);
+    assert_eq!(rig.lines("log cleaner cannot compact"), 1);
+    rig.heal();
+    rig.pass(16_000);
+    assert_eq!(offsets(&mut rig), [2, 3]);
+}

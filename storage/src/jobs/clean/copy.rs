@@ -12,16 +12,18 @@ use crate::jobs::recover::write_whole;
 use crate::log::LoadedSegment;
 use crate::names;
 use crate::segment::Segment;
-use crate::txn_index::AbortedTxn;
+use crate::txn_index::{AbortedTxn, ENTRY_BYTES};
 
 /// Bytes that are written at once: the kernel copies them without giving up the CPU, which others may wait for.
 const BUFFER_BYTES: usize = 128 << 10;
+const BLOCK_BYTES: u64 = 4 << 10;
 
 /// See the module's comment.
 pub(super) struct Copy {
     dir: PathBuf,
     segment: Segment,
-    log: Box<dyn File>,
+    /// `None` in a dry run.
+    log: Option<Box<dyn File>>,
     /// Not in the file yet.
     buffer: Vec<u8>,
     written: u64,
@@ -33,15 +35,21 @@ pub(super) struct Copy {
 impl Copy {
     /// An empty one, of segments from `base` on.
     pub fn begin(disk: &dyn Disk, dir: &Path, base: Offset, interval: u32) -> io::Result<Self> {
-        Ok(Self {
+        let log = disk.open(&path(dir, base, names::LOG), OpenMode::Truncate)?;
+        Ok(Self { log: Some(log), ..Self::dry_run(dir, base, interval) })
+    }
+
+    /// One that writes nothing, and only measures its size.
+    pub fn dry_run(dir: &Path, base: Offset, interval: u32) -> Self {
+        Self {
             dir: dir.to_owned(),
             segment: Segment::new(dir, base, Timestamp::NONE, 0, 0),
-            log: disk.open(&path(dir, base, names::LOG), OpenMode::Truncate)?,
+            log: None,
             buffer: Vec::new(),
             written: 0,
             interval,
             is_changed: false,
-        })
+        }
     }
 
     /// Adds a batch. False if the segment would become larger than one can be.
@@ -67,10 +75,17 @@ impl Copy {
         u64::from(self.segment.tip.size)
     }
 
+    /// The space that its four files take, each with a partly used block.
+    pub fn disk_bytes(&self) -> u64 {
+        let tip = &self.segment.tip;
+        let indexes = u64::from(tip.index_entries) * 8 + u64::from(tip.time_entries) * 12;
+        self.size() + indexes + (self.segment.aborted.len() * ENTRY_BYTES) as u64 + 4 * BLOCK_BYTES
+    }
+
     /// Completes it and makes it durable.
     pub fn finish(mut self, disk: &dyn Disk, modified: Timestamp) -> io::Result<LoadedSegment> {
         self.flush()?;
-        self.log.sync_all()?;
+        self.log.as_ref().expect("a dry run is not finished").sync_all()?;
         if self.segment.tip.size > 0 {
             self.segment.push_time();
         }
@@ -94,7 +109,9 @@ impl Copy {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.log.write_at(&self.buffer, self.written)?;
+        if let Some(log) = &self.log {
+            log.write_at(&self.buffer, self.written)?;
+        }
         self.written += self.buffer.len() as u64;
         self.buffer.clear();
         Ok(())

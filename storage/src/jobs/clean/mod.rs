@@ -36,7 +36,7 @@ use transactions::{Standing, Transactions};
 
 /// What a step reads, about.
 const STEP_BYTES: u64 = 4 << 20;
-/// So much stays free where a copy is written.
+/// With less free space than this beyond the size of its sources, a copy is measured in a dry run first.
 const SPARE_BYTES: u64 = 64 << 20;
 /// Segments that become one at most: the files of all of them are open for a moment (`jobs::replace`).
 const GROUP_COUNT_MAX: usize = 64;
@@ -55,6 +55,8 @@ pub struct Cleaning {
     at: usize,
     position: u64,
     copy: Option<Copy>,
+    /// During a dry run: `transactions` and `has_passed_over` as they were at its start.
+    dry_run: Option<(Transactions, bool)>,
     /// A batch was copied as it is because it unpacks to too much.
     has_passed_over: bool,
     /// A whole copy that has not taken its place.
@@ -102,6 +104,13 @@ pub struct CleanedCopy {
 pub enum CleanError {
     /// A file operation failed.
     Io(io::Error),
+    /// The compacted copy of a segment does not fit on the disk.
+    NoSpace {
+        /// With its indexes.
+        needed_bytes: u64,
+        /// Of the file system.
+        free_bytes: u64,
+    },
     /// No sound batch lies there.
     Unreadable(SegmentId, u32),
 }
@@ -128,6 +137,7 @@ impl Cleaning {
             at,
             position: 0,
             copy: None,
+            dry_run: None,
             has_passed_over: false,
             unclaimed: None,
             thinned: Vec::new(),
@@ -233,17 +243,23 @@ impl Cleaning {
                 Some(copy) => copy,
                 None => {
                     let size: u64 = sources.iter().map(|source| u64::from(source.size)).sum();
-                    // What is left is for those who write.
                     if disk.room(&self.plan.dir).is_ok_and(|room| room.free_bytes < size + SPARE_BYTES) {
-                        return Err(io::Error::from(io::ErrorKind::StorageFull).into());
+                        self.dry_run = Some((self.transactions.clone(), self.has_passed_over));
+                        Copy::dry_run(&self.plan.dir, base, self.plan.index_interval_bytes)
+                    } else {
+                        Copy::begin(disk, &self.plan.dir, base, self.plan.index_interval_bytes)?
                     }
-                    Copy::begin(disk, &self.plan.dir, base, self.plan.index_interval_bytes)?
                 }
             };
             let is_whole = self.copy_group(disk, &mut copy, group.end, upto);
             if !matches!(is_whole, Ok(true)) {
                 self.copy = Some(copy);
                 return is_whole.map(|_| Progress::More);
+            }
+            if let Some(start) = self.dry_run.take().filter(|_| group.len() > 1 || copy.is_changed) {
+                (self.transactions, self.has_passed_over) = start;
+                self.end_dry_run(disk, group, copy.disk_bytes())?;
+                continue;
             }
             let sources = &self.plan.sources[group.clone()];
             self.totals.before += sources.iter().map(|source| u64::from(source.size)).sum::<u64>();
@@ -262,6 +278,29 @@ impl Cleaning {
         // Given back here: it is large, and whoever hears of the end has no time for it.
         self.keys.clear();
         Ok(Progress::Done(self.last_read.plus(1)))
+    }
+
+    /// Begins the real copy if it fits. Otherwise the segments of the group are compacted one by one.
+    fn end_dry_run(
+        &mut self,
+        disk: &dyn Disk,
+        group: Range<usize>,
+        needed_bytes: u64,
+    ) -> Result<(), CleanError> {
+        self.at = group.start;
+        let free_bytes = disk.room(&self.plan.dir)?.free_bytes;
+        if needed_bytes <= free_bytes {
+            let base = self.plan.sources[group.start].id.base;
+            self.copy = Some(Copy::begin(disk, &self.plan.dir, base, self.plan.index_interval_bytes)?);
+        } else if group.len() == 1 {
+            // Skipping it would keep records whose tombstones a later segment loses.
+            return Err(CleanError::NoSpace { needed_bytes, free_bytes });
+        } else {
+            let groups = self.groups.as_mut().expect("it had a group");
+            groups.pop_front();
+            group.rev().for_each(|at| groups.push_front(at..at + 1));
+        }
+        Ok(())
     }
 
     /// Copies what is left of the sources before `end`. False if there is more for the next step.

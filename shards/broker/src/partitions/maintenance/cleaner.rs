@@ -22,7 +22,7 @@ use storage::work::Replace;
 use super::permits::Permits;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{CoreId, PartitionKey};
-use crate::messages::io::{IoFailure, io_failure};
+use crate::messages::io::{IoFailure, Shortage, io_failure};
 use crate::messages::job::CleanerStep;
 use crate::messages::log::Level;
 use crate::messages::mesh::{CleanerPermit, Mesh};
@@ -201,10 +201,23 @@ impl Cleaner {
                 Next::Done
             }
             Err(CleanError::Io(error)) => {
+                let failure = io_failure(&error);
+                if matches!(failure, IoFailure::Full(_)) {
+                    // An append finds out by itself that the disk is full.
+                    on_shortage(partition, vec![failure.field()], effects);
+                    return Next::Discard(cleaning, None);
+                }
                 partition.clean_failures += 1;
-                // An append finds out by itself that the disk is full.
-                let failure = Some(io_failure(&error)).filter(|it| !matches!(it, IoFailure::Full(_)));
-                Next::Discard(cleaning, failure)
+                Next::Discard(cleaning, Some(failure))
+            }
+            Err(CleanError::NoSpace { needed_bytes, free_bytes }) => {
+                let details = vec![
+                    IoFailure::Full(Shortage::Space).field(),
+                    ("needed", needed_bytes.to_string()),
+                    ("free", free_bytes.to_string()),
+                ];
+                on_shortage(partition, details, effects);
+                Next::Discard(cleaning, None)
             }
             Err(CleanError::Unreadable(file, position)) => {
                 // Retention may have deleted the segment meanwhile.
@@ -299,6 +312,19 @@ impl Cleaner {
         while let Some(next) = self.permits.grant(count_max) {
             node.send(next, Mesh::Cleaner(CleanerPermit::Grant));
         }
+    }
+}
+
+/// The warning is repeated at doubling intervals.
+fn on_shortage(partition: &mut Partition, details: Vec<(&'static str, String)>, effects: &mut Effects) {
+    partition.clean_failures += 1;
+    if partition.clean_failures.is_power_of_two() {
+        let fields = [vec![partition.name_field(), partition.epoch_field()], details].concat();
+        effects.log(
+            Level::Warn,
+            "log cleaner cannot compact the log for lack of a resource; retrying",
+            fields,
+        );
     }
 }
 
