@@ -267,6 +267,10 @@ impl Isr {
         {
             return false;
         }
+        // It could be elected in a moment.
+        if self.is_resigning && offset < measure.planned_end {
+            return false;
+        }
         // Below `min.insync.replicas` the high watermark stands still, and a new replica may reach it far from the log end.
         if self.adding.contains(&replica.id) && !follower.is_near_end && measure.is_under_min_isr {
             return false;
@@ -325,6 +329,26 @@ impl Isr {
         self.drain = drain;
         self.rejects_until =
             if self.is_resigning { Mono::NEVER } else { drain.map_or(Mono(0), |it| it.until) };
+    }
+
+    /// Whether a replica has the records before `end`. A member that has not fetched yet has those before `hw`.
+    #[must_use]
+    pub fn has_reached(&self, id: BrokerId, end: Offset, hw: Offset) -> bool {
+        self.follower(id).is_none_or(|it| end <= if it.end == Offset::NONE { hw } else { it.end })
+    }
+
+    /// Whether that holds for the maximal ISR, from which the controller elects.
+    #[must_use]
+    pub fn have_all_reached(&self, end: Offset, hw: Offset) -> bool {
+        let proposed = self.pending().into_iter().flat_map(|it| it.members.iter().map(|(id, _)| id));
+        self.members.iter().chain(proposed).all(|id| self.has_reached(*id, end, hw))
+    }
+
+    /// Proposes an ISR without the followers that lack records before `end`. Returns whether it did.
+    pub fn maybe_shrink_to(&mut self, end: Offset, measure: &Measure<'_>) -> bool {
+        let members =
+            Vec::from_iter(self.members.iter().copied().filter(|id| self.has_reached(*id, end, measure.hw)));
+        members.len() < self.members.len() && self.maybe_propose(members, measure)
     }
 
     /// Stops waiting for followers that do not keep up. Whether a change is proposed for that.

@@ -33,7 +33,7 @@ pub(in crate::partitions) struct Deletion {
 
 impl Partition {
     /// `None` where it does not lead.
-    fn measure<'a>(&self, now: Now, node: &'a Node) -> Option<Measure<'a>> {
+    pub(super) fn measure<'a>(&self, now: Now, node: &'a Node) -> Option<Measure<'a>> {
         let Role::Leader(leader_epoch) = self.role else { return None };
         Some(Measure {
             now: now.mono,
@@ -285,6 +285,7 @@ impl Partition {
             });
             let reason = match has_lost {
                 true => "follower lacks committed records",
+                false if self.is_unwritable => "follower lacks records of a leader that cannot write",
                 false => "follower not caught up within replica.lag.time.max.ms",
             };
             (&mut counts.isr_shrinks, "shrank ISR", reason)

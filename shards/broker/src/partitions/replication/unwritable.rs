@@ -14,6 +14,8 @@
 //! Invariants:
 //! - The last in-sync replica stays. It retries every write, and serves reads and deletes.
 //! - From the moment a leader decides to resign it rejects `acks=1`, so the new leader lacks nothing that was acknowledged.
+//! - A leader that can serve fetches resigns only when the whole ISR has its records. Followers that are behind are
+//!   removed first, provided that another one can take over.
 //! - An unwritable follower fetches no records (`following`), so it cannot rejoin the ISR and drop out again with the next batch.
 
 use metadata::topics::{self, directory};
@@ -23,7 +25,7 @@ use storage::names::DirName;
 
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{CoreId, PartitionKey};
-use crate::messages::io::{IoFailure, IoResult, io_result};
+use crate::messages::io::{IoFailure, IoResult, Shortage, io_result};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
@@ -33,7 +35,7 @@ use crate::partitions::Partitions;
 use crate::partitions::lifecycle::Entry;
 use crate::partitions::partition::Role;
 
-/// How long a leader waits for its followers to fetch what it has written, and how often it checks.
+/// How long a leader waits for its followers to catch up before it shrinks the ISR, and how often it checks.
 const DRAIN_MS_MAX: i64 = 1_000;
 const DRAIN_CHECK_MS: i64 = 10;
 /// A resignation that the metadata does not show is repeated after this time.
@@ -69,7 +71,7 @@ struct Replica {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Cause {
-    FailedWrite,
+    FailedWrite(IoFailure),
     CorruptSegment,
 }
 
@@ -98,7 +100,7 @@ impl Partitions {
         if matches!(failure, IoFailure::Broken(_)) || image.is_none_or(|image| image.replicas.len() < 2) {
             return;
         }
-        self.set_unwritable(now, node, key, size_bytes, Cause::FailedWrite, effects);
+        self.set_unwritable(now, node, key, size_bytes, Cause::FailedWrite(failure), effects);
     }
 
     /// Moves the leadership of a partition with a corrupt segment to another in-sync replica. Returns false if none can take over.
@@ -231,8 +233,7 @@ impl Partitions {
             State::Draining { end, since } => (end, since),
             State::Staying => (leader.as_ref().map_or(Offset::NONE, |it| it.log.planned_end()), now.mono),
         };
-        let is_behind = leader.is_some_and(|leader| leader.isr.replicated(end) < end);
-        if is_moving || (is_behind && now.mono < since.after_ms(DRAIN_MS_MAX)) {
+        if is_moving || !self.drain(now, node, key, end, since) {
             return State::Draining { end, since };
         }
         if !has_dirs {
@@ -260,6 +261,34 @@ impl Partitions {
         }
         report_lost(node, key);
         State::Resigning { sent_at: now.mono }
+    }
+
+    /// Returns whether the leadership can move without losing a record before `end`, and works towards that.
+    fn drain(&mut self, now: Now, node: &Node, key: PartitionKey, end: Offset, since: Mono) -> bool {
+        let Some(leader) = self.entries.get_mut(&key).and_then(Entry::open) else { return true };
+        let (Some(measure), Some(image)) =
+            (leader.measure(now, node), node.image.partition(key.topic, key.partition))
+        else {
+            return true;
+        };
+        // A later write that failed has lowered the planned end.
+        let (isr, end) = (&mut leader.isr, end.min(measure.planned_end));
+        if isr.have_all_reached(end, measure.hw) {
+            return true;
+        }
+        if now.mono < since.after_ms(DRAIN_MS_MAX) {
+            return false;
+        }
+        let can_lead = |id: &BrokerId| {
+            *id != node.identity.id && isr.has_reached(*id, end, measure.hw) && is_online(node, image, *id)
+        };
+        if isr.members.iter().any(can_lead) && isr.maybe_shrink_to(end, &measure) {
+            self.replication.proposed.push(key);
+        }
+        // Without descriptors the leader accepts no connection, so followers that have none cannot catch up.
+        let cause = self.replication.unwritable.replicas.get(&key).map(|replica| replica.cause);
+        cause == Some(Cause::FailedWrite(IoFailure::Full(Shortage::Descriptors)))
+            && isr.followers.iter().all(|follower| follower.end == Offset::NONE)
     }
 
     /// Replaces a resignation that the controller may not have received yet.
