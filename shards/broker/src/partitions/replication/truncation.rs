@@ -18,6 +18,7 @@ use protocol::{Now, Offset};
 use storage::jobs::open::OpenRules;
 use storage::jobs::truncate::{RemoteStart, restart_log, restart_tiered_log, truncate_log};
 use storage::names::DirName;
+use storage::work::Work;
 use storage::{Disk, Loaded};
 
 use super::following::Following;
@@ -29,8 +30,8 @@ use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::node::Node;
-use crate::partitions::lifecycle::{Life, is_wanted};
-use crate::partitions::{Operation, Partitions, log_config};
+use crate::partitions::lifecycle::{Entry, Life, is_wanted};
+use crate::partitions::{Again, Operation, Partitions, log_config};
 
 /// What is to become of a log.
 pub(in crate::partitions) struct Cut {
@@ -88,7 +89,19 @@ impl Partitions {
     /// Begins the cuts of logs on which no operation is in flight.
     pub fn begin_cuts(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         while let Some(key) = self.replication.cuts.pop() {
-            let is_busy = self.cleaner.is_cleaning(key) || self.again.iter().any(|(other, _)| *other == key);
+            let open = self.entries.get_mut(&key).and_then(Entry::open);
+            // An unwritable follower fetches without waiting for its writes. The end of the last one leads here again.
+            if open.as_ref().is_some_and(|partition| partition.has_queued()) {
+                continue;
+            }
+            // On a full disk, work on files that are about to be removed would block what frees the space.
+            let is_emptied =
+                open.is_some_and(|it| it.following.cut.as_ref().is_some_and(|cut| cut.anew.is_some()));
+            let blocks = |what: &Again| {
+                !is_emptied || !matches!(what, Again::Work(work) if !matches!(**work, Work::Delete(_)))
+            };
+            let is_busy = self.cleaner.is_cleaning(key)
+                || self.again.iter().any(|(other, what)| *other == key && blocks(what));
             let Some(entry) = self.entries.get_mut(&key).filter(|it| it.under_way == 0 && !is_busy) else {
                 continue;
             };
@@ -121,6 +134,7 @@ impl Partitions {
                 is_replicated: true,
             };
             log.give_up();
+            self.again.retain(|(other, _)| *other != key);
             partition.fire_all(&mut self.fired);
             entry.life = match std::mem::replace(&mut entry.life, Life::Offline) {
                 Life::Open(partition) => Life::Truncating(partition),
