@@ -123,7 +123,9 @@ impl Raft {
         self.fetch_from(now, chosen, fx)
     }
 
-    fn bootstrap_peers(&self) -> Vec<Peer> {
+    /// The other controllers that may know the leader.
+    #[must_use]
+    pub fn bootstrap_peers(&self) -> Vec<Peer> {
         let mine = self.config.endpoints.get(&self.config.listener);
         let servers = self.config.bootstrap_servers.iter().zip(2..).map(|((host, port), number)| Peer {
             id: BrokerId(-number),

@@ -8,15 +8,16 @@ use std::io::{self, IoSlice};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 
-use storage::file::DirEntry;
+use storage::file::{DirEntry, ReserveUse};
 use storage::jobs::boot::BootNote;
 use storage::jobs::disk::{self, StdDisk};
 use storage::{Disk, File, FileRef, OpenMode, Room};
 
 use crate::files::background;
+use crate::reserve::Reserve;
 use crate::sys;
 use crate::volume::{Access, LockUse, LockUsers, Volume};
 
@@ -35,6 +36,8 @@ struct LogDir {
     open: fs::File,
     lock: BootNote,
     is_marked: AtomicBool,
+    /// Locked while a write uses it, so that no refill takes the released space.
+    reserve: Mutex<Option<Reserve>>,
 }
 
 impl LogDir {
@@ -165,7 +168,12 @@ impl RealDisk {
     pub fn with(locks: &[BootNote]) -> Self {
         let log_dirs = locks.iter().filter_map(|lock| {
             let open = fs::File::open(lock.dir()).ok()?;
-            Some(Arc::new(LogDir { open, lock: lock.clone(), is_marked: AtomicBool::new(false) }))
+            Some(Arc::new(LogDir {
+                open,
+                lock: lock.clone(),
+                is_marked: AtomicBool::new(false),
+                reserve: Mutex::default(),
+            }))
         });
         let log_dirs: Vec<Arc<LogDir>> = log_dirs.collect();
         let volumes = log_dirs.iter().filter_map(|log_dir| {
@@ -256,6 +264,25 @@ impl Disk for RealDisk {
             Some(dir) => dir.sync(),
             None => sys::file::sync_filesystem(fs::File::open(path)?.as_raw_fd()),
         }
+    }
+
+    fn refill_reserve(&self, path: &Path) {
+        let Some(dir) = self.log_dir_of(path) else { return };
+        let Ok(mut reserve) = dir.reserve.try_lock() else { return };
+        *reserve = reserve.take().or_else(|| Reserve::create(dir.lock.dir()).ok());
+        if let Some(reserve) = &mut *reserve {
+            reserve.refill();
+        }
+    }
+
+    fn use_reserve(
+        &self,
+        path: &Path,
+        usage: ReserveUse,
+        write: &dyn Fn() -> io::Result<()>,
+    ) -> io::Result<()> {
+        let mut reserve = self.log_dir_of(path).and_then(|dir| dir.reserve.lock().ok());
+        reserve.as_deref_mut().and_then(Option::as_mut).ok_or(io::ErrorKind::StorageFull)?.lend(usage, write)
     }
 
     fn room(&self, path: &Path) -> io::Result<Room> {

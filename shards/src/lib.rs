@@ -29,6 +29,7 @@ mod quotas;
 mod rates;
 mod reads;
 mod remote_store;
+mod reserve;
 mod setup;
 mod sockets;
 mod spsc;

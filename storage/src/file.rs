@@ -86,6 +86,15 @@ pub struct Room {
     pub free_bytes: u64,
 }
 
+/// A write of so many bytes that may use a log dir's reserve.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ReserveUse {
+    /// It keeps the space.
+    Append(u64),
+    /// It replaces a file, whose space becomes free.
+    Replace(u64),
+}
+
 /// A filesystem, or the part of one that holds our directories.
 pub trait Disk: Send + Sync {
     /// Opens `path` as `mode` says.
@@ -124,6 +133,20 @@ pub trait Disk: Send + Sync {
     /// The device under `path`, told without I/O; 0 if it is not known.
     fn device_of(&self, _path: &Path) -> u64 {
         0
+    }
+
+    /// Holds back some free space in the log dir of `path`, for [`Disk::use_reserve`].
+    fn refill_reserve(&self, _path: &Path) {}
+
+    /// Releases space from the reserve and runs `write`, perhaps several times. Fails like a full disk if there is
+    /// no reserve. Only for writes without which no space could be freed.
+    fn use_reserve(
+        &self,
+        _path: &Path,
+        _usage: ReserveUse,
+        _write: &dyn Fn() -> io::Result<()>,
+    ) -> io::Result<()> {
+        Err(io::ErrorKind::StorageFull.into())
     }
 
     /// Reads a whole file, refusing one larger than `len_max`.

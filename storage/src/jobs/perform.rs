@@ -9,7 +9,7 @@ use protocol::Offset;
 
 use super::unsynced::never_retried;
 use super::walk::{Step, Walk};
-use crate::file::{Disk, OpenMode, with_suffix};
+use crate::file::{Disk, OpenMode, ReserveUse, with_suffix};
 use crate::log::{Hole, TakeBack};
 use crate::lookup::{Lookup, Outcome};
 use crate::names;
@@ -90,8 +90,22 @@ pub(super) fn write_snapshot_if_room(disk: &dyn Disk, piece: &Piece) -> io::Resu
 }
 
 /// Whether there was no room for what was to be written.
-pub(super) fn is_full(error: &io::Error) -> bool {
+#[must_use]
+pub fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
+}
+
+/// Runs `write`, which replaces a file of `size_bytes` in `dir`. On a full disk it gets space from the reserve.
+pub fn replace_with_reserve(
+    disk: &dyn Disk,
+    dir: &Path,
+    size_bytes: u64,
+    write: &dyn Fn() -> io::Result<()>,
+) -> io::Result<()> {
+    match write() {
+        Err(error) if is_full(&error) => disk.use_reserve(dir, ReserveUse::Replace(size_bytes), write),
+        written => written,
+    }
 }
 
 /// Makes written records durable.

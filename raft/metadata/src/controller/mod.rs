@@ -39,12 +39,14 @@ pub mod placement;
 mod principals;
 mod reassignment;
 mod security;
+mod space;
 pub mod tokens;
 mod topics;
 pub mod undelete;
 
 pub use api::{Caller, Request, Response, Texts};
 pub use event_log::LogEvent;
+pub use space::LogSpace;
 
 use crate::cluster::Broker;
 use crate::config::dynamic::Layers;
@@ -229,6 +231,7 @@ pub struct Controller {
     rng: Rng,
     active: Option<Active>,
     backlog_refusals: u64,
+    log_space: LogSpace,
 }
 
 /// What the controller knows while it leads.
@@ -315,7 +318,12 @@ impl Controller {
     /// A controller that does not lead yet.
     #[must_use]
     pub fn new(settings: Settings, rng: Rng) -> Self {
-        Self { settings, rng, active: None, backlog_refusals: 0 }
+        Self { settings, rng, active: None, backlog_refusals: 0, log_space: LogSpace::Enough }
+    }
+
+    /// Sets what the voters have disk space for.
+    pub fn set_log_space(&mut self, space: LogSpace) {
+        self.log_space = space;
     }
 
     /// Takes over who the voters are now; see [`Settings`].
@@ -396,7 +404,11 @@ impl Controller {
                     return active.acl_deletions.push_back((token, deletion));
                 }
                 let cause = Some((now.mono, Cause::of_request(request, &caller, &active.state)));
-                let response = match active.propose(&self.settings, outcome.records, cause, effects) {
+                let proposed = self
+                    .log_space
+                    .check(&outcome.records)
+                    .and_then(|()| active.propose(&self.settings, outcome.records, cause, effects));
+                let response = match proposed {
                     Ok(()) => {
                         if raises_quorum {
                             active.raise_quorum(effects);
@@ -477,7 +489,9 @@ impl Controller {
         active.advance_acl_deletion(&self.settings, now.mono, effects);
         if active.idle_at <= now.mono {
             active.idle_at = now.mono.after_ms(self.settings.idle_interval_ms);
-            active.propose_own(&self.settings, vec![Record::NoOp], None, effects);
+            if self.log_space == LogSpace::Enough {
+                active.propose_own(&self.settings, vec![Record::NoOp], None, effects);
+            }
         }
         if active.balance_at <= now.mono {
             let turn = Turn::new(&self.settings, &mut self.rng, active, now);

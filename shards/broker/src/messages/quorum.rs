@@ -20,6 +20,10 @@ pub enum QuorumJobResult {
     Performed(RaftEffect, IoResult<RaftWorkResult>),
     /// The log was synced. Without a plan there was nothing to sync.
     Synced(SyncToken, Option<SyncPlan>, IoResult<()>),
+    /// Space for a failed append was requested from the reserve.
+    Allocated { is_granted: bool },
+    /// The free space was measured after a use of the reserve.
+    SpaceChecked { is_free: bool },
     /// A snapshot was written.
     Snapshot(SnapshotId, IoResult<SnapshotFile>),
     /// The records for a replica's Fetch were located.

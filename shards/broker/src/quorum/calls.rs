@@ -9,6 +9,7 @@ use raft::wire::{decode_response, encode_request, key_and_version};
 use raft::{CallToken, RaftEvent};
 
 use super::Quorum;
+use super::space::SHORT_FETCH_WAIT_MS;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{Issuer, Token};
 use crate::messages::peer::{Address, Peer, PeerError, PeerRequest};
@@ -26,15 +27,20 @@ impl Quorum {
         now: Now,
         to: raft::Peer,
         call: CallToken,
-        request: &Request,
+        mut request: Request,
         effects: &mut Effects,
     ) {
         let Some(running) = &mut self.running else { return };
-        let (key, version) = key_and_version(request);
+        if let Request::Fetch(fetch) = &mut request
+            && self.space.is_short
+        {
+            fetch.wait_ms_max = SHORT_FETCH_WAIT_MS;
+        }
+        let (key, version) = key_and_version(&request);
         let mut body = Vec::new();
         // An observer waits for no sync, so nothing else holds it back when its disk takes nothing.
         let is_held = key == ApiKey::Fetch && running.writes.is_backed_up();
-        if is_held || encode_request(&mut body, version, request).is_err() {
+        if is_held || encode_request(&mut body, version, &request).is_err() {
             running.raft.handle(now, RaftEvent::CallFailed { call }, &mut self.raft_effects);
             return;
         }
@@ -53,6 +59,9 @@ impl Quorum {
         result: Result<Bytes, PeerError>,
         effects: &mut Effects,
     ) {
+        if self.diskless.as_ref().is_some_and(|diskless| diskless.awaits(token)) {
+            return self.on_diskless_response(now, result, effects);
+        }
         let Some(Call { call, key, version }) = self.calls.remove(&token) else {
             return self.registration.answered(now.mono, token);
         };

@@ -7,6 +7,7 @@
 //! - The log is cut or replaced only while nothing is written to it, synced or read.
 //! - A snapshot gets its name only when it has been read whole.
 
+use std::cell::Cell;
 use std::io;
 use std::path::Path;
 
@@ -15,6 +16,7 @@ use protocol::{Now, Offset};
 use raft::snapshot::{self, SnapshotFile};
 use raft::{RaftEffect, SnapshotId};
 use storage::jobs::open::OpenRules;
+use storage::jobs::perform::replace_with_reserve;
 use storage::jobs::truncate::truncate_log;
 use storage::{Disk, Loaded, OpenMode};
 
@@ -24,6 +26,9 @@ use crate::messages::effect::{Effect, Effects};
 use crate::messages::io::{IoFailure, IoResult, Shortage, io_result};
 use crate::messages::log::Level;
 use crate::messages::quorum::{QuorumJobResult, RaftWorkResult};
+
+/// An estimate of the index and epoch files that a truncation rewrites.
+const TRUNCATION_BYTES: u64 = 64 << 10;
 
 /// Whether the log's files must rest before it begins.
 pub(super) fn rewrites_log(effect: &RaftEffect) -> bool {
@@ -144,10 +149,15 @@ fn perform(
     let whole = |id: &SnapshotId| dir.join(snapshot::file_name(*id));
     match effect {
         RaftEffect::WriteQuorumState { text } => {
-            disk.write_atomic(&dir.join(store::QUORUM_STATE), text.as_bytes())?
+            let write = || disk.write_atomic(&dir.join(store::QUORUM_STATE), text.as_bytes());
+            replace_with_reserve(disk, dir, text.len() as u64, &write)?;
         }
         RaftEffect::Truncate { end } => {
-            let (loaded, _) = truncate_log(disk, dir, *end, rules)?;
+            let truncated = Cell::new(None);
+            let truncate =
+                || truncate_log(disk, dir, *end, rules).map(|(loaded, _)| truncated.set(Some(loaded)));
+            replace_with_reserve(disk, dir, TRUNCATION_BYTES, &truncate)?;
+            let loaded = truncated.into_inner().expect("the truncation has succeeded");
             return Ok(RaftWorkResult::Truncated(Box::new(loaded)));
         }
         RaftEffect::SnapshotBegin { id } => drop(disk.open(&part(id), OpenMode::Truncate)?),

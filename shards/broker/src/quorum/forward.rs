@@ -77,7 +77,7 @@ impl Quorum {
     /// Lets go what has waited for a controller, in the order in which it came.
     pub(super) fn forward(&mut self, now: Now, effects: &mut Effects) {
         self.forwarding.has_caught_up |= self.is_caught_up();
-        let active = self.active();
+        let active = self.active(now.mono);
         if active != self.forwarding.active {
             self.links.on_controller_changed(effects);
             self.forwarding.active = active.clone();
@@ -110,7 +110,12 @@ impl Quorum {
         self.running.as_ref().is_some_and(|running| running.has_led && running.controller.state().is_some())
     }
 
-    fn active(&self) -> Active {
+    fn active(&self, now: Mono) -> Active {
+        if let Some(address) = self.diskless.as_ref().and_then(|diskless| diskless.leader(now))
+            && self.forwarding.has_caught_up
+        {
+            return Active::At(Arc::clone(address));
+        }
         if self.is_active() {
             return Active::Here;
         }

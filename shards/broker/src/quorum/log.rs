@@ -26,7 +26,7 @@ use super::publish::Feed;
 use super::{Operation, Quorum, UnappliedBatch, job, markers};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{Issuer, Token};
-use crate::messages::io::{IoFailure, IoResult, io_result, sync_result};
+use crate::messages::io::{IoFailure, IoResult, Shortage, io_result, sync_result};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::quorum::QuorumJobResult;
@@ -49,6 +49,8 @@ pub(super) struct Writes {
     /// When what found the disk full is tried again.
     pub(super) retry_at: Option<Mono>,
     pub(super) is_full: bool,
+    /// The last failed write has requested space from the reserve (`space`).
+    has_tried_reserve: bool,
     /// Of all that waits.
     size: usize,
 }
@@ -147,27 +149,30 @@ impl Quorum {
         let written = std::mem::take(&mut writes.under_way);
         match result {
             Ok(()) => {
+                writes.has_tried_reserve = false;
                 writes.size -= writes.waiting.range(..written).map(|write| write.bytes.len()).sum::<usize>();
                 if let Some(last) = writes.waiting.drain(..written).next_back() {
                     running.log.written(last.end);
                 }
                 if writes.waiting.is_empty() && std::mem::take(&mut writes.is_full) {
+                    // Its preallocations have failed meanwhile.
+                    running.reserve = Reserve::default();
                     effects.log(Level::Info, "metadata log is writable again", Vec::new());
                 }
             }
             Err(IoFailure::Full(lack)) => {
                 writes.retry_at = Some(now.mono.after_ms(RETRY_MS));
-                if !std::mem::replace(&mut writes.is_full, true) {
-                    let what = "metadata log dir is full; metadata changes wait until space is free";
-                    effects.log(
-                        Level::Error,
-                        what,
-                        vec![
-                            lack.field(),
-                            ("dir", self.path.display().to_string()),
-                            IoFailure::Full(lack).field(),
-                        ],
-                    );
+                if lack == Shortage::Space
+                    && !std::mem::replace(&mut writes.has_tried_reserve, true)
+                    && let Some(first) = writes.waiting.front()
+                {
+                    let (file, position, len) =
+                        (FileRef::clone(&first.file), first.position, writes.size as u64);
+                    self.allocate_from_reserve(file, position, len, effects);
+                } else {
+                    // Space that is freed goes to the reserve first, so every other retry asks there.
+                    writes.has_tried_reserve = false;
+                    self.on_append_blocked(lack, effects);
                 }
             }
             Err(failure) => {
@@ -186,6 +191,31 @@ impl Quorum {
         }
         if self.stopping {
             self.close(effects);
+        }
+    }
+
+    pub(super) fn on_allocated(&mut self, now: Now, is_granted: bool, effects: &mut Effects) {
+        let Some(running) = self.running.as_mut().filter(|_| !self.closing) else { return };
+        if is_granted {
+            running.writes.retry_at = None;
+            self.on_reserve_used(now, effects);
+            self.write_next(effects);
+        } else if running.writes.retry_at.is_some() {
+            self.on_append_blocked(Shortage::Space, effects);
+        }
+    }
+
+    fn on_append_blocked(&mut self, lack: Shortage, effects: &mut Effects) {
+        if let Some(running) = &mut self.running
+            && !std::mem::replace(&mut running.writes.is_full, true)
+        {
+            let fields =
+                vec![lack.field(), ("dir", self.path.display().to_string()), IoFailure::Full(lack).field()];
+            effects.log(
+                Level::Error,
+                "metadata log dir is full; metadata changes wait until space is free",
+                fields,
+            );
         }
     }
 

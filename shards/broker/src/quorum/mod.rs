@@ -9,6 +9,7 @@
 //! - What a shard is told was committed.
 
 mod calls;
+mod diskless;
 mod envelope;
 pub mod follower;
 mod forward;
@@ -24,6 +25,7 @@ pub mod replicas;
 mod report;
 mod serve;
 mod snapshots;
+mod space;
 mod stall;
 pub mod store;
 pub mod tiered;
@@ -221,6 +223,8 @@ pub struct Quorum {
     feed: publish::Feed,
     placement: placement::Placement,
     stall: stall::Stall,
+    space: space::Space,
+    diskless: Option<Box<diskless::Diskless>>,
     /// Until when a leader that stops waits for its successor.
     hand_over_by: Option<Mono>,
     raft_effects: RaftEffects,
@@ -258,6 +262,8 @@ impl Quorum {
             probes: probes::Probes::default(),
             feed: publish::Feed::Waiting,
             stall: stall::Stall::default(),
+            space: space::Space::default(),
+            diskless: None,
             hand_over_by: None,
             raft_effects: RaftEffects::new(),
             controller_effects: Vec::new(),
@@ -369,7 +375,7 @@ impl Quorum {
             RaftEffect::LeaderChanged(at) => self.leader_changed(now, at, effects),
             RaftEffect::DeletePrefix { snapshot } => self.delete_prefix(now, snapshot, effects),
             RaftEffect::ShutdownComplete => self.close(effects),
-            RaftEffect::Send { to, call, request } => self.call(now, to, call, &request, effects),
+            RaftEffect::Send { to, call, request } => self.call(now, to, call, request, effects),
             RaftEffect::Reply { token, response } => self.respond(token, response, effects),
             RaftEffect::Fault(fault) => {
                 if let Fault::TruncationBelowHighWatermark { .. }
@@ -507,6 +513,8 @@ impl Quorum {
             }
             QuorumJobResult::Performed(effect, result) => self.performed(now, effect, result, effects),
             QuorumJobResult::Synced(sync, plan, result) => self.synced(now, sync, plan, result, effects),
+            QuorumJobResult::Allocated { is_granted } => self.on_allocated(now, is_granted, effects),
+            QuorumJobResult::SpaceChecked { is_free } => self.on_space_checked(now, is_free, effects),
             QuorumJobResult::Snapshot(id, result) => self.snapshot_done(now, id, result, effects),
             QuorumJobResult::LookedUp(reading, result) => self.looked_up(reading, result, effects),
             QuorumJobResult::ReadSnapshot(reading, result) => self.read_done(reading, result, effects),
@@ -617,6 +625,8 @@ impl Machine for Quorum {
         // What has waited for the log's files to rest.
         self.drive(now, effects);
         self.pump(now, effects);
+        self.check_space(now, effects);
+        self.poll_diskless(now, effects);
         self.check_stall(now, effects);
         self.forward(now, effects);
         self.connections.expire_auth(now.mono, &mut self.node, effects);
@@ -661,6 +671,8 @@ impl Quorum {
                     self.hand_over_by,
                     self.feed.retry_at().filter(|_| !self.stopping),
                     self.stall.deadline,
+                    self.space.check_at,
+                    self.diskless.as_ref().map(|diskless| diskless.deadline),
                 ];
                 let state = state.into_iter().flatten().fold(self.probes.deadline(), Mono::min);
                 let late_sync = running.late_sync.as_ref().map_or(Mono::NEVER, |(at, ..)| *at);

@@ -70,8 +70,7 @@ impl Quorum {
         running.replay.set_kraft_version(running.raft.voters_at(end).0);
         running.is_snapshot_due |= running.policy.note_committed(now, bytes) && !running.snapshotting;
         if let Some((image, delta)) = running.replay.publish() {
-            let offset = image.provenance.last;
-            self.publish(now, MetadataUpdate { image: Arc::new(image), delta, offset }, effects);
+            self.publish_from_log(now, image, delta, effects);
         }
         let Some(running) = &mut self.running else { return };
         // This run's own registration proves that the image has caught up with the high watermark of its start.
@@ -92,7 +91,7 @@ impl Quorum {
         self.maybe_register(now, effects);
     }
 
-    fn publish(&mut self, now: Now, published: MetadataUpdate, effects: &mut Effects) {
+    pub(super) fn publish(&mut self, now: Now, published: MetadataUpdate, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         let (identity, image) = (&self.identity, &published.image);
         let layers = Arc::clone(&self.node.layers);

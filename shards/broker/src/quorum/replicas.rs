@@ -92,6 +92,7 @@ impl Quorum {
             Some(Ok(Inbound::Request(request))) => {
                 if let (Request::Fetch(fetch), Origin::Conn { request, .. }) = (&request, &origin) {
                     self.probes.on_contact(fetch.replica.id, Contact::Fetch, request.conn);
+                    self.space.on_fetch(now.mono, fetch, running.raft.voters());
                     // The previous leader is alive, so its broker gets a full session.
                     if let Some(id) = running.predecessor.take_if(|id| *id == fetch.replica.id) {
                         let event = controller::Event::LastHeard { id, at: now.mono };

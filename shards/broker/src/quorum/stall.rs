@@ -4,6 +4,7 @@
 //! moves this broker's leaderships sooner or later, and the shards would never learn of it. So they get an image in which the broker
 //! is fenced and leads no replicated partition, and the heartbeats ask the controller to make that true.
 //!
+//! A full disk is a stall only while the broker cannot follow in memory either (`diskless`).
 //! A quorum that is down or unreachable is no stall: brokers keep serving then, as Kafka's do.
 //!
 //! Invariants:
@@ -55,13 +56,22 @@ impl Running {
 }
 
 impl Quorum {
+    /// Whether the log waits for disk space or a file descriptor.
+    pub(super) fn is_out_of_resources(&self) -> bool {
+        self.running.as_ref().is_some_and(|running| {
+            running.waits_for_disk()
+                && (self.is_full || running.writes.is_full || running.late_sync.is_some())
+        })
+    }
+
     /// Ends every pass: steps down after a stall, and resumes after one.
     pub(super) fn check_stall(&mut self, now: Now, effects: &mut Effects) {
         self.stall.deadline = None;
         let Some(running) = self.running.as_ref().filter(|_| !self.stopping) else { return };
         let (identity, image) = (&self.identity, &self.node.image);
-        let waits = running.waits_for_disk();
-        let is_short = waits && (self.is_full || running.writes.is_full || running.late_sync.is_some());
+        let follows_in_memory = self.diskless.as_ref().is_some_and(|diskless| diskless.is_current(now.mono));
+        let waits = running.waits_for_disk() && !follows_in_memory;
+        let is_short = waits && self.is_out_of_resources();
         let (reason, timeout_ms) = if is_short {
             (Some("no disk space or file descriptors for the metadata log"), SHORTAGE_MS)
         } else {

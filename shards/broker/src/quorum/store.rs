@@ -119,6 +119,8 @@ pub fn find(
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
         Err(error) => return Err(error),
     };
+    // Before the log preallocates what is free.
+    disk.refill_reserve(path);
     Ok(StoredMetadata {
         loaded,
         report,
@@ -205,8 +207,8 @@ fn timestamp_of(disk: &dyn Disk, path: &Path, id: SnapshotId) -> io::Result<Time
 pub fn write_snapshot(disk: &dyn Disk, path: &Path, id: SnapshotId, bytes: &[u8]) -> io::Result<u64> {
     let part = path.join(snapshot::part_file_name(id));
     let file = disk.open(&part, OpenMode::Truncate)?;
-    file.write_at(bytes, 0)?;
-    file.sync_all()?;
+    // The next attempt has another name, so this file would keep its space until a restart.
+    file.write_at(bytes, 0).and_then(|()| file.sync_all()).inspect_err(|_| drop(disk.remove_file(&part)))?;
     drop(file);
     disk.rename(&part, &path.join(snapshot::file_name(id)))?;
     disk.sync_dir(path)?;

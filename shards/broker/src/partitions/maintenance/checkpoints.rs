@@ -13,6 +13,7 @@ use std::sync::Arc;
 use protocol::{BrokerEpoch, ErrorCode, Offset, PartitionIndex};
 use storage::Disk;
 use storage::jobs::dir::{self, Checkpoint};
+use storage::jobs::perform::replace_with_reserve;
 use storage::jobs::unsynced::never_retried;
 
 use crate::messages::checkpoint::{
@@ -27,6 +28,9 @@ use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
 use crate::node::{Identity, Node};
 use crate::partitions::partition::{Partition, not_deleted};
+
+/// A line of a checkpoint file without its topic.
+const NUMBERS_BYTES_MAX: u64 = 32;
 
 impl CheckpointEntries {
     /// No entries yet.
@@ -105,17 +109,24 @@ impl CheckpointTable {
         is_changed
     }
 
-    fn write(
-        &self,
-        disk: &dyn Disk,
-        path: &Path,
-        file: Checkpoint,
-        pick: fn(&CheckpointOffsets) -> Option<Offset>,
-    ) -> io::Result<()> {
+    fn write(&self, disk: &dyn Disk, path: &Path, file: Checkpoint, is_awaited: bool) -> io::Result<()> {
+        let pick = |offsets: &CheckpointOffsets| match file {
+            Checkpoint::RecoveryPoint => offsets.recovery_point,
+            Checkpoint::LogStart => offsets.log_start,
+            Checkpoint::HighWatermark => offsets.hw,
+            Checkpoint::Cleaner => offsets.cleaned,
+        };
         let rows = self.0.iter();
         let rows =
             rows.filter_map(|((topic, partition), offsets)| Some((&**topic, *partition, pick(offsets)?)));
-        dir::write_checkpoint(disk, path, file, rows.collect::<Vec<_>>().into_iter())
+        let rows: Vec<_> = rows.collect();
+        let write = || dir::write_checkpoint(disk, path, file, rows.iter().copied());
+        if !is_awaited {
+            return write();
+        }
+        // DeleteRecords, topic deletion and truncation wait for these files, and free space.
+        let size_bytes = rows.iter().map(|(topic, ..)| topic.len() as u64 + NUMBERS_BYTES_MAX).sum();
+        replace_with_reserve(disk, path, size_bytes, &write)
     }
 }
 
@@ -229,6 +240,7 @@ impl Dirs {
         files.writing = true;
         files.dirty = false;
         files.leaving = std::mem::take(&mut files.waiters);
+        let is_awaited = !files.leaving.is_empty();
         let table = std::mem::take(&mut files.table);
         let path = self.identity.dirs[usize::from(dir)].path.clone();
         let unsynced = std::mem::take(&mut files.unsynced);
@@ -240,10 +252,10 @@ impl Dirs {
                 if unsynced {
                     disk.sync_below(&path).map_err(never_retried)?;
                 }
-                table.write(disk, &path, Checkpoint::RecoveryPoint, |offsets| offsets.recovery_point)?;
-                table.write(disk, &path, Checkpoint::LogStart, |offsets| offsets.log_start)?;
-                table.write(disk, &path, Checkpoint::HighWatermark, |offsets| offsets.hw)?;
-                table.write(disk, &path, Checkpoint::Cleaner, |offsets| offsets.cleaned)
+                table.write(disk, &path, Checkpoint::RecoveryPoint, is_awaited)?;
+                table.write(disk, &path, Checkpoint::LogStart, is_awaited)?;
+                table.write(disk, &path, Checkpoint::HighWatermark, is_awaited)?;
+                table.write(disk, &path, Checkpoint::Cleaner, is_awaited)
             };
             let written = io_result(write()).map(|()| marker.is_some());
             JobResult::CheckpointsWritten(dir, written, table)
@@ -270,8 +282,10 @@ impl Dirs {
                 files.closed = is_marked;
             }
             Err(failure) => {
-                // The next write may be far.
-                answer(node, std::mem::take(&mut files.waiters), false);
+                // After a shortage, later waiters get an attempt of their own, which may use the reserve.
+                if !matches!(failure, IoFailure::Full(_)) || self.closing.is_some() {
+                    answer(node, std::mem::take(&mut files.waiters), false);
+                }
                 let is_new = !std::mem::replace(&mut files.failing, true);
                 let path = ("dir", self.identity.dirs[usize::from(dir)].path.display().to_string());
                 let errno = match failure {
@@ -302,7 +316,7 @@ impl Dirs {
         }
         if files.closed {
             self.tell(node);
-        } else if !files.failing {
+        } else if !files.failing || !files.waiters.is_empty() {
             self.write(node, dir, effects);
         }
     }

@@ -1,0 +1,41 @@
+//! What the controller writes while the disks of the metadata log are full.
+
+use protocol::ErrorCode;
+
+use super::Refusal;
+use crate::records::Record;
+
+/// The disk space of the voters.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum LogSpace {
+    /// No voter is known to lack space.
+    Enough,
+    /// Some voter lacks space: no NoOp records are written.
+    Low,
+    /// Every commit uses up a reserve: new partitions and configs that free no space are rejected too.
+    Reserve,
+}
+
+/// Parts of the names of the topic and broker configs that decide how much is stored.
+const FREEING_CONFIGS: [&str; 7] =
+    ["retention", "clean", "compaction", "segment", "roll.", "delete", "remote"];
+
+impl LogSpace {
+    /// Whether the records of a request may be written.
+    pub(super) fn check(self, records: &[Record]) -> Result<(), Refusal> {
+        if self != Self::Reserve {
+            return Ok(());
+        }
+        let creates = |record: &Record| matches!(record, Record::Partition { .. });
+        let frees_nothing = |record: &Record| {
+            matches!(record, Record::Config { key, value: Some(_), .. }
+                if !FREEING_CONFIGS.iter().any(|part| key.contains(part)))
+        };
+        if records.iter().any(creates) || (!records.is_empty() && records.iter().all(frees_nothing)) {
+            let why =
+                "The disk of the metadata log is full. Delete topics or records, or lower retention, first.";
+            return Err(Refusal::new(ErrorCode::KafkaStorageError, why));
+        }
+        Ok(())
+    }
+}

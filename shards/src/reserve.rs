@@ -1,0 +1,83 @@
+//! Space that a log dir holds back for the writes that end a full disk: votes, metadata records, checkpoints.
+//!
+//! It is a file without a name (`O_TMPFILE`), so the directory stays Kafka's, and the space is free again when
+//! the process ends. A file system without that or without `fallocate` has no reserve.
+//!
+//! Invariant: appends, which never return what they take, leave a quarter for files that replace others.
+
+use std::fs;
+use std::io;
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+
+use storage::file::ReserveUse;
+use storage::jobs::perform::is_full;
+
+use crate::sys;
+
+/// The reserve is this part of its file system, up to `SIZE_BYTES_MAX`.
+const SIZE_PART: u64 = 32;
+const SIZE_BYTES_MAX: u64 = 8 << 20;
+/// Space is taken and released in multiples of this.
+const PIECE_BYTES: u64 = 16 << 10;
+/// Another writer may take released space first.
+const ATTEMPTS_MAX: usize = 4;
+
+#[derive(Debug)]
+pub struct Reserve {
+    file: fs::File,
+    target_bytes: u64,
+    held_bytes: u64,
+    /// The most that it has held. Below the target if the node started on a full disk.
+    peak_bytes: u64,
+}
+
+impl Reserve {
+    /// An empty reserve on the file system of `dir`.
+    pub fn create(dir: &Path) -> io::Result<Self> {
+        let file = fs::File::options().write(true).custom_flags(libc::O_TMPFILE).mode(0o600).open(dir)?;
+        let target_bytes = (sys::file::room(dir)?.total_bytes / SIZE_PART).min(SIZE_BYTES_MAX);
+        Ok(Self {
+            file,
+            target_bytes: target_bytes.next_multiple_of(PIECE_BYTES),
+            held_bytes: 0,
+            peak_bytes: 0,
+        })
+    }
+
+    /// Takes as much of the missing space as is free.
+    pub fn refill(&mut self) {
+        let mut step_bytes = SIZE_BYTES_MAX;
+        while step_bytes >= PIECE_BYTES && self.held_bytes < self.target_bytes {
+            let len = step_bytes.min(self.target_bytes - self.held_bytes);
+            match sys::file::allocate_keeping_size(self.file.as_raw_fd(), self.held_bytes, len) {
+                Ok(()) if self.file.set_len(self.held_bytes + len).is_ok() => self.held_bytes += len,
+                Err(error) if is_full(&error) => step_bytes /= 2,
+                _ => break,
+            }
+        }
+        self.peak_bytes = self.peak_bytes.max(self.held_bytes);
+    }
+
+    /// See [`storage::Disk::use_reserve`].
+    pub fn lend(&mut self, usage: ReserveUse, write: &dyn Fn() -> io::Result<()>) -> io::Result<()> {
+        let (size_bytes, floor_bytes) = match usage {
+            ReserveUse::Append(size_bytes) => (size_bytes, self.peak_bytes / 4),
+            ReserveUse::Replace(size_bytes) => (size_bytes, 0),
+        };
+        let step_bytes = size_bytes.next_multiple_of(PIECE_BYTES) + PIECE_BYTES;
+        let mut result = Err(io::ErrorKind::StorageFull.into());
+        for _ in 0..ATTEMPTS_MAX {
+            let left_bytes = self.held_bytes.saturating_sub(step_bytes);
+            if !result.as_ref().is_err_and(is_full) || self.held_bytes == 0 || left_bytes < floor_bytes {
+                break;
+            }
+            self.file.set_len(left_bytes)?;
+            self.held_bytes = left_bytes;
+            result = write();
+        }
+        self.refill();
+        result
+    }
+}
