@@ -13,7 +13,7 @@ use std::collections::VecDeque;
 
 use protocol::{Map, Offset, ProducerEpoch, ProducerId, Timestamp};
 
-use crate::batch::{BatchInfo, Marker, NO_SEQUENCE, sub_sequence};
+use crate::batch::{BatchInfo, Marker, NO_SEQUENCE, add_sequence, sub_sequence};
 use crate::txn_index::AbortedTxn;
 
 /// The last epoch of a producer id.
@@ -182,6 +182,26 @@ pub enum ProducerError {
     CoordinatorFenced,
     /// Not transactional, while the producer has a transaction open.
     TransactionOpen,
+}
+
+/// Consecutive records of one producer.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Sequences {
+    /// -1 without idempotence.
+    pub producer_id: ProducerId,
+    /// Sequences restart with each epoch.
+    pub epoch: ProducerEpoch,
+    /// The sequence of the first record.
+    pub first: i32,
+    /// Inclusive.
+    pub last: i32,
+}
+
+impl From<&BatchInfo> for Sequences {
+    fn from(info: &BatchInfo) -> Self {
+        let (first, last) = (info.base_sequence, info.last_sequence());
+        Self { producer_id: info.producer_id, epoch: info.producer_epoch, first, last }
+    }
 }
 
 /// An open transaction.
@@ -452,6 +472,22 @@ impl Producers {
         while self.undo.front().is_some_and(|undo| undo.base < end) {
             self.undo.pop_front();
         }
+    }
+
+    /// The records that [`Self::take_back`] would forget. The ranges of a producer may overlap.
+    pub fn sequences_from(&self, end: Offset) -> impl Iterator<Item = Sequences> {
+        self.undo.iter().filter(move |undo| undo.base >= end).filter_map(move |undo| {
+            let entry = self.entries.get(&undo.producer_id)?;
+            let oldest = entry.batches().iter().find(|batch| batch.last_offset >= end)?;
+            let before = undo.before.filter(|before| before.epoch == entry.epoch);
+            let first = before.map_or(oldest.first_sequence(), |it| add_sequence(it.last_sequence(), 1));
+            Some(Sequences {
+                producer_id: undo.producer_id,
+                epoch: entry.epoch,
+                first,
+                last: entry.last_sequence(),
+            })
+        })
     }
 
     /// Forgets what was applied at or above `end`.

@@ -18,6 +18,7 @@ mod page_cache;
 pub mod partition;
 pub mod reads;
 pub mod records;
+mod rejections;
 pub mod remote;
 pub mod replication;
 mod report;
@@ -84,6 +85,7 @@ pub struct Partitions {
     remote_reads: remote::RemoteReads,
     /// Batches that wait for those answers.
     admission: Admission<transactions::Batch>,
+    rejections: rejections::Rejections,
     core: CoreId,
     identity: Arc<Identity>,
     entries: Map<PartitionKey, Entry>,
@@ -164,6 +166,7 @@ impl Partitions {
             restorable: protocol::Set::default(),
             remote_reads: remote::RemoteReads::default(),
             admission: Admission::new(Patience::of(identity)),
+            rejections: rejections::Rejections::default(),
             core,
             identity: Arc::clone(identity),
             entries: Map::default(),
@@ -226,25 +229,37 @@ impl Partitions {
         let is_open = self.lifecycle.queue.stage < Stage::Closing;
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open).filter(|_| is_open) else {
             let ask = self.wait_for_log(now, node, requester, key, ask)?;
-            return Some(absent(&ask, self.missing(node, key)));
+            let error = self.missing(node, key);
+            if let PartitionRequest::Produce { info, .. } = &ask {
+                self.rejections.insert(now.mono, key, info.into(), error);
+            }
+            return Some(absent(&ask, error));
         };
         partition.log.enter_age(self.page_cache.age());
         match ask {
             // It comes again, and finds it decided.
             PartitionRequest::Produce { info, .. } if partition.is_in_doubt(info.producer_id) => {
+                self.rejections.insert(now.mono, key, (&info).into(), ErrorCode::NotLeaderOrFollower);
                 Some(partition::refused(ErrorCode::NotLeaderOrFollower, None))
             }
             PartitionRequest::Produce { records, info, acks, transaction: Some(transaction), .. }
                 if partition.must_be_let_in(&info) =>
             {
-                let batch = transactions::Batch { records, info, acks, requester, transaction };
+                let batch =
+                    transactions::Batch { records, info, acks, requester, transaction, arrived_at: now.mono };
                 self.let_in(now, node, key, batch, effects)
             }
             PartitionRequest::Produce { records, info, acks, .. } => {
+                if let Some(error) = self.rejections.check(now.mono, key, &info, partition) {
+                    return Some(partition::refused(error, None));
+                }
                 self.page_cache.pass(records.len() as u64);
                 let answer = partition.produce(now, records, &info, acks, requester, &mut self.spare);
-                if let Some(ShardResponse::Produce { error: ErrorCode::InvalidProducerEpoch, .. }) = answer {
-                    partition.log_fenced_producer(now.mono, node, &info, None, effects);
+                if let Some(ShardResponse::Produce { error, .. }) = answer {
+                    self.rejections.insert(now.mono, key, (&info).into(), error);
+                    if error == ErrorCode::InvalidProducerEpoch {
+                        partition.log_fenced_producer(now.mono, node, &info, None, effects);
+                    }
                 }
                 if answer.is_none() && !std::mem::replace(&mut partition.dirty, true) {
                     self.dirty.push(key);
@@ -523,7 +538,7 @@ impl Partitions {
         result: IoResult<()>,
         effects: &mut Effects,
     ) {
-        self.retention.removals.ended(token, effects);
+        self.on_removed(now, node, token, result, effects);
         let Some((key, operation)) = self.end(token) else { return };
         match operation {
             Operation::Sync(plan) => self.on_synced(now, node, key, plan, result, effects),

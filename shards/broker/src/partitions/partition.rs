@@ -533,8 +533,12 @@ impl Partition {
         }
         self.queued.clear();
         self.mending = true;
-        for produce in self.produces.iter_mut().flat_map(|queue| queue.drain(..)) {
-            answers.push((produce.requester, produce.lost(ErrorCode::KafkaStorageError)));
+        // Earlier batches stay in the log. An error for them would make their producers store them twice.
+        for queue in &mut self.produces {
+            let written_count = queue.partition_point(|produce| produce.end <= self.log.end());
+            answers.extend(
+                queue.drain(written_count..).map(|it| (it.requester, it.lost(ErrorCode::KafkaStorageError))),
+            );
         }
         let back = self.log.take_back();
         if let Role::Leader(epoch) = self.role

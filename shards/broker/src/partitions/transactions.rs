@@ -11,7 +11,7 @@ use coordinator::ask::{Kind, Marker, OpenTransaction};
 use coordinator::transactions::Response;
 use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
 use protocol::client::describe_producers::ProducerState;
-use protocol::{ErrorCode, LeaderEpoch, Now, Offset, ProducerEpoch, ProducerId, Timestamp};
+use protocol::{ErrorCode, LeaderEpoch, Mono, Now, Offset, ProducerEpoch, ProducerId, Timestamp};
 use raft::bugs;
 use storage::batch::{self, BatchInfo};
 use storage::producers::{Origin, ProducerEntry};
@@ -34,6 +34,7 @@ pub struct Batch {
     pub acks: Acks,
     pub requester: Requester,
     pub transaction: Arc<Transactional>,
+    pub arrived_at: Mono,
 }
 
 impl Batch {
@@ -184,6 +185,7 @@ impl Partitions {
             return Some(refused(ErrorCode::NotLeaderOrFollower, None));
         };
         if let Err(code) = partition.check_leader(LeaderEpoch::NONE) {
+            self.rejections.insert(now.mono, key, (&batch.info).into(), code);
             return Some(refused(code, None));
         }
         let is_fenced = partition.has_fenced(&batch.info);
@@ -264,20 +266,22 @@ impl Partitions {
             let requester = batch.requester;
             let answer = match code {
                 ErrorCode::None => self.write_batch(now, key, batch),
-                code => Some(self.refuse(key, &batch, code)),
+                code => Some(self.refuse(now, key, &batch, code)),
             };
             self.answers.extend(answer.map(|answer| (requester, answer)));
         }
     }
 
-    fn refuse(&mut self, key: PartitionKey, batch: &Batch, code: ErrorCode) -> ShardResponse {
-        match self.get(key) {
+    fn refuse(&mut self, now: Now, key: PartitionKey, batch: &Batch, code: ErrorCode) -> ShardResponse {
+        match self.entries.get_mut(&key).and_then(Entry::open) {
             // Kafka meets this one in the log.
             Some(partition) if code == ErrorCode::OutOfOrderSequenceNumber => {
-                partition.refused_here(code, None)
+                let pending = self.rejections.check(now.mono, key, &batch.info, partition);
+                pending.map_or_else(|| partition.refused_here(code, None), |error| refused(error, None))
             }
             _ => {
                 let (code, why) = error::of_admission(code, batch.transaction.version);
+                self.rejections.insert(now.mono, key, (&batch.info).into(), code);
                 refused(code, why)
             }
         }
@@ -286,10 +290,13 @@ impl Partitions {
     /// Writes a batch that need not wait.
     fn write_batch(&mut self, now: Now, key: PartitionKey, batch: Batch) -> Option<ShardResponse> {
         let place = batch.place(key);
-        let Batch { records, info, acks, requester, transaction } = batch;
+        let Batch { records, info, acks, requester, transaction, .. } = batch;
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
             return Some(refused(ErrorCode::NotLeaderOrFollower, None));
         };
+        if let Some(error) = self.rejections.check(now.mono, key, &info, partition) {
+            return Some(refused(error, None));
+        }
         let is_known = partition.log.producers().get(info.producer_id).is_some();
         if transaction.adds_partitions() && !is_known && info.base_sequence != 0 {
             // With this version each transaction has an epoch of its own, which begins at 0.
@@ -297,6 +304,9 @@ impl Partitions {
         }
         self.page_cache.pass(records.len() as u64);
         let answer = partition.produce(now, records, &info, acks, requester, &mut self.spare);
+        if let Some(ShardResponse::Produce { error, .. }) = answer {
+            self.rejections.insert(now.mono, key, (&info).into(), error);
+        }
         if !partition.must_be_let_in(&info) {
             self.admission.opened(place);
         }
@@ -346,6 +356,9 @@ impl Partitions {
         }
         let mut decided = Vec::new();
         self.admission.left(key, code, &mut decided);
-        self.answers.extend(decided.into_iter().map(|(batch, code)| (batch.requester, refused(code, None))));
+        for (batch, code) in decided {
+            self.rejections.insert(batch.arrived_at, key, (&batch.info).into(), code);
+            self.answers.push((batch.requester, refused(code, None)));
+        }
     }
 }

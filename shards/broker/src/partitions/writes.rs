@@ -3,7 +3,7 @@
 //! Invariant: what a failed write has left on a file is cut off before anything is planned again.
 
 use bytes::Bytes;
-use protocol::Now;
+use protocol::{ErrorCode, Now};
 use storage::TakeBack;
 use storage::jobs::perform;
 use storage::names::DirName;
@@ -46,6 +46,11 @@ impl Partitions {
             return self.step(node, key, effects);
         };
         let (size, end) = (partition.written_size(), partition.log.end());
+        if result.is_err() && partition.followed().is_none() {
+            for rejected in partition.log.producers().sequences_from(end) {
+                self.rejections.insert(now.mono, key, rejected, ErrorCode::KafkaStorageError);
+            }
+        }
         let back = partition.appended(token, result, &mut self.answers);
         if result.is_ok() && partition.followed().is_none() {
             let counts = node.metrics.topics.of(partition.place);
@@ -289,6 +294,8 @@ impl Partitions {
                 Again::Sync(plan) => {
                     if self.get(key).is_some() {
                         self.sync(node, key, *plan, effects);
+                    } else {
+                        self.idle.forget_sync(key);
                     }
                 }
                 Again::Mend(back) => {
@@ -324,6 +331,9 @@ impl Partitions {
         let of_it: Vec<Again> = of_it.map(|(_, what)| what).collect();
         if of_it.iter().any(|what| matches!(what, Again::Replace(_))) {
             self.cleaner.end(node, key);
+        }
+        if of_it.iter().any(|what| matches!(what, Again::Sync(_))) {
+            self.idle.forget_sync(key);
         }
         // Whoever closes a log syncs it.
         !of_it.iter().all(|what| matches!(what, Again::Sync(_)))

@@ -78,9 +78,14 @@ impl Partitions {
 
     /// The log will not be open soon, or not here.
     pub(super) fn refuse_early(&mut self, key: PartitionKey, code: ErrorCode) {
-        let refused = |waiting: Waiting| (waiting.requester, refused(code, None));
-        self.answers
-            .extend(self.lifecycle.early.produces.remove(&key).unwrap_or_default().into_iter().map(refused));
+        for Waiting { until, requester, ask } in
+            self.lifecycle.early.produces.remove(&key).unwrap_or_default()
+        {
+            if let PartitionRequest::Produce { info, .. } = &ask {
+                self.rejections.insert(until, key, info.into(), code);
+            }
+            self.answers.push((requester, refused(code, None)));
+        }
     }
 
     /// The node stops.

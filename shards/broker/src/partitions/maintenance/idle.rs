@@ -33,6 +33,13 @@ pub(in crate::partitions) struct Idle {
     pub closed: Vec<FileRef>,
 }
 
+impl Idle {
+    /// A postponed sync of a partition is not retried.
+    pub fn forget_sync(&mut self, key: PartitionKey) {
+        self.syncing.take_if(|syncing| *syncing == key);
+    }
+}
+
 impl Partitions {
     /// The checkpoints have come to a partition. Whether the next ones are to come to it again.
     pub(super) fn weigh_idleness(&mut self, now: Now, key: PartitionKey) -> bool {

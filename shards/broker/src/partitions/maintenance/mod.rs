@@ -194,6 +194,8 @@ impl Partitions {
             MaintenanceTask::Checkpoint => {
                 self.measure_room(node, effects);
                 self.touch_checkpoints(node);
+                self.rejections.expire(now.mono);
+                self.settle_idle(now, node, effects);
                 node.log_limiter.maybe_end_window(now.mono, effects);
                 std::mem::take(&mut self.schedule.changed)
             }
@@ -324,7 +326,10 @@ impl Partitions {
                 continue;
             }
             let path = self.identity.dirs[usize::from(dir)].path.clone();
-            effects.job(JobQueue::File, move |disk| JobResult::FreeSpace(dir, io_result(disk.room(&path))));
+            effects.job(JobQueue::File, move |disk| {
+                disk.refill_reserve(&path);
+                JobResult::FreeSpace(dir, io_result(disk.room(&path)))
+            });
         }
     }
 

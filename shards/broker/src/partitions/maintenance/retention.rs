@@ -3,16 +3,17 @@
 //! Which segments are due is decided by `storage::Log`. In a tiered partition this is local retention, on every replica; it waits until the
 //! remote metadata is loaded. Remote segments are deleted by `tiered/`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use protocol::{Mono, Now};
+use protocol::{Map, Mono, Now};
 use storage::Disk;
 use storage::jobs::{dir, perform};
 use storage::names::DirName;
 use storage::work::DeleteSegments;
 
 use crate::messages::effect::Effects;
-use crate::messages::ids::{Issuer, PartitionKey};
+use crate::messages::ids::{Issuer, PartitionKey, Token};
+use crate::messages::io::{IoFailure, IoResult, io_result};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::timer::Timer;
@@ -26,13 +27,20 @@ use crate::partitions::partition::Partition;
 const REMOVAL_RETRY_MS: i64 = 1_000;
 /// How often it is checked whether a deleted topic still has remote segments.
 const MARKER_RETRY_MS: i64 = 10_000;
+/// How long a failed removal waits for its retry.
+const FAILURE_BACKOFF_MS: i64 = 5_000;
 
 pub(in crate::partitions) struct Retention {
     pending: Vec<(Mono, Removal)>,
     /// The jobs that remove files, which may take long.
     pub removals: InTurn,
+    /// What those jobs remove, and whether it has failed before.
+    in_flight: Map<Token, (Removal, bool)>,
+    /// Removals that have failed, with the time of their retry.
+    failed: Vec<(Mono, Removal)>,
 }
 
+#[derive(Clone)]
 pub(in crate::partitions) enum Removal {
     Dir(PathBuf),
     /// The directory of a deleted partition, unless the partition is restored.
@@ -44,9 +52,24 @@ pub(in crate::partitions) enum Removal {
     Segments(DeleteSegments),
 }
 
+impl Removal {
+    /// The partition directory.
+    fn path(&self) -> &Path {
+        match self {
+            Self::Dir(path) | Self::Deleted(_, path) | Self::Contents(path) | Self::Marker(_, path) => path,
+            Self::Segments(segments) => &segments.dir,
+        }
+    }
+}
+
 impl Default for Retention {
     fn default() -> Self {
-        Self { pending: Vec::new(), removals: InTurn::of(JobQueue::Long) }
+        Self {
+            pending: Vec::new(),
+            removals: InTurn::of(JobQueue::Long),
+            in_flight: Map::default(),
+            failed: Vec::new(),
+        }
     }
 }
 
@@ -62,17 +85,23 @@ impl Retention {
     }
 
     fn remove(&mut self, node: &mut Node, removal: Removal, effects: &mut Effects) {
+        self.start_job(node, removal, false, effects);
+    }
+
+    fn start_job(&mut self, node: &mut Node, removal: Removal, is_retry: bool, effects: &mut Effects) {
         let token = node.token(Issuer::Partition);
+        self.in_flight.insert(token, (removal.clone(), is_retry));
         let remove = move |disk: &dyn Disk| {
-            // What stays behind is found and removed at the next start.
-            let _ = match &removal {
+            let result = match &removal {
                 Removal::Dir(path) | Removal::Deleted(_, path) | Removal::Marker(_, path) => {
                     dir::remove_partition(disk, path)
                 }
                 Removal::Contents(path) => dir::empty_partition(disk, path),
                 Removal::Segments(segments) => perform::remove_deleted(disk, segments),
             };
-            JobResult::FileWork(token, Ok(()))
+            // Before producers take the space.
+            disk.refill_reserve(removal.path());
+            JobResult::FileWork(token, io_result(result))
         };
         self.removals.add(token, remove, effects);
     }
@@ -111,7 +140,43 @@ impl Partitions {
         }
     }
 
+    /// A job has ended, which may be a removal. A failed one is retried for as long as its log dir is online.
+    pub(in crate::partitions) fn on_removed(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        token: Token,
+        result: IoResult<()>,
+        effects: &mut Effects,
+    ) {
+        self.retention.removals.ended(token, effects);
+        let (Some((removal, is_retry)), Err(failure)) = (self.retention.in_flight.remove(&token), result)
+        else {
+            return;
+        };
+        if failure == IoFailure::NotFound
+            || self.dir_of(removal.path()).is_some_and(|dir| node.dirs.is_failed(dir))
+        {
+            return;
+        }
+        if !is_retry {
+            node.log_limiter.log(
+                now.mono,
+                effects,
+                Level::Warn,
+                "failed to remove deleted files; retrying",
+                || vec![("dir", removal.path().display().to_string()), failure.field()],
+            );
+        }
+        let at = now.mono.after_ms(FAILURE_BACKOFF_MS);
+        self.retention.failed.push((at, removal));
+        node.timers.insert(at, Timer::Removal);
+    }
+
     pub(super) fn remove_due(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
+        for (_, removal) in Vec::from_iter(self.retention.failed.extract_if(.., |(at, _)| *at <= now.mono)) {
+            self.retention.start_job(node, removal, true, effects);
+        }
         for removal in self.retention.take_due(now.mono) {
             match removal {
                 Removal::Deleted(key, ref path) if !self.let_go(node, key, path) => {
