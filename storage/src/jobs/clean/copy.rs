@@ -7,7 +7,7 @@ use protocol::{Offset, Timestamp};
 
 use crate::batch::Header;
 use crate::file::{Disk, File, OpenMode, with_suffix};
-use crate::jobs::perform::ignore_missing;
+use crate::jobs::perform::{ignore_missing, replace_with_reserve};
 use crate::jobs::recover::write_whole;
 use crate::log::LoadedSegment;
 use crate::names;
@@ -52,6 +52,10 @@ impl Copy {
         }
     }
 
+    pub fn allocate(&self, size_bytes: u64) -> io::Result<()> {
+        self.log.as_ref().filter(|_| size_bytes > 0).map_or(Ok(()), |log| log.allocate(0, size_bytes))
+    }
+
     /// Adds a batch. False if the segment would become larger than one can be.
     pub fn put(&mut self, header: &Header, batch: &[u8]) -> io::Result<bool> {
         if u64::from(self.segment.tip.size) + batch.len() as u64 > i32::MAX as u64 {
@@ -91,19 +95,19 @@ impl Copy {
         }
         let Self { dir, segment, .. } = self;
         let Segment { base, tip, aborted, .. } = segment;
-        write_whole(
+        write_index(
             disk,
             &path(&dir, base, names::INDEX),
             &segment.index.unwritten(base, tip.index_entries),
         )?;
         let times = segment.timeindex.unwritten(base, tip.time_entries);
-        write_whole(disk, &path(&dir, base, names::TIMEINDEX), &times)?;
+        write_index(disk, &path(&dir, base, names::TIMEINDEX), &times)?;
         let txnindex = path(&dir, base, names::TXNINDEX);
         if aborted.is_empty() {
             ignore_missing(disk.remove_file(&txnindex))?;
         } else {
             let bytes: Vec<u8> = aborted.iter().flat_map(AbortedTxn::encode).collect();
-            write_whole(disk, &txnindex, &bytes)?;
+            write_index(disk, &txnindex, &bytes)?;
         }
         Ok(LoadedSegment::new(base, tip, modified, aborted))
     }
@@ -116,6 +120,10 @@ impl Copy {
         self.buffer.clear();
         Ok(())
     }
+}
+
+fn write_index(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
+    replace_with_reserve(disk, path, bytes.len() as u64, &|| write_whole(disk, path, bytes))
 }
 
 fn path(dir: &Path, base: Offset, suffix: &str) -> PathBuf {

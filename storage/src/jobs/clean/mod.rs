@@ -19,10 +19,11 @@ use std::ops::Range;
 use protocol::records::BatchView;
 use protocol::{Offset, Rng};
 
+use super::perform::is_full;
 use super::replace::remove_copy;
 use super::walk::{Step, Walk};
 use crate::batch::Header;
-use crate::file::{Disk, File, OpenMode};
+use crate::file::{Disk, File, OpenMode, ReserveUse};
 use crate::log::LoadedSegment;
 use crate::log::clean::{CleanPlan, LastOf, Source};
 use crate::names;
@@ -258,7 +259,7 @@ impl Cleaning {
             }
             if let Some(start) = self.dry_run.take().filter(|_| group.len() > 1 || copy.is_changed) {
                 (self.transactions, self.has_passed_over) = start;
-                self.end_dry_run(disk, group, copy.disk_bytes())?;
+                self.end_dry_run(disk, group, &copy)?;
                 continue;
             }
             let sources = &self.plan.sources[group.clone()];
@@ -280,26 +281,38 @@ impl Cleaning {
         Ok(Progress::Done(self.last_read.plus(1)))
     }
 
-    /// Begins the real copy if it fits. Otherwise the segments of the group are compacted one by one.
+    /// Begins the real copy if it fits, be it in the reserve. Otherwise the segments are compacted one by one.
     fn end_dry_run(
         &mut self,
         disk: &dyn Disk,
         group: Range<usize>,
-        needed_bytes: u64,
+        measured: &Copy,
     ) -> Result<(), CleanError> {
         self.at = group.start;
         let free_bytes = disk.room(&self.plan.dir)?.free_bytes;
-        if needed_bytes <= free_bytes {
-            let base = self.plan.sources[group.start].id.base;
-            self.copy = Some(Copy::begin(disk, &self.plan.dir, base, self.plan.index_interval_bytes)?);
-        } else if group.len() == 1 {
+        let (sources, needed_bytes) = (&self.plan.sources[group.clone()], measured.disk_bytes());
+        let (base, fits) = (sources[0].id.base, needed_bytes <= free_bytes);
+        let frees_space = needed_bytes < sources.iter().map(|source| u64::from(source.size)).sum();
+        if fits || frees_space {
+            let copy = Copy::begin(disk, &self.plan.dir, base, self.plan.index_interval_bytes)?;
+            // Producers must not take the space meanwhile. Not every file system can allocate.
+            let allocate = || copy.allocate(measured.size());
+            if (fits && !allocate().is_err_and(|error| is_full(&error)))
+                || (frees_space
+                    && disk.use_reserve(&self.plan.dir, ReserveUse::Append(needed_bytes), &allocate).is_ok())
+            {
+                self.copy = Some(copy);
+                return Ok(());
+            }
+            remove_copy(disk, &self.plan.dir, base)?;
+        }
+        if group.len() == 1 {
             // Skipping it would keep records whose tombstones a later segment loses.
             return Err(CleanError::NoSpace { needed_bytes, free_bytes });
-        } else {
-            let groups = self.groups.as_mut().expect("it had a group");
-            groups.pop_front();
-            group.rev().for_each(|at| groups.push_front(at..at + 1));
         }
+        let groups = self.groups.as_mut().expect("it had a group");
+        groups.pop_front();
+        group.rev().for_each(|at| groups.push_front(at..at + 1));
         Ok(())
     }
 
