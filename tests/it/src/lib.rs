@@ -29,6 +29,7 @@ pub mod script;
 pub mod seaweedfs;
 pub mod seccomp;
 pub mod tiered;
+pub mod tmpfs;
 pub mod tools;
 pub mod transactions;
 pub mod wire;

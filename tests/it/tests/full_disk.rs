@@ -3,13 +3,18 @@
 //! Skipped, with the reason printed, where mounting is not allowed.
 
 use client::{Connection, Error, FetchOptions, ProduceOptions};
+use it::cluster::{BOTH, Cluster, Voters, eventually};
 use it::folder::Folder;
 use it::fuse::{Failing, Fuse};
 use it::lacks;
 use it::mount::Mount;
 use it::node::{Node, free_ports};
 use it::scrape::Scrape;
+use it::tmpfs::Tmpfs;
 use protocol::client::describe_log_dirs::DescribeLogDirsRequest;
+use protocol::client::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp};
 use std::path::Path;
@@ -17,6 +22,14 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 const KAFKA_STORAGE_ERROR: i16 = 56;
+
+fn small_disk(dir: &Path, mib: u32) -> Option<Tmpfs> {
+    let disk = Tmpfs::under(dir, mib);
+    if disk.is_none() {
+        it::skipped("no file system can be mounted here");
+    }
+    disk
+}
 
 fn connect(node: &Node) -> Connection {
     Connection::connect(node.address(), "full", Duration::from_secs(20)).expect("it serves")
@@ -212,6 +225,103 @@ fn the_first_produce_without_room_is_refused_and_counted() {
     assert_eq!(refusal.code(), Some(KAFKA_STORAGE_ERROR));
     // A checkpoint may have found no room either.
     assert!(Scrape::of(admin).drops("write", "no-room") >= 1.0);
+}
+
+const QUICK_DELETION: [(&str, &str); 7] = [
+    ("corelog.shards", "1"),
+    ("log.segment.bytes", "2097152"),
+    ("log.segment.delete.delay.ms", "100"),
+    ("log.retention.ms", "-1"),
+    ("log.retention.check.interval.ms", "200"),
+    ("log.initial.task.delay.ms", "0"),
+    ("log.cleaner.backoff.ms", "100"),
+];
+
+/// The first `full_count` nodes have full disks, and have used up the space that their metadata logs had
+/// preallocated, as NoOp records do overnight. Topic `t` fills those disks. Also returns whether the controller
+/// has rejected a config change.
+fn full_overnight(nodes_count: usize, full_count: i32) -> Option<(Cluster, Vec<Tmpfs>, bool)> {
+    let mut cluster = Cluster::format("overnight", &vec![BOTH; nodes_count], Voters::Static, &QUICK_DELETION);
+    let disks: Vec<Tmpfs> =
+        (1..=full_count).map(|id| small_disk(&cluster[id].data(), 16)).collect::<Option<_>>()?;
+    cluster.start(cluster.ids());
+    let replicas = Vec::from_iter((1..=full_count).map(|id| id.to_string())).join(":");
+    cluster[1].tool(&format!("topics --create --topic t --replica-assignment {replicas}"));
+    let mut connection = connect(&cluster[1]);
+    wait_for_leader(&mut connection, "t");
+    for number in 0..16 {
+        connection.produce("t", 0, &batch(number, 500_000), &Default::default()).expect("there is room");
+    }
+    disks.iter().for_each(Tmpfs::fill);
+    let is_rejected = (0..170).any(|round| {
+        let value = Some(format!("{round:030000}:1").into());
+        let configs = vec![AlterableConfig {
+            name: "leader.replication.throttled.replicas".into(),
+            config_operation: 0,
+            value,
+        }];
+        let resources = vec![AlterConfigsResource { resource_type: 2, resource_name: "t".into(), configs }];
+        let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
+        let error = connection.call(&request, 1).expect("a response").responses[0].error_code;
+        assert!([0, KAFKA_STORAGE_ERROR].contains(&error), "{error}");
+        error != 0
+    });
+    Some((cluster, disks, is_rejected))
+}
+
+fn wait_for_space(cluster: &Cluster, disks: &[Tmpfs]) {
+    eventually("the space is free", || disks.iter().all(|disk| disk.free_kib() > 1024).then_some(()));
+    cluster.create("later", 1, cluster.ids().count() as i16);
+}
+
+#[test]
+fn the_only_voter_restarts_and_lowers_retention_after_a_night_on_a_full_disk() {
+    let Some((mut cluster, disks, is_rejected)) = full_overnight(1, 1) else { return };
+    assert!(is_rejected);
+    cluster[1].kill();
+    cluster.start([1]);
+    cluster[1].tool("configs --alter --topic t --add-config retention.ms=1");
+    wait_for_space(&cluster, &disks);
+}
+
+#[test]
+fn a_full_majority_deletes_a_topic_after_a_night() {
+    let Some((cluster, disks, is_rejected)) = full_overnight(3, 2) else { return };
+    assert!(is_rejected);
+    cluster[3].tool("topics --delete --topic t");
+    wait_for_space(&cluster, &disks);
+}
+
+#[test]
+fn a_broker_that_cannot_write_its_metadata_log_serves_delete_records() {
+    let Some((mut cluster, disks, _)) = full_overnight(3, 1) else { return };
+    cluster[1].wait_until("it follows in memory", |node| node.times_logged("metadata in memory") > 0);
+    cluster.wait_for("t", "node 1 leads", |partition| partition.leader == 1);
+    let json = r#"{"version":1,"partitions":[{"topic":"t","partition":0,"offset":16}]}"#;
+    let file = cluster[1].folder().file("offsets.json", json);
+    let output = cluster[2].tool(&format!("delete-records --offset-json-file {}", file.display()));
+    assert!(output.contains("low_watermark: 16"), "{output}");
+    wait_for_space(&cluster, &disks);
+}
+
+#[test]
+fn compaction_needs_space_only_for_the_records_that_it_keeps() {
+    let mut node = Node::format("compaction", &QUICK_DELETION);
+    let Some(disk) = small_disk(&node.data(), 16) else { return };
+    node.start();
+    node.wait_until_it_serves();
+    let mut connection = connect(&node);
+    connection.create_topic("t", 1, 1, &[]).expect("it is made");
+    wait_for_leader(&mut connection, "t");
+    // Nothing can be removed from the first segment, and no copy of it would fit.
+    for number in 0..110 {
+        let mut builder = BatchBuilder::new(Offset(0));
+        builder.append(Timestamp(1_700_000_000_000), Some(&[number.min(20)]), Some(&vec![0; 100_000]), []);
+        connection.produce("t", 0, &builder.finish(), &Default::default()).expect("there is room");
+    }
+    disk.fill();
+    node.tool("configs --alter --topic t --add-config cleanup.policy=compact");
+    eventually("the log is compacted", || (disk.free_kib() > 7000).then_some(()));
 }
 
 /// A node with `a` in a sound log dir and `b` in one that can fail.

@@ -30,6 +30,7 @@ mod scaling;
 mod settings;
 mod share;
 mod share_state;
+mod shortages;
 mod starting;
 mod stopping;
 mod telemetry;

@@ -101,6 +101,56 @@ fn a_full_leader_resigns_once_its_follower_has_every_acknowledged_record() {
 }
 
 #[test]
+fn a_full_leader_removes_a_follower_that_is_behind_before_it_resigns() {
+    let mut rig = broker_of(1, Shape::with(&[]), &[1, 2, 3], 1);
+    rig.register();
+    reported(&mut rig, 50);
+    write(&mut rig, "a b");
+    reach(&mut rig, 2, 1);
+    reach(&mut rig, 3, 1);
+    rig.fill();
+    assert_eq!(acks_1(&mut rig), STORAGE_ERROR);
+    assert_eq!(reported(&mut rig, 3_000), None, "no follower has both records");
+    reach(&mut rig, 3, 2);
+    rig.pass(1_000);
+    assert_eq!(proposed(&mut rig).expect("a proposal").1, "1@1 3@3");
+    assert_eq!(reported(&mut rig, 1_000), None);
+    rig.apply(&[isr(&[1, 3])]);
+    assert_eq!(reported(&mut rig, 30), Some(directory::LOST));
+}
+
+#[test]
+fn a_failed_write_does_not_fail_the_produce_before_it() {
+    let mut rig = leader();
+    let written = produce(&mut rig, 0);
+    rig.fill();
+    assert_eq!(acks_1(&mut rig), STORAGE_ERROR);
+    reach(&mut rig, 2, 1);
+    assert_eq!(code(&mut rig, written), Some(0));
+}
+
+#[test]
+fn an_unwritable_follower_is_truncated_only_after_its_queued_writes() {
+    let mut pair = Pair::new(&[]);
+    pair.apply(&[isr(&[1])]);
+    pair.one.refuse(Kind::Write, ".probe-0.tmp");
+    pair.one.refuse(Kind::Write, ".probe-1.tmp");
+    pair.one.fail_next(Kind::Write, "t-0/00000000000000000000.log", Reason::NoRoom);
+    assert_eq!(acks_1(&mut pair.one), STORAGE_ERROR);
+    pair.one.hold().appends = true;
+    assert_eq!((acks_1(&mut pair.one), acks_1(&mut pair.one)), (None, None));
+    pair.elect(2, 6);
+    write(&mut pair.two, "a b c d");
+    delete_records(&mut pair.two, 3);
+    pair.pass(100);
+    assert_eq!(pair.one.lines("truncated log fully"), 1);
+    pair.one.release();
+    pair.one.heal();
+    pair.pass(3_000);
+    assert_eq!(batches(&log(&pair.one)), "3@6");
+}
+
+#[test]
 fn a_leader_without_descriptors_resigns_though_its_follower_cannot_fetch() {
     let mut rig = leader();
     write(&mut rig, "a");

@@ -1,0 +1,60 @@
+//! A small file system in memory, for disks that are really full. Mounting needs root.
+
+use crate::cluster::eventually;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// Unmounted when dropped.
+#[derive(Debug)]
+pub struct Tmpfs(PathBuf);
+
+impl Tmpfs {
+    /// Moves the content of a directory onto a file system of its own. `None` where mounting is not allowed.
+    pub fn under(dir: &Path, size_mib: u32) -> Option<Self> {
+        let content = dir.with_extension("unmounted");
+        std::fs::rename(dir, &content).and_then(|()| std::fs::create_dir(dir)).expect("a writable folder");
+        let options = ["-t", "tmpfs", "-o", &format!("size={size_mib}m"), "corelog-test"];
+        let mounted = succeeds(Command::new("mount").args(options).arg(dir)).then(|| Self(dir.to_owned()));
+        assert!(succeeds(Command::new("cp").arg("-aT").arg(content).arg(dir)), "the content fits");
+        mounted
+    }
+
+    /// Shrinks it to the space in use.
+    pub fn fill(&self) {
+        // The kernel rejects a size that writers have passed meanwhile, so each attempt leaves them more.
+        let mut slack_kib = 0;
+        eventually("the disk shrinks", || {
+            let size_kib = self.kib("used") + slack_kib;
+            slack_kib = 2 * slack_kib + 4;
+            self.remount(size_kib).then_some(())
+        });
+    }
+
+    pub fn resize(&self, size_mib: u32) {
+        assert!(self.remount(u64::from(size_mib) << 10), "the content fits");
+    }
+
+    pub fn free_kib(&self) -> u64 {
+        self.kib("avail")
+    }
+
+    fn kib(&self, column: &str) -> u64 {
+        let output = Command::new("df").args(["-k", &format!("--output={column}")]).arg(&self.0).output();
+        let text = String::from_utf8(output.expect("df runs").stdout).expect("df prints text");
+        text.split_whitespace().find_map(|word| word.parse().ok()).expect("df prints a number")
+    }
+
+    fn remount(&self, size_kib: u64) -> bool {
+        succeeds(Command::new("mount").args(["-o", &format!("remount,size={size_kib}k")]).arg(&self.0))
+    }
+}
+
+impl Drop for Tmpfs {
+    fn drop(&mut self) {
+        succeeds(Command::new("umount").arg("-l").arg(&self.0));
+    }
+}
+
+fn succeeds(command: &mut Command) -> bool {
+    command.output().is_ok_and(|output| output.status.success())
+}
