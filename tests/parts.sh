@@ -24,7 +24,7 @@ long_parts() {
     sim:{node,groups,transactions,crashes,directories,cluster,share,tiered,bugs} \
     it:{limits,group-crash,faults,kills-1,kills-2,queue,glommio} \
     cases:slow smoke:{all,scram,mtls} transactions:all \
-    clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic} \
+    clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic,rejections} \
     programs:{pipeline,streams,connect,spring,flink,spark,debezium,mirror} \
     cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,groups,tiered} \
     exchange:{untouched,groups,tiered,stop,kill-1,kill-2,older} \
@@ -170,6 +170,7 @@ long_part() {
     cluster:groups) compat share-streams mixed;;
     cluster:tiered) compat tiered mixed;;
     cluster:kills-*) CLUSTER_KILLS=$((248 + ${2#kills-})) compat cluster kills --full;;
+    clients:rejections) compat rejections;;
     clients:* | programs:* | cluster:*) compat "$1" "$2" --full;;
     exchange:untouched) compat untouched;;
     exchange:groups) compat share-streams handover;;

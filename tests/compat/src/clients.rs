@@ -191,7 +191,7 @@ pub fn roundtrip(
     start(node, name, topic, count, codec, phase, &[&format!("time={time}")]).and_then(finish)
 }
 
-fn start(
+pub fn start(
     node: &Node,
     name: &str,
     topic: &str,
@@ -213,7 +213,7 @@ fn start(
 }
 
 /// Waits for a program's line; an error is the line too.
-fn finish(child: Child) -> Result<String, String> {
+pub fn finish(child: Child) -> Result<String, String> {
     let Output { status, stdout, stderr } = child.wait_with_output().map_err(|e| e.to_string())?;
     let line = String::from_utf8_lossy(&stdout).trim().to_string();
     if status.success() {
@@ -225,7 +225,7 @@ fn finish(child: Child) -> Result<String, String> {
 }
 
 /// A number of a program's line.
-fn field(line: &str, name: &str) -> Option<i64> {
+pub fn field(line: &str, name: &str) -> Option<i64> {
     let rest = line.split_once(&format!("\"{name}\""))?.1.trim_start_matches([':', ' ']);
     rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
 }

@@ -3,6 +3,7 @@
 //!   compat cases    the Python cases of `cases/served.txt`
 //!   compat answers  a long list of requests, each answer compared with Apache Kafka 4.4.0's
 //!   compat clients  every client library, codec, backend and number of shards; kill -9 in the middle
+//!   compat rejections idempotent producers while a broker lacks disk space or descriptors; needs root
 //!   compat consoles the calls of two user interfaces, each answer compared with Apache Kafka 4.4.0's
 //!   compat dashboards a real Prometheus on a node and on Apache Kafka with the JMX exporter
 //!   compat quotas   a quota of 1 MB/s on four shards and on Apache Kafka at the same time
@@ -44,6 +45,7 @@ mod peer;
 mod programs;
 mod proxy;
 mod quotas;
+mod rejections;
 mod report;
 mod rounds;
 mod secured;
@@ -73,6 +75,7 @@ fn main() -> ExitCode {
         ["cases", only @ ..] => cases::run(only, is_full),
         ["answers", only @ ..] => answers::run(only),
         ["clients", only @ ..] => clients::run(only, is_full),
+        ["rejections", only @ ..] => rejections::run(only),
         ["consoles", only @ ..] => consoles::run(only),
         ["dashboards"] => dashboards::run(),
         ["quotas", only @ ..] => quotas::run(only),
@@ -99,7 +102,7 @@ fn main() -> ExitCode {
         ["node", what, folder] => return detached::command(what, folder.as_ref()),
         _ => {
             eprintln!(
-                "compat cases|answers|clients|consoles|dashboards|quotas|bench|smoke|suites|exchange|books|rounds|untouched|share-streams|tiered|tools|transactions|programs|cluster|soak|secured|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
+                "compat cases|answers|clients|rejections|consoles|dashboards|quotas|bench|smoke|suites|exchange|books|rounds|untouched|share-streams|tiered|tools|transactions|programs|cluster|soak|secured|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
             );
             return ExitCode::from(2);
         }
