@@ -1,13 +1,14 @@
-//! A small tmpfs, which a test can fill.
+//! A small tmpfs in a folder of its own, which a test can fill.
 
-use std::path::PathBuf;
-use std::process::Command;
+use std::path::{Path, PathBuf};
 
 use crate::folder::Folder;
+use crate::tmpfs::Tmpfs;
 
 /// Unmounted when dropped.
 pub struct Mount {
     pub at: PathBuf,
+    _disk: Tmpfs,
     _folder: Folder,
 }
 
@@ -17,22 +18,15 @@ impl Mount {
         let folder = Folder::new(word);
         let at = folder.join("small");
         std::fs::create_dir(&at).expect("a writable folder");
-        let mount = Command::new("mount")
-            .args(["-t", "tmpfs", "-o", &format!("size={mib}m"), "corelog-test"])
-            .arg(&at)
-            .output();
-        match mount {
-            Ok(done) if done.status.success() => Some(Mount { at, _folder: folder }),
-            other => {
-                crate::skipped(&format!("no file system can be mounted here ({other:?})"));
-                None
-            }
-        }
+        Some(Mount { _disk: small_disk(&at, mib)?, at, _folder: folder })
     }
 }
 
-impl Drop for Mount {
-    fn drop(&mut self) {
-        let _ = Command::new("umount").arg("-l").arg(&self.at).status();
+/// [`Tmpfs::under`], with the reason printed where mounting is not allowed.
+pub fn small_disk(dir: &Path, mib: u32) -> Option<Tmpfs> {
+    let disk = Tmpfs::under(dir, mib);
+    if disk.is_none() {
+        crate::skipped("no file system can be mounted here");
     }
+    disk
 }

@@ -7,7 +7,7 @@ use it::cluster::{BOTH, Cluster, Voters, eventually};
 use it::folder::Folder;
 use it::fuse::{Failing, Fuse};
 use it::lacks;
-use it::mount::Mount;
+use it::mount::{Mount, small_disk};
 use it::node::{Node, free_ports};
 use it::scrape::Scrape;
 use it::tmpfs::Tmpfs;
@@ -22,14 +22,6 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 const KAFKA_STORAGE_ERROR: i16 = 56;
-
-fn small_disk(dir: &Path, mib: u32) -> Option<Tmpfs> {
-    let disk = Tmpfs::under(dir, mib);
-    if disk.is_none() {
-        it::skipped("no file system can be mounted here");
-    }
-    disk
-}
 
 fn connect(node: &Node) -> Connection {
     Connection::connect(node.address(), "full", Duration::from_secs(20)).expect("it serves")
