@@ -95,6 +95,10 @@ impl Provider for Registry {
         })
     }
 
+    fn stop_server(&self, spec: &Spec) {
+        lock(&self.acceptors).retain(|(known, _)| known != spec);
+    }
+
     fn client(&self, spec: &Spec, host: &str) -> Result<Box<dyn Client>, String> {
         match self.initiator(spec)? {
             Initiator::OAuth(initiator) => initiator.exchange(),

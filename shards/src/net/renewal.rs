@@ -272,7 +272,11 @@ impl Renewal {
     }
 
     fn follow_listeners(&mut self, layers: &Layers) {
-        self.listeners.retain(|known| layers.listeners.iter().any(|it| is_same(it, &known.endpoint)));
+        let removed: Vec<_> = self
+            .listeners
+            .extract_if(.., |known| !layers.listeners.iter().any(|it| is_same(it, &known.endpoint)))
+            .collect();
+        removed.iter().for_each(|listener| self.stop_mechanisms(listener));
         let mut tracked = std::mem::take(&mut self.tracked);
         tracked.retain(|tracked| self.is_needed(&tracked.usage, layers));
         self.tracked = tracked;
@@ -291,6 +295,24 @@ impl Renewal {
                 self.listener_errors.push(cause);
             }
         }
+    }
+
+    /// Listeners with the same settings share a mechanism, which then keeps running.
+    fn stop_mechanisms(&self, removed: &SecuredListener) {
+        let Ok(provider) = self.file.mechanisms.provider() else { return };
+        let specs = |listener: &SecuredListener| {
+            let mut specs = Vec::new();
+            // At the start, the dynamic config overrides the settings that a listener was added with.
+            for props in [&listener.props, &self.props] {
+                let mut sasl = SaslConfig::default();
+                if sasl.open_listener(props, &self.file, &listener.endpoint).is_ok() {
+                    specs.extend(sasl.listeners.iter().flat_map(|(_, it)| it.external.clone()));
+                }
+            }
+            specs
+        };
+        let used: Vec<_> = self.listeners.iter().flat_map(|it| specs(it)).collect();
+        specs(removed).iter().filter(|spec| !used.contains(spec)).for_each(|spec| provider.stop_server(spec));
     }
 
     fn has_listener(&self, endpoint: &Endpoint) -> bool {

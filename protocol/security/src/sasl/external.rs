@@ -49,6 +49,8 @@ pub trait Client: Send {
 /// Starts exchanges. Those of equal specs share keys and tokens.
 pub trait Provider: Send + Sync {
     fn server(&self, spec: &Spec) -> Result<Box<dyn Server>, String>;
+    /// Ends the background work for a removed listener. It does not block on the network.
+    fn stop_server(&self, spec: &Spec);
     fn client(&self, spec: &Spec, host: &str) -> Result<Box<dyn Client>, String>;
 }
 
