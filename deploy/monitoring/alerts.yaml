@@ -64,6 +64,10 @@ groups:
         expr: corelog_network_tls_certificate_expiry_days < 14
         labels: {severity: warning}
         annotations: {summary: "The certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires within 14 days"}
+      - alert: CrlExpiring
+        expr: corelog_network_tls_crl_expiry_days < 1
+        labels: {severity: warning}
+        annotations: {summary: "A CRL of listener {{ $labels.listener }} on {{ $labels.instance }} expires within a day"}
       - alert: RemoteStoreFailing
         expr: sum by (instance) (rate(corelog_remote_store_errors_total[5m])) > 0.1 * sum by (instance) (rate(corelog_remote_store_requests_total[5m]))
         for: 10m

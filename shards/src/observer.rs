@@ -83,12 +83,17 @@ impl Observer {
         self.controls.listeners.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// For each listener name with TLS: its failed handshakes, and when its certificate expires, in seconds since 1970.
+    /// For each listener name with TLS: its failed handshakes, and when its certificate and its first CRL expire,
+    /// in seconds since 1970.
     #[must_use]
-    pub fn tls(&self) -> Vec<(String, u64, Option<i64>)> {
+    pub fn tls(&self) -> Vec<(String, u64, [Option<i64>; 2])> {
         let listeners = self.tls.all().into_iter();
         listeners
-            .map(|tls| (tls.name.clone(), tls.failures.load(Ordering::Relaxed), tls.context().expires_at_s))
+            .map(|tls| {
+                let context = tls.context();
+                let expiries = [context.expires_at_s, context.crl_expires_at_s];
+                (tls.name.clone(), tls.failures.load(Ordering::Relaxed), expiries)
+            })
             .collect()
     }
 

@@ -210,7 +210,11 @@ pub static TABLE: &[Metric] = table! {
     total("corelog.network:type=Tls,listener=*", "failed-handshakes-total", |v, out| v.tls.iter().for_each(|(name, count, _)| out(&[name], (*count).into())));
     /// Days until the listener's own certificate expires; negative once it has.
     attribute("corelog.network:type=Tls,listener=*", "certificate-expiry-days", |v, out| {
-        v.tls.iter().filter_map(|(name, _, days)| Some((name, (*days)?))).for_each(|(name, days)| out(&[name], Value::Float(days)));
+        v.tls.iter().filter_map(|(name, _, days)| Some((name, days[0]?))).for_each(|(name, days)| out(&[name], Value::Float(days)));
+    });
+    /// Days until the first of the listener's CRLs expires; negative once it has.
+    attribute("corelog.network:type=Tls,listener=*", "crl-expiry-days", |v, out| {
+        v.tls.iter().filter_map(|(name, _, days)| Some((name, days[1]?))).for_each(|(name, days)| out(&[name], Value::Float(days)));
     });
     /// Connections closed after connections.max.idle.ms.
     gauge("kafka.network:type=SocketServer,name=ExpiredConnectionsKilledCount", |v, out| one(out, sum(v, |core| core.loop_.closed_idle)));

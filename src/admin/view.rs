@@ -123,8 +123,9 @@ pub struct View {
     pub image: Arc<Image>,
     /// Of listeners, by their numbers.
     pub listeners: Vec<String>,
-    /// For each listener with TLS: its name, its failed handshakes, and the days until its certificate expires.
-    pub tls: Vec<(String, u64, Option<f64>)>,
+    /// For each listener with TLS: its name, its failed handshakes, and the days until its certificate and its
+    /// first CRL expire.
+    pub tls: Vec<(String, u64, [Option<f64>; 2])>,
     /// `None` if tiered storage is off.
     pub remote_store: Option<Arc<objects::Metrics>>,
     pub process: Process,
@@ -190,7 +191,7 @@ impl View {
             tls: observer
                 .tls()
                 .into_iter()
-                .map(|(name, failures, expiry)| (name, failures, expiry.map(days_until)))
+                .map(|(name, failures, expiries)| (name, failures, expiries.map(|at| at.map(days_until))))
                 .collect(),
             state,
             at,

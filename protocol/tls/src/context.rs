@@ -39,6 +39,8 @@ pub struct Context {
     pub(crate) identities: Vec<Identity>,
     /// When the first of the key store's certificates expires, in seconds since 1970.
     pub expires_at_s: Option<i64>,
+    /// When an expired CRL starts to reject clients. `None` without CRLs or without `ssl.client.auth`.
+    pub crl_expires_at_s: Option<i64>,
     /// Entries of `ssl.enabled.protocols` and `ssl.cipher.suites` that are not supported and are left out.
     pub ignored: Vec<String>,
 }
@@ -113,6 +115,8 @@ impl Context {
             client: Arc::new(client),
             keys,
             rules: rules.map_err(|cause| format!("ssl.principal.mapping.rules: {cause}"))?,
+            crl_expires_at_s: path::revocation::first_expiry_s(&verifier.trust().crls)
+                .filter(|_| settings.client_auth != ClientAuth::None),
             verifier,
             settings: settings.clone(),
             identities,

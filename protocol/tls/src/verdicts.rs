@@ -8,6 +8,7 @@ use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::UnixTime;
 use rustls::server::danger::ClientCertVerifier;
 
+use crate::path::revocation::first_expiry_s;
 use crate::stores::{self, Certificate};
 use crate::verifier::{Trust, Verifier};
 use crate::{CRL_LOCATION, Settings};
@@ -66,6 +67,7 @@ fn each_certificate_of_a_client_needs_a_current_crl_that_does_not_list_it() {
         ("plain team", "team", "accepted"),
         ("plain team root", "root team revokes-plain", "Revoked"),
         ("plain team printable", "revokes-team team", "Revoked"),
+        ("plain team", "revokes-team team", "Revoked"),
         ("plain plain", "revokes-plain", "Revoked"),
         ("plain team root", "team", "has no CRL"),
         ("plain team root", "root other-key", "has no CRL"),
@@ -74,4 +76,15 @@ fn each_certificate_of_a_client_needs_a_current_crl_that_does_not_list_it() {
         let verdict = verify(certificates(names), crls).err().unwrap_or_else(|| "accepted".to_owned());
         assert!(verdict.contains(expected), "{names} with {crls}: {verdict}");
     }
+}
+
+#[test]
+fn the_first_expiry_is_of_a_crl_that_no_newer_one_replaces() {
+    let expiry = |names: &[&str]| {
+        let files = Vec::from_iter(names.iter().map(|name| format!("{DATA}/{name}.crl"))).join(",");
+        let settings = Settings::of_client(&|key| (key == CRL_LOCATION).then_some(files.as_str())).unwrap();
+        first_expiry_s(&Vec::from_iter(settings.crl_files.iter().flat_map(|it| stores::crls(it).unwrap())))
+    };
+    assert!(expiry(&["root", "expired"]).unwrap() < 1_600_000_000);
+    assert!(expiry(&["root", "expired", "team"]).unwrap() > 30_000_000_000);
 }

@@ -100,6 +100,7 @@ pub fn run(renewal: &Mutex<Renewal>, configs: &Receiver<Arc<Layers>>) {
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => return,
         }
+        renewal.tracked.iter().for_each(|tracked| tracked.tls.maybe_warn_of_crl_expiry());
     }
 }
 

@@ -7,7 +7,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{self, Sender};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use broker::messages::ids::CoreId;
 use broker::messages::log::{Level, LogLine};
@@ -27,6 +27,9 @@ use crate::event_loop::Notify;
 /// A listener logs so many failed handshakes in `LOG_WINDOW`; the next message has the number of those left out.
 const LOGGED_COUNT_MAX: u64 = 10;
 const LOG_WINDOW: Duration = Duration::from_secs(10);
+/// How long before a CRL expires the warnings start, and how often they repeat.
+const CRL_NOTICE_S: i64 = 24 * 3600;
+const CRL_WARNING_INTERVAL: Duration = Duration::from_secs(3600);
 /// The client of `__remote_log_metadata` in logs and metrics, if it has its own stores.
 pub(super) const REMOTE_LOG_CLIENT: &str = "remote-log-metadata";
 
@@ -86,6 +89,7 @@ pub struct ListenerTls {
     is_between_nodes: bool,
     context: Mutex<Arc<Context>>,
     log_window: Mutex<LogWindow>,
+    crl_warned_at: Mutex<Option<Instant>>,
     notify: Notify,
 }
 
@@ -197,6 +201,7 @@ impl ListenerTls {
             is_between_nodes,
             context: Mutex::new(Arc::new(context)),
             log_window: Mutex::default(),
+            crl_warned_at: Mutex::default(),
             notify,
         };
         tls.log_warnings();
@@ -235,6 +240,22 @@ impl ListenerTls {
     pub(super) fn log(&self, level: Level, message: &'static str, mut fields: Vec<(&'static str, String)>) {
         fields.insert(0, ("listener", self.name.clone()));
         (self.notify)(CoreId(0), LogLine::new(level, message, fields).into());
+    }
+
+    pub(super) fn maybe_warn_of_crl_expiry(&self) {
+        let Some(expires_at_s) = self.context().crl_expires_at_s else { return };
+        let left_s = expires_at_s - SystemTime::UNIX_EPOCH.elapsed().map_or(0, |it| it.as_secs() as i64);
+        let mut warned_at = lock(&self.crl_warned_at);
+        if left_s >= CRL_NOTICE_S || warned_at.is_some_and(|at| at.elapsed() < CRL_WARNING_INTERVAL) {
+            return;
+        }
+        *warned_at = Some(Instant::now());
+        let fields = vec![("minutes_left", (left_s / 60).to_string())];
+        self.log(
+            Level::Warn,
+            "a CRL needs renewal; once it has expired, its CA's clients are rejected",
+            fields,
+        );
     }
 
     fn log_warnings(&self) {

@@ -122,6 +122,15 @@ const RULES: &[Rule] = &[
         cause: "Days left for the certificate of listener {label}: {value}.",
         manual: "security.md#tls",
     },
+    Rule {
+        kind: "crl_expiring",
+        is_critical: false,
+        metric: "corelog_network_tls_crl_expiry_days",
+        condition: Condition::Below(1.0),
+        title: "needs a new CRL",
+        cause: "Days left until listener {label} rejects the clients of a CA: {value}.",
+        manual: "security.md#revoking-certificates",
+    },
 ];
 
 const WINDOW_MINUTES_DEFAULT: u32 = 5;

@@ -65,8 +65,8 @@ pub struct Validator<'a> {
 
 struct Search<'a> {
     validator: &'a Validator<'a>,
-    /// The trust anchors, then the intermediates, each with its subject and whether it is an anchor.
-    issuers: &'a [(&'a X509Certificate<'a>, Name, bool)],
+    /// The trust anchors, then the intermediates, each with its subject, its issuer and whether it is an anchor.
+    issuers: &'a [(&'a X509Certificate<'a>, Name, Name, bool)],
     path: Vec<&'a X509Certificate<'a>>,
     tried_count: usize,
     /// Of the first complete path.
@@ -88,11 +88,12 @@ impl Validator<'_> {
         anchors: &[X509Certificate<'_>],
     ) -> Result<(), Rejection> {
         let issuers = anchors.iter().map(|it| (it, true)).chain(chain.iter().map(|it| (it, false)));
-        let issuers: Vec<_> =
-            issuers.map(|(it, is_anchor)| (it, Name::of(it.subject()), is_anchor)).collect();
+        let issuers: Vec<_> = issuers
+            .map(|(it, is_anchor)| (it, Name::of(it.subject()), Name::of(it.issuer()), is_anchor))
+            .collect();
         let mut search =
             Search { validator: self, issuers: &issuers, path: Vec::new(), tried_count: 0, rejection: None };
-        if search.extend(own) {
+        if search.extend(own, &Name::of(own.issuer())) {
             return Ok(());
         }
         Err(search.rejection.unwrap_or(CertificateError::UnknownIssuer.into()))
@@ -109,6 +110,10 @@ impl Validator<'_> {
                 "the authority key identifier is not that of the CA in the trust store",
             ));
         }
+        // Trust stores often hold the intermediate CAs too, and the path then ends below the CA that revokes them.
+        if self.crls.iter().any(|crl| crl.lists(anchor)) && !is_self_issued(anchor) {
+            return Err(CertificateError::Revoked.into());
+        }
         for (depth, certificate) in path.iter().enumerate() {
             self.check_dates(certificate)?;
             check_form(certificate)?;
@@ -118,7 +123,7 @@ impl Validator<'_> {
                 check_path_length(certificate, &path[1..depth])?;
                 constraints::check(certificate, &path[..depth], true)?;
             }
-            revocation::check(self, certificate, path.get(depth + 1).unwrap_or(&anchor))?;
+            revocation::check(self, certificate, path.get(depth + 1).copied(), anchor)?;
         }
         // Java ignores an anchor's name constraints. Servers are held to them, as public roots expect.
         if self.usage == Usage::Server {
@@ -157,12 +162,11 @@ impl Validator<'_> {
 }
 
 impl<'a> Search<'a> {
-    /// Whether the path so far can be completed with this certificate as its next.
-    fn extend(&mut self, certificate: &'a X509Certificate<'a>) -> bool {
+    /// Whether the path so far can be completed with this certificate as its next. `wanted` is its issuer.
+    fn extend(&mut self, certificate: &'a X509Certificate<'a>, wanted: &Name) -> bool {
         self.path.push(certificate);
-        let wanted = Name::of(certificate.issuer());
-        for &(issuer, ref subject, is_anchor) in self.issuers {
-            if *subject != wanted || self.path.iter().any(|used| std::ptr::eq(*used, issuer)) {
+        for &(issuer, ref subject, ref next, is_anchor) in self.issuers {
+            if subject != wanted || self.path.iter().any(|used| std::ptr::eq(*used, issuer)) {
                 continue;
             }
             self.tried_count += 1;
@@ -175,7 +179,7 @@ impl<'a> Search<'a> {
                     return true;
                 };
                 self.rejection.get_or_insert(cause);
-            } else if self.extend(issuer) {
+            } else if self.extend(issuer, next) {
                 return true;
             }
         }

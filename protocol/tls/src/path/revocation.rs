@@ -1,12 +1,12 @@
 //! Certificate revocation lists (RFC 5280, 5) from `corelog.ssl.crl.location`. Nothing is fetched.
 //!
 //! Invariants:
-//! - a CRL counts only if the certificate's issuer has signed it;
+//! - a CRL counts only if the certificate's issuer has signed it, except against the trust store's own entries;
 //! - a listed certificate is rejected, also after the CRL has expired;
 //! - every certificate in a client's path needs a CRL that covers it and has not expired, as in Java.
 
-use std::collections::BTreeSet;
-use std::sync::OnceLock;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
 
 use rustls::CertificateError;
 use x509_parser::asn1_rs::{Any, BitString, FromDer};
@@ -21,21 +21,25 @@ use super::{IsSigned, Rejection, Usage, Validator, is_ca, parsed_extensions};
 
 /// Java's allowance for the CA's clock.
 const CLOCK_SKEW_S: i64 = 15 * 60;
+/// For how many keys a CRL remembers whether they have signed it.
+const SIGNERS_COUNT_MAX: usize = 16;
 
 #[derive(Debug)]
 pub struct Crl {
     der: Vec<u8>,
     issuer: Name,
     serials: BTreeSet<BigUint>,
-    /// `nextUpdate`, in seconds since 1970.
+    /// `thisUpdate` and `nextUpdate`, in seconds since 1970.
+    issued_at_s: i64,
     expires_at_s: i64,
     scope: Scope,
-    /// The key that has verified the signature. It may be an intermediate's, which only a handshake brings.
-    signer: OnceLock<Vec<u8>>,
+    authority_key_id: Option<Vec<u8>>,
+    /// Whether a key has signed it, since a check hashes the whole CRL. Only a handshake brings an intermediate's key.
+    signers: Mutex<BTreeMap<Vec<u8>, bool>>,
 }
 
 /// Which of the issuer's certificates a CRL covers. The default is all.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq)]
 struct Scope {
     omits_cas: bool,
     omits_users: bool,
@@ -48,7 +52,7 @@ impl Crl {
         let Ok(([], list)) = CertificateRevocationList::from_der(der) else {
             return Err("a CRL is malformed");
         };
-        let mut scope = Scope::default();
+        let (mut scope, mut authority_key_id) = (Scope::default(), None);
         for extension in list.extensions() {
             match extension.parsed_extension() {
                 ParsedExtension::IssuingDistributionPoint(it) => {
@@ -62,6 +66,9 @@ impl Crl {
                     };
                 }
                 _ if extension.critical => return Err(UNSUPPORTED),
+                ParsedExtension::AuthorityKeyIdentifier(it) => {
+                    authority_key_id = it.key_identifier.as_ref().map(|id| id.0.to_vec());
+                }
                 _ => {}
             }
         }
@@ -69,9 +76,11 @@ impl Crl {
             der: der.to_vec(),
             issuer: Name::of(list.issuer()),
             serials: list.iter_revoked_certificates().map(|it| it.serial().clone()).collect(),
-            expires_at_s: list.next_update().map_or(i64::MAX, |at| at.timestamp()),
+            issued_at_s: list.last_update().timestamp(),
+            expires_at_s: list.next_update().ok_or("a CRL has no nextUpdate")?.timestamp(),
             scope,
-            signer: OnceLock::new(),
+            authority_key_id,
+            signers: Mutex::default(),
         })
     }
 
@@ -89,10 +98,13 @@ impl Crl {
             let message = &fields[..fields.len() - rest.len()];
             let (rest, algorithm) = AlgorithmIdentifier::from_der(rest).ok()?;
             let (_, signature) = BitString::from_der(rest).ok()?;
-            is_signed(key, &algorithm, message, &signature.data)
-                .then(|| self.signer.get_or_init(|| key.raw.to_vec()))
+            Some(is_signed(key, &algorithm, message, &signature.data))
         };
-        self.signer.get().or_else(verify).is_some_and(|signer| signer == key.raw)
+        let mut signers = self.signers.lock().unwrap_or_else(PoisonError::into_inner);
+        if signers.len() > SIGNERS_COUNT_MAX {
+            signers.clear();
+        }
+        *signers.entry(key.raw.to_vec()).or_insert_with(|| verify() == Some(true))
     }
 }
 
@@ -115,27 +127,47 @@ impl Scope {
     }
 }
 
+/// When the first CRL expires that no other one replaces, in seconds since 1970.
+pub fn first_expiry_s(crls: &[Crl]) -> Option<i64> {
+    let replaces = |new: &Crl, old: &Crl| {
+        new.expires_at_s > old.expires_at_s
+            && (&new.issuer, &new.authority_key_id, &new.scope)
+                == (&old.issuer, &old.authority_key_id, &old.scope)
+    };
+    crls.iter().filter(|old| !crls.iter().any(|new| replaces(new, old))).map(|crl| crl.expires_at_s).min()
+}
+
+/// The certificate's issuer is `intermediate`, or else `anchor`.
 pub(super) fn check(
     validator: &Validator<'_>,
     certificate: &X509Certificate<'_>,
-    issuer: &X509Certificate<'_>,
+    intermediate: Option<&X509Certificate<'_>>,
+    anchor: &X509Certificate<'_>,
 ) -> Result<(), Rejection> {
     if validator.crls.is_empty() {
         return Ok(());
     }
+    let issuer = intermediate.unwrap_or(anchor);
     let name = Name::of(issuer.subject());
     let is_of_issuer = |crl: &&Crl| crl.issuer == name && crl.is_signed_by(issuer, validator.is_signed);
     let crls: Vec<&Crl> = validator.crls.iter().filter(is_of_issuer).collect();
     if crls.iter().any(|crl| crl.lists(certificate)) {
         return Err(CertificateError::Revoked.into());
     }
-    match crls.iter().filter(|crl| crl.scope.covers(certificate)).map(|crl| crl.expires_at_s).max() {
+    let key_usage = intermediate.and_then(|it| it.key_usage().ok()?);
+    let issued = crls.iter().filter(|crl| crl.issued_at_s - CLOCK_SKEW_S <= validator.now_s);
+    match issued.filter(|crl| crl.scope.covers(certificate)).map(|crl| crl.expires_at_s).max() {
         _ if validator.usage == Usage::Server => Ok(()),
+        _ if key_usage.is_some_and(|it| !it.value.crl_sign()) => {
+            Err(Rejection::Rule("the key usage of a CA in the chain does not allow it to sign a CRL"))
+        }
         Some(at) if at >= validator.now_s - CLOCK_SKEW_S => Ok(()),
         Some(_) => {
             Err(Rejection::Rule("the CRL of a CA in the chain has expired (corelog.ssl.crl.location)"))
         }
-        None => Err(Rejection::Rule("a CA in the chain has no CRL in corelog.ssl.crl.location")),
+        None => Err(Rejection::Rule(
+            "a CA in the chain has no CRL in corelog.ssl.crl.location, or it is not valid yet",
+        )),
     }
 }
 

@@ -82,6 +82,8 @@ fn a_changed_crl_file_applies_to_new_connections_and_a_broken_one_does_not() {
     wait_for_line(&mut node, &["reloaded the TLS stores"]);
     assert_eq!(served(&node), [false, false]);
     wait_for_line(&mut node, &["TLS handshake failed", "is revoked"]);
+    std::fs::copy(data("paths/expired.crl"), &crl).unwrap();
+    wait_for_line(&mut node, &["a CRL needs renewal"]);
 }
 
 #[test]

@@ -56,7 +56,7 @@ export interface Problem {
     | "log_dir_offline" | "disk_full" | "quorum_no_leader" | "quorum_voter_behind"
     // From the metrics of the node that serves the page.
     | "writes_rejected" | "corrupt_log" | "remote_object_bad" | "remote_store_failing" | "hanging_transaction"
-    | "shard_saturated" | "file_descriptors_low" | "queue_full" | "certificate_expiring";
+    | "shard_saturated" | "file_descriptors_low" | "queue_full" | "certificate_expiring" | "crl_expiring";
   title: string;
   cause: string;
   /** A page of the manual, relative to `docs/`, such as `recovery.md#a-disk-is-full`. */
