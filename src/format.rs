@@ -248,7 +248,7 @@ fn release(
             Err("Use --release-version instead of --feature metadata.version=X to avoid ambiguity.".into())
         }
         (None, None) => Ok(highest),
-        (Some(name), None) => tools::features::parse_release(name, highest),
+        (Some(name), None) => tools::commands::features::parse_release(name, highest),
         (None, Some(level)) if (MetadataVersion::MIN.0..=highest.0).contains(&level) => {
             Ok(MetadataVersion(level))
         }

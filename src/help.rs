@@ -303,5 +303,7 @@ pub fn unknown_command(word: &str) -> String {
 
 /// The end of a sentence that suggests the nearest of `known`; empty if none is close.
 pub fn suggestion<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> String {
-    tools::help::nearest(word, known).map(|name| format!(". Did you mean '{name}'?")).unwrap_or_default()
+    kafka_client::warning::nearest(word, known)
+        .map(|name| format!(". Did you mean '{name}'?"))
+        .unwrap_or_default()
 }

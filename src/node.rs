@@ -58,7 +58,7 @@ fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
         secret_seed: client::random_secret().map_err(|e| format!("/dev/urandom: {e}"))?,
         https: settings.https_listeners(),
         retention_hold,
-        resolve: tools::providers::resolve_dynamic,
+        resolve: kafka_client::providers::resolve_dynamic,
         notify: Arc::new(move |core, notice| on_notice(&events, core.0, notice)),
     };
     let (mut running, observer) = assemble::start(parts).map_err(|e| e.to_string())?;

@@ -302,7 +302,7 @@ pub fn from_props(
 ) -> Result<Settings, ConfigError> {
     props.extend(overrides.iter().cloned());
     let references = props.values().filter(|value| value.contains("${")).cloned().collect();
-    tools::providers::resolve(&mut props)?;
+    kafka_client::providers::resolve(&mut props)?;
     let runtimes =
         if cfg!(target_env = "musl") { "Must be ring or epoll" } else { "Must be ring, epoll or glommio" };
     let runtime = own(&props, RUNTIME, runtimes, |text| Runtime::parse(&text.to_ascii_lowercase()))?;

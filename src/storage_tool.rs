@@ -10,7 +10,7 @@ use crate::settings::{self, Settings};
 use crate::{config_warnings, console};
 use protocol::Uuid;
 use std::fmt::Write as _;
-use tools::features;
+use tools::commands::features;
 
 /// Runs one command and returns the exit code.
 pub fn run(command: &Storage) -> u8 {

@@ -36,8 +36,12 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("coordinator", &["protocol"]),
     ("broker", &["protocol", "security", "storage", "raft", "metadata", "coordinator"]),
     ("shards", &["protocol", "security", "tls", "storage", "objects", "raft", "metadata", "broker"]),
-    ("tools", &["protocol", "security", "tls", "protocol-codegen", "client", "storage", "metadata"]),
-    ("console", &["protocol", "security", "client", "metadata", "tools"]),
+    ("kafka-client", &["protocol", "security", "tls", "client", "storage", "metadata"]),
+    (
+        "tools",
+        &["protocol", "security", "tls", "protocol-codegen", "client", "storage", "metadata", "kafka-client"],
+    ),
+    ("console", &["protocol", "security", "client", "metadata", "kafka-client"]),
     (
         "corelog",
         &[
@@ -51,6 +55,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "raft",
             "metadata",
             "shards",
+            "kafka-client",
             "tools",
             "console",
             "bench",
@@ -60,8 +65,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("history", &[]),
     ("it", &["protocol", "tls", "client", "bodies", "history"]),
     ("compat", &["protocol", "client", "it", "history"]),
-    ("perf", &["protocol", "tls", "client", "storage", "metadata", "tools", "bench"]),
-    ("bench", &["protocol", "tools"]),
+    ("perf", &["protocol", "tls", "client", "storage", "metadata", "kafka-client", "bench"]),
+    ("bench", &["protocol", "kafka-client"]),
     ("benches", &["protocol", "security", "storage", "raft", "metadata", "broker"]),
     ("appliance", &["protocol", "metadata", "it"]),
 ];

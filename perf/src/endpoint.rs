@@ -43,7 +43,7 @@ impl Endpoint {
         let load = || {
             let entries = properties::parse(&std::fs::read(path)?).map_err(io::Error::other)?;
             let mut props = properties::into_props(entries);
-            tools::providers::resolve(&mut props).map_err(io::Error::other)?;
+            kafka_client::providers::resolve(&mut props).map_err(io::Error::other)?;
             Self::new(address, &props)
         };
         load().map_err(|error| io::Error::other(format!("{}: {error}", path.display())))

@@ -1,6 +1,6 @@
 //! The words behind `corelog cluster` that are not those of `kafka-cluster.sh`: their command lines.
 //!
-//! `start` and `recover` work on directories and lie here; those that ask a running cluster are `tools::maintenance`.
+//! `start` and `recover` work on directories and lie here; those that ask a running cluster are `tools::commands::maintenance`.
 
 mod local;
 mod recover;
@@ -44,7 +44,7 @@ pub fn parse(words: &[String]) -> Option<Result<cli::Command, String>> {
 }
 
 fn kafkas_commands() -> impl Iterator<Item = &'static str> {
-    let commands = match tools::cluster_tool::TOOL.grammar {
+    let commands = match tools::commands::cluster_tool::TOOL.grammar {
         tools::Grammar::Nested(commands) => commands,
         tools::Grammar::Flat => &[],
     };
@@ -52,7 +52,7 @@ fn kafkas_commands() -> impl Iterator<Item = &'static str> {
 }
 
 fn maintenance_commands() -> impl Iterator<Item = &'static str> {
-    tools::maintenance::TOOLS.iter().filter_map(|tool| tool.name.strip_prefix("cluster "))
+    tools::commands::maintenance::TOOLS.iter().filter_map(|tool| tool.name.strip_prefix("cluster "))
 }
 
 /// Does it; the exit code.

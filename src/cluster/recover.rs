@@ -50,7 +50,7 @@ pub fn run(file: &str, is_forced: bool) -> Result<String, String> {
         image.brokers.values().count(),
         at.epoch,
         at.last,
-        tools::calendar::log_time(at.timestamp.0),
+        kafka_client::calendar::log_time(at.timestamp.0),
         unread.map(|why| format!("After that it is corrupt: {why}\n")).unwrap_or_default(),
     );
     let Some(locked) = locked else {

@@ -7,15 +7,15 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use client::FetchOptions;
+use kafka_client::admin::offsets::{EARLIEST, LATEST};
+use kafka_client::cluster::{self, At, Cluster};
+use kafka_client::failure::Exception;
 use objects::{Audit, Config, Expected, Host, Store};
 use protocol::{Offset, PartitionIndex, Uuid};
 use storage::jobs::disk::StdDisk;
 use storage::remote::RemoteLog;
 use storage::remote::records::{METADATA_TOPIC, SegmentRecord};
 use storage::store::StoredSegment;
-use tools::admin::offsets::{EARLIEST, LATEST};
-use tools::cluster::{self, At, Cluster};
-use tools::failure::Exception;
 
 use crate::{console, settings};
 

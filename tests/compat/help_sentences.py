@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Prints a hash of each sentence in the help of Kafka's tools, for the test in tools/src/help.rs.
+"""Prints a hash of each sentence in the help of Kafka's tools, for the test in tools/src/cli/help.rs.
 
-    help_sentences.py KAFKA_LIBS_DIR > tools/src/help/kafka-sentences.txt
+    help_sentences.py KAFKA_LIBS_DIR > tools/src/cli/help/kafka-sentences.txt
 
 The sentences are the string constants of every class that declares command-line options.
 """

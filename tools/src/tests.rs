@@ -1,8 +1,9 @@
 //! Whole tools against brokers of a few lines, in moments that a real one cannot be held in.
 
-use crate::cluster::Cluster;
-use crate::stub::{self, Asked, Reply};
-use crate::{Streams, find, run, warning};
+use crate::{Streams, find, run};
+use kafka_client::cluster::Cluster;
+use kafka_client::stub::{self, Asked, Reply, Saved};
+use kafka_client::warning;
 use protocol::client::describe_groups::{DescribeGroupsResponse, DescribedGroup, DescribedGroupMember};
 use protocol::client::leave_group::{LeaveGroupResponse, MemberResponse};
 use protocol::client::metadata::{MetadataResponse, MetadataResponseTopic};
@@ -10,27 +11,6 @@ use protocol::{ApiKey, ErrorCode};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-
-/// A temporary file, removed with this value.
-pub struct Saved {
-    pub path: String,
-}
-
-impl Saved {
-    pub fn new(bytes: impl AsRef<[u8]>) -> Self {
-        static COUNT: AtomicUsize = AtomicUsize::new(0);
-        let name = format!("corelog-tools-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
-        let path = std::env::temp_dir().join(name).display().to_string();
-        std::fs::write(&path, bytes).unwrap();
-        Self { path }
-    }
-}
-
-impl Drop for Saved {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_file(&self.path);
-    }
-}
 
 /// The exit code, standard output and standard error.
 pub fn run_line(name: &str, args: &str) -> (u8, String, String) {
@@ -205,4 +185,14 @@ fn restore_rejects_a_broker_that_its_file_does_not_name() {
 fn a_release_may_have_a_patch_number() {
     let (code, out, _) = run_line("features", "version-mapping --release-version 3.9.1");
     assert!(code == 0 && out.starts_with("metadata.version=21 "), "{out}");
+}
+
+#[test]
+fn a_transactional_id_that_a_tool_does_not_use_gets_a_warning() {
+    let server = &stub::brokers(1, &[0], |_| Reply::Usual)[0];
+    let file = Saved::new("transactional.id=x\nretries=1\nacks=all\n");
+    let args =
+        format!("--bootstrap-server {server} --topic t --max-messages 0 --command-config {}", file.path);
+    assert_eq!(run_line("verifiable-producer", &args).0, 0);
+    assert!(warning::take().contains("ignoring \"transactional.id\""));
 }

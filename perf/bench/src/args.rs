@@ -2,8 +2,8 @@
 
 use crate::Props;
 use crate::workload::{RATE_MAX, SECONDS_MAX};
+use kafka_client::warning::did_you_mean;
 use std::ops::RangeInclusive;
-use tools::warning::did_you_mean;
 
 pub const HELP: &str = "\
 Measure the throughput and latency of any Kafka-compatible cluster

@@ -6,10 +6,10 @@ use crate::Props;
 use crate::host::LoadMeter;
 use crate::payload::{STAMP_HEADER, Stamp};
 use crate::shared::Shared;
+use kafka_client::consumer::{Consumer, Fetched, Wanted};
+use kafka_client::failure::Exception;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
-use tools::consumer::{Consumer, Fetched, Wanted};
-use tools::failure::Exception;
 
 const POLL: Duration = Duration::from_millis(100);
 

@@ -31,12 +31,12 @@ pub use args::{HELP, HELP_COMPARE, HELP_MERGE, help};
 pub use host::raise_open_files_limit;
 
 use args::{Command, RunArgs};
+use kafka_client::failure::Exception;
+use kafka_client::signals;
 use result::Run;
 use std::io::{ErrorKind, Write as _};
 use std::path::Path;
 use target::Target;
-use tools::failure::Exception;
-use tools::signals;
 use workload::{BUILT_IN, Workload};
 
 type Props = std::collections::BTreeMap<String, String>;
@@ -149,7 +149,7 @@ fn read_results(files: &[String]) -> Result<Vec<Run>, String> {
         if !Path::new(file).exists() {
             return Err(format!("{file}: no such file"));
         }
-        let text = tools::files::text(file).map_err(|error| error.message().to_owned())?;
+        let text = kafka_client::files::text(file).map_err(|error| error.message().to_owned())?;
         Run::from_json(&text).map_err(|error| format!("{file}: {error}"))
     };
     files.iter().map(read).collect()

@@ -10,12 +10,12 @@ use crate::payload::{STAMP_HEADER, STAMP_SIZE, Stamp};
 use crate::shared::{Schedule, Shared};
 use crate::workload::Keys;
 use crate::{Props, explain};
+use kafka_client::failure::Exception;
+use kafka_client::producer::{Delivered, Outgoing, Producer, partition_of_key};
 use protocol::Rng;
 use protocol::records::Header;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-use tools::failure::Exception;
-use tools::producer::{Delivered, Outgoing, Producer, partition_of_key};
 
 /// How long after the end a producer still sends records that were due before it.
 pub const CATCH_UP_US: u64 = 2_000_000;

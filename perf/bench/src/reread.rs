@@ -6,13 +6,13 @@ use crate::Props;
 use crate::consume::read_stamps;
 use crate::shared::Shared;
 use crate::target::{admin, offsets};
+use kafka_client::admin::offsets::{EARLIEST, LATEST, PartitionName};
+use kafka_client::consumer::{Consumer, Wanted};
+use kafka_client::failure::Exception;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
-use tools::admin::offsets::{EARLIEST, LATEST, PartitionName};
-use tools::consumer::{Consumer, Wanted};
-use tools::failure::Exception;
 
 /// After this time without records, the reader checks whether retention has deleted the rest.
 const POLL: Duration = Duration::from_millis(500);

@@ -12,12 +12,12 @@ use crate::target::Target;
 use crate::verdict::{self, Observed};
 use crate::workload::{Keys, Workload};
 use crate::{consume, explain, host, note, produce, reread};
+use kafka_client::failure::Exception;
+use kafka_client::{calendar, signals};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
-use tools::failure::Exception;
-use tools::{calendar, signals};
 
 const SECOND_US: u64 = 1_000_000;
 const POLL: Duration = Duration::from_millis(20);

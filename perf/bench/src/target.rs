@@ -8,18 +8,18 @@ use crate::args::RunArgs;
 use crate::produce::RECORD_OVERHEAD;
 use crate::workload::{TUNABLES, Workload};
 use crate::{Props, explain, note};
+use kafka_client::admin::configs::Resource;
+use kafka_client::admin::offsets::{LATEST, PartitionName};
+use kafka_client::client_config;
+use kafka_client::cluster::{At, Cluster};
+use kafka_client::consumer::ConsumerConfig;
+use kafka_client::failure::Exception;
+use kafka_client::producer::ProducerConfig;
+use kafka_client::signals;
+use kafka_client::warning::warn;
 use protocol::ErrorCode;
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
-use tools::admin::configs::Resource;
-use tools::admin::offsets::{LATEST, PartitionName};
-use tools::client_config;
-use tools::cluster::{At, Cluster};
-use tools::consumer::ConsumerConfig;
-use tools::failure::Exception;
-use tools::producer::ProducerConfig;
-use tools::signals;
-use tools::warning::warn;
 
 /// The run sets these itself.
 const RESERVED: [&str; 6] = [

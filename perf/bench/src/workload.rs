@@ -4,9 +4,9 @@
 
 use crate::Props;
 use crate::yaml::{self, Entry, Value};
+use kafka_client::warning::did_you_mean;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
-use tools::warning::did_you_mean;
 
 pub const BUILT_IN: [(&str, &str); 6] = [
     ("smoke", include_str!("../workloads/smoke.yaml")),
@@ -115,7 +115,7 @@ impl Workload {
             let hint = did_you_mean(source, BUILT_IN.map(|(name, _)| name));
             return Err(format!("{source} is neither a file nor one of `corelog bench workloads`.{hint}"));
         }
-        let text = tools::files::text(source).map_err(|error| error.message().to_owned())?;
+        let text = kafka_client::files::text(source).map_err(|error| error.message().to_owned())?;
         if text.len() > 1 << 20 {
             return Err(format!("{source}: a workload file is at most 1 MiB"));
         }

@@ -17,7 +17,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
-use tools::signals;
+use kafka_client::signals;
 
 use crate::clock::{self, SECOND};
 use crate::groups::members::Protocol;

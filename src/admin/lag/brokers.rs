@@ -5,6 +5,8 @@
 use super::Series;
 use crate::log;
 use client::{Connection, Error, Security};
+use kafka_client::admin::offsets::{self, EARLIEST, LATEST};
+use kafka_client::admin::share_groups::ShareOffset;
 use protocol::client::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
 };
@@ -18,8 +20,6 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
-use tools::admin::offsets::{self, EARLIEST, LATEST};
-use tools::admin::share_groups::ShareOffset;
 
 const CLIENT_ID: &str = "corelog-group-lag";
 const TIMEOUT: Duration = Duration::from_secs(5);

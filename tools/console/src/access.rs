@@ -9,11 +9,11 @@ use crate::call::{Failure, Kind, Method};
 use crate::kafka::State;
 use crate::permissions::Grants;
 use client::Connection;
+use kafka_client::cluster::{Cluster, exception_of};
 use metadata::config::Props;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use tools::cluster::{Cluster, exception_of};
 
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
 const VERIFIED_AGE_MAX: Duration = Duration::from_secs(2);

@@ -1,8 +1,8 @@
 //! One call of the console's JSON API, and its result. It knows nothing of HTTP beyond methods and status codes.
 
+use kafka_client::failure::Exception;
 use serde_json::{Value, json};
 use std::str::FromStr;
-use tools::failure::Exception;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Method {

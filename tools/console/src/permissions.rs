@@ -3,13 +3,13 @@
 
 use crate::access::{Access, lock};
 use crate::call::Failure;
+use kafka_client::cluster::{At, checked};
 use protocol::ErrorCode;
 use protocol::client::describe_cluster::DescribeClusterRequest;
 use protocol::client::find_coordinator::FindCoordinatorRequest;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tools::cluster::{At, checked};
 
 /// A changed ACL takes effect after this time.
 const GRANT_AGE_MAX: Duration = Duration::from_secs(10);

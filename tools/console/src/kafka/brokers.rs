@@ -9,6 +9,7 @@
 use crate::access::lock;
 use crate::call::Failure;
 use client::{Connection, Error, Security};
+use kafka_client::cluster::{At, Cluster, checked, exception_of};
 use protocol::ApiKey;
 use protocol::client::describe_cluster::{DescribeClusterBroker, DescribeClusterRequest};
 use protocol::enums::AclOperation;
@@ -16,7 +17,6 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
-use tools::cluster::{At, Cluster, checked, exception_of};
 
 pub const TIMEOUT: Duration = Duration::from_secs(2);
 const CLIENT_ID: &str = "corelog-console";

@@ -7,11 +7,11 @@ use super::records::Cursors;
 use super::transactions::Hanging;
 use crate::access::Access;
 use crate::call::{Failure, Kind};
+use kafka_client::cluster::{Cluster, Partition, Topic};
 use protocol::ErrorCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
-use tools::cluster::{Cluster, Partition, Topic};
 
 /// One user's connections and caches.
 #[derive(Debug, Default)]

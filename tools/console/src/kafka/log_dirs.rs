@@ -5,9 +5,9 @@ use super::offsets::ByPartition;
 use super::page::{known, sum};
 use super::warnings::{Warnings, checked};
 use crate::call::{Failure, Kind};
+use kafka_client::cluster::{self, Topic};
 use protocol::client::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest};
 use std::collections::BTreeMap;
-use tools::cluster::{self, Topic};
 
 #[derive(Debug, Default)]
 pub struct LogDirs {

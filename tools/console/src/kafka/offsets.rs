@@ -3,10 +3,10 @@
 use super::brokers::Brokers;
 use super::warnings::Warnings;
 use crate::call::Failure;
+use kafka_client::admin::offsets;
+use kafka_client::cluster::Partition;
 use protocol::enums::IsolationLevel;
 use std::collections::BTreeMap;
-use tools::admin::offsets;
-use tools::cluster::Partition;
 
 /// Partitions in one request, so that no request occupies a broker for long.
 pub const SLICE_COUNT_MAX: usize = 500;
@@ -52,7 +52,7 @@ pub fn by_leader<'a>(
     leaders
 }
 
-/// `timestamp` is a time, or one of the constants of `tools::admin::offsets`. An offset of -1 means that no record is so new.
+/// `timestamp` is a time, or one of the constants of `kafka_client::admin::offsets`. An offset of -1 means that no record is so new.
 pub fn list<'a>(
     brokers: &Brokers,
     partitions: impl IntoIterator<Item = (&'a str, &'a Partition)>,

@@ -8,13 +8,13 @@ use super::problems::{self, Health, Partitions};
 use super::topics::{is_offline, is_under_replicated};
 use super::warnings::{Warnings, checked, warning};
 use crate::call::{Call, Failure, Kind};
+use kafka_client::admin::configs::Resource;
+use kafka_client::admin::quorum;
+use kafka_client::cluster::{At, Cluster, exception_of};
 use protocol::client::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use protocol::client::describe_quorum::{ReplicaState, ResponsePartitionData};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use tools::admin::configs::Resource;
-use tools::cluster::{At, Cluster, exception_of};
-use tools::metadata_quorum;
 
 const SAMPLE_COUNT_MAX: usize = 50;
 
@@ -94,7 +94,7 @@ fn loads(brokers: &Brokers, topics: &Topics) -> BTreeMap<i32, Load> {
 fn quorum(cluster: &mut Cluster) -> Result<ResponsePartitionData<'static>, Failure> {
     let timeout = cluster.timeout();
     cluster.set_timeout(TIMEOUT);
-    let response = cluster.ask("describeMetadataQuorum", At::Any, metadata_quorum::describe);
+    let response = cluster.ask("describeMetadataQuorum", At::Any, quorum::describe);
     cluster.set_timeout(timeout);
     let partition = response?.topics.into_iter().flat_map(|topic| topic.partitions).next();
     partition.ok_or_else(|| exception_of(&client::Error::Missing("partition")).into())

@@ -4,11 +4,11 @@ use super::context::Context;
 use super::page::Page;
 use super::warnings::warning;
 use crate::call::{Call, Failure};
+use kafka_client::cluster::{At, Cluster, checked};
 use protocol::client::describe_client_quotas::DescribeClientQuotasRequest;
 use protocol::client::describe_user_scram_credentials::DescribeUserScramCredentialsRequest;
 use protocol::enums::ScramMechanism;
 use serde_json::{Value, json};
-use tools::cluster::{At, Cluster, checked};
 
 pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let page = Page::of(call)?;
@@ -46,7 +46,7 @@ fn users(cluster: &mut Cluster, page: &Page) -> Result<Value, Failure> {
 }
 
 fn acls(cluster: &mut Cluster, page: &Page) -> Result<Value, Failure> {
-    let acls = tools::acls::describe(cluster, None)?;
+    let acls = kafka_client::admin::acls::describe(cluster, None)?;
     let rows = acls.iter().flat_map(|(pattern, entries)| entries.iter().map(move |entry| (pattern, entry)));
     let mut rows: Vec<_> = rows
         .filter(|(pattern, entry)| page.matches(&entry.principal) || page.matches(&pattern.name))

@@ -4,10 +4,10 @@ use super::brokers::Registry;
 use super::log_dirs::{LogDir, LogDirs};
 use super::page::counted;
 use crate::call::{Failure, Kind};
+use kafka_client::cluster::Partition;
 use protocol::client::describe_quorum::ResponsePartitionData;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use tools::cluster::Partition;
 
 pub type Partitions<'a> = Vec<(&'a str, &'a Partition)>;
 

@@ -7,12 +7,12 @@ use super::offsets::{self, ByPartition};
 use super::page::{Page, choice, int64, known, sum};
 use super::warnings::Warnings;
 use crate::call::{Call, Failure};
+use kafka_client::admin::configs::{Entry, Resource};
+use kafka_client::admin::offsets::{EARLIEST, EARLIEST_LOCAL, LATEST};
+use kafka_client::calendar;
+use kafka_client::cluster::{Partition, Topic};
 use protocol::enums::ConfigSource;
 use serde_json::{Value, json};
-use tools::admin::configs::{Entry, Resource};
-use tools::admin::offsets::{EARLIEST, EARLIEST_LOCAL, LATEST};
-use tools::calendar;
-use tools::cluster::{Partition, Topic};
 
 pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let (page, sort) = (Page::of(call)?, choice(call, "sort", &["name", "partitions", "size"])?);

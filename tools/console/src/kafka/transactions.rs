@@ -6,6 +6,10 @@ use super::offsets::{SLICE_COUNT_MAX, by_leader};
 use super::page::{Page, int64, known};
 use super::warnings::{Warnings, checked};
 use crate::call::{Call, Failure, Kind};
+use kafka_client::admin::offsets::PartitionName;
+use kafka_client::admin::transactions::{TIMEOUT_MS_MAX, hanging, is_overdue};
+use kafka_client::calendar;
+use kafka_client::cluster::{self, At, Cluster, Partition};
 use protocol::ErrorCode;
 use protocol::client::describe_producers::{DescribeProducersRequest, ProducerState, TopicRequest};
 use protocol::client::describe_transactions::{self, DescribeTransactionsRequest};
@@ -14,10 +18,6 @@ use protocol::enums::TransactionState;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
-use tools::admin::offsets::PartitionName;
-use tools::calendar;
-use tools::cluster::{self, At, Cluster, Partition};
-use tools::transactions::hanging::{TIMEOUT_MS_MAX, hanging, is_overdue};
 
 /// The search reads the producers of every partition, so its result is kept longer than others.
 const HANGING_AGE_MAX: Duration = Duration::from_secs(10);
@@ -126,7 +126,8 @@ fn find_hanging(
         return Ok(Hanging { rows, warnings });
     }
     let unknown = if are_coordinators_up {
-        check_all_ids_visible(context.cluster()).and_then(|()| Ok(hanging(context.cluster(), rows)?))
+        check_all_ids_visible(context.cluster())
+            .and_then(|()| hanging(context.cluster(), rows).map_err(Failure::unavailable))
     } else {
         Err(Failure::unavailable("Some transactions are overdue, but not every coordinator responds."))
     };

@@ -2,7 +2,6 @@
 
 use crate::call::{Failure, Kind};
 use serde_json::{Value, json};
-use tools::failure::Refusal;
 
 /// Without duplicates.
 #[derive(Clone, Debug, Default)]
@@ -48,18 +47,4 @@ pub fn warning(failure: &Failure) -> Value {
 /// The error code of a row of a response.
 pub fn checked(code: i16, message: Option<&str>) -> Result<(), Failure> {
     if code == 0 { Ok(()) } else { Err(Failure::of_code(code, message)) }
-}
-
-impl From<Refusal> for Failure {
-    fn from(refusal: Refusal) -> Self {
-        match refusal {
-            Refusal::Thrown(exception) => exception.into(),
-            Refusal::Closed(error) => Self::unavailable(error.to_string()),
-            Refusal::Stopped(text)
-            | Refusal::Shown(text)
-            | Refusal::Helped(text)
-            | Refusal::Usage(text)
-            | Refusal::Misused { why: text, .. } => Self::unavailable(text.trim_end()),
-        }
-    }
 }

@@ -11,12 +11,12 @@ use crate::call::{Call, Failure};
 use crate::kafka::brokers::Registry;
 use crate::kafka::context::{Context, Topics};
 use crate::kafka::page::counted;
+use kafka_client::drain::{self, Report, file_name};
 use protocol::enums::AclOperation;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
-use tools::maintenance::drain::{self, Report, file_name};
 
 const TIME_MAX: Duration = Duration::from_secs(60);
 const MESSAGES_COUNT_MAX: usize = 50;

@@ -9,14 +9,14 @@ use crate::kafka::page::int64;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::{Error, ProduceOptions};
+use kafka_client::admin::offsets::LATEST;
+use kafka_client::admin::reset::found;
+use kafka_client::calendar;
+use kafka_client::cluster::{At, Partition, Topic, exception_of};
+use kafka_client::producer::partition_of_key;
 use protocol::records::{BatchBuilder, Header};
 use protocol::{ErrorCode, Offset, Timestamp};
 use serde_json::{Value, json};
-use tools::admin::offsets::LATEST;
-use tools::calendar;
-use tools::cluster::{At, Partition, Topic, exception_of};
-use tools::consumer_groups::reset::found;
-use tools::producer::partition_of_key;
 
 /// Less than the connection's timeout, so that the broker's own error arrives.
 const ACKS_TIMEOUT_MS: i32 = 2_500;

@@ -9,12 +9,10 @@ use crate::kafka::context::Context;
 use crate::kafka::groups::lag;
 use crate::kafka::groups::listing::{self, Group, GroupType};
 use crate::kafka::page::{choice, int64};
+use kafka_client::admin::offsets::{LATEST, PartitionName, shown};
+use kafka_client::admin::reset::{self, Plan, Target};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
-use tools::Streams;
-use tools::admin::offsets::{LATEST, PartitionName, shown};
-use tools::consumer_groups::reset::{self, Plan, Target};
 
 pub fn preview(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let target = target(call)?;
@@ -42,9 +40,7 @@ pub fn preview(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure>
     }
     let cluster = context.cluster();
     reset::check(cluster, &partitions)?;
-    // The tool's warnings about adjusted offsets say nothing that the rows do not show.
-    let mut streams = Streams { input: &mut io::empty(), out: &mut io::sink(), err: &mut io::sink() };
-    let mut plan = reset::resolve(cluster, &partitions, target, |_| Ok(current.clone()), &mut streams)?;
+    let mut plan = reset::resolve(cluster, &partitions, target, |_| Ok(current.clone()))?.plan;
     plan.sort();
     let ends: BTreeMap<_, _> =
         reset::found(cluster, partitions.into_iter().map(|name| (name, LATEST)).collect())?

@@ -3,12 +3,12 @@
 use super::{confirm, integer, name, optional};
 use crate::call::{Call, Failure, Kind};
 use crate::kafka::context::{Context, check_name, is_internal};
+use kafka_client::admin::configs::{Op, Resource};
 use protocol::client::create_partitions::CreatePartitionsTopic;
 use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig};
 use protocol::enums::ConfigSource;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
-use tools::admin::configs::{Op, Resource};
 
 pub fn create(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let name = name(&call.body, "name")?;
@@ -28,7 +28,7 @@ pub fn create(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> 
         assignments: Vec::new(),
         configs: configs.collect(),
     };
-    tools::topics::ask_to_create(context.cluster(), topic)??;
+    kafka_client::admin::topics::ask_to_create(context.cluster(), topic)??;
     let mut partitions = Vec::new();
     wait_until(|| {
         partitions = context.topic(name)?.partitions;
@@ -85,7 +85,7 @@ pub fn configure(call: &Call, context: &mut Context<'_>) -> Result<Value, Failur
     }
     if let Some(count) = count {
         let topic = CreatePartitionsTopic { name: name.into(), count, assignments: None };
-        tools::topics::add_partitions(context.cluster(), vec![topic]).map_err(|exception| {
+        kafka_client::admin::topics::add_partitions(context.cluster(), vec![topic]).map_err(|exception| {
             let mut failure = Failure::from(exception);
             if !configs.is_empty() {
                 failure.message.insert_str(0, "The configs were changed, but no partitions were added. ");

@@ -5,14 +5,14 @@ use crate::call::Failure;
 use crate::kafka::brokers::Brokers;
 use crate::kafka::context::Topics;
 use crate::kafka::warnings::checked;
+use kafka_client::admin::groups::{Described, Member};
+use kafka_client::admin::streams_groups::active_partitions;
 use protocol::client::consumer_group_describe::{self, ConsumerGroupDescribeRequest};
 use protocol::client::describe_groups::{self, DescribeGroupsRequest};
 use protocol::client::share_group_describe::{self, ShareGroupDescribeRequest};
 use protocol::client::streams_group_describe::{self, StreamsGroupDescribeRequest};
 use std::cell::Cell;
 use std::collections::BTreeSet;
-use tools::admin::groups::{Described, Member};
-use tools::admin::streams_groups::active_partitions;
 
 /// Assigned partitions that are copied from one classic group, whose leader may name a partition any number of times.
 const ASSIGNED_COUNT_MAX: usize = 100_000;

@@ -7,13 +7,13 @@ use crate::kafka::context::{Topics, partitions_of};
 use crate::kafka::offsets;
 use crate::kafka::warnings::{Warnings, checked};
 use client::{Connection, Error};
+use kafka_client::admin::groups::commits;
+use kafka_client::admin::offsets::{EARLIEST, LATEST, PartitionName};
+use kafka_client::admin::share_groups::ShareOffset;
 use protocol::client::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
 };
 use std::collections::{BTreeMap, BTreeSet};
-use tools::admin::groups::commits;
-use tools::admin::offsets::{EARLIEST, LATEST, PartitionName};
-use tools::admin::share_groups::ShareOffset;
 
 /// Of a group in one partition.
 #[derive(Clone, Copy, Debug, Default)]

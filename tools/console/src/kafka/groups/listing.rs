@@ -6,8 +6,8 @@ use crate::kafka::context::Topics;
 use crate::kafka::topics::is_offline;
 use crate::kafka::warnings::Warnings;
 use client::{Connection, Error};
+use kafka_client::admin::groups;
 use std::collections::BTreeMap;
-use tools::admin::groups;
 
 /// Groups in one request, so that no request occupies a coordinator for long.
 const SLICE_COUNT_MAX: usize = 25;

@@ -8,13 +8,13 @@ use super::context::Context;
 use super::page::{Page, choice, int64};
 use super::warnings::{Warnings, warning};
 use crate::call::{Call, Failure};
+use kafka_client::admin::groups::Member;
+use kafka_client::admin::offsets::PartitionName;
+use kafka_client::calendar;
 use lag::{Position, Positions, total};
 use listing::{Group, GroupType};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-use tools::admin::groups::Member;
-use tools::admin::offsets::PartitionName;
-use tools::calendar;
 
 pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let (page, sort) = (Page::of(call)?, choice(call, "sort", &["name", "lag", "state"])?);

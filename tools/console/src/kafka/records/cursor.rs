@@ -31,7 +31,8 @@ impl Cursors {
         }
         let mut stored = lock(&self.0);
         // Numbers start at the time, so that a cursor of an earlier session is not taken for a new one.
-        let number = stored.front().map_or_else(|| tools::calendar::now() as u64, |(number, _)| number + 1);
+        let number =
+            stored.front().map_or_else(|| kafka_client::calendar::now() as u64, |(number, _)| number + 1);
         stored.truncate(STORED_COUNT_MAX - 1);
         stored.push_front((number, positions));
         format!("{STORED}{number}")

@@ -8,9 +8,9 @@
 use super::Query;
 use super::decode::{Batch, Decoder, Wanted};
 use super::entry::Entry;
+use kafka_client::cluster::Partition;
 use std::collections::VecDeque;
 use std::ops::Range;
-use tools::cluster::Partition;
 
 const FETCH_BYTES_MIN: usize = 16 << 10;
 const FETCH_BYTES_MAX: usize = 1 << 20;

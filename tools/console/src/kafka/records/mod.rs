@@ -18,12 +18,12 @@ use crate::call::{Call, Failure};
 pub use cursor::Cursors;
 use cursor::Positions;
 use filter::Filter;
+use kafka_client::admin::offsets::{EARLIEST, LATEST};
+use kafka_client::cluster::{Partition, Topic};
 use lane::Lane;
 use protocol::enums::IsolationLevel::{ReadCommitted, ReadUncommitted};
 use scan::{Scan, Stop};
 use serde_json::{Value, json};
-use tools::admin::offsets::{EARLIEST, LATEST};
-use tools::cluster::{Partition, Topic};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Start {

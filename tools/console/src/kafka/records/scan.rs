@@ -13,13 +13,13 @@ use crate::call::{Failure, Kind};
 use crate::kafka::brokers::Brokers;
 use crate::kafka::warnings::{Warnings, checked};
 use client::{Aborted, Connection, Error};
+use kafka_client::cluster;
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
 use protocol::records::HEAD_SIZE;
 use protocol::{ApiKey, ErrorCode, Offset, ProducerId};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
-use tools::cluster;
 
 const SCAN_BYTES_MAX: usize = 32 << 20;
 const SCAN_TIME_MAX: Duration = Duration::from_millis(500);

@@ -1,0 +1,74 @@
+//! ACL bindings and DescribeAcls.
+
+use crate::cluster::{self, At, Cluster};
+use crate::failure::Exception;
+use protocol::client::describe_acls::DescribeAclsRequest;
+use protocol::enums::{AclOperation, AclPermissionType, PatternType, ResourceType};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+/// A resource pattern, or a filter of patterns.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Pattern {
+    pub resource: ResourceType,
+    pub name: String,
+    pub kind: PatternType,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Entry {
+    pub principal: String,
+    pub host: String,
+    pub operation: AclOperation,
+    pub permission: AclPermissionType,
+}
+
+pub type Acls = BTreeMap<Pattern, BTreeSet<Entry>>;
+
+/// The ACLs that match a filter, or all.
+pub fn describe(cluster: &mut Cluster, filter: Option<&Pattern>) -> Result<Acls, Exception> {
+    let request = DescribeAclsRequest {
+        resource_type_filter: filter.map_or(ResourceType::Any, |filter| filter.resource).code(),
+        resource_name_filter: filter.map(|filter| filter.name.as_str().into()),
+        pattern_type_filter: filter.map_or(PatternType::Any, |filter| filter.kind).code(),
+        principal_filter: None,
+        host_filter: None,
+        operation: AclOperation::Any.code(),
+        permission_type: AclPermissionType::Any.code(),
+    };
+    let described = cluster.ask("describeAcls", At::Any, |connection| {
+        let response = connection.call_highest(&request)?;
+        cluster::checked(response.error_code, response.error_message.as_deref())?;
+        let mut acls = Acls::new();
+        for resource in &response.resources {
+            let pattern = Pattern {
+                resource: resource.resource_type.try_into().unwrap_or(ResourceType::Unknown),
+                name: resource.resource_name.to_string(),
+                kind: resource.pattern_type.try_into().unwrap_or(PatternType::Unknown),
+            };
+            acls.entry(pattern).or_default().extend(resource.acls.iter().map(|acl| Entry {
+                principal: acl.principal.to_string(),
+                host: acl.host.to_string(),
+                operation: acl.operation.try_into().unwrap_or(AclOperation::Unknown),
+                permission: acl.permission_type.try_into().unwrap_or(AclPermissionType::Unknown),
+            }));
+        }
+        Ok(acls)
+    });
+    described.map_err(Exception::executed)
+}
+
+impl fmt::Display for Pattern {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (resource, kind) = (self.resource.name(), self.kind.name());
+        write!(f, "ResourcePattern(resourceType={resource}, name={}, patternType={kind})", self.name)
+    }
+}
+
+impl fmt::Display for Entry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { principal, host, operation, permission } = self;
+        let (operation, permission) = (operation.name(), permission.name());
+        write!(f, "(principal={principal}, host={host}, operation={operation}, permissionType={permission})")
+    }
+}

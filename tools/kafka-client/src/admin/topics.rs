@@ -1,0 +1,241 @@
+//! Topics in detail, and where their partitions are being moved to.
+
+use super::row;
+use crate::cluster::{At, Cluster, checked};
+use crate::failure::Exception;
+use crate::hashed;
+use client::Error;
+use protocol::client::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};
+use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
+use protocol::client::describe_topic_partitions::{
+    Cursor, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponsePartition, TopicRequest,
+};
+use protocol::client::list_partition_reassignments::{
+    ListPartitionReassignmentsRequest, ListPartitionReassignmentsTopics,
+};
+use protocol::{ApiKey, Uuid};
+use std::collections::BTreeMap;
+
+/// A topic and its partitions, by index.
+#[derive(Clone, Debug)]
+pub struct Described {
+    pub name: String,
+    pub id: Uuid,
+    pub is_internal: bool,
+    pub partitions: Vec<Partition>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Partition {
+    pub index: i32,
+    /// -1: none.
+    pub leader: i32,
+    pub replicas: Vec<i32>,
+    pub isr: Vec<i32>,
+    /// Not known where the broker is too old, or was asked by id.
+    pub elr: Option<Vec<i32>>,
+    pub last_known_elr: Option<Vec<i32>>,
+}
+
+/// Where a partition is being moved.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Reassignment {
+    pub replicas: Vec<i32>,
+    pub adding: Vec<i32>,
+    pub removing: Vec<i32>,
+}
+
+impl Cluster {
+    /// Describes topics, at most `limit` partitions an answer, in the order in which Kafka's client has them.
+    pub fn describe_topics(&mut self, names: &[String], limit: i32) -> Result<Vec<Described>, Exception> {
+        let mut sorted: Vec<&String> = names.iter().collect();
+        sorted.sort();
+        let mut out: Vec<Described> = Vec::new();
+        let mut cursor: Option<(String, i32)> = None;
+        while !sorted.is_empty() {
+            let request = DescribeTopicPartitionsRequest {
+                topics: sorted.iter().map(|name| TopicRequest { name: name.as_str().into() }).collect(),
+                response_partition_limit: limit,
+                cursor: cursor.as_ref().map(|(topic, index)| Cursor {
+                    topic_name: topic.as_str().into(),
+                    partition_index: *index,
+                }),
+            };
+            let answer = self.ask("describeTopicPartitions", At::Any, |connection| {
+                match connection.version(ApiKey::DescribeTopicPartitions, i16::MAX) {
+                    // Older brokers tell less.
+                    Err(Error::NoVersion(_)) => Ok(None),
+                    Err(error) => Err(error),
+                    Ok(version) => Ok(Some(connection.call(&request, version)?.into_owned())),
+                }
+            })?;
+            let Some(answer) = answer else { return self.describe_topics_simply(names) };
+            let next = answer.next_cursor.map(|next| (next.topic_name.into_owned(), next.partition_index));
+            for topic in answer.topics {
+                let name = topic.name.unwrap_or_default().into_owned();
+                if topic.error_code != 0 {
+                    return Err(Exception::of_code(topic.error_code, None));
+                }
+                let partitions = topic.partitions.into_iter().map(partition);
+                match out.iter_mut().find(|known| known.name == name) {
+                    Some(known) => known.partitions.extend(partitions),
+                    None => out.push(Described {
+                        name,
+                        id: topic.topic_id,
+                        is_internal: topic.is_internal,
+                        partitions: partitions.collect(),
+                    }),
+                }
+            }
+            // What comes before the topic that the cursor names is complete.
+            let Some((topic, index)) = next else { break };
+            if cursor.as_ref() == Some(&(topic.clone(), index)) {
+                let why = "The broker answered twice with the same cursor";
+                return Err(Exception::new("org.apache.kafka.common.KafkaException", why));
+            }
+            sorted.retain(|name| **name >= topic);
+            cursor = (index > 0).then_some((topic, index));
+        }
+        for topic in &mut out {
+            topic.partitions.sort_by_key(|partition| partition.index);
+        }
+        hashed::sort(&mut out, hashed::buckets_made_for(names.len()), |topic| hashed::text(&topic.name));
+        Ok(out)
+    }
+
+    fn describe_topics_simply(&mut self, names: &[String]) -> Result<Vec<Described>, Exception> {
+        let names: Vec<&str> = names.iter().map(String::as_str).collect();
+        let mut out = Vec::new();
+        for topic in self.topics(Some(&names))? {
+            if topic.error_code != 0 {
+                return Err(Exception::of_code(topic.error_code, None));
+            }
+            out.push(simple(topic));
+        }
+        hashed::sort(&mut out, hashed::buckets_made_for(names.len()), |topic| hashed::text(&topic.name));
+        Ok(out)
+    }
+
+    /// What is being moved: of these partitions, or of all.
+    pub fn reassignments(
+        &mut self,
+        of: Option<&[(String, i32)]>,
+    ) -> Result<BTreeMap<(String, i32), Reassignment>, Exception> {
+        let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
+        for (topic, index) in of.unwrap_or_default() {
+            topics.entry(topic).or_default().push(*index);
+        }
+        let topics = topics.into_iter().map(|(name, partition_indexes)| ListPartitionReassignmentsTopics {
+            name: name.into(),
+            partition_indexes,
+        });
+        let request = ListPartitionReassignmentsRequest {
+            timeout_ms: 30_000,
+            topics: of.is_some().then(|| topics.collect()),
+        };
+        self.ask("listPartitionReassignments", At::Controller, |connection| {
+            let answer = connection.call_highest(&request)?;
+            checked(answer.error_code, answer.error_message.as_deref())?;
+            let mut out = BTreeMap::new();
+            for topic in &answer.topics {
+                for row in &topic.partitions {
+                    let moved = Reassignment {
+                        replicas: row.replicas.clone(),
+                        adding: row.adding_replicas.clone(),
+                        removing: row.removing_replicas.clone(),
+                    };
+                    out.insert((topic.name.to_string(), row.partition_index), moved);
+                }
+            }
+            Ok(out)
+        })
+    }
+
+    /// Deletes topics. Of several errors the first is told.
+    pub fn delete_topics(&mut self, names: &[String]) -> Result<(), Exception> {
+        use protocol::client::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
+        if names.is_empty() {
+            return Ok(());
+        }
+        self.ask("deleteTopics", At::Controller, |connection| {
+            // Up to version 5 a topic is named in a list of its own.
+            let is_plain = connection.version(ApiKey::DeleteTopics, i16::MAX)? <= 5;
+            let mut request = DeleteTopicsRequest { timeout_ms: 30_000, ..Default::default() };
+            if is_plain {
+                request.topic_names = names.iter().map(|name| name.as_str().into()).collect();
+            } else {
+                request.topics = names
+                    .iter()
+                    .map(|name| DeleteTopicState { name: Some(name.as_str().into()), topic_id: Uuid::ZERO })
+                    .collect();
+            }
+            let answer = connection.call_highest(&request)?;
+            for topic in &answer.responses {
+                if let Err(exception) = row(topic.error_code, topic.error_message.as_deref())? {
+                    return Ok(Err(exception));
+                }
+            }
+            Ok(Ok(()))
+        })?
+    }
+}
+
+fn partition(row: DescribeTopicPartitionsResponsePartition) -> Partition {
+    Partition {
+        index: row.partition_index,
+        leader: row.leader_id,
+        replicas: row.replica_nodes,
+        isr: row.isr_nodes,
+        elr: Some(row.eligible_leader_replicas.unwrap_or_default()),
+        last_known_elr: Some(row.last_known_elr.unwrap_or_default()),
+    }
+}
+
+/// What Metadata says, which is silent about ELRs.
+#[must_use]
+pub fn simple(topic: crate::cluster::Topic) -> Described {
+    let partitions = topic.partitions.into_iter().map(|row| Partition {
+        index: row.index,
+        leader: row.leader,
+        replicas: row.replicas,
+        isr: row.isr,
+        elr: None,
+        last_known_elr: None,
+    });
+    Described {
+        name: topic.name,
+        id: topic.id,
+        is_internal: topic.is_internal,
+        partitions: partitions.collect(),
+    }
+}
+
+/// How many partitions the topic has got, or why the controller refuses it.
+pub fn ask_to_create(
+    cluster: &mut Cluster,
+    topic: CreatableTopic<'_>,
+) -> Result<Result<i32, Exception>, Exception> {
+    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, validate_only: false };
+    cluster.ask("createTopics", At::Controller, |connection| {
+        let answer = connection.call_highest(&request)?;
+        let topic = answer.topics.first().ok_or(client::Error::Missing("topic"))?;
+        Ok(row(topic.error_code, topic.error_message.as_deref())?.map(|()| topic.num_partitions))
+    })
+}
+
+/// Raises the partition counts of topics. Returns the first error.
+pub fn add_partitions(
+    cluster: &mut Cluster,
+    topics: Vec<CreatePartitionsTopic<'_>>,
+) -> Result<(), Exception> {
+    let request = CreatePartitionsRequest { topics, timeout_ms: 30_000, validate_only: false };
+    cluster.ask("createPartitions", At::Controller, |connection| {
+        let answer = connection.call_highest(&request)?;
+        for result in &answer.results {
+            if let Err(exception) = row(result.error_code, result.error_message.as_deref())? {
+                return Ok(Err(exception));
+            }
+        }
+        Ok(Ok(()))
+    })?
+}

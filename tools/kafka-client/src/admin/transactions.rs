@@ -1,0 +1,135 @@
+//! ListTransactions, DescribeTransactions, and the detection of hanging transactions (KIP-664).
+
+use super::offsets::PartitionName;
+use super::row;
+use crate::cluster::{At, Cluster};
+use crate::failure::Exception;
+use protocol::client::describe_producers::ProducerState;
+use protocol::client::describe_transactions::DescribeTransactionsRequest;
+use protocol::client::list_transactions::ListTransactionsRequest;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The default of `transaction.max.timeout.ms`.
+pub const TIMEOUT_MS_MAX: i64 = 15 * 60_000;
+
+/// A transaction as its coordinator lists it.
+#[derive(Debug)]
+pub struct Listed {
+    pub id: String,
+    pub coordinator: i32,
+    pub producer_id: i64,
+    pub state: String,
+}
+
+/// What a coordinator knows of an id.
+#[derive(Debug)]
+pub struct Described {
+    pub producer_id: i64,
+    pub producer_epoch: i16,
+    pub state: String,
+    pub timeout_ms: i32,
+    pub start_ms: i64,
+    pub partitions: Vec<PartitionName>,
+}
+
+pub fn transactions(
+    cluster: &mut Cluster,
+    request: &ListTransactionsRequest<'_>,
+) -> Result<Vec<Listed>, Exception> {
+    let mut out = Vec::new();
+    for node in cluster.nodes()? {
+        let rows: Result<Vec<Listed>, Exception> =
+            cluster.ask("listTransactions", At::Broker(node.id), |connection| {
+                let answer = connection.call_highest(request)?;
+                if let Err(exception) = row(answer.error_code, None)? {
+                    return Ok(Err(exception));
+                }
+                let rows = answer.transaction_states.iter().map(|row| Listed {
+                    id: row.transactional_id.to_string(),
+                    coordinator: node.id,
+                    producer_id: row.producer_id,
+                    state: row.transaction_state.to_string(),
+                });
+                Ok(Ok(rows.collect()))
+            })?;
+        out.extend(rows?);
+    }
+    Ok(out)
+}
+
+pub fn description(cluster: &mut Cluster, id: &str) -> Result<Described, Exception> {
+    let request = DescribeTransactionsRequest { transactional_ids: vec![id.into()] };
+    cluster.ask("describeTransactions", At::Transaction(id), |connection| {
+        let answer = connection.call_highest(&request)?;
+        let state = answer.transaction_states.first().ok_or(client::Error::Missing("transaction"))?;
+        if let Err(exception) = row(state.error_code, None)? {
+            let is_absent = exception.is("TransactionalIdNotFound");
+            let why = format!(
+                "DescribeTransactions request for transactionalId `{id}` failed because the ID could not be found"
+            );
+            return Ok(Err(if is_absent { Exception::kafka("TransactionalIdNotFound", why) } else { exception }));
+        }
+        let topics = state.topics.iter();
+        Ok(Ok(Described {
+            producer_id: state.producer_id,
+            producer_epoch: state.producer_epoch,
+            state: state.transaction_state.to_string(),
+            timeout_ms: state.transaction_timeout_ms,
+            start_ms: state.transaction_start_time_ms,
+            partitions: topics
+                .flat_map(|topic| topic.partitions.iter().map(|index| (topic.topic.to_string(), *index)))
+                .collect(),
+        }))
+    })?
+}
+
+/// Whether a producer has an open transaction, and has not written for longer than a transaction may last.
+#[must_use]
+pub fn is_overdue(state: &ProducerState, now: i64, timeout_ms: i64) -> bool {
+    state.current_txn_start_offset >= 0 && now.saturating_sub(state.last_timestamp) > timeout_ms
+}
+
+/// Those of the open transactions that their coordinator will not end: it knows nothing of them, or not of the partition.
+pub fn hanging(
+    cluster: &mut Cluster,
+    open: Vec<(PartitionName, ProducerState)>,
+) -> Result<Vec<(PartitionName, ProducerState)>, String> {
+    let producers: BTreeSet<i64> = open.iter().map(|(_, state)| state.producer_id).collect();
+    if producers.is_empty() {
+        return Ok(open);
+    }
+    let request = ListTransactionsRequest {
+        producer_id_filters: producers.iter().copied().collect(),
+        duration_filter: -1,
+        ..Default::default()
+    };
+    let what = format!("Failed to list transactions for {} producers", producers.len());
+    let ids: BTreeMap<i64, String> = transactions(cluster, &request)
+        .map_err(|exception| failure_message(&what, &exception))?
+        .into_iter()
+        .map(|row| (row.producer_id, row.id))
+        .collect();
+    let mut known: BTreeMap<i64, Vec<PartitionName>> = BTreeMap::new();
+    for (producer, id) in &ids {
+        match description(cluster, id) {
+            Ok(found) => drop(known.insert(*producer, found.partitions)),
+            Err(exception) if exception.is("TransactionalIdNotFound") => {}
+            Err(exception) => {
+                return Err(failure_message(
+                    &format!("Failed to describe {} transactions", ids.len()),
+                    &exception,
+                ));
+            }
+        }
+    }
+    let will_end = |(name, state): &(PartitionName, ProducerState)| {
+        known.get(&state.producer_id).is_some_and(|partitions| partitions.contains(name))
+    };
+    Ok(open.into_iter().filter(|row| !will_end(row)).collect())
+}
+
+/// Formats a failed request as `kafka-transactions.sh` does.
+#[must_use]
+pub fn failure_message(context: &str, exception: &Exception) -> String {
+    format!("{context}: {}. Enable debug logging for additional detail.", exception.message())
+}

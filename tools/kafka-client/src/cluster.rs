@@ -1,0 +1,584 @@
+//! What a tool needs of a cluster: the right broker for each question, and patience.
+//!
+//! As Kafka's admin client does, a question is asked again while the answer is that it may be, until
+//! `default.api.timeout.ms` is over; a broker that is not reached, or has hung up, is as good as such an answer. What a broker
+//! says of single topics or groups is for the caller: only errors of the whole answer are handled here.
+//!
+//! Invariants:
+//! - one connection to each broker at most, made when it is needed;
+//! - nothing that was learnt of the cluster outlives an answer that contradicts it.
+
+use crate::address::{self, Address};
+use crate::client_config::{self, Client};
+use crate::failure::Exception;
+use crate::signals;
+use crate::{calendar, dial};
+use client::{Connection, Error, Security};
+use metadata::config::Props;
+use protocol::client::describe_cluster::DescribeClusterRequest;
+use protocol::client::find_coordinator::FindCoordinatorRequest;
+use protocol::client::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
+use protocol::{ApiKey, ErrorCode, Uuid};
+use std::collections::BTreeMap;
+use std::io::Write as _;
+use std::net::ToSocketAddrs;
+use std::time::{Duration, Instant};
+
+/// Who is to be asked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum At<'a> {
+    /// Whoever answers first; among controllers the active one, as others answer next to nothing.
+    Any,
+    /// One of those that the tool was told of.
+    Told,
+    Controller,
+    Broker(i32),
+    /// This broker, unless it is fenced: then the request fails at once with `BrokerNotAvailableException`.
+    Live(i32),
+    /// The coordinator of this group.
+    Group(&'a str),
+    /// The coordinator of this transactional id.
+    Transaction(&'a str),
+}
+
+/// A node of the cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Node {
+    pub id: i32,
+    pub host: String,
+    pub port: i32,
+    pub rack: Option<String>,
+}
+
+/// A topic as any broker knows it.
+#[derive(Clone, Debug)]
+pub struct Topic {
+    pub name: String,
+    pub id: Uuid,
+    pub is_internal: bool,
+    pub error_code: i16,
+    /// By index.
+    pub partitions: Vec<Partition>,
+}
+
+/// Where a partition lies.
+#[derive(Clone, Debug)]
+pub struct Partition {
+    pub index: i32,
+    pub error_code: i16,
+    /// -1: none.
+    pub leader: i32,
+    pub leader_epoch: i32,
+    pub replicas: Vec<i32>,
+    pub isr: Vec<i32>,
+}
+
+/// The cluster behind `--bootstrap-server` or `--bootstrap-controller`.
+#[derive(Debug)]
+pub struct Cluster {
+    bootstrap: Vec<String>,
+    is_of_controllers: bool,
+    config: Props,
+    security: Security,
+    client_id: String,
+    request_timeout: Duration,
+    api_timeout: Duration,
+    retry_backoff: Duration,
+    nodes: BTreeMap<i32, Node>,
+    cluster_id: String,
+    /// -1: not known.
+    controller: i32,
+    coordinators: BTreeMap<(i8, String), i32>,
+    /// `BOOTSTRAP` is the one that no id is known of.
+    connections: BTreeMap<i32, Connection>,
+    /// Servers that were said to be unreachable.
+    unreachable: Vec<String>,
+    is_quiet: bool,
+    /// Used instead of the advertised addresses of these nodes.
+    addresses: BTreeMap<i32, String>,
+}
+
+const BOOTSTRAP: i32 = -1;
+
+impl Cluster {
+    /// `servers` is a list of `host:port`; of controllers where `is_of_controllers`.
+    pub fn new(servers: &str, is_of_controllers: bool, mut config: Props) -> Result<Self, Exception> {
+        client_config::resolve(&mut config)?;
+        let ms = |key: &str, default: u64| match config.get(key) {
+            None => Ok(Duration::from_millis(default)),
+            Some(text) => text.trim().parse().map(timeout).map_err(|_| {
+                let why = format!("Invalid value {text} for configuration {key}: Not a number of type INT");
+                Exception::new("org.apache.kafka.common.config.ConfigException", why)
+            }),
+        };
+        let security = Security::from_properties(&config)
+            .map_err(|cause| Exception::new("org.apache.kafka.common.config.ConfigException", cause))?;
+        let key = if is_of_controllers { "bootstrap.controllers" } else { "bootstrap.servers" };
+        let bootstrap = resolvable(servers, key)?;
+        Ok(Self {
+            bootstrap,
+            is_of_controllers,
+            client_id: config.get("client.id").map_or("adminclient-1", |id| id.trim()).to_owned(),
+            request_timeout: ms("request.timeout.ms", 30_000)?,
+            api_timeout: ms("default.api.timeout.ms", 60_000)?,
+            retry_backoff: ms("retry.backoff.ms", 100)?,
+            config,
+            security,
+            nodes: BTreeMap::new(),
+            cluster_id: String::new(),
+            controller: -1,
+            coordinators: BTreeMap::new(),
+            connections: BTreeMap::new(),
+            unreachable: Vec::new(),
+            is_quiet: false,
+            addresses: BTreeMap::new(),
+        })
+    }
+
+    /// Whether controllers are asked, and not brokers.
+    #[must_use]
+    pub fn is_of_controllers(&self) -> bool {
+        self.is_of_controllers
+    }
+
+    /// The settings it was made with.
+    #[must_use]
+    pub fn config(&self) -> &Props {
+        &self.config
+    }
+
+    #[must_use]
+    pub fn security(&self) -> &Security {
+        &self.security
+    }
+
+    /// Another one for the same cluster with connections of its own, for whoever asks beside this one. It asks these servers first.
+    #[must_use]
+    pub fn beside(&self, servers: &[String]) -> Self {
+        let mut bootstrap = servers.to_vec();
+        bootstrap.extend(self.bootstrap.iter().filter(|server| !servers.contains(server)).cloned());
+        Self {
+            bootstrap,
+            config: self.config.clone(),
+            security: self.security.clone(),
+            client_id: self.client_id.clone(),
+            nodes: self.nodes.clone(),
+            cluster_id: self.cluster_id.clone(),
+            coordinators: BTreeMap::new(),
+            connections: BTreeMap::new(),
+            unreachable: self.unreachable.clone(),
+            addresses: self.addresses.clone(),
+            ..*self
+        }
+    }
+
+    /// How long a question may take with all its tries.
+    pub fn set_timeout(&mut self, timeout: Duration) {
+        self.api_timeout = timeout;
+    }
+
+    /// Connects to a node at this `host:port` instead of its advertised one.
+    pub fn set_address(&mut self, node: i32, address: String) {
+        self.addresses.insert(node, address);
+    }
+
+    /// Stops the warnings about unreachable brokers, for a process whose standard error is its log.
+    pub fn set_quiet(&mut self) {
+        self.is_quiet = true;
+    }
+
+    /// How long a request may take with all its retries.
+    #[must_use]
+    pub fn timeout(&self) -> Duration {
+        self.api_timeout
+    }
+
+    /// Asks until there is an answer, or an error that stays. `name` is what Kafka's client calls the question. What `ask` gives as
+    /// an `Error` is tried again where the code says that this may help; what is to be told to the caller belongs in its `T`.
+    pub fn ask<T>(
+        &mut self,
+        name: &str,
+        at: At<'_>,
+        mut ask: impl FnMut(&mut Connection) -> Result<T, Error>,
+    ) -> Result<T, Exception> {
+        let deadline = Instant::now() + self.api_timeout;
+        let mut tries = 0;
+        loop {
+            let error = match self.connection(name, at, deadline) {
+                Err(exception) => return Err(exception),
+                Ok((node, connection)) => match ask(connection) {
+                    Ok(answer) => return Ok(answer),
+                    Err(error) => {
+                        self.forget(node, at, &error);
+                        error
+                    }
+                },
+            };
+            tries += 1;
+            let exception = exception_of(&error);
+            if !is_worth_another_try(&error) {
+                return Err(exception);
+            }
+            if self.is_over(deadline) {
+                return Err(timed_out(name, tries, exception));
+            }
+            std::thread::sleep(self.retry_backoff);
+        }
+    }
+
+    /// Whether there is no time for another try: whoever wants the tool to end does not wait for one either.
+    fn is_over(&self, deadline: Instant) -> bool {
+        signals::is_stopped() || Instant::now() + self.retry_backoff > deadline
+    }
+
+    /// A connection for a caller who takes care of errors by itself, such as one that fetches.
+    pub fn connect(&mut self, at: At<'_>) -> Result<Connection, Exception> {
+        let deadline = Instant::now() + self.api_timeout;
+        let (node, _) = self.connection("connect", at, deadline)?;
+        let mut connection = self.connections.remove(&node).expect("it was found there");
+        // A socket that takes no timeout is broken, which shows when it is used.
+        let _ = connection.set_timeout(self.request_timeout);
+        Ok(connection)
+    }
+
+    /// All brokers, by id; of controllers, where it is theirs.
+    pub fn nodes(&mut self) -> Result<Vec<Node>, Exception> {
+        self.nodes_for("listNodes")
+    }
+
+    /// The same, for a question of this name.
+    pub fn nodes_for(&mut self, name: &str) -> Result<Vec<Node>, Exception> {
+        self.learn(name)?;
+        Ok(self.nodes.values().cloned().collect())
+    }
+
+    /// The cluster's id.
+    pub fn id(&mut self) -> Result<String, Exception> {
+        self.learn("describeCluster")?;
+        Ok(self.cluster_id.clone())
+    }
+
+    /// Topics by name, as the cluster has them: all, or those asked for, each with its own error code.
+    pub fn topics(&mut self, names: Option<&[&str]>) -> Result<Vec<Topic>, Exception> {
+        let named = |name: &&str| MetadataRequestTopic {
+            topic_id: Uuid::ZERO,
+            name: Some((*name).to_owned().into()),
+        };
+        let request = MetadataRequest {
+            topics: names.map(|names| names.iter().map(named).collect()),
+            allow_auto_topic_creation: false,
+            ..MetadataRequest::default()
+        };
+        let name = if names.is_some() { "describeTopics" } else { "listTopics" };
+        let answer = self.ask(name, At::Any, |connection| {
+            let answer = connection.call_highest(&request)?;
+            checked(answer.error_code, None).map(|()| answer.into_owned())
+        })?;
+        let mut topics: Vec<Topic> = answer.topics.into_iter().map(topic).collect();
+        topics.sort_by(|a, b| a.name.cmp(&b.name));
+        Ok(topics)
+    }
+
+    /// Who leads a partition now; an exception where nobody does or it is not there.
+    pub fn leader(&mut self, topic: &str, partition: i32) -> Result<i32, Exception> {
+        let topics = self.topics(Some(&[topic]))?;
+        let found = topics.first().ok_or_else(|| Exception::of_code(3, None))?;
+        if found.error_code != 0 {
+            return Err(Exception::of_code(found.error_code, None));
+        }
+        let row = found.partitions.iter().find(|row| row.index == partition);
+        match row.ok_or_else(|| Exception::of_code(3, None))? {
+            Partition { leader: -1, .. } => Err(Exception::of_code(5, None)),
+            row => Ok(row.leader),
+        }
+    }
+
+    /// The broker that coordinates a group or a transactional id.
+    pub fn coordinator(&mut self, at: At<'_>) -> Result<i32, Exception> {
+        let (kind, key) = match at {
+            At::Group(key) => (0, key),
+            At::Transaction(key) => (1, key),
+            _ => return Err(Exception::argument("only groups and transactional ids have a coordinator")),
+        };
+        let known = (kind, key.to_owned());
+        if let Some(node) = self.coordinators.get(&known) {
+            return Ok(*node);
+        }
+        let node = self.ask("findCoordinator", At::Any, |connection| {
+            let version = connection.version(ApiKey::FindCoordinator, i16::MAX)?;
+            // From version 4 on it is asked for several at once.
+            let request = if version >= 4 {
+                FindCoordinatorRequest {
+                    key_type: kind,
+                    coordinator_keys: vec![key.into()],
+                    ..Default::default()
+                }
+            } else {
+                FindCoordinatorRequest { key: key.into(), key_type: kind, ..Default::default() }
+            };
+            let answer = connection.call(&request, version)?;
+            match answer.coordinators.first() {
+                None => checked(answer.error_code, answer.error_message.as_deref()).map(|()| answer.node_id),
+                Some(row) => checked(row.error_code, row.error_message.as_deref()).map(|()| row.node_id),
+            }
+        })?;
+        self.coordinators.insert(known, node);
+        Ok(node)
+    }
+
+    fn learn(&mut self, name: &str) -> Result<(), Exception> {
+        if !self.nodes.is_empty() {
+            return Ok(());
+        }
+        let is_of_controllers = self.is_of_controllers;
+        let (nodes, cluster_id, controller) = self.ask(name, At::Told, |connection| {
+            if is_of_controllers {
+                let request = DescribeClusterRequest { endpoint_type: 2, ..Default::default() };
+                let answer = connection.call_highest(&request)?;
+                checked(answer.error_code, answer.error_message.as_deref())?;
+                let nodes = answer.brokers.iter().map(|node| Node {
+                    id: node.broker_id,
+                    host: node.host.to_string(),
+                    port: node.port,
+                    rack: node.rack.as_deref().map(str::to_owned),
+                });
+                return Ok((nodes.collect::<Vec<_>>(), answer.cluster_id.to_string(), answer.controller_id));
+            }
+            let request = MetadataRequest { topics: Some(Vec::new()), ..MetadataRequest::default() };
+            let answer: MetadataResponse<'_> = connection.call_highest(&request)?;
+            checked(answer.error_code, None)?;
+            let nodes = answer.brokers.iter().map(|node| Node {
+                id: node.node_id,
+                host: node.host.to_string(),
+                port: node.port,
+                rack: node.rack.as_deref().map(str::to_owned),
+            });
+            let cluster_id = answer.cluster_id.as_deref().unwrap_or_default().to_owned();
+            Ok((nodes.collect(), cluster_id, answer.controller_id))
+        })?;
+        self.nodes = nodes.into_iter().map(|node| (node.id, node)).collect();
+        (self.cluster_id, self.controller) = (cluster_id, controller);
+        Ok(())
+    }
+
+    /// A connection to whom it concerns, and the number it is kept under.
+    fn connection(
+        &mut self,
+        name: &str,
+        at: At<'_>,
+        deadline: Instant,
+    ) -> Result<(i32, &mut Connection), Exception> {
+        loop {
+            let node = match at {
+                At::Any if self.is_of_controllers => {
+                    self.learn(name)?;
+                    self.controller
+                }
+                At::Any | At::Told => BOOTSTRAP,
+                At::Broker(id) => id,
+                At::Live(id) => {
+                    self.learn(name)?;
+                    if !self.nodes.contains_key(&id) {
+                        self.nodes.clear();
+                        return Err(Exception::kafka(
+                            "BrokerNotAvailable",
+                            format!("Broker {id} is not running."),
+                        ));
+                    }
+                    id
+                }
+                At::Controller => {
+                    self.learn(name)?;
+                    self.controller
+                }
+                At::Group(_) | At::Transaction(_) => self.coordinator(at)?,
+            };
+            // No try takes longer than the question may.
+            let timeout = self.request_timeout.min(deadline.saturating_duration_since(Instant::now()));
+            if self.connections.contains_key(&node) || self.open(name, node, timeout)? {
+                let connection = self.connections.get_mut(&node).expect("it was opened or there");
+                // A socket that takes no timeout is broken, which shows when it is used.
+                let _ = connection.set_timeout(timeout);
+                return Ok((node, connection));
+            }
+            if self.is_over(deadline) {
+                let why = format!("Timed out waiting for a node assignment. Call: {name}");
+                return Err(Exception::kafka("Timeout", why));
+            }
+            self.nodes.clear();
+            self.coordinators.clear();
+            std::thread::sleep(self.retry_backoff);
+        }
+    }
+
+    /// False: nobody is there, for now.
+    fn open(&mut self, name: &str, node: i32, timeout: Duration) -> Result<bool, Exception> {
+        let servers = if node == BOOTSTRAP {
+            self.bootstrap.clone()
+        } else if let Some(address) = self.addresses.get(&node) {
+            vec![address.clone()]
+        } else {
+            self.learn(name)?;
+            self.nodes.get(&node).map(|node| format!("{}:{}", node.host, node.port)).into_iter().collect()
+        };
+        let (connection, failed) = dial::first(&servers, &self.client_id, timeout, &self.security);
+        for (server, error) in failed {
+            if connection.is_none() && error.is_authentication() {
+                return Err(exception_of(&error));
+            }
+            if !self.is_quiet && !self.unreachable.contains(&server) {
+                let id = &self.client_id;
+                let text = format!(
+                    "[AdminClient clientId={id}] Connection to node {node} ({server}) could not be established. Node may not \
+                     be available."
+                );
+                warn(&text, "NetworkClient");
+                self.unreachable.push(server);
+            }
+        }
+        let Some(connection) = connection else { return Ok(false) };
+        self.connections.insert(node, connection);
+        Ok(true)
+    }
+
+    /// What the error says to be untrue.
+    fn forget(&mut self, node: i32, at: At<'_>, error: &Error) {
+        if !matches!(error, Error::Kafka { .. } | Error::NoVersion(_)) {
+            self.connections.remove(&node);
+            // It may take connections and answer none: another one is asked next.
+            if node == BOOTSTRAP {
+                let known = self.nodes.values().map(|node| format!("{}:{}", node.host, node.port));
+                let known: Vec<String> = known.filter(|server| !self.bootstrap.contains(server)).collect();
+                self.bootstrap.extend(known);
+                self.bootstrap.rotate_left(1);
+            }
+        }
+        self.nodes.clear();
+        if matches!(at, At::Group(_) | At::Transaction(_)) {
+            self.coordinators.clear();
+        }
+    }
+}
+
+/// A timeout that no deadline overflows with.
+fn timeout(ms: u64) -> Duration {
+    Duration::from_millis(ms.min(u32::MAX.into()))
+}
+
+/// The addresses of a bootstrap list. All must be well-formed, and at least one must resolve.
+fn resolvable(servers: &str, key: &str) -> Result<Vec<String>, Exception> {
+    let failed = |why: String| {
+        let cause = Exception::new("org.apache.kafka.common.config.ConfigException", why);
+        let text = "Failed to create new KafkaAdminClient";
+        Exception::new("org.apache.kafka.common.KafkaException", text).because(cause)
+    };
+    let (mut addresses, mut is_any_found) = (Vec::new(), false);
+    for server in address::list(servers) {
+        let address =
+            Address::parse(server).ok_or_else(|| failed(format!("Invalid url in {key}: {server}")))?;
+        let host = address.host;
+        addresses.push(address.to_string());
+        if address.to_string().to_socket_addrs().is_ok_and(|mut found| found.next().is_some()) {
+            is_any_found = true;
+        } else {
+            warn(
+                &format!("Couldn't resolve server {server} from {key} as DNS resolution failed for {host}"),
+                "ClientUtils",
+            );
+        }
+    }
+    if is_any_found {
+        Ok(addresses)
+    } else {
+        Err(failed(format!("No resolvable bootstrap urls given in {key}")))
+    }
+}
+
+/// A line on standard error, as Kafka's client logs them. Nothing is lost but a warning where nobody reads it.
+fn warn(text: &str, class: &str) {
+    let time = calendar::log_time(calendar::now());
+    let _ = std::io::stderr().write_all(format!("[{time}] WARN {text} ({class})\n").as_bytes());
+}
+
+/// Reads the `--command-config` file of an admin client, if one is given.
+pub fn load(path: Option<&str>) -> Result<Props, Exception> {
+    client_config::load(path, &[Client::Admin])
+}
+
+/// An error of a whole answer, or none.
+pub fn checked(code: i16, message: Option<&str>) -> Result<(), Error> {
+    if code == 0 { Ok(()) } else { Err(Error::Kafka { code, message: message.map(str::to_owned) }) }
+}
+
+/// What Kafka's client would throw for it.
+#[must_use]
+pub fn exception_of(error: &Error) -> Exception {
+    match error {
+        Error::Kafka { code, message } => Exception::of_code(*code, message.as_deref()),
+        Error::NoVersion(key) => {
+            Exception::kafka("UnsupportedVersion", format!("The node does not support {}", key.name()))
+        }
+        Error::Encode(_) => {
+            Exception::kafka("UnsupportedVersion", "The broker does not support what was asked for")
+        }
+        Error::Tls(cause) => Exception::kafka("SslAuthentication", format!("SSL handshake failed: {cause}")),
+        Error::Sasl(cause) => Exception::kafka("SaslAuthentication", cause.as_str()),
+        Error::Timeout => Exception::kafka("Timeout", "The request timed out."),
+        Error::Closed | Error::Io(_) => Exception::of_code(ErrorCode::NetworkException.code(), None),
+        other => Exception::new("org.apache.kafka.common.KafkaException", other.to_string()),
+    }
+}
+
+fn is_worth_another_try(error: &Error) -> bool {
+    match error {
+        Error::Kafka { code, .. } => ErrorCode::try_from(*code).is_ok_and(ErrorCode::retriable),
+        Error::Timeout | Error::Closed | Error::Io(_) => true,
+        _ => false,
+    }
+}
+
+fn timed_out(name: &str, tries: u32, cause: Exception) -> Exception {
+    let (now, plural) = (calendar::now(), if tries == 1 { "" } else { "s" });
+    let why =
+        format!("Call(callName={name}, tries={tries}) timed out at {now} after {tries} attempt{plural}");
+    Exception { cause: Some(Box::new(cause)), ..Exception::kafka("Timeout", why) }
+}
+
+fn topic(row: protocol::client::metadata::MetadataResponseTopic<'_>) -> Topic {
+    let mut partitions: Vec<Partition> = row
+        .partitions
+        .into_iter()
+        .map(|part| Partition {
+            index: part.partition_index,
+            error_code: part.error_code,
+            leader: part.leader_id,
+            leader_epoch: part.leader_epoch,
+            replicas: part.replica_nodes,
+            isr: part.isr_nodes,
+        })
+        .collect();
+    partitions.sort_by_key(|part| part.index);
+    Topic {
+        name: row.name.unwrap_or_default().into_owned(),
+        id: row.topic_id,
+        is_internal: row.is_internal,
+        error_code: row.error_code,
+        partitions,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::stub::{Reply, brokers};
+
+    #[test]
+    fn another_broker_is_asked_where_one_is_silent() {
+        let servers =
+            brokers(2, &[0], |request| if request.node == 0 { Reply::Silence } else { Reply::Usual });
+        let config = Props::from([("request.timeout.ms".to_owned(), "200".to_owned())]);
+        let mut cluster = Cluster::new(&servers.join(","), false, config).unwrap();
+        cluster.set_timeout(Duration::from_secs(5));
+        assert_eq!(cluster.topics(None).unwrap().len(), 1);
+    }
+}

@@ -1,0 +1,381 @@
+//! `corelog cluster drain` and `restore`: leadership off a broker before maintenance, and back after it.
+//!
+//! No record is copied. The broker goes to the end of its partitions' lists of replicas, so that the controller's own balancing
+//! leaves it alone, and the preferred leaders are elected. Both commands may be broken off and run again.
+//!
+//! Invariants:
+//! - The order of a partition's replicas is in the file before it is changed, and in the cluster's record if
+//!   the brokers and the user's rights allow. Either is enough for a restore.
+//! - A restore keeps the saved order of topics that its user may not describe.
+//! - A partition that is being reassigned, or has other replicas by now, is left as it is.
+
+mod file;
+mod record;
+
+pub use file::DrainFile;
+
+use crate::admin::offsets::{PartitionName, shown};
+use crate::admin::reassignment_plan::Assignment;
+use crate::admin::replicas::{describe_log_dirs, elect, partitions, reassign};
+use crate::cluster::{Cluster, Partition};
+use crate::failure::Exception;
+use protocol::ErrorCode;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::ErrorKind;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+/// Partitions in one request; a controller refuses more than 10,000 changes at once.
+const PARTITIONS_MAX: usize = 2_000;
+const PREFERRED: i8 = 0;
+
+/// How a drain or a restore ended.
+#[derive(Debug)]
+pub struct Report {
+    /// The partitions that did not move.
+    pub remaining_count: usize,
+    pub lines: Vec<String>,
+    /// Why the cluster's record is not up to date.
+    pub warning: Option<String>,
+}
+
+/// Moves leadership off a broker until `end`. `progress` gets the number of partitions left before each step.
+pub fn drain(
+    cluster: &mut Cluster,
+    broker: i32,
+    file: &str,
+    end: Instant,
+    progress: &mut dyn FnMut(usize),
+) -> Result<Report, Exception> {
+    let mut saved = read_file(cluster, file)?.unwrap_or_default();
+    match record::read(cluster).map(|mut records| records.remove(&broker)) {
+        Ok(Some(record)) => merge(&mut saved, record),
+        Ok(None) if is_obsolete(&saved, &partitions(cluster)?, broker) => saved.orders.clear(),
+        _ => {}
+    }
+    saved.brokers.insert(broker);
+    let (mut is_saved, mut unrecorded) = (false, None);
+    let led = loop {
+        let moving = cluster.reassignments(None)?;
+        let mut led = partitions(cluster)?;
+        let mut wanted = Assignment::new();
+        for (name, partition) in led.iter().filter(|(name, _)| !moving.contains_key(name)) {
+            // Where it only follows it goes to the end as well, or it would lead when the next broker stops.
+            let is_ahead = partition.replicas.iter().rev().skip(1).any(|id| *id == broker);
+            if let Some(replicas) =
+                drained(partition, broker).filter(|_| is_ahead || partition.leader == broker)
+            {
+                if !saved.orders.get(name).is_some_and(|before| has_replicas(partition, before)) {
+                    saved.orders.insert(name.clone(), partition.replicas.clone());
+                    is_saved = false;
+                }
+                wanted.insert(name.clone(), replicas);
+            }
+        }
+        led.retain(|_, partition| partition.leader == broker || partition.replicas.first() == Some(&broker));
+        if !is_saved {
+            unrecorded = save(cluster, broker, &mut saved, file)?;
+            is_saved = true;
+        }
+        let is_done = wanted.is_empty() && led.values().all(|partition| partition.replicas.len() == 1);
+        if is_done || Instant::now() > end {
+            break led;
+        }
+        progress(wanted.len());
+        reorder(cluster, &wanted)?;
+    };
+    let mut lines =
+        vec![format!("{} partitions are noted in {file}, for corelog cluster restore.", saved.orders.len())];
+    for (name, partition) in &led {
+        let why = match (partition.replicas.len(), drained(partition, broker)) {
+            (1, _) => "it has no other replica",
+            (_, None) => "no other replica is in sync",
+            _ => "it is being reassigned, or the time was too short",
+        };
+        lines.push(format!("{} stays with broker {broker}: {why}.", shown(name)));
+    }
+    let hidden_count = hidden_count(cluster, broker).unwrap_or_else(|error| {
+        lines.push(format!("Topics that ACLs may hide were not checked: {:.300}", error.message()));
+        0
+    });
+    if hidden_count > 0 {
+        lines.push(format!(
+            "Broker {broker} may still lead {hidden_count} partitions, because you are not authorized to describe \
+             their topics. Run this again as a user who is."
+        ));
+    } else if led.is_empty() {
+        lines.push(format!("Broker {broker} leads nothing."));
+    }
+    Ok(Report { remaining_count: led.len() + hidden_count, lines, warning: unrecorded })
+}
+
+/// Restores the replica order that `file` or the cluster's record holds, and deletes both when that is done.
+pub fn restore(
+    cluster: &mut Cluster,
+    broker: i32,
+    file: &str,
+    end: Instant,
+    progress: &mut dyn FnMut(usize),
+) -> Result<Report, Exception> {
+    let mut saved = load_for_restore(cluster, broker, file)?;
+    let before = saved.orders.clone();
+    loop {
+        let (moving, now) = (cluster.reassignments(None)?, partitions(cluster)?);
+        let mut wanted = before.clone();
+        wanted.retain(|name, replicas| {
+            now.get(name).is_some_and(|now| !moving.contains_key(name) && is_owed(now, replicas, broker))
+        });
+        if wanted.is_empty() {
+            let mut lines = Vec::new();
+            for (name, replicas) in &before {
+                if now.get(name).is_some_and(|now| now.replicas != *replicas) {
+                    lines.push(format!("{} was reassigned meanwhile, and stays as it is.", shown(name)));
+                }
+            }
+            saved.orders.retain(|name, _| !now.contains_key(name));
+            retain_hidden(cluster, &mut saved.orders)?;
+            if let remaining_count @ 1.. = saved.orders.len() {
+                let warning = save(cluster, broker, &mut saved, file)?;
+                lines.push(format!(
+                    "{remaining_count} partitions are not restored, because you are not authorized to describe their \
+                     topics. Their order stays in {file}. Run this again as a user who is."
+                ));
+                return Ok(Report { remaining_count, lines, warning });
+            }
+            let warning = delete(cluster, &saved, file)?;
+            let count = now.values().filter(|partition| partition.leader == broker).count();
+            lines.push(format!("Broker {broker} leads {count} partitions."));
+            return Ok(Report { remaining_count: 0, lines, warning });
+        }
+        if Instant::now() > end {
+            let names = wanted.keys().map(shown).collect::<Vec<_>>().join(", ");
+            let line = format!("Broker {broker} has not caught up with {names}. Run this again later.");
+            return Ok(Report { remaining_count: wanted.len(), lines: vec![line], warning: None });
+        }
+        progress(wanted.len());
+        reorder(cluster, &wanted)?;
+    }
+}
+
+/// Those of `brokers` that the cluster's record or a file in `dir` has as drained.
+pub fn drained_brokers(
+    cluster: &mut Cluster,
+    brokers: impl IntoIterator<Item = i32>,
+    dir: &Path,
+) -> Result<BTreeSet<i32>, Exception> {
+    let (records, mut drained) = (record::read(cluster).unwrap_or_default(), BTreeSet::new());
+    for broker in brokers {
+        let path = dir.join(file_name(broker));
+        let is_drained = records.contains_key(&broker)
+            || match DrainFile::read(&path.to_string_lossy()) {
+                Ok(saved) if saved.is_recorded => !is_obsolete(&saved, &partitions(cluster)?, broker),
+                _ => path.exists(),
+            };
+        drained.extend(is_drained.then_some(broker));
+    }
+    Ok(drained)
+}
+
+fn load_for_restore(cluster: &mut Cluster, broker: i32, file: &str) -> Result<DrainFile, Exception> {
+    let saved = read_file(cluster, file)?;
+    let (has_file, mut saved) = (saved.is_some(), saved.unwrap_or_default());
+    if !saved.orders.is_empty() && !saved.orders.values().any(|replicas| replicas.contains(&broker)) {
+        return Err(Exception::terse(format!("{file} names no replica on broker {broker}. Check --broker.")));
+    }
+    if saved.brokers.insert(broker) && saved.brokers.len() > 1 {
+        return Err(Exception::terse(format!("{file} is from the drain of another broker. Check --broker.")));
+    }
+    let missing =
+        |why: String| Exception::terse(format!("Unable to read file {file}: it does not exist, and {why}"));
+    match record::read(cluster).map(|mut records| records.remove(&broker)) {
+        Ok(Some(record)) => {
+            merge(&mut saved, record);
+            Ok(DrainFile { is_recorded: true, ..saved })
+        }
+        _ if has_file => Ok(saved),
+        Ok(None) => Err(missing(format!("the cluster has no record of a drain of broker {broker}."))),
+        Err(error) => Err(missing(format!("the cluster's record cannot be read: {}", error.message()))),
+    }
+}
+
+/// `None` if there is no such file.
+fn read_file(cluster: &mut Cluster, file: &str) -> Result<Option<DrainFile>, Exception> {
+    if !Path::new(file).exists() {
+        return Ok(None);
+    }
+    let (saved, id) = (DrainFile::read(file)?, cluster.id()?);
+    match saved.other_cluster(&id) {
+        Some(other) => Err(Exception::terse(format!(
+            "{file} is from a drain in cluster {other:?}, and this is cluster {id:?}. Check --bootstrap-server and --file."
+        ))),
+        None => Ok(Some(saved)),
+    }
+}
+
+/// A record replaces a file that was recorded, since another host may have changed the drain afterwards.
+fn merge(saved: &mut DrainFile, mut record: Assignment) {
+    if !saved.is_recorded || saved.brokers.len() > 1 {
+        record.append(&mut saved.orders);
+    }
+    saved.orders = record;
+}
+
+/// Whether a file whose record is gone was left behind by a restore elsewhere. The replica lists decide,
+/// because an AlterConfigs request that replaces all cluster-wide configs also deletes the record.
+fn is_obsolete(saved: &DrainFile, now: &BTreeMap<PartitionName, Partition>, broker: i32) -> bool {
+    let position = |replicas: &[i32]| replicas.iter().position(|id| *id == broker);
+    let positions = saved.orders.iter().filter_map(|(name, before)| {
+        let now = now.get(name).filter(|now| has_replicas(now, before))?;
+        position(before).zip(position(&now.replicas))
+    });
+    let is_drained =
+        positions.clone().any(|(before, now)| now > before) && positions.clone().all(|(_, now)| now > 0);
+    saved.is_recorded && saved.brokers.iter().eq([&broker]) && !is_drained
+}
+
+/// Writes the file, then the record. Returns a warning if the latter fails.
+fn save(
+    cluster: &mut Cluster,
+    broker: i32,
+    saved: &mut DrainFile,
+    file: &str,
+) -> Result<Option<String>, Exception> {
+    (saved.cluster_id, saved.is_recorded) = (Some(cluster.id()?), false);
+    saved.write(file)?;
+    if let Err(error) = record::write(cluster, broker, Some(&saved.orders)) {
+        return Ok(Some(format!(
+            "Keep {file}, because it could not be recorded in the cluster: {:.300}",
+            error.message()
+        )));
+    }
+    saved.is_recorded = true;
+    saved.write(file).map(|()| None)
+}
+
+/// Deletes the record, then the file. Returns a warning if a record is left.
+fn delete(cluster: &mut Cluster, saved: &DrainFile, file: &str) -> Result<Option<String>, Exception> {
+    let deleted = saved.brokers.iter().try_for_each(|broker| record::write(cluster, *broker, None));
+    if let Err(error) = std::fs::remove_file(file)
+        && error.kind() != ErrorKind::NotFound
+    {
+        return Err(Exception::terse(format!("{file}: {error}")));
+    }
+    Ok(deleted.err().filter(|_| saved.is_recorded).map(|error| {
+        format!(
+            "The drain stays recorded in the cluster until a user with DescribeConfigs and AlterConfigs on it \
+             restores the broker again: {:.300}",
+            error.message()
+        )
+    }))
+}
+
+/// The broker's replicas in topics that the user may not describe. DescribeLogDirs ignores the ACLs of topics.
+fn hidden_count(cluster: &mut Cluster, broker: i32) -> Result<usize, Exception> {
+    // The broker may have stopped during the drain.
+    if !cluster.nodes()?.iter().any(|node| node.id == broker) {
+        return Ok(0);
+    }
+    let (dirs, visible) = (describe_log_dirs(cluster, broker)?.results, partitions(cluster)?);
+    let mut unlisted = Assignment::new();
+    for topic in dirs.iter().flat_map(|dir| &dir.topics) {
+        let names = topic.partitions.iter().map(|row| (topic.name.to_string(), row.partition_index));
+        unlisted.extend(names.filter(|name| !visible.contains_key(name)).map(|name| (name, Vec::new())));
+    }
+    retain_hidden(cluster, &mut unlisted)?;
+    Ok(unlisted.len())
+}
+
+/// Of partitions that the topic list lacks, keeps those that ACLs hide. The others were deleted.
+fn retain_hidden(cluster: &mut Cluster, orders: &mut Assignment) -> Result<(), Exception> {
+    let mut names: Vec<&str> = orders.keys().map(|(topic, _)| topic.as_str()).collect();
+    names.dedup();
+    let mut topics = cluster.topics(Some(&names))?;
+    topics.retain(|topic| topic.error_code == ErrorCode::TopicAuthorizationFailed.code());
+    orders.retain(|(name, _), _| topics.binary_search_by(|topic| topic.name.cmp(name)).is_ok());
+    Ok(())
+}
+
+/// In any order.
+fn has_replicas(partition: &Partition, replicas: &[i32]) -> bool {
+    partition.replicas.len() == replicas.len() && replicas.iter().all(|id| partition.replicas.contains(id))
+}
+
+/// The same replicas with one that can lead in front and the broker last; `None` if no other can lead.
+fn drained(partition: &Partition, broker: i32) -> Option<Vec<i32>> {
+    let mut replicas = partition.replicas.clone();
+    replicas.sort_by_key(|id| (*id == broker, !partition.isr.contains(id)));
+    replicas
+        .first()
+        .is_some_and(|first| *first != broker && partition.isr.contains(first))
+        .then_some(replicas)
+}
+
+/// Whether a partition has the replicas that it had, but not yet their order or this leader.
+fn is_owed(now: &Partition, before: &[i32], broker: i32) -> bool {
+    has_replicas(now, before)
+        && (now.replicas != before || (before.first() == Some(&broker) && now.leader != broker))
+}
+
+/// Asks for these orders and for their first replicas to lead. What comes of it is seen in the metadata a moment later.
+fn reorder(cluster: &mut Cluster, wanted: &Assignment) -> Result<(), Exception> {
+    let names: Vec<PartitionName> = wanted.keys().cloned().collect();
+    for names in names.chunks(PARTITIONS_MAX) {
+        let orders = names.iter().map(|name| (name.clone(), wanted.get(name).cloned())).collect();
+        let mut refusals = reassign(cluster, &orders, true)?.into_values();
+        if let Some(refusal) = refusals.find(|refusal| !refusal.is("UnknownTopicOrPartition")) {
+            return Err(refusal);
+        }
+        elect(cluster, PREFERRED, Some(names))?;
+    }
+    std::thread::sleep(Duration::from_millis(200));
+    Ok(())
+}
+
+#[must_use]
+pub fn file_name(broker: i32) -> String {
+    format!("drained-{broker}.json")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn partition(replicas: &[i32], isr: &[i32]) -> Partition {
+        Partition {
+            index: 0,
+            error_code: 0,
+            leader: isr[0],
+            leader_epoch: 0,
+            replicas: replicas.to_vec(),
+            isr: isr.to_vec(),
+        }
+    }
+
+    #[test]
+    fn leadership_goes_only_to_a_replica_in_sync() {
+        assert_eq!(drained(&partition(&[1, 2, 3], &[1, 2, 3]), 1), Some(vec![2, 3, 1]));
+        assert_eq!(drained(&partition(&[1, 2, 3], &[1, 3]), 1), Some(vec![3, 2, 1]));
+        assert_eq!(drained(&partition(&[1, 2, 3], &[1]), 1), None);
+        assert_eq!(drained(&partition(&[1], &[1]), 1), None);
+    }
+
+    #[test]
+    fn a_partition_that_was_moved_meanwhile_is_not_moved_back() {
+        assert!(is_owed(&partition(&[2, 3, 1], &[2]), &[1, 2, 3], 1));
+        assert!(is_owed(&partition(&[1, 2, 3], &[2]), &[1, 2, 3], 1));
+        assert!(!is_owed(&partition(&[1, 2, 3], &[1]), &[1, 2, 3], 1));
+        assert!(!is_owed(&partition(&[2, 4, 1], &[2]), &[1, 2, 3], 1));
+    }
+
+    #[test]
+    fn a_file_without_its_record_is_obsolete_only_once_the_broker_is_restored() {
+        let name = ("t".to_owned(), 0);
+        let check = |is_recorded, replicas: &[i32]| {
+            let orders = [(name.clone(), vec![1, 2, 3])].into();
+            let saved = DrainFile { orders, cluster_id: None, brokers: [1].into(), is_recorded };
+            is_obsolete(&saved, &[(name.clone(), partition(replicas, replicas))].into(), 1)
+        };
+        assert!(check(true, &[1, 2, 3]) && check(true, &[1, 3, 2]));
+        assert!(!check(true, &[2, 3, 1]) && !check(true, &[3, 1, 2]) && !check(false, &[1, 2, 3]));
+    }
+}

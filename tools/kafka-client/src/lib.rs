@@ -1,0 +1,28 @@
+//! A blocking Kafka client: admin calls, a producer, a consumer and a share consumer.
+//!
+//! The command-line tools, the console and `corelog bench` are built on it. It reads the Java client's
+//! configs and reports errors as Java's exceptions. The crate `client` is the single connection under it.
+
+pub mod address;
+pub mod admin;
+pub mod calendar;
+pub mod client_config;
+pub mod cluster;
+pub mod consumer;
+mod dial;
+pub mod drain;
+pub mod failure;
+pub mod files;
+pub mod hashed;
+pub mod json;
+mod leaders;
+mod line;
+pub mod pattern;
+pub mod producer;
+pub mod providers;
+pub mod share_consumer;
+pub mod signals;
+pub mod sockets;
+#[doc(hidden)]
+pub mod stub;
+pub mod warning;

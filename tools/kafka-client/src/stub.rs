@@ -1,0 +1,221 @@
+//! Brokers of a few lines, for tests: each answers as the test's script says, and as any broker does where that says nothing.
+//!
+//! They have one topic, `t`, and keep nothing.
+
+use protocol::client::add_partitions_to_txn as add;
+use protocol::client::api_versions::{ApiVersion, ApiVersionsResponse};
+use protocol::client::end_txn::EndTxnResponse;
+use protocol::client::find_coordinator::FindCoordinatorResponse;
+use protocol::client::init_producer_id::InitProducerIdResponse;
+use protocol::client::list_offsets as offsets;
+use protocol::client::metadata as cluster;
+use protocol::client::produce;
+use protocol::header::{RequestHeader, put_response_header};
+use protocol::{ApiKey, Message, Reader};
+use std::io::{Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread;
+
+/// A request as a broker sees it.
+pub struct Asked<'f> {
+    /// Which of the brokers.
+    pub node: i32,
+    pub key: ApiKey,
+    pub version: i16,
+    body: &'f [u8],
+}
+
+/// What becomes of it.
+pub enum Reply {
+    Usual,
+    /// Never answered; the connection stays.
+    Silence,
+    Body(Vec<u8>),
+}
+
+impl<'f> Asked<'f> {
+    pub fn read<M: Message<'f>>(&self) -> M {
+        M::decode(&mut Reader::new(self.body), self.version).unwrap()
+    }
+
+    pub fn reply<'m>(&self, message: &impl Message<'m>) -> Reply {
+        let mut body = Vec::new();
+        message.encode(&mut body, self.version).unwrap();
+        Reply::Body(body)
+    }
+
+    /// Answers a Produce: each partition with the code that `judge` has for its index and its batch.
+    pub fn judge(&self, judge: impl Fn(i32, &[u8]) -> i16) -> Reply {
+        let request: produce::ProduceRequest<'_> = self.read();
+        let responses = request.topic_data.iter().map(|topic| produce::TopicProduceResponse {
+            name: topic.name.clone(),
+            partition_responses: topic
+                .partition_data
+                .iter()
+                .map(|row| produce::PartitionProduceResponse {
+                    index: row.index,
+                    error_code: judge(row.index, row.records.as_deref().unwrap_or_default()),
+                    ..Default::default()
+                })
+                .collect(),
+            ..Default::default()
+        });
+        self.reply(&produce::ProduceResponse { responses: responses.collect(), ..Default::default() })
+    }
+}
+
+type Script = dyn Fn(&Asked<'_>) -> Reply + Send + Sync;
+
+struct Cluster {
+    addresses: Vec<SocketAddr>,
+    /// By partition of the topic.
+    leaders: Vec<i32>,
+    script: Box<Script>,
+}
+
+/// Starts so many brokers, with ids from 0, and gives their addresses. They last as long as the test's process.
+pub fn brokers(
+    count: usize,
+    leaders: &[i32],
+    script: impl Fn(&Asked<'_>) -> Reply + Send + Sync + 'static,
+) -> Vec<String> {
+    let listeners: Vec<TcpListener> = (0..count).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
+    let addresses: Vec<SocketAddr> = listeners.iter().map(|one| one.local_addr().unwrap()).collect();
+    let shown = addresses.iter().map(ToString::to_string).collect();
+    let cluster = Arc::new(Cluster { addresses, leaders: leaders.to_vec(), script: Box::new(script) });
+    for (node, listener) in listeners.into_iter().enumerate() {
+        let cluster = cluster.clone();
+        thread::spawn(move || {
+            while let Ok((stream, _)) = listener.accept() {
+                let cluster = cluster.clone();
+                thread::spawn(move || cluster.serve(node as i32, stream));
+            }
+        });
+    }
+    shown
+}
+
+impl Cluster {
+    fn serve(&self, node: i32, mut stream: TcpStream) {
+        let mut size = [0; 4];
+        // Whoever hangs up has had enough.
+        while stream.read_exact(&mut size).is_ok() {
+            let mut frame = vec![0; u32::from_be_bytes(size) as usize];
+            stream.read_exact(&mut frame).unwrap();
+            let mut reader = Reader::new(&frame);
+            let header = RequestHeader::decode(&mut reader).unwrap();
+            let key = ApiKey::try_from(header.key).unwrap();
+            let body = &frame[frame.len() - reader.remaining()..];
+            let asked = Asked { node, key, version: header.version, body };
+            let reply = match (self.script)(&asked) {
+                Reply::Usual => self.usual(&asked),
+                other => other,
+            };
+            let Reply::Body(body) = reply else { continue };
+            let mut answer = vec![0; 4];
+            put_response_header(&mut answer, key, header.version, header.correlation_id);
+            answer.extend(body);
+            let size = (answer.len() - 4) as u32;
+            answer[..4].copy_from_slice(&size.to_be_bytes());
+            if stream.write_all(&answer).is_err() {
+                return;
+            }
+        }
+    }
+
+    fn usual(&self, asked: &Asked<'_>) -> Reply {
+        match asked.key {
+            ApiKey::ApiVersions => {
+                let served = [
+                    ApiKey::Produce,
+                    ApiKey::Fetch,
+                    ApiKey::ListOffsets,
+                    ApiKey::Metadata,
+                    ApiKey::FindCoordinator,
+                    ApiKey::InitProducerId,
+                    ApiKey::AddPartitionsToTxn,
+                    ApiKey::EndTxn,
+                    ApiKey::DescribeGroups,
+                    ApiKey::LeaveGroup,
+                ];
+                let api_keys = served.iter().map(|key| ApiVersion {
+                    api_key: key.code(),
+                    min_version: key.info().min,
+                    // Before version 4 a coordinator is asked for one at a time.
+                    max_version: if *key == ApiKey::FindCoordinator { 3 } else { key.info().max },
+                });
+                asked.reply(&ApiVersionsResponse { api_keys: api_keys.collect(), ..Default::default() })
+            }
+            ApiKey::Metadata => asked.reply(&self.metadata()),
+            ApiKey::FindCoordinator => {
+                let host = self.addresses[0].ip().to_string().into();
+                let port = self.addresses[0].port().into();
+                asked.reply(&FindCoordinatorResponse { node_id: 0, host, port, ..Default::default() })
+            }
+            ApiKey::InitProducerId => {
+                asked.reply(&InitProducerIdResponse { producer_id: 7, ..Default::default() })
+            }
+            ApiKey::AddPartitionsToTxn => asked.reply(&add::AddPartitionsToTxnResponse::default()),
+            ApiKey::EndTxn => asked.reply(&EndTxnResponse::default()),
+            ApiKey::Produce => asked.judge(|_, _| 0),
+            ApiKey::ListOffsets => {
+                let request: offsets::ListOffsetsRequest<'_> = asked.read();
+                let topics = request.topics.iter().map(|topic| offsets::ListOffsetsTopicResponse {
+                    name: topic.name.clone(),
+                    partitions: topic
+                        .partitions
+                        .iter()
+                        .map(|row| offsets::ListOffsetsPartitionResponse {
+                            partition_index: row.partition_index,
+                            offset: 0,
+                            ..Default::default()
+                        })
+                        .collect(),
+                });
+                asked.reply(&offsets::ListOffsetsResponse { topics: topics.collect(), ..Default::default() })
+            }
+            other => panic!("no test has asked for {other:?} so far"),
+        }
+    }
+
+    fn metadata(&self) -> cluster::MetadataResponse<'static> {
+        let brokers = self.addresses.iter().enumerate().map(|(node, address)| {
+            let (host, port) = (address.ip().to_string().into(), address.port().into());
+            cluster::MetadataResponseBroker { node_id: node as i32, host, port, ..Default::default() }
+        });
+        let partitions = self.leaders.iter().enumerate().map(|(index, &leader_id)| {
+            let partition_index = index as i32;
+            cluster::MetadataResponsePartition { partition_index, leader_id, ..Default::default() }
+        });
+        let topic = cluster::MetadataResponseTopic {
+            name: Some("t".into()),
+            partitions: partitions.collect(),
+            ..Default::default()
+        };
+        cluster::MetadataResponse { brokers: brokers.collect(), topics: vec![topic], ..Default::default() }
+    }
+}
+
+/// A temporary file, removed with this value.
+#[derive(Debug)]
+pub struct Saved {
+    pub path: String,
+}
+
+impl Saved {
+    pub fn new(bytes: impl AsRef<[u8]>) -> Self {
+        static COUNT: AtomicUsize = AtomicUsize::new(0);
+        let name = format!("corelog-tools-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
+        let path = std::env::temp_dir().join(name).display().to_string();
+        std::fs::write(&path, bytes).unwrap();
+        Self { path }
+    }
+}
+
+impl Drop for Saved {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_file(&self.path);
+    }
+}

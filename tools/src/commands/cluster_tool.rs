@@ -1,0 +1,172 @@
+//! `kafka-cluster.sh`: the cluster's id, its endpoints and API versions, and the end of registrations.
+
+use crate::cli::options::{Command, Opt, Options};
+use crate::cli::{Outcome, Refusal};
+use crate::commands::broker_api_versions;
+use crate::{Grammar, Streams, Tool, Uncaught};
+use kafka_client::admin::row;
+use kafka_client::cluster::{At, Cluster, checked, load};
+use kafka_client::failure::Exception;
+use protocol::client::describe_cluster::DescribeClusterRequest;
+use protocol::client::unregister_broker::UnregisterBrokerRequest;
+use protocol::client::unregister_controller::UnregisterControllerRequest;
+
+const SERVER: Opt = Opt::text(&["bootstrap-server", "b"], "", "Brokers to connect to.").one_of('A');
+const CONTROLLER: Opt =
+    Opt::text(&["bootstrap-controller", "C"], "", "Controllers to connect to, instead of brokers.")
+        .one_of('A');
+const OLD_CONFIG: Opt = Opt::text(&["config"], "", "Deprecated name of --command-config.");
+const CONFIG: Opt = Opt::text(&["command-config", "c"], "", "Properties file with client configs.");
+const ID: Opt = Opt::number(&["id", "i"], "Integer", "", "Id of the node to unregister.").required();
+
+pub static TOOL: Tool = Tool {
+    name: "cluster",
+    script: "kafka-cluster.sh",
+    class: "ClusterTool",
+    description: "Print the cluster id and endpoints, or unregister a node.",
+    examples: &[
+        "cluster-id --bootstrap-server localhost:9092",
+        "unregister --bootstrap-server localhost:9092 --id 3",
+    ],
+    grammar: Grammar::Nested(&[
+        Command {
+            name: "cluster-id",
+            help: "Print the cluster id.",
+            options: &[SERVER, CONTROLLER, OLD_CONFIG, CONFIG],
+        },
+        Command {
+            name: "unregister",
+            help: "Remove the registration of a decommissioned broker.",
+            options: &[SERVER, CONTROLLER, OLD_CONFIG, CONFIG, ID],
+        },
+        Command {
+            name: "unregister-controller",
+            help: "Remove the registration of a decommissioned controller.",
+            options: &[SERVER, CONTROLLER, OLD_CONFIG, CONFIG, ID],
+        },
+        Command {
+            name: "list-endpoints",
+            help: "Print the host, port and rack of each node.",
+            options: &[
+                SERVER,
+                CONTROLLER,
+                OLD_CONFIG,
+                CONFIG,
+                Opt::flag(&["include-fenced-brokers"], "List fenced brokers too."),
+            ],
+        },
+        Command {
+            name: "api-versions",
+            help: "Print the API versions that each node supports.",
+            options: &[SERVER, CONTROLLER, OLD_CONFIG, CONFIG],
+        },
+    ]),
+    options: &[],
+    uncaught: Uncaught::MessageAndTrace,
+    runs_without_options: true,
+    run,
+};
+
+fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
+    let (old, new) = (options.value("config"), options.value("command-config"));
+    if old.is_some() && new.is_some() {
+        let class = "net.sourceforge.argparse4j.inf.ArgumentParserException";
+        let why = "--config and --command-config cannot be specified together.";
+        return Err(Exception::new(class, why).into());
+    }
+    if old.is_some() {
+        writeln!(
+            streams.out,
+            "Option --config has been deprecated and will be removed in a future version. Use --command-config instead."
+        )?;
+    }
+    let config = load(old.or(new))?;
+    let of_controllers = options.value("bootstrap-controller");
+    let servers = options.value("bootstrap-server").or(of_controllers).unwrap_or_default();
+    let mut cluster = Cluster::new(servers, of_controllers.is_some(), config)?;
+    match options.command() {
+        "cluster-id" => {
+            let id = cluster.id().map_err(Exception::executed)?;
+            writeln!(streams.out, "Cluster ID: {id}")?;
+        }
+        "list-endpoints" => {
+            let with_fenced = options.has("include-fenced-brokers");
+            if with_fenced && of_controllers.is_some() {
+                let why =
+                    "The option --include-fenced-brokers is only supported with --bootstrap-server option";
+                return Err(Exception::argument(why).into());
+            }
+            endpoints(&mut cluster, of_controllers.is_some(), with_fenced, streams)?;
+        }
+        "api-versions" => broker_api_versions::print(&mut cluster, streams)?,
+        command => {
+            let id: i32 = options.number("id")?.unwrap_or(-1);
+            let kind = if command == "unregister" { "broker" } else { "controller" };
+            match unregister(&mut cluster, kind, id) {
+                Ok(()) => {
+                    let who = if kind == "broker" { "Broker" } else { "Controller" };
+                    writeln!(streams.out, "{who} {id} is no longer registered.")?;
+                }
+                Err(exception) if exception.is("UnsupportedVersion") => {
+                    writeln!(
+                        streams.out,
+                        "The target cluster does not support the {kind} unregistration API."
+                    )?;
+                }
+                Err(exception) => return Err(exception.executed().into()),
+            }
+        }
+    }
+    Ok(0)
+}
+
+/// Has the controller forget a node; `kind` is `broker` or `controller`.
+pub fn unregister(cluster: &mut Cluster, kind: &str, id: i32) -> Result<(), Exception> {
+    let name = if kind == "broker" { "unregisterBroker" } else { "unregisterController" };
+    cluster.ask(name, At::Controller, |connection| {
+        if kind == "broker" {
+            let answer = connection.call_highest(&UnregisterBrokerRequest { broker_id: id })?;
+            return row(answer.error_code, answer.error_message.as_deref());
+        }
+        let answer = connection.call_highest(&UnregisterControllerRequest { controller_id: id })?;
+        row(answer.error_code, answer.error_message.as_deref())
+    })?
+}
+
+fn endpoints(
+    cluster: &mut Cluster,
+    is_of_controllers: bool,
+    with_fenced: bool,
+    streams: &mut Streams<'_>,
+) -> Result<(), Refusal> {
+    let request = DescribeClusterRequest {
+        endpoint_type: if is_of_controllers { 2 } else { 1 },
+        include_fenced_brokers: with_fenced,
+        ..Default::default()
+    };
+    let answer = cluster.ask("describeCluster", At::Any, |connection| {
+        let answer = connection.call_highest(&request)?;
+        checked(answer.error_code, answer.error_message.as_deref()).map(|()| answer.into_owned())
+    });
+    let mut nodes = match answer {
+        Err(exception) if exception.is("UnsupportedVersion") => {
+            return Ok(writeln!(streams.out, "{}", exception.message())?);
+        }
+        answer => answer.map_err(Exception::executed)?.brokers,
+    };
+    nodes.sort_by_key(|node| node.broker_id);
+    let host = nodes.iter().map(|node| node.host.len()).max().unwrap_or(100);
+    let rack = nodes.iter().filter_map(|node| node.rack.as_ref().map(|rack| rack.len())).max().unwrap_or(10);
+    let mut line = |id: &str, name: &str, port: &str, of: &str, state: &str, kind: &str| {
+        let state = if is_of_controllers { String::new() } else { format!(" {state:10}") };
+        writeln!(streams.out, "{id:10} {name:host$} {port:10} {of:rack$}{state} {kind:15}")
+    };
+    line("ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE")?;
+    for node in &nodes {
+        let (id, port) = (node.broker_id.to_string(), node.port.to_string());
+        let state = if node.is_fenced { "fenced" } else { "unfenced" };
+        let kind = if is_of_controllers { "controller" } else { "broker" };
+        line(&id, &node.host, &port, node.rack.as_deref().unwrap_or("null"), state, kind)?;
+    }
+    Ok(())
+}

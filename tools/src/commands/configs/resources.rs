@@ -1,0 +1,163 @@
+//! Configs of topics, brokers, their loggers, groups and client metrics.
+
+use crate::Streams;
+use crate::cli::Refusal;
+use kafka_client::admin::configs::{Entry, Op, Resource, SOURCES};
+use kafka_client::cluster::Cluster;
+use kafka_client::failure::Exception;
+use kafka_client::hashed;
+use std::collections::BTreeMap;
+
+/// The resource that a type means, and the source of what was set for it at run time.
+fn resource(kind: &str, name: &str) -> (Resource, Option<&'static str>) {
+    match kind {
+        "topics" => (Resource::Topic, Some("DYNAMIC_TOPIC_CONFIG")),
+        "brokers" if name.is_empty() => (Resource::Broker, Some("DYNAMIC_DEFAULT_BROKER_CONFIG")),
+        "brokers" => (Resource::Broker, Some("DYNAMIC_BROKER_CONFIG")),
+        "client-metrics" => (Resource::ClientMetrics, Some("DYNAMIC_CLIENT_METRICS_CONFIG")),
+        "groups" => (Resource::Group, Some("DYNAMIC_GROUP_CONFIG")),
+        _ => (Resource::BrokerLogger, None),
+    }
+}
+
+fn source(number: i8) -> &'static str {
+    usize::try_from(number).ok().and_then(|number| SOURCES.get(number)).unwrap_or(&SOURCES[0])
+}
+
+/// What is set, by name; with `all` also what was not set at run time.
+fn configs(cluster: &mut Cluster, kind: &str, name: &str, all: bool) -> Result<Vec<Entry>, Exception> {
+    if kind == "topics" {
+        check_topic(name)?;
+    }
+    let (resource, dynamic) = resource(kind, name);
+    let mut entries = cluster.describe_configs(resource, name, true).map_err(Exception::executed)?;
+    entries.retain(|entry| all || dynamic.is_none_or(|dynamic| source(entry.source) == dynamic));
+    entries.sort_by(|a, b| a.name.cmp(&b.name));
+    Ok(entries)
+}
+
+/// What no topic can be called.
+fn check_topic(name: &str) -> Result<(), Exception> {
+    let is_fine = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+    let why = match name {
+        "" => "the empty string is not allowed".to_owned(),
+        "." | ".." => format!("'{name}' is not allowed"),
+        _ if name.len() > 249 => {
+            format!("the length of '{name}' is longer than the max allowed length 249")
+        }
+        _ if !name.chars().all(is_fine) => {
+            format!(
+                "'{name}' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'"
+            )
+        }
+        _ => return Ok(()),
+    };
+    Err(Exception::kafka("InvalidTopic", format!("Topic name is invalid: {why}")))
+}
+
+/// All of a type that there are.
+fn all(cluster: &mut Cluster, kind: &str) -> Result<Vec<String>, Exception> {
+    // Groups that are not there and have configs come behind the others.
+    let mut more = Vec::new();
+    let mut names: Vec<String> = match kind {
+        "topics" => cluster.topics(None)?.into_iter().map(|topic| topic.name).collect(),
+        "brokers" | "broker-loggers" => cluster.nodes()?.iter().map(|node| node.id.to_string()).collect(),
+        "client-metrics" => cluster.config_resources(Resource::ClientMetrics)?,
+        _ => {
+            let names: Vec<String> =
+                cluster.list_groups(&[], &[])?.into_iter().map(|group| group.id).collect();
+            match cluster.config_resources(Resource::Group) {
+                Ok(others) => more = others,
+                // Older brokers list client metrics alone.
+                Err(exception)
+                    if exception.is("UnsupportedVersion") || exception.is("ClusterAuthorization") => {}
+                Err(exception) => return Err(exception),
+            }
+            names
+        }
+    };
+    names.sort();
+    if matches!(kind, "topics" | "groups") {
+        let buckets = hashed::buckets_grown_to(names.len());
+        hashed::sort(&mut names, buckets, |name| hashed::text(name));
+    }
+    more.retain(|name| !names.contains(name));
+    names.extend(more);
+    Ok(names)
+}
+
+pub(super) fn describe(
+    cluster: &mut Cluster,
+    kind: &str,
+    name: Option<&str>,
+    with_all: bool,
+    streams: &mut Streams<'_>,
+) -> Result<(), Refusal> {
+    let singular = &kind[..kind.len() - 1];
+    let names = match name {
+        None => {
+            let mut names = all(cluster, kind).map_err(Exception::executed)?;
+            if matches!(kind, "brokers" | "broker-loggers") {
+                names.push(String::new());
+            }
+            names
+        }
+        Some(name) => {
+            if !with_all && kind == "topics" {
+                check_topic(name)?;
+            }
+            let is_known = with_all
+                || (name.is_empty() && matches!(kind, "brokers" | "broker-loggers"))
+                || all(cluster, kind).map_err(Exception::executed)?.iter().any(|known| known == name);
+            if !is_known {
+                let line = format!("The {singular} '{name}' doesn't exist and doesn't have dynamic config.");
+                return Ok(writeln!(streams.out, "{line}")?);
+            }
+            vec![name.to_owned()]
+        }
+    };
+    for name in &names {
+        if name.is_empty() {
+            writeln!(streams.out, "Default configs for {kind} in the cluster are:")?;
+        } else {
+            let which = if with_all { "All" } else { "Dynamic" };
+            writeln!(streams.out, "{which} configs for {singular} {name} are:")?;
+        }
+        for entry in configs(cluster, kind, name, with_all)? {
+            let or_null = |value: &Option<String>| value.clone().unwrap_or_else(|| "null".to_owned());
+            let synonyms: Vec<String> = entry
+                .synonyms
+                .iter()
+                .map(|(name, value, number)| format!("{}:{name}={}", source(*number), or_null(value)))
+                .collect();
+            let (name, value) = (&entry.name, or_null(&entry.value));
+            let (sensitive, synonyms) = (entry.is_sensitive, synonyms.join(", "));
+            writeln!(streams.out, "  {name}={value} sensitive={sensitive} synonyms={{{synonyms}}}")?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn alter(
+    cluster: &mut Cluster,
+    kind: &str,
+    name: &str,
+    added: &BTreeMap<String, String>,
+    deleted: &[String],
+) -> Result<(), Refusal> {
+    if kind == "broker-loggers" {
+        let known = configs(cluster, kind, name, true)?;
+        let is_unknown = |key: &&String| !known.iter().any(|entry| entry.name == **key);
+        let unknown: Vec<&str> =
+            deleted.iter().chain(added.keys()).filter(is_unknown).map(String::as_str).collect();
+        if !unknown.is_empty() {
+            let why = format!("Invalid broker logger(s): {}", unknown.join(","));
+            return Err(Exception::kafka("InvalidConfiguration", why).into());
+        }
+    }
+    let removals = deleted.iter().map(|key| (key.clone(), Op::Delete, Some(String::new())));
+    let sets = added.iter().map(|(key, value)| (key.clone(), Op::Set, Some(value.clone())));
+    let changes: Vec<_> = removals.chain(sets).collect();
+    let (resource, _) = resource(kind, name);
+    Ok(cluster.alter_configs(resource, name, &changes).map_err(Exception::executed)?)
+}

@@ -1,0 +1,111 @@
+//! What keys and values of records are shown as: the decoders that Kafka ships.
+
+use crate::commands::records::{CoordinatorRecords, Family, MetadataRecords, Unreadable, remote_log};
+use kafka_client::failure::Exception;
+
+/// How to show a record.
+pub enum Decoder {
+    Classes { key: Class, value: Class },
+    Coordinator(CoordinatorRecords),
+    Metadata(MetadataRecords),
+    RemoteLog,
+}
+
+/// Key and value as they are printed; what there is not is not printed.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Shown {
+    pub key: Option<String>,
+    pub value: Option<String>,
+}
+
+/// The decoders of `org.apache.kafka.tools.api`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Class {
+    String,
+    Integer,
+    Long,
+    /// Leaves bytes as they are. Kafka prints where they lie in its memory, we what they are.
+    Default,
+}
+
+impl Class {
+    /// By its full name.
+    pub fn named(name: &str) -> Result<Self, Exception> {
+        let own = name.strip_prefix("org.apache.kafka.tools.api.").unwrap_or_default();
+        Ok(match own {
+            "StringDecoder" => Self::String,
+            "IntegerDecoder" => Self::Integer,
+            "LongDecoder" => Self::Long,
+            "DefaultDecoder" => Self::Default,
+            _ => {
+                let cause = Exception::new("java.lang.ClassNotFoundException", name);
+                let outer = Exception::new("java.lang.RuntimeException", "Failed to load decoder class");
+                return Err(Exception { cause: Some(Box::new(cause)), ..outer });
+            }
+        })
+    }
+
+    fn show(self, bytes: &[u8]) -> Result<String, Exception> {
+        let short = || super::silent("java.nio.BufferUnderflowException");
+        Ok(match self {
+            Self::String => String::from_utf8_lossy(bytes).into_owned(),
+            Self::Integer => i32::from_be_bytes(*bytes.first_chunk().ok_or_else(short)?).to_string(),
+            Self::Long => i64::from_be_bytes(*bytes.first_chunk().ok_or_else(short)?).to_string(),
+            Self::Default => bytes.iter().map(|byte| format!("{byte:02x}")).collect(),
+        })
+    }
+}
+
+impl Decoder {
+    pub fn of_group() -> Self {
+        Self::Coordinator(CoordinatorRecords::new(Family::Group).with_consumer_protocol())
+    }
+
+    /// Shows the record at `offset`.
+    pub fn show(&self, offset: i64, key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Shown, Exception> {
+        Ok(match self {
+            Self::Classes { key: of_key, value: of_value } => Shown {
+                key: key.map(|key| of_key.show(key)).transpose()?,
+                value: value.map(|value| of_value.show(value)).transpose()?,
+            },
+            Self::Coordinator(records) => {
+                let Some(key) = key else {
+                    let text = format!(
+                        "Failed to decode message at offset {offset} using the specified decoder (message had a \
+                         missing key)"
+                    );
+                    return Err(Exception::new("java.lang.RuntimeException", text));
+                };
+                coordinator(records, offset, key, value)
+            }
+            Self::Metadata(records) => {
+                let shown = records.read(value.unwrap_or_default());
+                let shown = shown.unwrap_or_else(|why| format!("Error at {offset}, skipping. {why}"));
+                Shown { key: None, value: Some(shown) }
+            }
+            Self::RemoteLog => {
+                let shown = remote_log::read(value.unwrap_or_default());
+                let shown = shown.unwrap_or_else(|why| format!("Error at offset {offset}, skipping. {why}"));
+                Shown { key: None, value: Some(shown) }
+            }
+        })
+    }
+}
+
+fn coordinator(records: &CoordinatorRecords, offset: i64, key: &[u8], value: Option<&[u8]>) -> Shown {
+    match records.read(key, value) {
+        Ok(record) => Shown {
+            key: Some(format!("{{\"type\":\"{}\",\"data\":{}}}", record.type_id, record.key)),
+            value: Some(record.value.map_or("<DELETE>".to_string(), |(version, data)| {
+                format!("{{\"version\":\"{version}\",\"data\":{data}}}")
+            })),
+        },
+        Err(Unreadable::UnknownType(id)) => Shown {
+            key: Some(format!("Unknown record type {id} at offset {offset}, skipping.")),
+            value: None,
+        },
+        Err(Unreadable::Broken(why)) => {
+            Shown { key: Some(format!("Error at offset {offset}, skipping. {why}")), value: None }
+        }
+    }
+}

@@ -1,0 +1,274 @@
+//! Batches of a file one after the other, by their headers; bodies are read when somebody asks for records.
+//!
+//! Follows Kafka in where a file ends: a batch that does not fit is left out, and a size that no batch can have is an
+//! exception.
+//!
+//! Invariant: nothing is held but a header, a piece of a body, and for records one batch and one record of bounded size.
+
+use kafka_client::failure::Exception;
+use protocol::compress::{Codec, Scratch, Unpacker};
+use protocol::records::{BATCH_OVERHEAD, BatchView, HEAD_SIZE, LOG_OVERHEAD, OldMessage, Record};
+use protocol::varint::{VARINT_SIZE_MAX, read_varint};
+use protocol::{Offset, Timestamp};
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
+/// The smallest length of a message of format 0, which Kafka wants of every format here.
+const LENGTH_MIN: i32 = 14;
+/// How much of a body is read at once to compute its checksum.
+const PIECE_SIZE: usize = 1 << 20;
+/// A batch or a record above this is not opened. Kafka's script, with the heap it starts with, opens less.
+const OPENED_SIZE_MAX: usize = 512 << 20;
+
+const LENGTH_AT: usize = 8;
+const MAGIC_AT: usize = 16;
+/// From here on the checksum of format 2 counts; those of the older ones count from the magic byte on.
+const CHECKED_AT: usize = 21;
+
+/// A file of batches.
+pub struct Segment {
+    pub path: PathBuf,
+    file: File,
+    pub size: u64,
+}
+
+/// One batch, of which the header was read.
+pub struct FileBatch<'s> {
+    segment: &'s Segment,
+    pub position: u64,
+    pub size: u64,
+    pub magic: i8,
+    /// The header of format 2, shortened to what is here so that it can be looked at without its body.
+    head: [u8; BATCH_OVERHEAD],
+}
+
+impl Segment {
+    pub fn open(path: &Path) -> Result<Self, Exception> {
+        let file = File::open(path).map_err(|why| super::unread(path, &why))?;
+        let size = file.metadata().map_err(|why| super::unread(path, &why))?.len();
+        Ok(Self { path: path.to_path_buf(), file, size })
+    }
+
+    /// The batches from `position` on that lie within `size` bytes.
+    pub fn batches(&self, position: u64, size: u64) -> Result<FileBatches<'_>, Exception> {
+        if position > self.size {
+            let text = format!("Slice from position {position} exceeds end position of {}", self.describe());
+            return Err(Exception::new("java.lang.IllegalArgumentException", text));
+        }
+        Ok(FileBatches { segment: self, position, end: position.saturating_add(size).min(self.size) })
+    }
+
+    fn describe(&self) -> String {
+        format!("FileRecords(size={}, file={}, start=0, end=2147483647)", self.size, self.path.display())
+    }
+
+    fn read(&self, buffer: &mut [u8], position: u64) -> Result<(), Exception> {
+        self.file.read_exact_at(buffer, position).map_err(|why| super::unread(&self.path, &why))
+    }
+}
+
+/// See `Segment::batches`.
+pub struct FileBatches<'s> {
+    segment: &'s Segment,
+    position: u64,
+    end: u64,
+}
+
+impl<'s> FileBatches<'s> {
+    /// The next batch that is whole.
+    pub fn next_batch(&mut self) -> Result<Option<FileBatch<'s>>, Exception> {
+        let (position, left) = (self.position, self.end - self.position);
+        if left <= HEAD_SIZE as u64 {
+            return Ok(None);
+        }
+        let mut head = [0; BATCH_OVERHEAD];
+        let have = (self.segment.size - position).min(BATCH_OVERHEAD as u64) as usize;
+        self.segment.read(&mut head[..have], position)?;
+        let length = i32::from_be_bytes(head[LENGTH_AT..LENGTH_AT + 4].try_into().expect("four bytes"));
+        if length < LENGTH_MIN {
+            return Err(Exception::new(
+                "org.apache.kafka.common.errors.CorruptRecordException",
+                format!(
+                    "Found record size {length} smaller than minimum record overhead ({LENGTH_MIN}) in file {}.",
+                    self.segment.path.display()
+                ),
+            ));
+        }
+        let size = length as u64 + LOG_OVERHEAD as u64;
+        if size > left {
+            return Ok(None);
+        }
+        let magic = head[MAGIC_AT] as i8;
+        if magic >= 2 {
+            head[MAGIC_AT] = 2;
+            head[LENGTH_AT..LENGTH_AT + 4]
+                .copy_from_slice(&((BATCH_OVERHEAD - LOG_OVERHEAD) as i32).to_be_bytes());
+        }
+        self.position += size;
+        Ok(Some(FileBatch { segment: self.segment, position, size, magic, head }))
+    }
+}
+
+impl FileBatch<'_> {
+    /// The header of a batch of format 2.
+    #[must_use]
+    pub fn header(&self) -> BatchView<'_> {
+        BatchView::parse(&self.head).expect("the header was made to be whole")
+    }
+
+    /// Of the older formats the offset in front, which is the last one.
+    #[must_use]
+    pub fn last_offset(&self) -> Offset {
+        if self.magic >= 2 {
+            self.header().last_offset()
+        } else {
+            Offset(i64::from_be_bytes(*self.head.first_chunk().expect("a header has it")))
+        }
+    }
+
+    /// The message of one of the older formats, from its header alone.
+    #[must_use]
+    pub fn old_field(&self, at: usize, size: usize) -> i64 {
+        self.head[at..at + size].iter().fold(0, |value, &byte| value << 8 | i64::from(byte))
+    }
+
+    /// Whether the checksum is right.
+    pub fn is_valid(&self) -> Result<bool, Exception> {
+        if self.magic < 2 {
+            return Ok(OldMessage::parse(&self.whole()?).is_ok_and(|message| message.check_crc().is_ok()));
+        }
+        if self.size < BATCH_OVERHEAD as u64 {
+            return Ok(false);
+        }
+        let mut piece = vec![0; PIECE_SIZE.min(self.size as usize)];
+        let (mut at, mut crc) = (CHECKED_AT as u64, 0);
+        while at < self.size {
+            let size = (self.size - at).min(piece.len() as u64) as usize;
+            self.segment.read(&mut piece[..size], self.position + at)?;
+            crc = protocol::crc::crc32c_append(crc, &piece[..size]);
+            at += size as u64;
+        }
+        Ok(crc == self.header().crc())
+    }
+
+    /// All its bytes.
+    pub fn whole(&self) -> Result<Vec<u8>, Exception> {
+        if self.size > OPENED_SIZE_MAX as u64 {
+            return Err(too_large(self.size));
+        }
+        let mut bytes = vec![0; self.size as usize];
+        self.segment.read(&mut bytes, self.position)?;
+        Ok(bytes)
+    }
+}
+
+/// The records of one whole batch of format 2, unpacked piece by piece.
+pub struct BatchRecords<'s, 'p> {
+    unpacker: Unpacker<'s, 'p>,
+    /// What was unpacked and is not read yet begins at `at`.
+    buffer: Vec<u8>,
+    at: usize,
+    left: i32,
+}
+
+impl<'s, 'p> BatchRecords<'s, 'p> {
+    pub fn new(batch: &BatchView<'p>, scratch: &'s mut Scratch) -> Result<Self, Exception> {
+        let codec = batch.codec().map_err(|id| {
+            let text = format!("Unknown compression type id: {id}");
+            Exception::new("java.lang.IllegalArgumentException", text)
+        })?;
+        Ok(Self {
+            unpacker: Unpacker::new(scratch, codec, 2, batch.payload(), u64::MAX),
+            buffer: Vec::new(),
+            at: 0,
+            left: batch.record_count(),
+        })
+    }
+
+    /// The next record; none behind the last one that the header promises.
+    pub fn next_record(&mut self) -> Result<Option<Record<'_>>, Exception> {
+        if self.left <= 0 {
+            return Ok(None);
+        }
+        self.left -= 1;
+        self.fill(VARINT_SIZE_MAX)?;
+        let (size, prefix) = read_varint(&self.buffer[self.at..]).ok_or_else(invalid_record)?;
+        let size = usize::try_from(size).map_err(|_| invalid_record())? + prefix;
+        if size > OPENED_SIZE_MAX {
+            return Err(too_large(size as u64));
+        }
+        self.fill(size)?;
+        let begin = self.at;
+        self.at += size;
+        let record = self.buffer.get(begin..self.at).and_then(|bytes| Record::parse(bytes).ok());
+        record.map(Some).ok_or_else(invalid_record)
+    }
+
+    /// Sees to it that `size` bytes are there, if the batch has them.
+    fn fill(&mut self, size: usize) -> Result<(), Exception> {
+        if self.buffer.len() - self.at >= size {
+            return Ok(());
+        }
+        self.buffer.drain(..self.at);
+        self.at = 0;
+        while self.buffer.len() < size {
+            let piece = self.unpacker.next_chunk().map_err(|_| {
+                let text = "Failed to decompress record stream".to_string();
+                Exception::new("org.apache.kafka.common.KafkaException", text)
+            })?;
+            if piece.is_empty() {
+                return Ok(());
+            }
+            self.buffer.extend_from_slice(piece);
+        }
+        Ok(())
+    }
+}
+
+fn invalid_record() -> Exception {
+    let class = "org.apache.kafka.common.InvalidRecordException";
+    Exception::new(class, "Found invalid record structure".to_string())
+}
+
+fn too_large(size: u64) -> Exception {
+    let text = format!("{size} bytes are more than are opened at once ({OPENED_SIZE_MAX})");
+    Exception::new("java.lang.OutOfMemoryError", text)
+}
+
+/// One record of formats 0 and 1.
+pub struct OldFileRecord {
+    pub offset: Offset,
+    pub timestamp: Timestamp,
+    pub key: Option<Vec<u8>>,
+    pub value: Option<Vec<u8>>,
+    pub crc: u32,
+    pub is_valid: bool,
+}
+
+/// The records in one whole message of format 0 or 1: itself, or those it wraps.
+pub fn old_records(bytes: &[u8], scratch: &mut Scratch) -> Result<Vec<OldFileRecord>, Exception> {
+    let broken = |_| invalid_record();
+    let message = OldMessage::parse(bytes).map_err(broken)?;
+    let is_wrapper = message.codec().map_err(|_| invalid_record())? != Codec::None;
+    let mut unpacked = Vec::new();
+    let records = message.records(OPENED_SIZE_MAX as u64, scratch, &mut unpacked).map_err(broken)?;
+    let mut found: Vec<OldFileRecord> = records
+        .map(|record| OldFileRecord {
+            offset: record.offset,
+            timestamp: record.timestamp,
+            key: record.key.map(<[u8]>::to_vec),
+            value: record.value.map(<[u8]>::to_vec),
+            crc: 0,
+            is_valid: false,
+        })
+        .collect();
+    let mut rest = if is_wrapper { &unpacked[..] } else { bytes };
+    for record in &mut found {
+        let inner = OldMessage::parse(rest).map_err(broken)?;
+        rest = &rest[inner.bytes().len()..];
+        record.crc = inner.crc();
+        record.is_valid = inner.check_crc().is_ok();
+    }
+    Ok(found)
+}

@@ -1,0 +1,353 @@
+//! `kafka-features.sh`: shows, raises, lowers and switches off features of the cluster.
+//!
+//! What a release has of them, and what a feature needs, `kafka-storage.sh` says in the same words.
+
+use crate::cli::options::{Command, Opt, Options};
+use crate::cli::{Outcome, Refusal};
+use crate::{Grammar, Streams, Tool, Uncaught};
+use kafka_client::admin::row;
+use kafka_client::cluster::{At, Cluster, checked, load};
+use kafka_client::failure::Exception;
+use metadata::features::{FEATURES, Feature, KRAFT_VERSION, METADATA_VERSION, MetadataVersion};
+use protocol::client::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
+use protocol::client::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+const UNSAFE: Opt = Opt::flag(&["unsafe"], "Go ahead even if metadata may be lost.");
+const DRY_RUN: Opt = Opt::flag(&["dry-run"], "Validate the change without applying it.");
+const METADATA: Opt =
+    Opt::text(&["metadata"], "", "Deprecated. The target metadata.version, such as 3.3-IV3.");
+const RELEASE: Opt =
+    Opt::text(&["release-version"], "", "Use the feature levels of this Kafka release, such as 4.0.");
+const FEATURE: Opt =
+    Opt::text(&["feature"], "", "A feature and its target level, as NAME=LEVEL. Repeatable.").repeated();
+
+pub static TOOL: Tool = Tool {
+    name: "features",
+    script: "kafka-features.sh",
+    class: "FeatureCommand",
+    description: "Describe, upgrade and downgrade feature levels such as metadata.version.",
+    examples: &[
+        "--bootstrap-server localhost:9092 describe",
+        "--bootstrap-server localhost:9092 upgrade --release-version 4.4 --dry-run",
+    ],
+    grammar: Grammar::Nested(&[
+        Command {
+            name: "describe",
+            help: "Print the supported and finalized level of each feature.",
+            options: &[Opt::number(&["node-id"], "Integer", "", "Query this node instead of any.")],
+        },
+        Command {
+            name: "upgrade",
+            help: "Raise feature levels.",
+            options: &[METADATA, RELEASE, FEATURE, DRY_RUN],
+        },
+        Command {
+            name: "downgrade",
+            help: "Lower feature levels.",
+            options: &[METADATA, RELEASE, FEATURE, UNSAFE, DRY_RUN],
+        },
+        Command {
+            name: "disable",
+            help: "Set features to level 0.",
+            options: &[
+                Opt::text(&["feature"], "", "Name of a feature. Repeatable.").repeated(),
+                UNSAFE,
+                DRY_RUN,
+            ],
+        },
+        Command {
+            name: "version-mapping",
+            help: "Print the feature levels of a Kafka release.",
+            options: &[RELEASE],
+        },
+        Command {
+            name: "feature-dependencies",
+            help: "Print what a feature level requires.",
+            options: &[Opt::text(&["feature"], "", "A feature and level, as NAME=LEVEL. Repeatable.")
+                .repeated()
+                .required()],
+        },
+    ]),
+    options: &[
+        Opt::text(&["bootstrap-server"], "", "Brokers to connect to.").one_of('a'),
+        Opt::text(&["bootstrap-controller"], "", "Controllers to connect to, instead of brokers.")
+            .one_of('a'),
+        Opt::text(&["command-config"], "", "Properties file with client configs."),
+    ],
+    uncaught: Uncaught::Plain,
+    runs_without_options: true,
+    run,
+};
+
+/// Features in the order in which they are listed.
+const ORDER: [&str; 6] = [
+    KRAFT_VERSION,
+    "transaction.version",
+    "group.version",
+    "eligible.leader.replicas.version",
+    "share.version",
+    "streams.version",
+];
+
+/// One level that is not in production yet has a name too.
+const NEWEST: MetadataVersion = MetadataVersion(MetadataVersion::LATEST.0 + 1);
+
+fn feature(name: &str) -> Option<&'static Feature> {
+    FEATURES.iter().find(|feature| feature.name == name)
+}
+
+/// A release by name, up to `highest`.
+pub fn parse_release(name: &str, highest: MetadataVersion) -> Result<MetadataVersion, String> {
+    // Kafka skips a patch number, as in 3.9.1.
+    let release = name.match_indices('.').nth(1).map_or(name, |(at, _)| &name[..at]);
+    MetadataVersion::parse(release).filter(|version| *version <= highest).ok_or_else(|| {
+        let all: Vec<String> =
+            (MetadataVersion::MIN.0..=highest.0).map(|level| MetadataVersion(level).to_string()).collect();
+        format!("Unknown metadata.version '{name}'. Supported metadata.version are: {}", all.join(", "))
+    })
+}
+
+/// The levels that a release has, the newest if none is named.
+pub fn version_mapping(name: Option<&str>) -> Result<String, String> {
+    let latest = MetadataVersion::LATEST.to_string();
+    let name = name.unwrap_or(&latest);
+    let version = parse_release(name, NEWEST)?;
+    let mut out = format!("{METADATA_VERSION}={} ({name})\n", version.0);
+    for feature in ORDER.iter().filter_map(|name| feature(name)) {
+        let _ = writeln!(out, "{}={}", feature.name, feature.default_level(version));
+    }
+    Ok(out)
+}
+
+/// What each of these needs: `NAME=LEVEL`.
+pub fn feature_dependencies(features: &[String]) -> Result<String, String> {
+    let mut out = String::new();
+    for text in features {
+        let (name, level) = text.split_once('=').ok_or_else(|| format!("Invalid feature format: {text}"))?;
+        let level: i16 =
+            level.parse().map_err(|_| format!("Invalid version format: {level} for feature {name}"))?;
+        if name == METADATA_VERSION {
+            let version = MetadataVersion(level);
+            if version < MetadataVersion::MIN || version > MetadataVersion::LATEST {
+                return Err(format!("Unknown metadata.version {level}"));
+            }
+            let _ = writeln!(out, "{name}={level} ({version}) has no dependencies.");
+            continue;
+        }
+        let feature = feature(name).ok_or_else(|| format!("Unknown feature: {name}"))?;
+        if !(feature.min..=feature.max).contains(&level) {
+            return Err(format!("Feature level {level} is not supported for feature {name}"));
+        }
+        let _ = match feature.needs(level) {
+            None => writeln!(out, "{name}={level} has no dependencies."),
+            Some(needed) => {
+                writeln!(out, "{name}={level} requires:\n    {METADATA_VERSION}={} ({needed})", needed.0)
+            }
+        };
+    }
+    Ok(out)
+}
+
+fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
+    let said = match options.command() {
+        "version-mapping" => Some(version_mapping(options.value("release-version"))),
+        "feature-dependencies" => {
+            // Its own words for what is no pair, before those of the storage tool.
+            options.values("feature").iter().try_for_each(|text| pair(text).map(drop))?;
+            Some(feature_dependencies(options.values("feature")))
+        }
+        _ => None,
+    };
+    if let Some(said) = said {
+        write!(streams.out, "{}", said.map_err(Exception::terse)?)?;
+        return Ok(0);
+    }
+    let config = load(options.value("command-config"))?;
+    let of_controllers = options.value("bootstrap-controller");
+    let Some(servers) = options.value("bootstrap-server").or(of_controllers) else {
+        let why = "You must specify either --bootstrap-controller or --bootstrap-server.".to_owned();
+        return Err(Refusal::Misused { text: format!("{why}\n"), why });
+    };
+    let mut cluster = Cluster::new(servers, of_controllers.is_some(), config)?;
+    if options.command() == "describe" {
+        return describe(options, &mut cluster, streams);
+    }
+    let updates = wanted(options, streams)?;
+    update(options, &mut cluster, &updates, streams)
+}
+
+fn shown(name: &str, level: i16) -> String {
+    if name != METADATA_VERSION {
+        return level.to_string();
+    }
+    let version = MetadataVersion(level);
+    let is_known = (MetadataVersion::MIN..=NEWEST).contains(&version);
+    if is_known { version.to_string() } else { format!("UNKNOWN {level}") }
+}
+
+fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Outcome {
+    let node: Option<i32> = options.number("node-id")?;
+    if let Some(id) = node.filter(|id| *id < 0) {
+        return Err(Exception::argument(format!("Invalid node id {id}: must be non-negative.")).into());
+    }
+    let request = ApiVersionsRequest {
+        client_software_name: "corelog".into(),
+        client_software_version: env!("CARGO_PKG_VERSION").into(),
+        ..Default::default()
+    };
+    let answer: ApiVersionsResponse<'static> = cluster
+        .ask("describeFeatures", node.map_or(At::Any, At::Broker), |connection| {
+            let answer = connection.call_highest(&request)?;
+            checked(answer.error_code, None).map(|()| answer.into_owned())
+        })
+        .map_err(Exception::executed)?;
+    let epoch = answer.finalized_features_epoch;
+    let epoch = if epoch >= 0 { epoch.to_string() } else { "-".to_owned() };
+    let mut supported = answer.supported_features;
+    supported.sort_by(|a, b| a.name.cmp(&b.name));
+    for feature in supported {
+        let name = &*feature.name;
+        let level = answer.finalized_features.iter().find(|known| known.name == feature.name);
+        let level = shown(name, level.map_or(0, |known| known.max_version_level));
+        let (min, max) = (shown(name, feature.min_version), shown(name, feature.max_version));
+        writeln!(
+            streams.out,
+            "Feature: {name:40}  SupportedMinVersion: {min:15}  SupportedMaxVersion: {max:15}  FinalizedVersionLevel: \
+             {level:15}  Epoch: {epoch}"
+        )?;
+    }
+    Ok(0)
+}
+
+fn pair(text: &str) -> Result<(String, i16), Exception> {
+    let wrong = |why: &str| {
+        Exception::new(
+            "java.lang.RuntimeException",
+            format!("Can't parse feature=level string {text}: {why}"),
+        )
+    };
+    let (name, level) = text.split_once('=').ok_or_else(|| wrong("equals sign not found."))?;
+    let level = level.trim();
+    let level = level.parse().map_err(|_| wrong(&format!("unable to parse {level} as a short.")))?;
+    Ok((name.trim().to_owned(), level))
+}
+
+/// Which levels were asked for.
+fn wanted(options: &Options, streams: &mut Streams<'_>) -> Result<BTreeMap<String, i16>, Refusal> {
+    let mut updates = BTreeMap::new();
+    let mut put = |(name, level): (String, i16)| match updates.insert(name.clone(), level) {
+        None => Ok(()),
+        Some(_) => {
+            let why = format!("Feature {name} was specified more than once.");
+            Err(Exception::new("java.lang.RuntimeException", why))
+        }
+    };
+    if options.command() == "disable" {
+        options.values("feature").iter().try_for_each(|name| put((name.clone(), 0)))?;
+        return Ok(updates);
+    }
+    let (release, metadata) = (options.value("release-version"), options.value("metadata"));
+    if let Some(release) = release {
+        if metadata.is_some() || options.has("feature") {
+            return Err(
+                Exception::terse("Can not specify `release-version` with other feature flags.").into()
+            );
+        }
+        let version = parse_release(release, NEWEST).map_err(Exception::terse)?;
+        put((METADATA_VERSION.to_owned(), version.0))?;
+        for feature in ORDER.iter().filter_map(|name| feature(name)) {
+            let level = feature.default_level(version);
+            // Nothing is raised to 0.
+            if options.command() != "upgrade" || level > 0 {
+                put((feature.name.to_owned(), level))?;
+            }
+        }
+        return Ok(updates);
+    }
+    if let Some(metadata) = metadata {
+        writeln!(streams.out, " `metadata` flag is deprecated and may be removed in a future release.")?;
+        put((METADATA_VERSION.to_owned(), parse_release(metadata, NEWEST).map_err(Exception::terse)?.0))?;
+    }
+    for text in options.values("feature") {
+        put(pair(text)?)?;
+    }
+    Ok(updates)
+}
+
+fn update(
+    options: &Options,
+    cluster: &mut Cluster,
+    updates: &BTreeMap<String, i16>,
+    streams: &mut Streams<'_>,
+) -> Outcome {
+    let verb = options.command();
+    if updates.is_empty() {
+        return Err(Exception::terse(format!("You must specify at least one feature to {verb}")).into());
+    }
+    let kind = match () {
+        () if verb == "upgrade" => 1,
+        () if options.has("unsafe") => 3,
+        () => 2,
+    };
+    for level in updates.values() {
+        if verb == "upgrade" && *level == 0 {
+            return Err(Exception::terse(
+                "The upgradeType flag should be set to SAFE_DOWNGRADE or UNSAFE_DOWNGRADE when the provided maxVersionLevel:0 is < 1.",
+            )
+            .into());
+        }
+        if *level < 0 {
+            return Err(Exception::terse("Cannot specify a negative version level.").into());
+        }
+    }
+    let is_dry = options.has("dry-run");
+    let request = UpdateFeaturesRequest {
+        timeout_ms: 30_000,
+        feature_updates: updates
+            .iter()
+            .map(|(name, level)| FeatureUpdateKey {
+                feature: name.as_str().into(),
+                max_version_level: *level,
+                upgrade_type: kind,
+                ..Default::default()
+            })
+            .collect(),
+        validate_only: is_dry,
+    };
+    // From version 2 on there is one answer for all.
+    let failed: Result<BTreeMap<String, Exception>, Exception> =
+        cluster.ask("updateFeatures", At::Controller, |connection| {
+            let answer = connection.call_highest(&request)?;
+            if let Err(exception) = row(answer.error_code, answer.error_message.as_deref())? {
+                return Ok(updates.keys().map(|name| (name.clone(), exception.clone())).collect());
+            }
+            let mut failed = BTreeMap::new();
+            for result in &answer.results {
+                if let Err(exception) = row(result.error_code, result.error_message.as_deref())? {
+                    failed.insert(result.feature.to_string(), exception);
+                }
+            }
+            Ok(failed)
+        });
+    let failed = failed
+        .unwrap_or_else(|exception| updates.keys().map(|name| (name.clone(), exception.clone())).collect());
+    for (name, level) in updates {
+        let is_off = verb == "disable";
+        if let Some(exception) = failed.get(name) {
+            let could = if is_dry { "Can not" } else { "Could not" };
+            let to = if is_off { String::new() } else { format!(" to {level}") };
+            writeln!(streams.out, "{could} {verb} {name}{to}. {}", exception.message())?;
+        } else {
+            let is = if is_dry { "can be" } else { "was" };
+            let to = if is_off { String::new() } else { format!(" to {level}") };
+            writeln!(streams.out, "{name} {is} {verb}d{to}.")?;
+        }
+    }
+    if failed.is_empty() {
+        return Ok(0);
+    }
+    let why = format!("{} out of {} operation(s) failed.", failed.len(), updates.len());
+    Err(Exception::terse(why).into())
+}

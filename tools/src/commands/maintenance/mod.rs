@@ -1,0 +1,50 @@
+//! Commands of `corelog cluster` that Kafka has no script for. They ask only what any admin client may, so they work on a
+//! cluster of Kafka's nodes too.
+
+mod downgrade;
+mod drain;
+mod fill;
+
+use crate::cli::options::{Opt, Options};
+use crate::cli::{Outcome, Refusal};
+use crate::{Grammar, Streams, Tool, Uncaught};
+use kafka_client::admin::replicas::partitions;
+use kafka_client::cluster::Cluster;
+use kafka_client::failure::Exception;
+
+/// Each is named with both of its words.
+pub static TOOLS: &[&Tool] = &[&drain::DRAIN, &drain::RESTORE, &fill::TOOL, &downgrade::TOOL];
+
+const BROKER: Opt = Opt::number(&["broker"], "Integer", "id", "Required. Id of the broker.");
+
+const fn tool(
+    name: &'static str,
+    description: &'static str,
+    examples: &'static [&'static str],
+    options: &'static [Opt],
+    run: fn(&Options, &mut Streams<'_>) -> Outcome,
+) -> Tool {
+    let (grammar, uncaught) = (Grammar::Flat, Uncaught::Error);
+    Tool {
+        name,
+        script: name,
+        class: name,
+        description,
+        examples,
+        grammar,
+        options,
+        uncaught,
+        runs_without_options: false,
+        run,
+    }
+}
+
+/// The cluster, and the broker that it is about, which must be running.
+fn cluster_and_broker(options: &Options) -> Result<(Cluster, i32), Refusal> {
+    options.require(&["bootstrap-server", "broker"])?;
+    let (mut cluster, broker) = (options.cluster()?, options.number("broker")?.unwrap_or(-1));
+    if !cluster.nodes()?.iter().any(|node| node.id == broker) {
+        return Err(Exception::terse(format!("No broker {broker} is running in this cluster.")).into());
+    }
+    Ok((cluster, broker))
+}

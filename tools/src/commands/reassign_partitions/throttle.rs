@@ -1,0 +1,127 @@
+//! Limits on what moves may cost, as configs of brokers and topics: set before moves begin, taken away when they are done.
+
+use super::joined;
+use super::plan::{Assignment, Dirs};
+use crate::Streams;
+use crate::cli::Refusal;
+use kafka_client::admin::configs::{Op, Resource};
+use kafka_client::admin::offsets::PartitionName;
+use kafka_client::admin::topics::Reassignment;
+use kafka_client::cluster::Cluster;
+use kafka_client::failure::Exception;
+use std::collections::{BTreeMap, BTreeSet};
+
+const LEADER_RATE: &str = "leader.replication.throttled.rate";
+const FOLLOWER_RATE: &str = "follower.replication.throttled.rate";
+const DIRS_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
+const LEADERS: &str = "leader.replication.throttled.replicas";
+const FOLLOWERS: &str = "follower.replication.throttled.replicas";
+
+/// Takes all of them away: from all brokers, and from the topics of a plan.
+pub(super) fn clear(
+    cluster: &mut Cluster,
+    partitions: &[(PartitionName, Vec<i32>)],
+    streams: &mut Streams<'_>,
+) -> Result<(), Refusal> {
+    let mut brokers: BTreeSet<i32> =
+        cluster.nodes().map_err(Exception::executed)?.iter().map(|node| node.id).collect();
+    brokers.extend(partitions.iter().flat_map(|(_, replicas)| replicas));
+    let plural = if brokers.len() == 1 { "" } else { "s" };
+    writeln!(streams.out, "Clearing broker-level throttles on broker{plural} {}", joined(&brokers))?;
+    let delete =
+        |keys: &[&str]| keys.iter().map(|key| ((*key).to_owned(), Op::Delete, None)).collect::<Vec<_>>();
+    for id in &brokers {
+        alter(cluster, Resource::Broker, &id.to_string(), &delete(&[LEADER_RATE, FOLLOWER_RATE, DIRS_RATE]))?;
+    }
+    let names: BTreeSet<&String> = partitions.iter().map(|((topic, _), _)| topic).collect();
+    let mut topics: Vec<&String> = names.into_iter().collect();
+    let buckets = kafka_client::hashed::buckets_grown_to(topics.len());
+    kafka_client::hashed::sort(&mut topics, buckets, |topic| kafka_client::hashed::text(topic));
+    let plural = if topics.len() == 1 { "" } else { "s" };
+    writeln!(streams.out, "Clearing topic-level throttles on topic{plural} {}", joined(&topics))?;
+    for topic in topics {
+        alter(cluster, Resource::Topic, topic, &delete(&[LEADERS, FOLLOWERS]))?;
+    }
+    Ok(())
+}
+
+fn alter(
+    cluster: &mut Cluster,
+    resource: Resource,
+    name: &str,
+    changes: &[(String, Op, Option<String>)],
+) -> Result<(), Exception> {
+    if matches!(resource, Resource::Broker)
+        && !cluster.nodes()?.iter().any(|node| node.id.to_string() == name)
+    {
+        // Only the broker itself accepts changes to its configs.
+        kafka_client::warning::warn(&format!(
+            "broker {name} is not running, so its throttle is left as it is."
+        ));
+        return Ok(());
+    }
+    cluster.alter_configs(resource, name, changes).map_err(Exception::executed)
+}
+
+fn set(key: &str, value: impl ToString) -> (String, Op, Option<String>) {
+    (key.to_owned(), Op::Set, Some(value.to_string()))
+}
+
+/// From which brokers a partition moves, and to which.
+type Move = (BTreeSet<i32>, BTreeSet<i32>);
+
+/// Limits what the brokers of moves send one another, of those under way too.
+pub(super) fn limit_moves(
+    cluster: &mut Cluster,
+    under_way: &BTreeMap<PartitionName, Reassignment>,
+    proposed: &Assignment,
+    current: &Assignment,
+    rate: i64,
+    streams: &mut Streams<'_>,
+) -> Result<(), Refusal> {
+    let mut moves: BTreeMap<PartitionName, Move> = BTreeMap::new();
+    for (name, moved) in under_way {
+        let sources = moved.replicas.iter().filter(|id| !moved.adding.contains(id)).copied().collect();
+        moves.insert(name.clone(), (sources, moved.adding.iter().copied().collect()));
+    }
+    for (name, replicas) in proposed {
+        let known = moves.get(name).map(|(sources, _)| sources.clone());
+        let sources = known.unwrap_or_else(|| current[name].iter().copied().collect());
+        let targets = replicas.iter().filter(|id| !sources.contains(id)).copied().collect();
+        moves.insert(name.clone(), (sources, targets));
+    }
+    let mut topics: BTreeMap<&str, (BTreeSet<String>, BTreeSet<String>)> = BTreeMap::new();
+    for ((topic, index), (sources, targets)) in &moves {
+        let (leaders, followers) = topics.entry(topic).or_default();
+        leaders.extend(sources.iter().map(|id| format!("{index}:{id}")));
+        followers.extend(targets.difference(sources).map(|id| format!("{index}:{id}")));
+    }
+    for (topic, (leaders, followers)) in topics {
+        let changes = [set(LEADERS, joined(leaders)), set(FOLLOWERS, joined(followers))];
+        alter(cluster, Resource::Topic, topic, &changes)?;
+    }
+    let brokers: BTreeSet<i32> = moves.values().flat_map(|(from, to)| from.union(to)).copied().collect();
+    for id in brokers {
+        alter(
+            cluster,
+            Resource::Broker,
+            &id.to_string(),
+            &[set(LEADER_RATE, rate), set(FOLLOWER_RATE, rate)],
+        )?;
+    }
+    Ok(writeln!(streams.out, "The inter-broker throttle limit was set to {rate} B/s")?)
+}
+
+/// Limits what brokers move between their directories.
+pub(super) fn limit_dirs(
+    cluster: &mut Cluster,
+    dirs: &Dirs,
+    rate: i64,
+    streams: &mut Streams<'_>,
+) -> Result<(), Refusal> {
+    let brokers: BTreeSet<i32> = dirs.keys().map(|(id, ..)| *id).collect();
+    for id in brokers {
+        alter(cluster, Resource::Broker, &id.to_string(), &[set(DIRS_RATE, rate)])?;
+    }
+    Ok(writeln!(streams.out, "The replica-alter-dir throttle limit was set to {rate} B/s")?)
+}

@@ -1,0 +1,159 @@
+//! How far the moves of a plan are.
+
+use super::plan::{Dirs, Raw, Replica};
+use super::{joined, throttle};
+use crate::Streams;
+use crate::cli::Refusal;
+use kafka_client::admin::offsets::shown;
+use kafka_client::cluster::{At, Cluster, checked};
+use kafka_client::failure::Exception;
+use protocol::client::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest};
+use std::collections::BTreeMap;
+
+/// Where a replica is on its way to a log directory.
+pub(super) enum DirState {
+    /// The broker does not have it.
+    Absent,
+    Done,
+    /// It lies elsewhere, and nobody moves it.
+    Resting {
+        current: String,
+    },
+    Active {
+        current: String,
+        future: String,
+    },
+}
+
+pub(super) fn run(
+    cluster: &mut Cluster,
+    (partitions, dirs): &Raw,
+    keeps_throttles: bool,
+    streams: &mut Streams<'_>,
+) -> Result<(), Refusal> {
+    let under_way = cluster.reassignments(None).map_err(Exception::executed)?;
+    writeln!(streams.out, "Status of partition reassignment:")?;
+    let mut sorted: Vec<_> = partitions.iter().collect();
+    sorted.sort();
+    for (name, target) in sorted {
+        let shown = shown(name);
+        if under_way.contains_key(name) {
+            writeln!(streams.out, "Reassignment of partition {shown} is still in progress.")?;
+            continue;
+        }
+        let topics = cluster.topics(Some(&[&name.0])).map_err(Exception::executed)?;
+        let row = topics.first().and_then(|topic| topic.partitions.iter().find(|row| row.index == name.1));
+        let replicas = row.map(|row| row.replicas.clone()).unwrap_or_default();
+        if replicas == *target {
+            writeln!(streams.out, "Reassignment of partition {shown} is completed.")?;
+        } else {
+            let (has, wants) = (joined(&replicas), joined(target));
+            writeln!(
+                streams.out,
+                "There is no active reassignment of partition {shown}, but replica set is {has} rather than {wants}."
+            )?;
+        }
+    }
+    let states = dir_states(cluster, dirs)?;
+    let lines: Vec<String> =
+        states.iter().map(|(replica, state)| line(replica, state, &dirs[replica])).collect();
+    writeln!(streams.out, "{}", lines.join("\n"))?;
+    // A replica that nobody sees may still be on its way.
+    let is_moving = states.values().any(|state| matches!(state, DirState::Active { .. } | DirState::Absent));
+    if under_way.is_empty() && !is_moving && !keeps_throttles {
+        throttle::clear(cluster, partitions, streams)?;
+    }
+    Ok(())
+}
+
+fn line(replica: &Replica, state: &DirState, target: &str) -> String {
+    let (id, topic, index) = replica;
+    let shown = super::plan::replica(replica);
+    match state {
+        DirState::Absent => format!(
+            "Partition {topic}-{index} is not found in any live log dir on broker {id}. There is likely an offline log \
+             directory on the broker."
+        ),
+        DirState::Done => format!("Reassignment of replica {shown} completed successfully."),
+        DirState::Active { future, .. } if future == target => {
+            format!("Reassignment of replica {shown} is still in progress.")
+        }
+        DirState::Active { future, .. } => format!(
+            "Partition {topic}-{index} on broker {id} is being moved to log dir {future} instead of {target}."
+        ),
+        DirState::Resting { current } => format!(
+            "Partition {topic}-{index} on broker {id} is not being moved from log dir {current} to {target}."
+        ),
+    }
+}
+
+pub(super) fn dir_states(
+    cluster: &mut Cluster,
+    targets: &Dirs,
+) -> Result<BTreeMap<Replica, DirState>, Exception> {
+    let replicas: Vec<Replica> = targets.keys().cloned().collect();
+    let found = replica_dirs(cluster, &replicas)?;
+    let state = |(replica, target): (&Replica, &String)| {
+        let state = match found.get(replica).cloned().unwrap_or_default() {
+            (None, _) => DirState::Absent,
+            (Some(current), Some(future)) => DirState::Active { current, future },
+            (Some(current), None) if current == *target => DirState::Done,
+            (Some(current), None) => DirState::Resting { current },
+        };
+        (replica.clone(), state)
+    };
+    Ok(targets.iter().map(state).collect())
+}
+
+/// The directory that a replica is in, and the one that it is being moved to.
+type Places = (Option<String>, Option<String>);
+
+/// The log directories of replicas. Those on a broker that is down are left out.
+pub(super) fn replica_dirs(
+    cluster: &mut Cluster,
+    replicas: &[Replica],
+) -> Result<BTreeMap<Replica, Places>, Exception> {
+    let mut by_broker: BTreeMap<i32, BTreeMap<&str, Vec<i32>>> = BTreeMap::new();
+    for (id, topic, index) in replicas {
+        by_broker.entry(*id).or_default().entry(topic).or_default().push(*index);
+    }
+    let mut out: BTreeMap<Replica, Places> = BTreeMap::new();
+    for (id, topics) in by_broker {
+        let topics = topics
+            .into_iter()
+            .map(|(topic, partitions)| DescribableLogDirTopic { topic: topic.into(), partitions });
+        let request = DescribeLogDirsRequest { topics: Some(topics.collect()) };
+        let answer = cluster.ask("describeReplicaLogDirs", At::Live(id), |connection| {
+            let answer = connection.call_highest(&request)?;
+            checked(answer.error_code, None).map(|()| answer.into_owned())
+        });
+        let answer = match answer {
+            Err(exception) if exception.is("BrokerNotAvailable") => continue,
+            answer => answer.map_err(Exception::executed)?,
+        };
+        for dir in answer.results.iter().filter(|dir| dir.error_code == 0) {
+            for topic in &dir.topics {
+                for row in &topic.partitions {
+                    let entry = out.entry((id, topic.name.to_string(), row.partition_index)).or_default();
+                    let path = Some(dir.log_dir.to_string());
+                    *(if row.is_future_key { &mut entry.1 } else { &mut entry.0 }) = path;
+                }
+            }
+        }
+    }
+    Ok(out)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafka_client::stub::{Reply, brokers};
+
+    #[test]
+    fn a_broker_that_is_down_is_not_waited_for() {
+        let mut cluster =
+            Cluster::new(&brokers(1, &[0], |_| Reply::Usual)[0], false, Default::default()).unwrap();
+        cluster.set_timeout(std::time::Duration::from_secs(5));
+        assert_eq!(replica_dirs(&mut cluster, &[(3, "t".to_owned(), 0)]), Ok(BTreeMap::new()));
+    }
+}

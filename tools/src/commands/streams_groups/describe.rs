@@ -1,0 +1,229 @@
+//! The four views of `streams-groups --describe`, in the columns of Kafka's tool.
+
+use super::{Group, KIND, describe_group};
+use crate::Streams;
+use crate::cli::Outcome;
+use crate::cli::options::Options;
+use crate::commands::consumer_groups::print::or_dash;
+use crate::commands::consumer_groups::{complain, reset};
+use crate::commands::group_tools::{self, columns};
+use kafka_client::admin::offsets::{EARLIEST, LATEST, PartitionName};
+use kafka_client::admin::streams_groups::active_partitions;
+use kafka_client::cluster::Cluster;
+use kafka_client::failure::Exception;
+use kafka_client::hashed;
+use protocol::client::streams_group_describe::{Assignment, TopologyDescription, TopologyDescriptionNode};
+use std::collections::BTreeSet;
+
+pub(super) fn run(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Outcome {
+    const STATUS_ERROR: i8 = 2;
+    let (is_verbose, mut code) = (options.has("verbose"), 0);
+    for id in KIND.chosen(options, cluster)? {
+        let group = describe_group(cluster, &id, options.has("topology")).map_err(Exception::executed)?;
+        let text = if options.has("topology") {
+            let Some(description) = &group.topology_description else {
+                let why = match group.topology_description_status {
+                    STATUS_ERROR => format!(
+                        "The broker failed to fetch the topology description for streams group '{id}'. See the broker logs \
+                         for details."
+                    ),
+                    _ => format!("No topology description is stored for streams group '{id}'."),
+                };
+                complain(streams, &why)?;
+                code = 1;
+                continue;
+            };
+            graph(description) + "\n"
+        } else if options.has("state") {
+            if group.group_state == "Empty" {
+                complain(streams, &format!("Streams group '{id}' has no active members."))?;
+            }
+            state(&group, group_tools::coordinator(cluster, &id, " ")?, is_verbose)
+        } else if group.members.is_empty() {
+            continue;
+        } else if options.has("members") {
+            members(&group, is_verbose)
+        } else {
+            offsets(cluster, &group, is_verbose)?
+        };
+        streams.out.write_all(text.as_bytes())?;
+    }
+    Ok(code)
+}
+
+fn state(group: &Group, coordinator: String, is_verbose: bool) -> String {
+    let row = [
+        group.group_id.to_string(),
+        coordinator,
+        group.assignor_name.as_deref().unwrap_or_default().to_owned(),
+        group.group_state.to_string(),
+        group.group_epoch.to_string(),
+        group.assignment_epoch.to_string(),
+        group.members.len().to_string(),
+    ];
+    let head = [
+        ("GROUP", 15),
+        ("COORDINATOR (ID)", 25),
+        ("ASSIGNOR", 15),
+        ("STATE", 25),
+        ("GROUP-EPOCH", 15),
+        ("TARGET-ASSIGNMENT-EPOCH", 25),
+        ("#MEMBERS", 0),
+    ];
+    columns(head, if is_verbose { &[] } else { &["GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH"] }, [row])
+}
+
+fn members(group: &Group, is_verbose: bool) -> String {
+    let rows = group.members.iter().map(|member| {
+        let target = if is_verbose { tasks(&member.target_assignment, "TARGET-") } else { String::new() };
+        [
+            group.group_id.to_string(),
+            group.assignment_epoch.to_string(),
+            or_dash(group.topology.as_ref().map(|topology| topology.epoch)),
+            member.member_id.to_string(),
+            if member.is_classic { "classic" } else { "streams" }.to_owned(),
+            member.member_epoch.to_string(),
+            member.process_id.to_string(),
+            member.client_id.to_string(),
+            tasks(&member.assignment, "") + &target,
+        ]
+    });
+    let head = [
+        ("GROUP", 15),
+        ("TARGET-ASSIGNMENT-EPOCH", 25),
+        ("TOPOLOGY-EPOCH", 14),
+        ("MEMBER", 15),
+        ("MEMBER-PROTOCOL", 15),
+        ("MEMBER-EPOCH", 15),
+        ("PROCESS", 15),
+        ("CLIENT-ID", 15),
+        ("ASSIGNMENTS", 0),
+    ];
+    let details = ["TARGET-ASSIGNMENT-EPOCH", "TOPOLOGY-EPOCH", "MEMBER-PROTOCOL", "MEMBER-EPOCH"];
+    columns(head, if is_verbose { &[] } else { &details }, rows)
+}
+
+/// `ACTIVE: 0:[0,1]; 1:[0]; STANDBY: 1:[1]; `.
+fn tasks(assignment: &Assignment<'_>, prefix: &str) -> String {
+    let roles = [
+        ("ACTIVE", &assignment.active_tasks),
+        ("STANDBY", &assignment.standby_tasks),
+        ("WARMUP", &assignment.warmup_tasks),
+    ];
+    let mut text = String::new();
+    for (role, tasks) in roles.into_iter().filter(|(_, tasks)| !tasks.is_empty()) {
+        text += &format!("{prefix}{role}: ");
+        for task in tasks {
+            let partitions: Vec<String> = task.partitions.iter().map(ToString::to_string).collect();
+            text += &format!("{}:[{}]; ", task.subtopology_id, partitions.join(","));
+        }
+    }
+    text
+}
+
+/// A row for each partition that an active task reads.
+fn offsets(cluster: &mut Cluster, group: &Group, is_verbose: bool) -> Result<String, Exception> {
+    let mut partitions: BTreeSet<_> =
+        group.members.iter().flat_map(|member| active_partitions(group, member)).collect();
+    let names: BTreeSet<&str> = partitions.iter().map(|(topic, _): &PartitionName| topic.as_str()).collect();
+    let topics = cluster.topics(Some(&names.into_iter().collect::<Vec<_>>()))?;
+    partitions.retain(|(name, index)| {
+        topics.iter().any(|topic| topic.name == *name && topic.partitions.iter().any(|it| it.index == *index))
+    });
+    let mut at =
+        |time: i64| reset::found(cluster, partitions.iter().map(|name| (name.clone(), time)).collect());
+    let mut bounds: Vec<_> = at(EARLIEST)?.into_iter().zip(at(LATEST)?).collect();
+    let buckets = hashed::buckets_grown_to(bounds.len());
+    hashed::sort(&mut bounds, buckets, |(((topic, index), _), _)| hashed::partition(topic, *index));
+    let committed = cluster.committed(&group.group_id).map_err(Exception::wrapped)?;
+    let rows = bounds.into_iter().map(|((name, start), (_, end))| {
+        let at = committed.get(&name);
+        [
+            group.group_id.to_string(),
+            name.0,
+            name.1.to_string(),
+            or_dash(at.map(|at| at.offset)),
+            or_dash(at.and_then(|at| at.leader_epoch)),
+            end.to_string(),
+            (end - at.map_or(start, |at| at.offset)).to_string(),
+        ]
+    });
+    let head = [
+        ("GROUP", 15),
+        ("TOPIC", 15),
+        ("PARTITION", 10),
+        ("CURRENT-OFFSET", 15),
+        ("LEADER-EPOCH", 15),
+        ("LOG-END-OFFSET", 15),
+        ("OFFSET-LAG", if is_verbose { 15 } else { 0 }),
+    ];
+    Ok(columns(
+        head,
+        if is_verbose { &[] } else { &["CURRENT-OFFSET", "LEADER-EPOCH", "LOG-END-OFFSET"] },
+        rows,
+    ))
+}
+
+/// The processor graph (KIP-1331), as `Topology.describe()` prints it. Only a Kafka broker with a plugin stores one.
+fn graph(description: &TopologyDescription<'_>) -> String {
+    let mut text = "Topologies:\n".to_owned();
+    let mut add = |title: String, nodes: &[&TopologyDescriptionNode<'_>]| {
+        let lines: String = nodes.iter().map(|it| format!("    {}\n", node(it, nodes))).collect();
+        text += &format!("   Sub-topology: {title}\n{lines}\n");
+    };
+    for subtopology in &description.subtopologies {
+        add(subtopology.subtopology_id.to_string(), &subtopology.nodes.iter().collect::<Vec<_>>());
+    }
+    for (id, store) in (description.subtopologies.len()..).zip(&description.global_stores) {
+        add(format!("{id} for global store (will not generate tasks)"), &[&store.source, &store.processor]);
+    }
+    text
+}
+
+fn node(node: &TopologyDescriptionNode<'_>, all: &[&TopologyDescriptionNode<'_>]) -> String {
+    const SOURCE: i8 = 1;
+    const SINK: i8 = 3;
+    let list = |names: &[std::borrow::Cow<'_, str>], none: &str| {
+        let names: BTreeSet<&str> = names.iter().map(|name| &**name).collect();
+        if names.is_empty() { none.to_owned() } else { names.into_iter().collect::<Vec<_>>().join(", ") }
+    };
+    let name = &node.name;
+    let predecessors = all.iter().filter(|other| other.successors.iter().any(|next| next == name));
+    let before = list(&predecessors.map(|other| other.name.clone()).collect::<Vec<_>>(), "none");
+    let after = list(&node.successors, "none");
+    match node.node_type {
+        SOURCE => format!("Source: {name} (topics: [{}])\n      --> {after}", list(&node.source_topics, "")),
+        SINK => format!(
+            "Sink: {name} (topic: {})\n      <-- {before}",
+            node.sink_topic.as_deref().unwrap_or("null")
+        ),
+        _ => format!(
+            "Processor: {name} (stores: [{}])\n      --> {after}\n      <-- {before}",
+            list(&node.stores, "")
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use protocol::client::streams_group_describe::TopologyDescriptionSubtopology;
+
+    #[test]
+    fn the_graph_names_the_neighbours_of_each_node() {
+        let node = |name: &'static str, node_type, successors: &[&'static str]| TopologyDescriptionNode {
+            name: name.into(),
+            node_type,
+            source_topics: vec!["b".into(), "a".into()],
+            successors: successors.iter().map(|name| (*name).into()).collect(),
+            ..Default::default()
+        };
+        let nodes = vec![node("in", 1, &["map"]), node("map", 2, &["out"]), node("out", 3, &[])];
+        let subtopologies = vec![TopologyDescriptionSubtopology { subtopology_id: "0".into(), nodes }];
+        assert_eq!(
+            graph(&TopologyDescription { subtopologies, global_stores: Vec::new() }),
+            "Topologies:\n   Sub-topology: 0\n    Source: in (topics: [a, b])\n      --> map\n    Processor: map (stores: [])\n      \
+             --> out\n      <-- in\n    Sink: out (topic: null)\n      <-- map\n\n"
+        );
+    }
+}

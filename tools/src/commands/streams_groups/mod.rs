@@ -1,0 +1,361 @@
+//! `kafka-streams-groups.sh`: lists, describes and deletes streams groups (KIP-1071), and resets or deletes their offsets.
+//!
+//! Invariant: a topic is deleted as internal only if `--delete-internal-topic` names it, or if the topology lists it as a
+//! changelog or repartition topic and Kafka Streams would have named it so. A group whose reset is rejected
+//! keeps its topics.
+
+mod describe;
+
+use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
+use crate::cli::{Outcome, Refusal};
+use crate::commands::consumer_groups::{self, complain, reset};
+use crate::commands::group_tools::{self, Kind, columns, usage};
+use crate::commands::streams_application_reset::is_of_streams;
+use crate::{Grammar, Streams, Tool, Uncaught};
+use kafka_client::admin::offsets::PartitionName;
+use kafka_client::admin::row;
+use kafka_client::admin::streams_groups::subtopologies;
+use kafka_client::cluster::{At, Cluster};
+use kafka_client::failure::Exception;
+use kafka_client::hashed;
+use protocol::client::streams_group_describe::{DescribedGroup, StreamsGroupDescribeRequest};
+
+pub static TOOL: Tool = Tool {
+    name: "streams-groups",
+    script: "kafka-streams-groups.sh",
+    class: "StreamsGroupCommand",
+    description: "Show streams groups with their tasks and lag, reset their offsets, or delete them.",
+    examples: &[
+        "--bootstrap-server localhost:9092 --describe --group wordcount --members",
+        "--bootstrap-server localhost:9092 --reset-offsets --group wordcount --all-input-topics --to-earliest \
+         --dry-run",
+    ],
+    grammar: Grammar::Flat,
+    options: &[
+        BOOTSTRAP_SERVER,
+        COMMAND_CONFIG,
+        group_tools::TIMEOUT,
+        Opt::flag(&["list"], "Print group ids, one per line."),
+        Opt::flag(&["describe"], "Print the lag of a group, or its members, state or topology."),
+        Opt::flag(&["delete"], "Delete empty groups with their topology and committed offsets."),
+        Opt::flag(
+            &["reset-offsets"],
+            "Change the committed offsets of a group that has no members. Needs a target (--to-*, \
+             --by-duration, --shift-by or --from-file), a scope (--input-topic or --all-input-topics), and \
+             --dry-run or --execute.",
+        ),
+        Opt::flag(&["delete-offsets"], "Delete the committed offsets of --group for its input topics."),
+        Opt::text(&["group"], "id", "A group id, which is the application.id. Repeatable.").repeated(),
+        Opt::flag(&["all-groups"], "Select every streams group."),
+        Opt::text(
+            &["input-topic"],
+            "topic[:0,1]",
+            "Topic whose offsets are reset or deleted, optionally with partitions. Repeatable.",
+        )
+        .repeated(),
+        Opt::flag(&["all-input-topics"], "Every source topic for which the group has committed offsets."),
+        group_tools::MEMBERS,
+        group_tools::OFFSETS,
+        group_tools::STATE,
+        Opt::flag(&["topology"], "With --describe: print the processor graph, if the broker stores it.")
+            .only_with(&["describe"]),
+        Opt::flag(&["verbose"], "With --describe: add epochs, offsets and target tasks.")
+            .only_with(&["describe"]),
+        reset::DRY_RUN,
+        reset::EXECUTE,
+        reset::EXPORT,
+        reset::TO_OFFSET,
+        reset::FROM_FILE,
+        reset::TO_DATETIME,
+        reset::BY_DURATION,
+        reset::TO_EARLIEST,
+        reset::TO_LATEST,
+        reset::TO_CURRENT,
+        reset::SHIFT_BY,
+        Opt::text(
+            &["delete-internal-topic"],
+            "topic",
+            "With --reset-offsets --execute: also delete this topic. Repeatable.",
+        )
+        .repeated(),
+        Opt::flag(
+            &["delete-all-internal-topics"],
+            "With --delete or --reset-offsets --execute: also delete the changelog and repartition topics.",
+        ),
+    ],
+    uncaught: Uncaught::Message,
+    runs_without_options: false,
+    run,
+};
+
+const KIND: Kind =
+    Kind { name: "Streams", states: &["Stable", "Dead", "Empty", "Assigning", "Reconciling", "NotReady"] };
+
+type Group = DescribedGroup<'static>;
+
+fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
+    check(options)?;
+    let done = group_tools::connect(options).and_then(|mut cluster| {
+        let done = match () {
+            () if options.has("describe") => return describe::run(options, &mut cluster, streams),
+            () if options.has("list") => KIND.list(options, &mut cluster, streams),
+            () if options.has("delete") => delete(options, &mut cluster, streams),
+            () if options.has("delete-offsets") => delete_offsets(options, &mut cluster, streams),
+            () => reset_offsets(options, &mut cluster, streams),
+        };
+        done.map(|()| 0)
+    });
+    done.or_else(|refusal| KIND.report(refusal, streams).map(|()| 1))
+}
+
+fn check(options: &Options) -> Result<(), Refusal> {
+    options.require(&["bootstrap-server"])?;
+    group_tools::check_describe(options, &["members", "offsets", "state", "topology"])?;
+    let has_topics = options.has("input-topic") || options.has("all-input-topics");
+    if options.has("delete") {
+        group_tools::require_any(options, "delete", &["all-groups", "group"])?;
+        if has_topics {
+            return usage(
+                "Kafka Streams does not support topic-specific offset deletion from a streams group.",
+            );
+        }
+    }
+    if options.has("delete-offsets") {
+        let groups = options.values("group");
+        if !has_topics || groups.is_empty() {
+            return usage(
+                "Option [delete-offsets] takes the [group] and one of these options: [all-input-topics], [input-topic]",
+            );
+        }
+        if groups.len() > 1 {
+            let groups = groups.join(", ");
+            return usage(&format!(
+                "Option [delete-offsets] supports only one [group] at a time, but found: [{groups}]"
+            ));
+        }
+    }
+    let is_resetting = options.has("reset-offsets");
+    if is_resetting {
+        group_tools::check_execution(options)?;
+        group_tools::require_any(options, "reset-offsets", &["all-groups", "group"])?;
+        reset::check_scenarios(options)?;
+    }
+    if options.has("delete-all-internal-topics") {
+        group_tools::require_any(options, "delete-all-internal-topics", &["delete", "reset-offsets"])?;
+        if is_resetting && !options.has("execute") {
+            return usage(
+                "Option [delete-all-internal-topics] takes [execute] when [reset-offsets] is used.",
+            );
+        }
+    } else if options.has("delete-internal-topic") && !(is_resetting && options.has("execute")) {
+        return usage("Option [delete-internal-topic] takes [reset-offsets] when [execute] is used.");
+    }
+    if (options.has("dry-run") || options.has("execute")) && !is_resetting {
+        return usage("Only Option [reset-offsets] accepts [execute] or [dry-run]");
+    }
+    options.exclude("group", &["all-groups", "list"])?;
+    options.exclude("input-topic", &["list", "describe", "delete"])?;
+    if group_tools::ACTIONS.iter().filter(|action| options.has(action)).count() != 1 {
+        return usage(
+            "Command must include exactly one action: --list, --describe, --delete, --reset-offsets, or --delete-offsets.",
+        );
+    }
+    Ok(())
+}
+
+pub(crate) fn describe_group(cluster: &mut Cluster, id: &str, with_graph: bool) -> Result<Group, Exception> {
+    let request = StreamsGroupDescribeRequest {
+        group_ids: vec![id.into()],
+        include_authorized_operations: false,
+        include_topology_description: with_graph,
+    };
+    cluster.ask("describeStreamsGroups", At::Group(id), |connection| {
+        let group = connection.call_highest(&request)?.groups.pop().ok_or(client::Error::Missing("group"))?;
+        Ok(row(group.error_code, group.error_message.as_deref())?.map(|()| group.into_owned()))
+    })?
+}
+
+fn is_source(group: &Group, topic: &str) -> bool {
+    subtopologies(group).any(|subtopology| subtopology.source_topics.iter().any(|source| source == topic))
+}
+
+/// The partitions of source topics for which the group has committed an offset.
+fn input_partitions(cluster: &mut Cluster, id: &str) -> Result<Vec<PartitionName>, Exception> {
+    let group = describe_group(cluster, id, false).map_err(Exception::wrapped)?;
+    let committed = cluster.committed(id).map_err(Exception::wrapped)?;
+    Ok(committed.into_keys().filter(|(topic, _)| is_source(&group, topic)).collect())
+}
+
+fn listed_as_internal(group: &Group) -> impl Iterator<Item = &str> {
+    subtopologies(group)
+        .flat_map(|it| it.repartition_source_topics.iter().chain(&it.state_changelog_topics))
+        .map(|topic| &*topic.name)
+}
+
+fn internal_topics(group: &Group, streams: &mut Streams<'_>) -> Result<Vec<String>, Refusal> {
+    let (id, mut topics) = (&group.group_id, Vec::new());
+    for name in listed_as_internal(group).map(str::to_owned).filter(|name| !is_source(group, name)) {
+        if !name.starts_with(&format!("{id}-")) || !is_of_streams(&name) {
+            let why = format!(
+                "The internal topic '{name}' is not inferred as internal and thus will not be deleted with the group '{id}'."
+            );
+            complain(streams, &why)?;
+        } else if !topics.contains(&name) {
+            topics.push(name);
+        }
+    }
+    Ok(topics)
+}
+
+fn delete(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+    let missing =
+        |id: &str| Exception::argument(format!("Group '{id}' does not exist or is not a streams group."));
+    let mut results = KIND.check_deletable(options, cluster, missing)?;
+    let (mut cleaned, mut failures) = (Vec::new(), Vec::new());
+    for (id, result) in results.iter_mut().filter(|(_, result)| result.is_ok()) {
+        let mut topics = Vec::new();
+        if options.has("delete-all-internal-topics") {
+            topics =
+                internal_topics(&describe_group(cluster, id, false).map_err(Exception::executed)?, streams)?;
+        }
+        *result = cluster.delete_group(id);
+        if result.is_err() || topics.is_empty() {
+            continue;
+        }
+        let mut failure = None;
+        for topic in topics {
+            if let Err(exception) = cluster.delete_topics(std::slice::from_ref(&topic)) {
+                writeln!(streams.out, "Failed to delete internal topic: {topic}")?;
+                failure.get_or_insert(exception);
+            }
+        }
+        match failure {
+            Some(exception) => failures.push((id.clone(), exception)),
+            None => cleaned.push(id.clone()),
+        }
+    }
+    KIND.print_deleted(&results, ".", streams)?;
+    if !failures.is_empty() {
+        writeln!(streams.out, "Deletion of some associated internal topics failed:")?;
+    } else if !cleaned.is_empty() {
+        let ids = cleaned.join("', '");
+        writeln!(
+            streams.out,
+            "Deletion of associated internal topics of the streams groups ('{ids}') was successful."
+        )?;
+    }
+    for (id, exception) in failures {
+        writeln!(
+            streams.out,
+            "* Internal topics of the streams group '{id}' could not be deleted due to: {exception}"
+        )?;
+    }
+    Ok(())
+}
+
+fn delete_offsets(
+    options: &Options,
+    cluster: &mut Cluster,
+    streams: &mut Streams<'_>,
+) -> Result<(), Refusal> {
+    let id = options.value("group").unwrap_or_default();
+    let mut topics = options.values("input-topic").to_vec();
+    if options.has("all-input-topics") {
+        topics =
+            input_partitions(cluster, id)?.iter().map(|(topic, index)| format!("{topic}:{index}")).collect();
+    }
+    consumer_groups::delete_offsets(cluster, id, &topics, streams)
+}
+
+fn reset_offsets(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+    let mut ids = KIND.chosen(options, cluster)?;
+    let buckets = hashed::buckets_grown_to(ids.len());
+    hashed::sort(&mut ids, buckets, |id| hashed::text(id));
+    options.warn_of_repeats(&reset::SCENARIOS);
+    let from_file = reset::read(options, &ids)?;
+    let (mut plans, mut reset_ids, mut rejected) = (Vec::new(), Vec::new(), Vec::new());
+    for id in ids {
+        let group = match describe_group(cluster, &id, false) {
+            Err(exception) if exception.is("GroupIdNotFound") => None,
+            described => Some(described.map_err(Exception::wrapped)?),
+        };
+        let state = group.as_ref().map_or("Dead", |group| &group.group_state);
+        if !matches!(state, "Empty" | "Dead") {
+            reset::complain_of_active(&id, state, streams)?;
+            plans.push((id, Vec::new()));
+            rejected.extend(group);
+            continue;
+        }
+        let partitions = partitions_to_reset(options, cluster, &id, streams)?;
+        let current = |cluster: &mut Cluster| reset::committed(cluster, &id);
+        let plan = reset::targets(options, cluster, &id, &partitions, current, from_file.get(&id), streams)?;
+        let has_no_offsets =
+            partitions.is_empty() && options.has("all-input-topics") && !options.has("from-file");
+        if plan.is_empty() && !has_no_offsets {
+            rejected.extend(group);
+        } else if options.has("execute") {
+            cluster.commit(&id, &plan)?;
+            match &group {
+                Some(group) if options.has("delete-all-internal-topics") => {
+                    delete_internal_topics(cluster, &id, &internal_topics(group, streams)?, streams)?;
+                }
+                Some(_) => reset_ids.push(id.clone()),
+                None => {}
+            }
+        }
+        plans.push((id, plan));
+    }
+    if let Some(id) = reset_ids.first() {
+        let mut named = options.values("delete-internal-topic").to_vec();
+        named.retain(|name| !rejected.iter().flat_map(listed_as_internal).any(|kept| kept == name));
+        delete_internal_topics(cluster, id, &named, streams)?;
+    }
+    if options.has("export") {
+        return Ok(writeln!(streams.out, "{}", reset::csv(&plans, options.values("group").len() == 1))?);
+    }
+    let rows = plans.iter().flat_map(|(id, plan)| {
+        plan.iter().map(|((topic, index), offset)| {
+            [id.clone(), topic.clone(), index.to_string(), offset.to_string()]
+        })
+    });
+    let table = columns([("GROUP", 30), ("TOPIC", 30), ("PARTITION", 10), ("NEW-OFFSET", 15)], &[], rows);
+    Ok(write!(streams.out, "\n{}", if plans.is_empty() { "" } else { &table })?)
+}
+
+fn partitions_to_reset(
+    options: &Options,
+    cluster: &mut Cluster,
+    id: &str,
+    streams: &mut Streams<'_>,
+) -> Result<Vec<PartitionName>, Refusal> {
+    match () {
+        () if options.has("all-input-topics") => Ok(input_partitions(cluster, id)?),
+        () if options.has("input-topic") => {
+            let partitions =
+                reset::partitions(cluster, options.values("input-topic")).map_err(reset::unwrapped)?;
+            reset::check(cluster, &partitions)?;
+            let committed = reset::committed(cluster, id)?;
+            if partitions.iter().all(|name| committed.contains_key(name)) {
+                return Ok(partitions);
+            }
+            complain(streams, &format!("One or more topics are not part of the group '{id}'."))?;
+            Ok(Vec::new())
+        }
+        () if options.has("from-file") => Ok(Vec::new()),
+        () => usage("One of the reset scopes should be defined: --all-input-topics, --input-topic."),
+    }
+}
+
+fn delete_internal_topics(
+    cluster: &mut Cluster,
+    id: &str,
+    topics: &[String],
+    streams: &mut Streams<'_>,
+) -> Result<(), Refusal> {
+    let Err(exception) = cluster.delete_topics(topics) else { return Ok(()) };
+    let why = match exception.is("UnknownTopicOrPartition") {
+        true => "because the topics do not exist.".to_owned(),
+        false => format!("due to {exception}"),
+    };
+    complain(streams, &format!("Deleting internal topics for group '{id}' failed {why}"))
+}

@@ -1,0 +1,29 @@
+//! Clients for tests of systems: whatever happens to them is a line of JSON on standard output.
+
+pub mod consumer;
+pub mod producer;
+pub mod share_consumer;
+
+use crate::commands::records::json::quoted;
+use kafka_client::calendar;
+use kafka_client::consumer::Incoming;
+use std::io::{self, Write};
+
+/// Prints an event with the time of now; `rest` are its own fields, each with a comma before it.
+fn event(name: &str, rest: &str, out: &mut dyn Write) -> io::Result<()> {
+    writeln!(out, "{{\"timestamp\":{},\"name\":\"{name}\"{rest}}}", calendar::now())?;
+    out.flush()
+}
+
+fn text(text: Option<&str>) -> String {
+    text.map_or("null".to_owned(), quoted)
+}
+
+/// The fields of a `record_data` event. `topic` is a JSON string.
+fn record_data(topic: &str, partition: i32, record: &Incoming<'_>) -> String {
+    let shown = |bytes: Option<&[u8]>| text(bytes.map(String::from_utf8_lossy).as_deref());
+    let (key, value, offset) = (shown(record.key), shown(record.value), record.offset);
+    format!(
+        ",\"key\":{key},\"value\":{value},\"topic\":{topic},\"partition\":{partition},\"offset\":{offset}"
+    )
+}
