@@ -2,10 +2,12 @@
 
 use crate::failure::Exception;
 use crate::warning::warn;
+use chrono::{DateTime, Datelike, NaiveDate, Timelike};
 use regex::Regex;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-const DAY_MS: i64 = 86_400_000;
+/// The Gregorian calendar repeats every 400 years.
+const CYCLE_MS: i64 = 146_097 * 86_400_000;
 
 /// Milliseconds since 1970, now.
 #[must_use]
@@ -19,6 +21,7 @@ pub struct Parts {
     pub year: i64,
     pub month: i64,
     pub day: i64,
+    pub day_of_year: i64,
     pub hour: i64,
     pub minute: i64,
     pub second: i64,
@@ -28,37 +31,24 @@ pub struct Parts {
 /// Takes milliseconds since 1970 apart.
 #[must_use]
 pub fn parts(ms: i64) -> Parts {
-    let (days, rest) = (ms.div_euclid(DAY_MS), ms.rem_euclid(DAY_MS));
-    // Days since 0000-03-01 in eras of 400 years: leap days come last in such a year.
-    let shifted = days + 719_468;
-    let (era, of_era) = (shifted.div_euclid(146_097), shifted.rem_euclid(146_097));
-    let year = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year + year / 4 - year / 100);
-    let from_march = (5 * of_year + 2) / 153;
-    let month = if from_march < 10 { from_march + 3 } else { from_march - 9 };
+    // Any i64 can arrive as a timestamp, which exceeds chrono's range, so whole cycles are counted apart.
+    let time = DateTime::from_timestamp_millis(ms % CYCLE_MS).expect("within 400 years of 1970");
     Parts {
-        year: era * 400 + year + i64::from(month <= 2),
-        month,
-        day: of_year - (153 * from_march + 2) / 5 + 1,
-        hour: rest / 3_600_000,
-        minute: rest / 60_000 % 60,
-        second: rest / 1000 % 60,
-        millisecond: rest % 1000,
+        year: i64::from(time.year()) + ms / CYCLE_MS * 400,
+        month: time.month().into(),
+        day: time.day().into(),
+        day_of_year: time.ordinal().into(),
+        hour: time.hour().into(),
+        minute: time.minute().into(),
+        second: time.second().into(),
+        millisecond: time.timestamp_subsec_millis().into(),
     }
-}
-
-/// Days from 1970-01-01 to a date.
-pub(crate) fn days(year: i64, month: i64, day: i64) -> i64 {
-    let year = year - i64::from(month <= 2);
-    let (era, of_era) = (year.div_euclid(400), year.rem_euclid(400));
-    let of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    era * 146_097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719_468
 }
 
 /// As a line of a log begins: `2026-01-31 23:59:59,123`.
 #[must_use]
 pub fn log_time(ms: i64) -> String {
-    let Parts { year, month, day, hour, minute, second, millisecond } = parts(ms);
+    let Parts { year, month, day, hour, minute, second, millisecond, .. } = parts(ms);
     format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02},{millisecond:03}")
 }
 
@@ -86,13 +76,12 @@ pub fn date_time(text: &str) -> Result<i64, Exception> {
     if millisecond > 999 {
         return Err(wrong("give three digits after the dot, for milliseconds"));
     }
-    let local = days(year, month, day) * DAY_MS + (hour * 3600 + minute * 60 + second) * 1000 + millisecond;
-    if parts(local) != (Parts { year, month, day, hour, minute, second, millisecond })
-        || hours_ahead > 23
-        || minutes_ahead > 59
-    {
-        return Err(wrong("no such date, time or offset"));
-    }
+    let local = NaiveDate::from_ymd_opt(year as i32, month as u32, day as u32)
+        .and_then(|date| {
+            date.and_hms_milli_opt(hour as u32, minute as u32, second as u32, millisecond as u32)
+        })
+        .filter(|_| hours_ahead <= 23 && minutes_ahead <= 59)
+        .ok_or_else(|| wrong("no such date, time or offset"))?;
     if millisecond != 0 && part(7).len() != 3 {
         warn(&format!("the .{} of {text} is read as {millisecond} ms. Give three digits.", part(7)));
     }
@@ -100,7 +89,7 @@ pub fn date_time(text: &str) -> Result<i64, Exception> {
         warn(&format!("{text} is in the year {year}, so it selects the earliest record."));
     }
     let ahead = (hours_ahead * 60 + minutes_ahead) * if part(8) == "-" { -60_000 } else { 60_000 };
-    Ok((local - ahead).max(0))
+    Ok((local.and_utc().timestamp_millis() - ahead).max(0))
 }
 
 /// `P1DT2H3M4.5S` in milliseconds.
@@ -157,6 +146,8 @@ mod tests {
         assert_eq!(date_time("2026-01-31T23:59:59.123"), Ok(ms));
         assert_eq!(date_time("2026-02-01T01:59:59.123+02:00"), Ok(ms));
         assert_eq!(date_time("2026-01-31T22:59:59.123-0100"), Ok(ms));
+        assert_eq!(log_time(-1), "1969-12-31 23:59:59,999");
+        assert_eq!(log_time(i64::MAX), "292278994-08-17 07:12:55,807");
         assert!(date_time("yesterday").is_err());
     }
 

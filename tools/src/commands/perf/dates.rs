@@ -102,7 +102,7 @@ fn field(letter: char, count: usize, parts: &Parts, day: i64) -> String {
         'S' => parts.millisecond,
         'a' => return if parts.hour < 12 { "AM" } else { "PM" }.to_owned(),
         'E' => return name(DAYS[day.rem_euclid(7) as usize]),
-        'D' => day - calendar::days(parts.year, 1, 1) + 1,
+        'D' => parts.day_of_year,
         'z' if count >= 4 => return "Coordinated Universal Time".to_owned(),
         'z' => return "UTC".to_owned(),
         'Z' => return "+0000".to_owned(),
