@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use client::FetchOptions;
 use kafka_client::admin::offsets::{EARLIEST, LATEST};
-use kafka_client::cluster::{self, At, Cluster};
+use kafka_client::cluster::{self, Cluster, Route};
 use kafka_client::failure::Exception;
 use objects::{Audit, Config, Expected, Host, Store};
 use protocol::{Offset, PartitionIndex, Uuid};
@@ -84,7 +84,7 @@ fn read_metadata(cluster: &mut Cluster) -> Result<Logs, Exception> {
         while offset < end {
             let leader = cluster.leader(METADATA_TOPIC, index)?;
             let fetch = FetchOptions { max_bytes: 4 << 20, ..FetchOptions::default() };
-            let fetched = cluster.ask("fetch", At::Broker(leader), |connection| {
+            let fetched = cluster.call("fetch", Route::Broker(leader), |connection| {
                 connection.fetch(METADATA_TOPIC, index, offset, &fetch)
             })?;
             for record in &fetched.records {

@@ -12,7 +12,7 @@ mod tests;
 pub use cli::{Grammar, Streams, Tool, Uncaught, help, options};
 pub use commands::TOOLS;
 
-use cli::Refusal;
+use cli::EarlyExit;
 use commands::undelete;
 use kafka_client::failure::Exception;
 use options::Options;
@@ -41,7 +41,7 @@ pub fn run(tool: &'static Tool, args: &[String], streams: &mut Streams<'_>) -> u
     let flushed = streams.out.flush();
     let (code, written) = match done {
         Ok(code) => (code, Ok(())),
-        Err(refusal) => conclude(tool, refusal, streams),
+        Err(exit) => conclude(tool, exit, streams),
     };
     match written.and(flushed).and_then(|()| streams.out.flush()) {
         Ok(()) => code,
@@ -55,23 +55,23 @@ pub fn run(tool: &'static Tool, args: &[String], streams: &mut Streams<'_>) -> u
 }
 
 /// Prints why the tool ended. Returns the exit code, and whether standard output could be written.
-fn conclude(tool: &'static Tool, refusal: Refusal, streams: &mut Streams<'_>) -> (u8, io::Result<()>) {
-    let text = match refusal {
-        Refusal::Shown(text) => return (0, streams.out.write_all(text.as_bytes())),
-        Refusal::Helped(text) => return (1, streams.out.write_all(text.as_bytes())),
-        Refusal::Closed(error) => return (1, Err(error)),
-        Refusal::Usage(message) => format!("{message}\n{}", options::usage(tool)),
-        Refusal::Misused { why, text } if tool.uncaught == Uncaught::Plain => {
+fn conclude(tool: &'static Tool, exit: EarlyExit, streams: &mut Streams<'_>) -> (u8, io::Result<()>) {
+    let text = match exit {
+        EarlyExit::Printed(text) => return (0, streams.out.write_all(text.as_bytes())),
+        EarlyExit::PrintedAsFailure(text) => return (1, streams.out.write_all(text.as_bytes())),
+        EarlyExit::OutputFailed(error) => return (1, Err(error)),
+        EarlyExit::Usage(message) => format!("{message}\n{}", options::usage(tool)),
+        EarlyExit::ParseError { why, text } if tool.uncaught == Uncaught::Plain => {
             let suggestion = text.find("\nDid you mean").map_or("", |at| &text[at..]);
             format!("Command line error: {why}. Type --help for help.\n{suggestion}")
         }
-        Refusal::Misused { text, .. } | Refusal::Stopped(text) => text,
-        Refusal::Thrown(exception)
-            if exception.is_of_options() && (tool.uncaught == Uncaught::Usage || tool.is_own()) =>
+        EarlyExit::ParseError { text, .. } | EarlyExit::Stopped(text) => text,
+        EarlyExit::Thrown(exception)
+            if exception.is_option_error() && (tool.uncaught == Uncaught::Usage || tool.is_own()) =>
         {
             format!("{}\n{}", exception.message(), options::usage(tool))
         }
-        Refusal::Thrown(exception) => uncaught(tool.uncaught, &exception),
+        EarlyExit::Thrown(exception) => uncaught(tool.uncaught, &exception),
     };
     // What cannot be said on standard error can be said nowhere.
     let _ = streams.err.write_all(text.as_bytes());
@@ -90,7 +90,7 @@ fn uncaught(how: Uncaught, exception: &Exception) -> String {
         Uncaught::Message | Uncaught::Plain => format!("{}\n", exception.message()),
         Uncaught::Error => format!("Error: {}\n", exception.message()),
         Uncaught::Occurred => {
-            let is_terse = exception.is_terse() || exception.is_of_options();
+            let is_terse = exception.is_terse() || exception.is_option_error();
             let trace = if is_terse { String::new() } else { format!("{}\n", exception.trace()) };
             format!("Error occurred: {}\n{trace}", exception.message())
         }

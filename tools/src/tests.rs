@@ -2,7 +2,7 @@
 
 use crate::{Streams, find, run};
 use kafka_client::cluster::Cluster;
-use kafka_client::stub::{self, Asked, Reply, Saved};
+use kafka_client::stub::{self, Reply, StubRequest, TempFile};
 use kafka_client::warning;
 use protocol::client::describe_groups::{DescribeGroupsResponse, DescribedGroup, DescribedGroupMember};
 use protocol::client::leave_group::{LeaveGroupResponse, MemberResponse};
@@ -22,7 +22,7 @@ pub fn run_line(name: &str, args: &str) -> (u8, String, String) {
 }
 
 /// The exit code and the output.
-fn tool(line: &str, script: impl Fn(&Asked<'_>) -> Reply + Send + Sync + 'static) -> (u8, String) {
+fn tool(line: &str, script: impl Fn(&StubRequest<'_>) -> Reply + Send + Sync + 'static) -> (u8, String) {
     let line = format!("{line} --bootstrap-server {}", stub::brokers(1, &[0], script)[0]);
     let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
     let mut out = Vec::new();
@@ -31,33 +31,34 @@ fn tool(line: &str, script: impl Fn(&Asked<'_>) -> Reply + Send + Sync + 'static
 }
 
 #[test]
-fn a_forced_reset_tries_again_when_a_member_has_just_left() {
-    for (refusals, expected) in [(0, (0, 1)), (3, (0, 4)), (4, (1, 4))] {
+fn forced_streams_reset_retries_after_unknown_member_id() {
+    for (failures, expected) in [(0, (0, 1)), (3, (0, 4)), (4, (1, 4))] {
         let leaves = AtomicUsize::new(0);
-        let (code, out) =
-            tool("streams-application-reset --application-id app --force", move |asked| match asked.key {
+        let (code, out) = tool("streams-application-reset --application-id app --force", move |request| {
+            match request.key {
                 ApiKey::DescribeGroups => {
                     let group = DescribedGroup {
                         members: vec![DescribedGroupMember::default()],
                         ..Default::default()
                     };
-                    asked.reply(&DescribeGroupsResponse { groups: vec![group], ..Default::default() })
+                    request.reply(&DescribeGroupsResponse { groups: vec![group], ..Default::default() })
                 }
                 ApiKey::LeaveGroup => {
-                    let has_left = leaves.fetch_add(1, Ordering::Relaxed) < refusals;
+                    let has_left = leaves.fetch_add(1, Ordering::Relaxed) < failures;
                     let error_code = if has_left { ErrorCode::UnknownMemberId.code() } else { 0 };
                     let members = vec![MemberResponse { error_code, ..Default::default() }];
-                    asked.reply(&LeaveGroupResponse { members, ..Default::default() })
+                    request.reply(&LeaveGroupResponse { members, ..Default::default() })
                 }
-                _ => Reply::Usual,
-            });
+                _ => Reply::Default,
+            }
+        });
         assert_eq!((code, out.matches("Force deleting").count()), expected, "{out}");
     }
 }
 
 #[test]
 fn every_tool_takes_a_listener_name_and_an_empty_host() {
-    let server = &stub::brokers(1, &[0], |_| Reply::Usual)[0];
+    let server = &stub::brokers(1, &[0], |_| Reply::Default)[0];
     let servers = format!("--bootstrap-server PLAINTEXT://{},", server.trim_start_matches("127.0.0.1"));
     assert_eq!(run_line("topics", &format!("{servers} --list")).1, "t\n");
     assert_eq!(run_line("get-offsets", &servers).1, "t:0:0\n");
@@ -66,7 +67,8 @@ fn every_tool_takes_a_listener_name_and_an_empty_host() {
 
 #[test]
 fn a_frozen_bootstrap_server_is_not_waited_for() {
-    let servers = stub::brokers(2, &[1], |asked| if asked.node == 0 { Reply::Silence } else { Reply::Usual });
+    let servers =
+        stub::brokers(2, &[1], |request| if request.node == 0 { Reply::NoResponse } else { Reply::Default });
     let mut cluster = Cluster::new(&servers.join(","), false, Default::default()).unwrap();
     // Less than request.timeout.ms, so waiting for the first server would use it up.
     cluster.set_timeout(Duration::from_secs(20));
@@ -74,27 +76,27 @@ fn a_frozen_bootstrap_server_is_not_waited_for() {
 }
 
 #[test]
-fn offsets_that_cannot_be_had_are_not_retried() {
+fn leaderless_partition_or_invalid_topic_fails_without_retries() {
     let lookups = Arc::new(AtomicUsize::new(0));
     let counted = lookups.clone();
-    let servers = stub::brokers(1, &[0, -1], move |asked| {
-        counted.fetch_add(usize::from(asked.key == ApiKey::Metadata), Ordering::Relaxed);
-        Reply::Usual
+    let servers = stub::brokers(1, &[0, -1], move |request| {
+        counted.fetch_add(usize::from(request.key == ApiKey::Metadata), Ordering::Relaxed);
+        Reply::Default
     });
     let mut cluster = Cluster::new(&servers[0], false, Default::default()).unwrap();
     let offsets = cluster.available_offsets(&[0, 1].map(|index| (("t".to_owned(), index), -1))).unwrap();
     assert_eq!(offsets.into_values().map(Result::ok).collect::<Vec<_>>(), [Some(0), None]);
     assert_eq!(lookups.load(Ordering::Relaxed), 2, "one for the topic and one for the brokers");
 
-    let file = Saved::new(r#"{"partitions":[{"topic":"t ","partition":0,"offset":1}]}}"#);
+    let file = TempFile::new(r#"{"partitions":[{"topic":"t ","partition":0,"offset":1}]}}"#);
     let lookups = AtomicUsize::new(0);
-    let (_, out) = tool(&format!("delete-records --offset-json-file {}", file.path), move |asked| {
-        if asked.key != ApiKey::Metadata || lookups.fetch_add(1, Ordering::Relaxed) > 0 {
-            return Reply::Usual;
+    let (_, out) = tool(&format!("delete-records --offset-json-file {}", file.path), move |request| {
+        if request.key != ApiKey::Metadata || lookups.fetch_add(1, Ordering::Relaxed) > 0 {
+            return Reply::Default;
         }
         let error_code = ErrorCode::InvalidTopicException.code();
         let topic = MetadataResponseTopic { name: Some("t ".into()), error_code, ..Default::default() };
-        asked.reply(&MetadataResponse { topics: vec![topic], ..Default::default() })
+        request.reply(&MetadataResponse { topics: vec![topic], ..Default::default() })
     });
     assert!(out.contains("InvalidTopicException"), "{out}");
 }
@@ -103,12 +105,12 @@ fn offsets_that_cannot_be_had_are_not_retried() {
 fn produce(options: &str, mut input: &[u8]) -> (u8, Vec<i32>) {
     let partitions = Arc::new(Mutex::new(Vec::new()));
     let seen = partitions.clone();
-    let servers = stub::brokers(1, &[0, 0, 0], move |asked| match asked.key {
-        ApiKey::Produce => asked.judge(|index, _| {
+    let servers = stub::brokers(1, &[0, 0, 0], move |request| match request.key {
+        ApiKey::Produce => request.reply_to_produce(|index, _| {
             seen.lock().unwrap().push(index);
             0
         }),
-        _ => Reply::Usual,
+        _ => Reply::Default,
     });
     let line = format!("--bootstrap-server {} --topic t --sync {options}", servers[0]);
     let args: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
@@ -129,7 +131,7 @@ fn partitioner_class_is_honoured_or_rejected() {
 }
 
 #[test]
-fn the_console_producer_warns_of_what_it_does_not_use_as_given() {
+fn console_producer_warns_of_ignored_or_altered_input() {
     for (options, input, expected) in [
         ("", &b"M\xfcller\nM\xfcller\n"[..], "line 1: the input is not UTF-8"),
         ("", b"\xef\xbb\xbfa\n", "byte order mark"),
@@ -146,10 +148,10 @@ fn the_console_producer_warns_of_what_it_does_not_use_as_given() {
 
 #[test]
 fn command_config_resolves_providers_and_never_drops_its_first_line() {
-    let values = Saved::new("\u{feff}protocol=PLAINTEXT\n");
+    let values = TempFile::new("\u{feff}protocol=PLAINTEXT\n");
     let list = |config: &str| {
-        let file = Saved::new(config);
-        tool(&format!("topics --list --command-config {}", file.path), |_| Reply::Usual)
+        let file = TempFile::new(config);
+        tool(&format!("topics --list --command-config {}", file.path), |_| Reply::Default)
     };
     let provided = format!(
         "config.providers=f\nconfig.providers.f.class=org.apache.kafka.common.config.provider.FileConfigProvider\n\
@@ -163,7 +165,7 @@ fn command_config_resolves_providers_and_never_drops_its_first_line() {
 #[test]
 fn a_full_output_device_is_reported() {
     let args =
-        ["--list", "--bootstrap-server", &stub::brokers(1, &[0], |_| Reply::Usual)[0]].map(str::to_owned);
+        ["--list", "--bootstrap-server", &stub::brokers(1, &[0], |_| Reply::Default)[0]].map(str::to_owned);
     let mut full = std::fs::File::options().write(true).open("/dev/full").unwrap();
     let mut err = Vec::new();
     let mut streams = Streams { input: &mut &[][..], out: &mut full, err: &mut err };
@@ -173,8 +175,8 @@ fn a_full_output_device_is_reported() {
 
 #[test]
 fn restore_rejects_a_broker_that_its_file_does_not_name() {
-    let file = Saved::new(r#"{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1]}]}"#);
-    let server = &stub::brokers(1, &[0], |_| Reply::Usual)[0];
+    let file = TempFile::new(r#"{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1]}]}"#);
+    let server = &stub::brokers(1, &[0], |_| Reply::Default)[0];
     let (code, _, err) =
         run_line("cluster restore", &format!("--bootstrap-server {server} --broker 11 --file {}", file.path));
     assert!(code == 1 && err.contains("names no replica on broker 11"), "{err}");
@@ -189,8 +191,8 @@ fn a_release_may_have_a_patch_number() {
 
 #[test]
 fn a_transactional_id_that_a_tool_does_not_use_gets_a_warning() {
-    let server = &stub::brokers(1, &[0], |_| Reply::Usual)[0];
-    let file = Saved::new("transactional.id=x\nretries=1\nacks=all\n");
+    let server = &stub::brokers(1, &[0], |_| Reply::Default)[0];
+    let file = TempFile::new("transactional.id=x\nretries=1\nacks=all\n");
     let args =
         format!("--bootstrap-server {server} --topic t --max-messages 0 --command-config {}", file.path);
     assert_eq!(run_line("verifiable-producer", &args).0, 0);

@@ -6,7 +6,7 @@ use crate::Props;
 use crate::host::LoadMeter;
 use crate::payload::{STAMP_HEADER, Stamp};
 use crate::shared::Shared;
-use kafka_client::consumer::{Consumer, Fetched, Wanted};
+use kafka_client::consumer::{Consumer, Fetched, Subscription};
 use kafka_client::failure::Exception;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
@@ -23,7 +23,7 @@ pub fn subscription_of(shared: &Shared, index: usize) -> (usize, usize) {
 pub fn run(shared: &Shared, index: usize, props: Props) -> Result<(), Exception> {
     let (topic, subscription) = subscription_of(shared, index);
     let client = shared.workload.producers() + index;
-    let mut consumer = Consumer::new(props, Wanted::Topics(vec![shared.topics[topic].clone()]))?;
+    let mut consumer = Consumer::new(props, Subscription::Topics(vec![shared.topics[topic].clone()]))?;
     let (mut meter, mut records) = (LoadMeter::new(shared.now_us()), Vec::new());
     while !shared.is_closing.load(Relaxed) {
         consumer.set_paused(shared.is_paused.load(Relaxed));
@@ -31,7 +31,7 @@ pub fn run(shared: &Shared, index: usize, props: Props) -> Result<(), Exception>
         let now_us = shared.now_us();
         while consumer.event().is_some() {}
         if shared.schedule.get().is_none() {
-            let count = if consumer.is_placed() { consumer.assignment().len() } else { 0 };
+            let count = if consumer.has_positions() { consumer.assignment().len() } else { 0 };
             shared.assigned[index].store(count, Relaxed);
         }
         if let Some(load) = meter.maybe_sample(now_us) {

@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn a_setting_of_one_run_alone_is_not_shown_as_that_of_all() {
+    fn merge_marks_a_setting_that_only_one_run_has() {
         let mut runs = [sample("a", 1, 1), sample("b", 1, 1)];
         runs[0].settings.insert("compression.type".into(), "zstd".into());
         for _ in 0..2 {

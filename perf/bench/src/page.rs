@@ -142,7 +142,7 @@ mod tests {
     use crate::result::tests::sample;
 
     #[test]
-    fn text_of_a_result_stays_text() {
+    fn result_text_is_escaped_in_reports() {
         let hostile = "<script src=\"x\">\u{1b}&";
         let mut run = sample(hostile, 100, 1500);
         (run.error, run.warnings) = (Some(hostile.into()), vec![hostile.into()]);

@@ -11,7 +11,7 @@ use crate::shared::{Schedule, Shared};
 use crate::workload::Keys;
 use crate::{Props, explain};
 use kafka_client::failure::Exception;
-use kafka_client::producer::{Delivered, Outgoing, Producer, partition_of_key};
+use kafka_client::producer::{BatchResult, Producer, ProducerRecord, partition_of_key};
 use protocol::Rng;
 use protocol::records::Header;
 use std::sync::atomic::Ordering::Relaxed;
@@ -52,7 +52,7 @@ struct Worker<'a> {
     transaction_us: Option<u64>,
     /// Set while a transaction is open.
     commit_due_us: Option<u64>,
-    uncommitted: Vec<Delivered<Mark>>,
+    uncommitted: Vec<BatchResult<Mark>>,
     /// When the cluster last kept this producer from sending.
     blocked_us: u64,
 }
@@ -87,7 +87,7 @@ pub fn run(
     shared.producers_ready.fetch_add(1, Relaxed);
     while !shared.is_closing.load(Relaxed) {
         if let Some(schedule) = shared.schedule.get() {
-            return worker.follow(*schedule);
+            return worker.run_schedule(*schedule);
         }
         std::thread::sleep(Duration::from_millis(20));
     }
@@ -105,11 +105,11 @@ impl Worker<'_> {
         }
         let topic = &self.shared.topics[self.topic];
         for partition in 0..self.sequences.len().min(PROBES_MAX) {
-            let probe = Outgoing {
+            let probe = ProducerRecord {
                 topic,
                 partition: Some(partition as i32),
                 key: Some(b"probe"),
-                ..Outgoing::default()
+                ..ProducerRecord::default()
             };
             self.producer.send(&probe, Mark::default())?;
         }
@@ -120,7 +120,7 @@ impl Worker<'_> {
         self.producer.commit()
     }
 
-    fn follow(&mut self, schedule: Schedule) -> Result<(), Exception> {
+    fn run_schedule(&mut self, schedule: Schedule) -> Result<(), Exception> {
         let (shared, workload) = (self.shared, &self.shared.workload);
         let size_max = workload.size_max() + RECORD_OVERHEAD;
         // Compressed records can be smaller than their marks.
@@ -144,7 +144,7 @@ impl Worker<'_> {
             }
             let wake_us = if intended_us > now_us {
                 intended_us.max(woken_us + WAKE_INTERVAL_US_MIN)
-            } else if !self.producer.has_room(size_max)
+            } else if !self.producer.has_capacity(size_max)
                 || self.pending >= pending_max
                 || (schedule.rate == 0 && shared.backlog() > backlog_max)
             {
@@ -202,7 +202,7 @@ impl Worker<'_> {
         };
         let (topic, value) = (&shared.topics[self.topic], Some(&self.value[..]));
         let record =
-            Outgoing { topic, partition: Some(partition as i32), timestamp: None, key, value, headers };
+            ProducerRecord { topic, partition: Some(partition as i32), timestamp: None, key, value, headers };
 
         let mut tally = shared.tally(self.client);
         tally.sent += 1;
@@ -225,8 +225,8 @@ impl Worker<'_> {
 
     fn sticky_partition(&mut self, size: usize) -> usize {
         // The producer's own estimates for a record and a batch header, so that each turn fills one batch.
-        let (size, room) = (size + 21, self.producer.config().batch_size.saturating_sub(61));
-        if self.sticky_size > 0 && self.sticky_size + size > room {
+        let (size, capacity) = (size + 21, self.producer.config().batch_size.saturating_sub(61));
+        if self.sticky_size > 0 && self.sticky_size + size > capacity {
             (self.sticky, self.sticky_size) = ((self.sticky + 1) % self.sequences.len(), 0);
         }
         self.sticky_size += size;
@@ -264,7 +264,7 @@ impl Worker<'_> {
         result.or_else(|_| self.producer.init_transactions())
     }
 
-    fn acknowledge(&mut self, delivered: &Delivered<Mark>) {
+    fn acknowledge(&mut self, delivered: &BatchResult<Mark>) {
         let (shared, marks, now_us) = (self.shared, &delivered.marks, self.shared.now_us());
         self.pending -= marks.len();
         let sequences = marks.iter().map(|mark| mark.sequence);

@@ -7,7 +7,7 @@ use crate::consume::read_stamps;
 use crate::shared::Shared;
 use crate::target::{admin, offsets};
 use kafka_client::admin::offsets::{EARLIEST, LATEST, PartitionName};
-use kafka_client::consumer::{Consumer, Wanted};
+use kafka_client::consumer::{Consumer, Subscription};
 use kafka_client::failure::Exception;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -24,7 +24,7 @@ pub fn run(shared: &Shared, ledgers: Range<usize>, props: Props) -> Result<(), E
     let name = |index: usize| (shared.topics[index / per_topic].clone(), (index % per_topic) as i32);
     let mut pending: BTreeMap<PartitionName, usize> = ledgers.map(|index| (name(index), index)).collect();
     let mut cluster = admin(&props)?;
-    let mut consumer = Consumer::new(props, Wanted::Partitions(pending.keys().cloned().collect()))?;
+    let mut consumer = Consumer::new(props, Subscription::Partitions(pending.keys().cloned().collect()))?;
     let mut records = Vec::new();
     while !pending.is_empty() && !shared.is_closing.load(Relaxed) {
         let names: Vec<PartitionName> = pending.keys().cloned().collect();

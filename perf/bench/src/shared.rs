@@ -173,7 +173,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_count_before_a_time_is_the_first_record_not_due() {
+    fn count_before_agrees_with_the_schedule() {
         for (rate, end_us) in [(3, 1_000_500), (7, 2_345_678), (3_000_000, 501), (1000, 0)] {
             let schedule = Schedule { start_us: 500, rate };
             let first_not_due = (0..).find(|number| schedule.due_us(*number) >= Some(end_us));

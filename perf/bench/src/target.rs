@@ -11,7 +11,7 @@ use crate::{Props, explain, note};
 use kafka_client::admin::configs::Resource;
 use kafka_client::admin::offsets::{LATEST, PartitionName};
 use kafka_client::client_config;
-use kafka_client::cluster::{At, Cluster};
+use kafka_client::cluster::{Cluster, Route};
 use kafka_client::consumer::ConsumerConfig;
 use kafka_client::failure::Exception;
 use kafka_client::producer::ProducerConfig;
@@ -141,7 +141,7 @@ impl Target {
             args.topic_configs.iter().map(|(key, value)| (&**key, &**value)).collect();
         for index in (0..workload.topics).take_while(|_| !signals::is_stopped()) {
             let (name, mut attempts) = (format!("{}-{index}", self.name), 0);
-            let result = cluster.ask("createTopics", At::Controller, |connection| {
+            let result = cluster.call("createTopics", Route::Controller, |connection| {
                 attempts += 1;
                 let partitions = workload.partitions_per_topic as i32;
                 match connection.create_topic(&name, partitions, self.replication_factor, &configs) {

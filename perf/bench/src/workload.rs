@@ -127,10 +127,10 @@ impl Workload {
         for (key, text) in overrides {
             entries.retain(|entry| entry.key != *key);
             let value = if text.is_empty() { Value::Null } else { Value::Scalar(text.clone()) };
-            entries.push(Entry { place: "--set".into(), key: key.clone(), value });
+            entries.push(Entry { location: "--set".into(), key: key.clone(), value });
         }
-        if let Some(Entry { place, key, .. }) = entries.iter().find(|entry| !KEYS.contains(&&*entry.key)) {
-            return Err(format!("{place}: unknown key {key:?}.{}", did_you_mean(key, KEYS)));
+        if let Some(Entry { location, key, .. }) = entries.iter().find(|entry| !KEYS.contains(&&*entry.key)) {
+            return Err(format!("{location}: unknown key {key:?}.{}", did_you_mean(key, KEYS)));
         }
         let fields = Fields { file, entries };
         let count = |key, default, min| fields.whole(key, default, min..=CLIENTS_MAX);
@@ -239,9 +239,9 @@ impl Fields<'_> {
     }
 
     fn error(&self, key: &str, cause: &str) -> String {
-        let place =
-            self.entries.iter().find(|entry| entry.key == key).map_or(self.file, |entry| &entry.place);
-        format!("{place}: {key} {cause}")
+        let location =
+            self.entries.iter().find(|entry| entry.key == key).map_or(self.file, |entry| &entry.location);
+        format!("{location}: {key} {cause}")
     }
 
     fn invalid(&self, key: &str, expected: &str) -> String {

@@ -7,7 +7,7 @@ use saphyr_parser::{Event, Parser, ScalarStyle};
 #[derive(Clone, Debug, PartialEq)]
 pub struct Entry {
     /// Where a message points: `FILE, line N`, or an option.
-    pub place: String,
+    pub location: String,
     pub key: String,
     pub value: Value,
 }
@@ -45,13 +45,13 @@ pub fn entries(file: &str, text: &str) -> Result<Vec<Entry>, String> {
     let mut events = events.into_iter();
     let entries = match events.next() {
         Some((Event::MappingStart(..), _)) => mapping(&mut events, true)?,
-        Some((_, place)) => {
-            return Err(format!("{place}: expected `key: value`, with a space after the colon"));
+        Some((_, location)) => {
+            return Err(format!("{location}: expected `key: value`, with a space after the colon"));
         }
         None => return Err(format!("{file}: the file is empty")),
     };
     match events.find(|(event, _)| !matches!(event, Event::Scalar(text, ..) if is_null(text))) {
-        Some((_, place)) => Err(format!("{place}: a second YAML document; a file holds one workload")),
+        Some((_, location)) => Err(format!("{location}: a second YAML document; a file holds one workload")),
         None => Ok(entries),
     }
 }
@@ -59,26 +59,26 @@ pub fn entries(file: &str, text: &str) -> Result<Vec<Entry>, String> {
 fn mapping(events: &mut std::vec::IntoIter<(Event<'_>, String)>, is_top: bool) -> Result<Vec<Entry>, String> {
     const ENTRIES_MAX: usize = 1000;
     let mut entries: Vec<Entry> = Vec::new();
-    while let Some((event, place)) = events.next() {
+    while let Some((event, location)) = events.next() {
         let key = match event {
             Event::MappingEnd => break,
             Event::Scalar(key, ..) => key.into_owned(),
-            _ => return Err(format!("{place}: expected a key")),
+            _ => return Err(format!("{location}: expected a key")),
         };
         let value = match events.next().map(|(event, _)| event) {
             Some(Event::Scalar(text, ScalarStyle::Plain, ..)) if is_null(&text) => Value::Null,
             Some(Event::Scalar(text, ..)) => Value::Scalar(text.into_owned()),
             Some(Event::MappingStart(..)) if is_top => Value::Mapping(mapping(events, false)?),
-            Some(Event::Alias(_)) => return Err(format!("{place}: {key}: aliases are not supported")),
-            _ => return Err(format!("{place}: {key} must be a single value")),
+            Some(Event::Alias(_)) => return Err(format!("{location}: {key}: aliases are not supported")),
+            _ => return Err(format!("{location}: {key} must be a single value")),
         };
         if let Some(first) = entries.iter().find(|entry| entry.key == key) {
-            return Err(format!("{place}: {key} is already set ({})", first.place));
+            return Err(format!("{location}: {key} is already set ({})", first.location));
         }
         if entries.len() == ENTRIES_MAX {
-            return Err(format!("{place}: more than {ENTRIES_MAX} keys"));
+            return Err(format!("{location}: more than {ENTRIES_MAX} keys"));
         }
-        entries.push(Entry { place, key, value });
+        entries.push(Entry { location, key, value });
     }
     Ok(entries)
 }

@@ -117,7 +117,7 @@ impl Access {
             let mut idle = lock(&self.user.idle);
             idle.retain(|(created, _)| created.elapsed() < CONNECTION_AGE_MAX);
             let mut lent =
-                idle.pop().unwrap_or_else(|| (Instant::now(), lock(&self.user.template).beside(&[])));
+                idle.pop().unwrap_or_else(|| (Instant::now(), lock(&self.user.template).fork(&[])));
             lent.1.set_timeout(API_TIMEOUT);
             lent
         });

@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn a_listener_without_authentication_is_used_only_if_all_are_so_or_it_is_named() {
+    fn authenticated_listener_is_preferred_unless_another_is_configured() {
         let scram = "sasl.enabled.mechanisms=GSSAPI,SCRAM-SHA-512";
         for (protocols, more, expected) in [
             (["PLAINTEXT", "PLAINTEXT"], "ssl.client.auth=required", "open 127.0.0.1:9091"),

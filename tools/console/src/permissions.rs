@@ -3,7 +3,7 @@
 
 use crate::access::{Access, lock};
 use crate::call::Failure;
-use kafka_client::cluster::{At, checked};
+use kafka_client::cluster::{Route, checked};
 use protocol::ErrorCode;
 use protocol::client::describe_cluster::DescribeClusterRequest;
 use protocol::client::find_coordinator::FindCoordinatorRequest;
@@ -43,7 +43,7 @@ impl Permissions<'_> {
         }
         let request =
             DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
-        let operations = access.cluster().ask("describeCluster", At::Any, |connection| {
+        let operations = access.cluster().call("describeCluster", Route::Any, |connection| {
             let response = connection.call_highest(&request)?;
             checked(response.error_code, None).map(|()| response.cluster_authorized_operations)
         })?;
@@ -79,7 +79,7 @@ impl Permissions<'_> {
         let access =
             self.access.as_mut().ok_or_else(|| Failure::unavailable("A controller has no groups."))?;
         let request = FindCoordinatorRequest { coordinator_keys: vec![group.into()], ..Default::default() };
-        Ok(access.cluster().ask("findCoordinator", At::Any, |connection| {
+        Ok(access.cluster().call("findCoordinator", Route::Any, |connection| {
             let response = connection.call_highest(&request)?;
             let found = response.coordinators.first().ok_or(client::Error::Missing("coordinator"))?;
             // A retry would hold a thread that the plots need during an outage.

@@ -20,7 +20,7 @@ use client::Error;
 use protocol::ErrorCode;
 
 /// What a row of an answer says. An error is for the caller, unless it only says that somebody else is to be asked, or later.
-pub fn row(code: i16, message: Option<&str>) -> Result<Result<(), Exception>, Error> {
+pub fn entry_result(code: i16, message: Option<&str>) -> Result<Result<(), Exception>, Error> {
     match ErrorCode::try_from(code) {
         Ok(
             ErrorCode::NotController

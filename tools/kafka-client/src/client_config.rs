@@ -236,7 +236,7 @@ pub fn resolve(props: &mut Props) -> Result<(), Exception> {
     Ok(())
 }
 
-fn check(place: &str, key: &str, value: &str, clients: &[Client]) -> Result<(), Exception> {
+fn check(location: &str, key: &str, value: &str, clients: &[Client]) -> Result<(), Exception> {
     let is_it = |name: &&str| key == *name || (name.ends_with('.') && key.starts_with(name));
     let support = TABLE.iter().find(|(_, names)| names.iter().any(is_it)).map(|(support, _)| *support);
     let is = |expected: &str| value.trim().eq_ignore_ascii_case(expected);
@@ -249,7 +249,10 @@ fn check(place: &str, key: &str, value: &str, clients: &[Client]) -> Result<(), 
         Some(Rejected { why, .. })
             if [Producer, Consumer, ShareConsumer].iter().any(|it| clients.contains(it)) =>
         {
-            return Err(Exception::new(CONFIG_EXCEPTION, format!("{place}: {key} is not supported: {why}")));
+            return Err(Exception::new(
+                CONFIG_EXCEPTION,
+                format!("{location}: {key} is not supported: {why}"),
+            ));
         }
         Some(UsedBy(_) | Rejected { .. }) => "this tool does not use it.".to_owned(),
         Some(Fixed(fixed)) => format!("the tools always behave as with {fixed}."),
@@ -259,13 +262,13 @@ fn check(place: &str, key: &str, value: &str, clients: &[Client]) -> Result<(), 
             let hint = did_you_mean(key, known);
             // A line of a PEM key or a password that was wrapped without a backslash is read as a key.
             if hint.is_empty() && value.trim_matches(['=', ' ']).is_empty() {
-                warn(&format!("{place}: ignoring text that is not a client config and has no value."));
+                warn(&format!("{location}: ignoring text that is not a client config and has no value."));
                 return Ok(());
             }
             format!("it is not a client config.{hint}")
         }
     };
-    warn(&format!("{place}: ignoring {key:?}: {why}"));
+    warn(&format!("{location}: ignoring {key:?}: {why}"));
     Ok(())
 }
 
@@ -276,13 +279,14 @@ mod tests {
     use crate::consumer::ConsumerConfig;
     use crate::producer::ProducerConfig;
     use crate::share_consumer::ShareConsumerConfig;
-    use crate::stub::Saved;
+    use crate::stub::TempFile;
     use crate::warning;
 
     #[test]
     fn a_key_without_effect_is_named_with_its_line_and_without_its_value() {
-        let file =
-            Saved::new("acks=1\nlinger.sm=5\nsasl.kerberos.kinit.cmd=secret\ngroup.id=g\ncheck.crcs=true\n");
+        let file = TempFile::new(
+            "acks=1\nlinger.sm=5\nsasl.kerberos.kinit.cmd=secret\ngroup.id=g\ncheck.crcs=true\n",
+        );
         assert_eq!(load(Some(&file.path), &[Producer]).unwrap().len(), 5);
         assert_eq!(
             warning::take().replace(&file.path, "f"),
@@ -294,7 +298,7 @@ mod tests {
 
     #[test]
     fn interceptors_are_rejected_by_name() {
-        let file = Saved::new("\ninterceptor.classes=org.example.Encrypt\n");
+        let file = TempFile::new("\ninterceptor.classes=org.example.Encrypt\n");
         let rejected = load(Some(&file.path), &[Producer]).unwrap_err();
         assert!(rejected.message().contains("line 2: interceptor.classes is not supported"));
         assert!(load(Some(&file.path), &[Admin]).is_ok());

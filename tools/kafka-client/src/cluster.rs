@@ -26,11 +26,11 @@ use std::time::{Duration, Instant};
 
 /// Who is to be asked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum At<'a> {
+pub enum Route<'a> {
     /// Whoever answers first; among controllers the active one, as others answer next to nothing.
     Any,
     /// One of those that the tool was told of.
-    Told,
+    Bootstrap,
     Controller,
     Broker(i32),
     /// This broker, unless it is fenced: then the request fails at once with `BrokerNotAvailableException`.
@@ -77,7 +77,7 @@ pub struct Partition {
 #[derive(Debug)]
 pub struct Cluster {
     bootstrap: Vec<String>,
-    is_of_controllers: bool,
+    uses_controllers: bool,
     config: Props,
     security: Security,
     client_id: String,
@@ -102,7 +102,7 @@ const BOOTSTRAP: i32 = -1;
 
 impl Cluster {
     /// `servers` is a list of `host:port`; of controllers where `is_of_controllers`.
-    pub fn new(servers: &str, is_of_controllers: bool, mut config: Props) -> Result<Self, Exception> {
+    pub fn new(servers: &str, uses_controllers: bool, mut config: Props) -> Result<Self, Exception> {
         client_config::resolve(&mut config)?;
         let ms = |key: &str, default: u64| match config.get(key) {
             None => Ok(Duration::from_millis(default)),
@@ -113,11 +113,11 @@ impl Cluster {
         };
         let security = Security::from_properties(&config)
             .map_err(|cause| Exception::new("org.apache.kafka.common.config.ConfigException", cause))?;
-        let key = if is_of_controllers { "bootstrap.controllers" } else { "bootstrap.servers" };
+        let key = if uses_controllers { "bootstrap.controllers" } else { "bootstrap.servers" };
         let bootstrap = resolvable(servers, key)?;
         Ok(Self {
             bootstrap,
-            is_of_controllers,
+            uses_controllers,
             client_id: config.get("client.id").map_or("adminclient-1", |id| id.trim()).to_owned(),
             request_timeout: ms("request.timeout.ms", 30_000)?,
             api_timeout: ms("default.api.timeout.ms", 60_000)?,
@@ -137,8 +137,8 @@ impl Cluster {
 
     /// Whether controllers are asked, and not brokers.
     #[must_use]
-    pub fn is_of_controllers(&self) -> bool {
-        self.is_of_controllers
+    pub fn uses_controllers(&self) -> bool {
+        self.uses_controllers
     }
 
     /// The settings it was made with.
@@ -154,7 +154,7 @@ impl Cluster {
 
     /// Another one for the same cluster with connections of its own, for whoever asks beside this one. It asks these servers first.
     #[must_use]
-    pub fn beside(&self, servers: &[String]) -> Self {
+    pub fn fork(&self, servers: &[String]) -> Self {
         let mut bootstrap = servers.to_vec();
         bootstrap.extend(self.bootstrap.iter().filter(|server| !servers.contains(server)).cloned());
         Self {
@@ -195,28 +195,28 @@ impl Cluster {
 
     /// Asks until there is an answer, or an error that stays. `name` is what Kafka's client calls the question. What `ask` gives as
     /// an `Error` is tried again where the code says that this may help; what is to be told to the caller belongs in its `T`.
-    pub fn ask<T>(
+    pub fn call<T>(
         &mut self,
         name: &str,
-        at: At<'_>,
-        mut ask: impl FnMut(&mut Connection) -> Result<T, Error>,
+        at: Route<'_>,
+        mut send: impl FnMut(&mut Connection) -> Result<T, Error>,
     ) -> Result<T, Exception> {
         let deadline = Instant::now() + self.api_timeout;
         let mut tries = 0;
         loop {
             let error = match self.connection(name, at, deadline) {
                 Err(exception) => return Err(exception),
-                Ok((node, connection)) => match ask(connection) {
-                    Ok(answer) => return Ok(answer),
+                Ok((node, connection)) => match send(connection) {
+                    Ok(response) => return Ok(response),
                     Err(error) => {
-                        self.forget(node, at, &error);
+                        self.invalidate(node, at, &error);
                         error
                     }
                 },
             };
             tries += 1;
             let exception = exception_of(&error);
-            if !is_worth_another_try(&error) {
+            if !is_retriable(&error) {
                 return Err(exception);
             }
             if self.is_over(deadline) {
@@ -232,10 +232,10 @@ impl Cluster {
     }
 
     /// A connection for a caller who takes care of errors by itself, such as one that fetches.
-    pub fn connect(&mut self, at: At<'_>) -> Result<Connection, Exception> {
+    pub fn connect(&mut self, at: Route<'_>) -> Result<Connection, Exception> {
         let deadline = Instant::now() + self.api_timeout;
         let (node, _) = self.connection("connect", at, deadline)?;
-        let mut connection = self.connections.remove(&node).expect("it was found there");
+        let mut connection = self.connections.remove(&node).expect("the connection was just opened");
         // A socket that takes no timeout is broken, which shows when it is used.
         let _ = connection.set_timeout(self.request_timeout);
         Ok(connection)
@@ -248,13 +248,13 @@ impl Cluster {
 
     /// The same, for a question of this name.
     pub fn nodes_for(&mut self, name: &str) -> Result<Vec<Node>, Exception> {
-        self.learn(name)?;
+        self.load_nodes(name)?;
         Ok(self.nodes.values().cloned().collect())
     }
 
     /// The cluster's id.
     pub fn id(&mut self) -> Result<String, Exception> {
-        self.learn("describeCluster")?;
+        self.load_nodes("describeCluster")?;
         Ok(self.cluster_id.clone())
     }
 
@@ -270,11 +270,11 @@ impl Cluster {
             ..MetadataRequest::default()
         };
         let name = if names.is_some() { "describeTopics" } else { "listTopics" };
-        let answer = self.ask(name, At::Any, |connection| {
-            let answer = connection.call_highest(&request)?;
-            checked(answer.error_code, None).map(|()| answer.into_owned())
+        let response = self.call(name, Route::Any, |connection| {
+            let response = connection.call_highest(&request)?;
+            checked(response.error_code, None).map(|()| response.into_owned())
         })?;
-        let mut topics: Vec<Topic> = answer.topics.into_iter().map(topic).collect();
+        let mut topics: Vec<Topic> = response.topics.into_iter().map(topic).collect();
         topics.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(topics)
     }
@@ -294,17 +294,17 @@ impl Cluster {
     }
 
     /// The broker that coordinates a group or a transactional id.
-    pub fn coordinator(&mut self, at: At<'_>) -> Result<i32, Exception> {
+    pub fn coordinator(&mut self, at: Route<'_>) -> Result<i32, Exception> {
         let (kind, key) = match at {
-            At::Group(key) => (0, key),
-            At::Transaction(key) => (1, key),
+            Route::Group(key) => (0, key),
+            Route::Transaction(key) => (1, key),
             _ => return Err(Exception::argument("only groups and transactional ids have a coordinator")),
         };
         let known = (kind, key.to_owned());
         if let Some(node) = self.coordinators.get(&known) {
             return Ok(*node);
         }
-        let node = self.ask("findCoordinator", At::Any, |connection| {
+        let node = self.call("findCoordinator", Route::Any, |connection| {
             let version = connection.version(ApiKey::FindCoordinator, i16::MAX)?;
             // From version 4 on it is asked for several at once.
             let request = if version >= 4 {
@@ -316,9 +316,11 @@ impl Cluster {
             } else {
                 FindCoordinatorRequest { key: key.into(), key_type: kind, ..Default::default() }
             };
-            let answer = connection.call(&request, version)?;
-            match answer.coordinators.first() {
-                None => checked(answer.error_code, answer.error_message.as_deref()).map(|()| answer.node_id),
+            let response = connection.call(&request, version)?;
+            match response.coordinators.first() {
+                None => {
+                    checked(response.error_code, response.error_message.as_deref()).map(|()| response.node_id)
+                }
                 Some(row) => checked(row.error_code, row.error_message.as_deref()).map(|()| row.node_id),
             }
         })?;
@@ -326,35 +328,39 @@ impl Cluster {
         Ok(node)
     }
 
-    fn learn(&mut self, name: &str) -> Result<(), Exception> {
+    fn load_nodes(&mut self, name: &str) -> Result<(), Exception> {
         if !self.nodes.is_empty() {
             return Ok(());
         }
-        let is_of_controllers = self.is_of_controllers;
-        let (nodes, cluster_id, controller) = self.ask(name, At::Told, |connection| {
-            if is_of_controllers {
+        let uses_controllers = self.uses_controllers;
+        let (nodes, cluster_id, controller) = self.call(name, Route::Bootstrap, |connection| {
+            if uses_controllers {
                 let request = DescribeClusterRequest { endpoint_type: 2, ..Default::default() };
-                let answer = connection.call_highest(&request)?;
-                checked(answer.error_code, answer.error_message.as_deref())?;
-                let nodes = answer.brokers.iter().map(|node| Node {
+                let response = connection.call_highest(&request)?;
+                checked(response.error_code, response.error_message.as_deref())?;
+                let nodes = response.brokers.iter().map(|node| Node {
                     id: node.broker_id,
                     host: node.host.to_string(),
                     port: node.port,
                     rack: node.rack.as_deref().map(str::to_owned),
                 });
-                return Ok((nodes.collect::<Vec<_>>(), answer.cluster_id.to_string(), answer.controller_id));
+                return Ok((
+                    nodes.collect::<Vec<_>>(),
+                    response.cluster_id.to_string(),
+                    response.controller_id,
+                ));
             }
             let request = MetadataRequest { topics: Some(Vec::new()), ..MetadataRequest::default() };
-            let answer: MetadataResponse<'_> = connection.call_highest(&request)?;
-            checked(answer.error_code, None)?;
-            let nodes = answer.brokers.iter().map(|node| Node {
+            let response: MetadataResponse<'_> = connection.call_highest(&request)?;
+            checked(response.error_code, None)?;
+            let nodes = response.brokers.iter().map(|node| Node {
                 id: node.node_id,
                 host: node.host.to_string(),
                 port: node.port,
                 rack: node.rack.as_deref().map(str::to_owned),
             });
-            let cluster_id = answer.cluster_id.as_deref().unwrap_or_default().to_owned();
-            Ok((nodes.collect(), cluster_id, answer.controller_id))
+            let cluster_id = response.cluster_id.as_deref().unwrap_or_default().to_owned();
+            Ok((nodes.collect(), cluster_id, response.controller_id))
         })?;
         self.nodes = nodes.into_iter().map(|node| (node.id, node)).collect();
         (self.cluster_id, self.controller) = (cluster_id, controller);
@@ -365,19 +371,19 @@ impl Cluster {
     fn connection(
         &mut self,
         name: &str,
-        at: At<'_>,
+        at: Route<'_>,
         deadline: Instant,
     ) -> Result<(i32, &mut Connection), Exception> {
         loop {
             let node = match at {
-                At::Any if self.is_of_controllers => {
-                    self.learn(name)?;
+                Route::Any if self.uses_controllers => {
+                    self.load_nodes(name)?;
                     self.controller
                 }
-                At::Any | At::Told => BOOTSTRAP,
-                At::Broker(id) => id,
-                At::Live(id) => {
-                    self.learn(name)?;
+                Route::Any | Route::Bootstrap => BOOTSTRAP,
+                Route::Broker(id) => id,
+                Route::Live(id) => {
+                    self.load_nodes(name)?;
                     if !self.nodes.contains_key(&id) {
                         self.nodes.clear();
                         return Err(Exception::kafka(
@@ -387,16 +393,16 @@ impl Cluster {
                     }
                     id
                 }
-                At::Controller => {
-                    self.learn(name)?;
+                Route::Controller => {
+                    self.load_nodes(name)?;
                     self.controller
                 }
-                At::Group(_) | At::Transaction(_) => self.coordinator(at)?,
+                Route::Group(_) | Route::Transaction(_) => self.coordinator(at)?,
             };
             // No try takes longer than the question may.
             let timeout = self.request_timeout.min(deadline.saturating_duration_since(Instant::now()));
             if self.connections.contains_key(&node) || self.open(name, node, timeout)? {
-                let connection = self.connections.get_mut(&node).expect("it was opened or there");
+                let connection = self.connections.get_mut(&node).expect("the connection is open");
                 // A socket that takes no timeout is broken, which shows when it is used.
                 let _ = connection.set_timeout(timeout);
                 return Ok((node, connection));
@@ -418,7 +424,7 @@ impl Cluster {
         } else if let Some(address) = self.addresses.get(&node) {
             vec![address.clone()]
         } else {
-            self.learn(name)?;
+            self.load_nodes(name)?;
             self.nodes.get(&node).map(|node| format!("{}:{}", node.host, node.port)).into_iter().collect()
         };
         let (connection, failed) = dial::first(&servers, &self.client_id, timeout, &self.security);
@@ -442,7 +448,7 @@ impl Cluster {
     }
 
     /// What the error says to be untrue.
-    fn forget(&mut self, node: i32, at: At<'_>, error: &Error) {
+    fn invalidate(&mut self, node: i32, at: Route<'_>, error: &Error) {
         if !matches!(error, Error::Kafka { .. } | Error::NoVersion(_)) {
             self.connections.remove(&node);
             // It may take connections and answer none: another one is asked next.
@@ -454,7 +460,7 @@ impl Cluster {
             }
         }
         self.nodes.clear();
-        if matches!(at, At::Group(_) | At::Transaction(_)) {
+        if matches!(at, Route::Group(_) | Route::Transaction(_)) {
             self.coordinators.clear();
         }
     }
@@ -529,7 +535,7 @@ pub fn exception_of(error: &Error) -> Exception {
     }
 }
 
-fn is_worth_another_try(error: &Error) -> bool {
+fn is_retriable(error: &Error) -> bool {
     match error {
         Error::Kafka { code, .. } => ErrorCode::try_from(*code).is_ok_and(ErrorCode::retriable),
         Error::Timeout | Error::Closed | Error::Io(_) => true,
@@ -573,9 +579,9 @@ mod tests {
     use crate::stub::{Reply, brokers};
 
     #[test]
-    fn another_broker_is_asked_where_one_is_silent() {
+    fn metadata_request_fails_over_from_an_unresponsive_broker() {
         let servers =
-            brokers(2, &[0], |request| if request.node == 0 { Reply::Silence } else { Reply::Usual });
+            brokers(2, &[0], |request| if request.node == 0 { Reply::NoResponse } else { Reply::Default });
         let config = Props::from([("request.timeout.ms".to_owned(), "200".to_owned())]);
         let mut cluster = Cluster::new(&servers.join(","), false, config).unwrap();
         cluster.set_timeout(Duration::from_secs(5));

@@ -54,7 +54,7 @@ impl Exception {
 
     /// Whether the command line could not be read.
     #[must_use]
-    pub fn is_of_options(&self) -> bool {
+    pub fn is_option_error(&self) -> bool {
         self.class.starts_with("joptsimple.")
     }
 
@@ -72,7 +72,7 @@ impl Exception {
 
     /// Whether Kafka's producer hands it to whoever waits for the record, and does not throw it.
     #[must_use]
-    pub fn is_of_record(&self) -> bool {
+    pub fn is_record_error(&self) -> bool {
         self.class.starts_with("org.apache.kafka.common.errors.")
             || self.class.ends_with(".BufferExhaustedException")
     }

@@ -173,7 +173,7 @@ fn unreadable(why: String) -> Exception {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::stub::Saved;
+    use crate::stub::TempFile;
     use crate::warning;
 
     #[test]
@@ -189,7 +189,7 @@ mod tests {
                     .map(|f| saved.chars().map(u32::from).flat_map(f).collect()),
             );
             for bytes in files {
-                let file = Saved::new(&bytes);
+                let file = TempFile::new(&bytes);
                 assert_eq!(text(&file.path).as_deref(), Ok(plain), "{bytes:?}");
                 if bytes != plain.as_bytes() {
                     assert_eq!(props(&file.path).unwrap()["a"], "\u{e9}\u{1f600}");
@@ -209,7 +209,7 @@ mod tests {
 
     #[test]
     fn properties_that_are_overridden_or_misread_get_a_warning() {
-        let file = Saved::new("a=1\nb=\u{e9}\na=2\nc=\\u00e9\n");
+        let file = TempFile::new("a=1\nb=\u{e9}\na=2\nc=\\u00e9\n");
         let props = props(&file.path).unwrap();
         assert_eq!([&props["a"], &props["b"], &props["c"]], ["2", "\u{c3}\u{a9}", "\u{e9}"]);
         let warnings = warning::take();
@@ -221,7 +221,7 @@ mod tests {
 
     #[test]
     fn a_backslash_before_a_non_ascii_character_is_dropped_as_java_drops_it() {
-        let file = Saved::new("a=x\\\u{dc}\nb=x\\\\\u{dc}\nc=\\\u{1f600}\n");
+        let file = TempFile::new("a=x\\\u{dc}\nb=x\\\\\u{dc}\nc=\\\u{1f600}\n");
         let props = unicode_props(&file.path).unwrap();
         assert_eq!([&props["a"], &props["b"], &props["c"]], ["x\u{dc}", "x\\\u{dc}", "\u{1f600}"]);
     }
@@ -229,7 +229,7 @@ mod tests {
     #[test]
     fn concatenated_files_lose_every_byte_order_mark() {
         for first in ["", "\u{feff}"] {
-            let file = Saved::new(format!("{first}a=1\r\n\u{feff}b=2\r\n"));
+            let file = TempFile::new(format!("{first}a=1\r\n\u{feff}b=2\r\n"));
             assert_eq!(text(&file.path).as_deref(), Ok("a=1\r\nb=2\r\n"));
             assert_eq!(props(&file.path).unwrap()["b"], "2");
         }

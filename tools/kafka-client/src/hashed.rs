@@ -42,7 +42,7 @@ mod tests {
 
     // As Kafka's script described them.
     #[test]
-    fn topics_come_in_the_order_of_their_hashes() {
+    fn topics_are_sorted_in_java_hash_map_order() {
         let mut topics = ["placed", "plain", "under_score", "wide", "with.dot"];
         sort(&mut topics, buckets_made_for(5), |topic| text(topic));
         assert_eq!(topics, ["placed", "wide", "with.dot", "plain", "under_score"]);

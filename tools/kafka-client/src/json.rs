@@ -137,19 +137,19 @@ pub fn quoted(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::stub::Saved;
+    use crate::stub::TempFile;
     use crate::warning;
 
     /// The field `a`, or the error, with the warnings.
     fn check(text: &str) -> String {
-        let file = Saved::new(text);
+        let file = TempFile::new(text);
         let read = load(&file.path, &["a", "log_dirs"], |root| int(root, "a"));
         let read = read.map_or_else(|error| error.message().to_owned(), |a| a.to_string());
         format!("{read} {}", warning::take()).trim_end().replace(&file.path, "f")
     }
 
     #[test]
-    fn what_kafka_skips_is_skipped_with_a_warning() {
+    fn unknown_fields_and_trailing_text_get_a_warning() {
         assert_eq!(check("\u{feff}{\"a\":1,\"version\":1}\r\n"), "1");
         assert_eq!(check("{\"a\":1}\n\n}"), "1 f, line 3: ignoring the text after the first JSON object.");
         assert_eq!(
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_file_and_the_place() {
+    fn json_errors_name_the_file_and_position() {
         assert!(check("{\"a\":[\n1,\n]}").ends_with("f: trailing comma at line 3 column 1"));
         assert!(check(" \n").ends_with("f: the file is empty"));
         assert_eq!(check("[{\"a\":1}]"), "f: Expected JSON object, received [{\"a\":1}]");

@@ -1,6 +1,6 @@
 //! Who leads what, asked beside whatever else goes on: the broker that is asked may be the one that does not answer.
 
-use crate::cluster::{At, Cluster};
+use crate::cluster::{Cluster, Route};
 use crate::failure::Exception;
 use client::Error;
 use protocol::client::metadata::{MetadataRequest, MetadataRequestTopic};
@@ -19,25 +19,26 @@ pub struct Leaders {
 }
 
 /// Asks and waits for the answer. Topics that are not there are made by the broker, if it does that and `is_making` says so.
-pub fn ask(cluster: &mut Cluster, names: &[String], is_making: bool) -> Result<Leaders, Exception> {
+pub fn fetch(cluster: &mut Cluster, names: &[String], may_create: bool) -> Result<Leaders, Exception> {
     let named =
         |name: &String| MetadataRequestTopic { topic_id: Uuid::ZERO, name: Some(name.clone().into()) };
     let request = MetadataRequest {
         topics: Some(names.iter().map(named).collect()),
-        allow_auto_topic_creation: is_making,
+        allow_auto_topic_creation: may_create,
         ..MetadataRequest::default()
     };
-    cluster.ask("metadata", At::Any, |connection| {
-        let answer = connection.call_highest(&request)?;
-        if answer.topics.len() < names.len() {
+    cluster.call("metadata", Route::Any, |connection| {
+        let response = connection.call_highest(&request)?;
+        if response.topics.len() < names.len() {
             return Err(Error::Missing("topic"));
         }
-        let nodes = answer.brokers.iter().map(|node| (node.node_id, format!("{}:{}", node.host, node.port)));
-        let topics = answer.topics.iter().map(|row| {
+        let nodes =
+            response.brokers.iter().map(|node| (node.node_id, format!("{}:{}", node.host, node.port)));
+        let topics = response.topics.iter().map(|row| {
             let mut leaders = vec![-1; row.partitions.len()];
             for partition in &row.partitions {
-                let place = usize::try_from(partition.partition_index).ok();
-                if let Some(leader) = place.and_then(|place| leaders.get_mut(place)) {
+                let index = usize::try_from(partition.partition_index).ok();
+                if let Some(leader) = index.and_then(|index| leaders.get_mut(index)) {
                     *leader = partition.leader_id;
                 }
             }
@@ -55,18 +56,18 @@ pub fn ask(cluster: &mut Cluster, names: &[String], is_making: bool) -> Result<L
 
 /// A question under way.
 #[derive(Debug)]
-pub struct Asking(JoinHandle<Result<Leaders, Exception>>);
+pub struct MetadataLookup(JoinHandle<Result<Leaders, Exception>>);
 
-impl Asking {
+impl MetadataLookup {
     /// Has somebody ask who has a cluster of his own.
     #[must_use]
-    pub fn begin(mut cluster: Cluster, names: Vec<String>, is_making: bool) -> Self {
-        Self(std::thread::spawn(move || ask(&mut cluster, &names, is_making)))
+    pub fn begin(mut cluster: Cluster, names: Vec<String>, may_create: bool) -> Self {
+        Self(std::thread::spawn(move || fetch(&mut cluster, &names, may_create)))
     }
 
     /// The answer, if it is there.
-    pub fn answer(asking: &mut Option<Self>) -> Option<Result<Leaders, Exception>> {
-        let done = asking.take_if(|asking| asking.0.is_finished())?;
+    pub fn take_result(lookup: &mut Option<Self>) -> Option<Result<Leaders, Exception>> {
+        let done = lookup.take_if(|lookup| lookup.0.is_finished())?;
         Some(done.0.join().unwrap_or_else(|panic| resume_unwind(panic)))
     }
 }

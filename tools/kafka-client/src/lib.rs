@@ -16,7 +16,7 @@ pub mod files;
 pub mod hashed;
 pub mod json;
 mod leaders;
-mod line;
+mod node_connection;
 pub mod pattern;
 pub mod producer;
 pub mod providers;

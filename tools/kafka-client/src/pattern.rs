@@ -7,7 +7,7 @@ use security::pattern::from_java;
 /// What `--topic` of several scripts takes: expressions with commas between them, quotes around it.
 #[derive(Debug)]
 pub struct TopicPattern {
-    whole: Whole,
+    whole: FullMatch,
 }
 
 impl TopicPattern {
@@ -15,7 +15,7 @@ impl TopicPattern {
         let text = text.trim().replace(',', "|").replace(' ', "");
         let text = text.trim_matches(['"', '\'']);
         let wrong = |_| Exception::new("java.lang.RuntimeException", format!("{text} is an invalid regex."));
-        Whole::new(text).map(|whole| Self { whole }).map_err(wrong)
+        FullMatch::new(text).map(|whole| Self { whole }).map_err(wrong)
     }
 
     #[must_use]
@@ -26,9 +26,9 @@ impl TopicPattern {
 
 /// An expression that has to match a whole text. It may look around and back, as Java's do: `(?!__).*` is every topic but Kafka's own.
 #[derive(Clone, Debug)]
-pub struct Whole(Regex);
+pub struct FullMatch(Regex);
 
-impl Whole {
+impl FullMatch {
     pub fn new(text: &str) -> Result<Self, Exception> {
         // The library says what is wrong with a pattern that has no translation.
         let text = &from_java(text).unwrap_or_else(|| text.to_owned());
@@ -58,13 +58,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_java_quotes_is_taken_as_it_stands() {
-        let pattern = Whole::new(r"\Qmy.topic\E-\d\\Q?").unwrap();
+    fn quoted_section_of_a_java_pattern_matches_literally() {
+        let pattern = FullMatch::new(r"\Qmy.topic\E-\d\\Q?").unwrap();
         assert!(pattern.matches(r"my.topic-1\Q") && !pattern.matches(r"my_topic-1\Q"));
     }
 
     #[test]
-    fn a_pattern_matches_whole_names_of_any_of_its_parts() {
+    fn topic_pattern_list_matches_only_whole_names() {
         let pattern = TopicPattern::new("'one, tw.*'").unwrap();
         assert!(pattern.matches("one") && pattern.matches("two"));
         assert!(!pattern.matches("ones") && !pattern.matches("atwo"));
@@ -78,7 +78,7 @@ mod tests {
     fn character_classes_are_read_as_in_java() {
         for class in [r"[\w-.]+", r"[\p{Alnum}-_.]+", r"[a-z\d-_.]+", r"[\w.-]+", r"\p{Lower}+-\P{Digit}.\d"]
         {
-            let pattern = Whole::new(class).unwrap();
+            let pattern = FullMatch::new(class).unwrap();
             assert!(pattern.matches("my-t.1") && !pattern.matches("my t.1"), "{class}");
         }
     }

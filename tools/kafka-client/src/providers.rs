@@ -219,7 +219,7 @@ mod tests {
     ];
 
     #[test]
-    fn values_come_from_files_folders_and_the_environment() {
+    fn file_directory_and_env_providers_resolve_variables() {
         let folder = std::env::temp_dir().join(format!("corelog-providers-{}", std::process::id()));
         std::fs::create_dir_all(&folder).expect("a writable folder");
         std::fs::write(folder.join("a.properties"), "port = 9092\nname=\u{e9}t\u{e9}\n").expect("writable");
@@ -238,7 +238,7 @@ mod tests {
             ),
         ] {
             assert_eq!(resolved(&CLASSES, &text), Ok(value), "{text}");
-            assert_eq!(resolved(&[], &text), Ok(text.clone()), "nothing is read unless it is asked for");
+            assert_eq!(resolved(&[], &text), Ok(text.clone()), "no provider is configured");
         }
         let within = [&CLASSES[..], &[("config.providers.file.param.allowed.paths", "/proc")]].concat();
         let outside = format!("${{file:/proc/../{at}/a.properties:port}}");
@@ -255,18 +255,19 @@ mod tests {
         assert_eq!(resolved(&within, &format!("${{file:{at}/in:port}}")), Ok("1".into()));
         let some = [&CLASSES[..], &[("config.providers.env.param.allowlist.pattern", "CARGO_PKG")]].concat();
         assert_eq!(resolved(&some, "${env:CARGO_PKG_NAME}"), Ok("${env:CARGO_PKG_NAME}".into()));
-        std::fs::remove_dir_all(&folder).expect("it is there");
+        std::fs::remove_dir_all(&folder).expect("the folder exists");
     }
 
     #[test]
-    fn what_cannot_be_read_is_told_with_its_key() {
-        let missing = resolved(&CLASSES, "password=secret ${file:/no/such:key}").expect_err("there is none");
+    fn provider_error_names_the_config_key() {
+        let missing =
+            resolved(&CLASSES, "password=secret ${file:/no/such:key}").expect_err("the file does not exist");
         let words = "Invalid value ${file:/no/such:key} for configuration x: Could not read properties from file /no/such";
         assert!(missing.starts_with(words), "{missing}");
         let java = [(PROVIDERS, "v"), ("config.providers.v.class", "com.example.Vault")];
-        let refused = resolved(&java, "").expect_err("there is no JVM");
+        let error = resolved(&java, "").expect_err("there is no JVM");
         assert!(
-            refused.starts_with("Invalid value com.example.Vault for configuration config.providers.v.class")
+            error.starts_with("Invalid value com.example.Vault for configuration config.providers.v.class")
         );
     }
 }

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 /// A socket to wait for: until something can be read from it and, if a part of what was sent is left, until it takes more.
 #[derive(Clone, Copy, Debug)]
-pub struct Wanted {
+pub struct Interest {
     pub socket: RawFd,
     pub has_unsent: bool,
 }
 
-impl From<RawFd> for Wanted {
+impl From<RawFd> for Interest {
     fn from(socket: RawFd) -> Self {
         Self { socket, has_unsent: false }
     }
@@ -18,19 +18,21 @@ impl From<RawFd> for Wanted {
 
 /// Waits for one of these, at most so long. Says which of them it was; one that is broken counts, since using it tells why. A signal
 /// ends the waiting.
-pub fn wait(wanted: &[Wanted], at_most: Duration) -> Vec<bool> {
-    let events = |one: &Wanted| libc::POLLIN | if one.has_unsent { libc::POLLOUT } else { 0 };
-    let mut asked: Vec<libc::pollfd> =
-        wanted.iter().map(|one| libc::pollfd { fd: one.socket, events: events(one), revents: 0 }).collect();
+pub fn wait(interests: &[Interest], at_most: Duration) -> Vec<bool> {
+    let events = |one: &Interest| libc::POLLIN | if one.has_unsent { libc::POLLOUT } else { 0 };
+    let mut fds: Vec<libc::pollfd> = interests
+        .iter()
+        .map(|one| libc::pollfd { fd: one.socket, events: events(one), revents: 0 })
+        .collect();
     // `poll` would round up to a millisecond, which a paced producer would count as latency.
     let timeout = libc::timespec {
         tv_sec: at_most.as_secs().min(i32::MAX as u64) as _,
         tv_nsec: at_most.subsec_nanos().into(),
     };
-    let count = asked.len() as libc::nfds_t;
+    let count = fds.len() as libc::nfds_t;
     // SAFETY: the pointer and the count are those of one live vector, and the timeout lives through the call.
-    let ready = unsafe { libc::ppoll(asked.as_mut_ptr(), count, &raw const timeout, std::ptr::null()) };
-    asked.iter().map(|one| ready > 0 && one.revents != 0).collect()
+    let ready = unsafe { libc::ppoll(fds.as_mut_ptr(), count, &raw const timeout, std::ptr::null()) };
+    fds.iter().map(|one| ready > 0 && one.revents != 0).collect()
 }
 
 /// Which of a socket's buffers.

@@ -19,7 +19,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
 /// A request as a broker sees it.
-pub struct Asked<'f> {
+pub struct StubRequest<'f> {
     /// Which of the brokers.
     pub node: i32,
     pub key: ApiKey,
@@ -29,13 +29,13 @@ pub struct Asked<'f> {
 
 /// What becomes of it.
 pub enum Reply {
-    Usual,
+    Default,
     /// Never answered; the connection stays.
-    Silence,
+    NoResponse,
     Body(Vec<u8>),
 }
 
-impl<'f> Asked<'f> {
+impl<'f> StubRequest<'f> {
     pub fn read<M: Message<'f>>(&self) -> M {
         M::decode(&mut Reader::new(self.body), self.version).unwrap()
     }
@@ -47,7 +47,7 @@ impl<'f> Asked<'f> {
     }
 
     /// Answers a Produce: each partition with the code that `judge` has for its index and its batch.
-    pub fn judge(&self, judge: impl Fn(i32, &[u8]) -> i16) -> Reply {
+    pub fn reply_to_produce(&self, judge: impl Fn(i32, &[u8]) -> i16) -> Reply {
         let request: produce::ProduceRequest<'_> = self.read();
         let responses = request.topic_data.iter().map(|topic| produce::TopicProduceResponse {
             name: topic.name.clone(),
@@ -66,7 +66,7 @@ impl<'f> Asked<'f> {
     }
 }
 
-type Script = dyn Fn(&Asked<'_>) -> Reply + Send + Sync;
+type Script = dyn Fn(&StubRequest<'_>) -> Reply + Send + Sync;
 
 struct Cluster {
     addresses: Vec<SocketAddr>,
@@ -79,7 +79,7 @@ struct Cluster {
 pub fn brokers(
     count: usize,
     leaders: &[i32],
-    script: impl Fn(&Asked<'_>) -> Reply + Send + Sync + 'static,
+    script: impl Fn(&StubRequest<'_>) -> Reply + Send + Sync + 'static,
 ) -> Vec<String> {
     let listeners: Vec<TcpListener> = (0..count).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
     let addresses: Vec<SocketAddr> = listeners.iter().map(|one| one.local_addr().unwrap()).collect();
@@ -108,25 +108,25 @@ impl Cluster {
             let header = RequestHeader::decode(&mut reader).unwrap();
             let key = ApiKey::try_from(header.key).unwrap();
             let body = &frame[frame.len() - reader.remaining()..];
-            let asked = Asked { node, key, version: header.version, body };
-            let reply = match (self.script)(&asked) {
-                Reply::Usual => self.usual(&asked),
+            let request = StubRequest { node, key, version: header.version, body };
+            let reply = match (self.script)(&request) {
+                Reply::Default => self.default_reply(&request),
                 other => other,
             };
             let Reply::Body(body) = reply else { continue };
-            let mut answer = vec![0; 4];
-            put_response_header(&mut answer, key, header.version, header.correlation_id);
-            answer.extend(body);
-            let size = (answer.len() - 4) as u32;
-            answer[..4].copy_from_slice(&size.to_be_bytes());
-            if stream.write_all(&answer).is_err() {
+            let mut response = vec![0; 4];
+            put_response_header(&mut response, key, header.version, header.correlation_id);
+            response.extend(body);
+            let size = (response.len() - 4) as u32;
+            response[..4].copy_from_slice(&size.to_be_bytes());
+            if stream.write_all(&response).is_err() {
                 return;
             }
         }
     }
 
-    fn usual(&self, asked: &Asked<'_>) -> Reply {
-        match asked.key {
+    fn default_reply(&self, request: &StubRequest<'_>) -> Reply {
+        match request.key {
             ApiKey::ApiVersions => {
                 let served = [
                     ApiKey::Produce,
@@ -146,23 +146,23 @@ impl Cluster {
                     // Before version 4 a coordinator is asked for one at a time.
                     max_version: if *key == ApiKey::FindCoordinator { 3 } else { key.info().max },
                 });
-                asked.reply(&ApiVersionsResponse { api_keys: api_keys.collect(), ..Default::default() })
+                request.reply(&ApiVersionsResponse { api_keys: api_keys.collect(), ..Default::default() })
             }
-            ApiKey::Metadata => asked.reply(&self.metadata()),
+            ApiKey::Metadata => request.reply(&self.metadata()),
             ApiKey::FindCoordinator => {
                 let host = self.addresses[0].ip().to_string().into();
                 let port = self.addresses[0].port().into();
-                asked.reply(&FindCoordinatorResponse { node_id: 0, host, port, ..Default::default() })
+                request.reply(&FindCoordinatorResponse { node_id: 0, host, port, ..Default::default() })
             }
             ApiKey::InitProducerId => {
-                asked.reply(&InitProducerIdResponse { producer_id: 7, ..Default::default() })
+                request.reply(&InitProducerIdResponse { producer_id: 7, ..Default::default() })
             }
-            ApiKey::AddPartitionsToTxn => asked.reply(&add::AddPartitionsToTxnResponse::default()),
-            ApiKey::EndTxn => asked.reply(&EndTxnResponse::default()),
-            ApiKey::Produce => asked.judge(|_, _| 0),
+            ApiKey::AddPartitionsToTxn => request.reply(&add::AddPartitionsToTxnResponse::default()),
+            ApiKey::EndTxn => request.reply(&EndTxnResponse::default()),
+            ApiKey::Produce => request.reply_to_produce(|_, _| 0),
             ApiKey::ListOffsets => {
-                let request: offsets::ListOffsetsRequest<'_> = asked.read();
-                let topics = request.topics.iter().map(|topic| offsets::ListOffsetsTopicResponse {
+                let body: offsets::ListOffsetsRequest<'_> = request.read();
+                let topics = body.topics.iter().map(|topic| offsets::ListOffsetsTopicResponse {
                     name: topic.name.clone(),
                     partitions: topic
                         .partitions
@@ -174,9 +174,10 @@ impl Cluster {
                         })
                         .collect(),
                 });
-                asked.reply(&offsets::ListOffsetsResponse { topics: topics.collect(), ..Default::default() })
+                request
+                    .reply(&offsets::ListOffsetsResponse { topics: topics.collect(), ..Default::default() })
             }
-            other => panic!("no test has asked for {other:?} so far"),
+            other => panic!("the stub has no default response to {other:?}"),
         }
     }
 
@@ -200,11 +201,11 @@ impl Cluster {
 
 /// A temporary file, removed with this value.
 #[derive(Debug)]
-pub struct Saved {
+pub struct TempFile {
     pub path: String,
 }
 
-impl Saved {
+impl TempFile {
     pub fn new(bytes: impl AsRef<[u8]>) -> Self {
         static COUNT: AtomicUsize = AtomicUsize::new(0);
         let name = format!("corelog-tools-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
@@ -214,7 +215,7 @@ impl Saved {
     }
 }
 
-impl Drop for Saved {
+impl Drop for TempFile {
     fn drop(&mut self) {
         let _ = std::fs::remove_file(&self.path);
     }

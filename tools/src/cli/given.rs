@@ -1,6 +1,6 @@
 //! Properties that the command line gives, one by one or as a file, under an old and a new name of the same option.
 
-use crate::cli::Refusal;
+use crate::cli::EarlyExit;
 use crate::cli::options::Options;
 use kafka_client::address::{self, Address};
 use kafka_client::client_config::{self, Client};
@@ -63,23 +63,23 @@ pub fn values<'o>(options: &'o Options, names: [&str; 2]) -> &'o [String] {
 }
 
 /// Refuses an option beside the one that takes its place.
-pub fn exclusive(options: &Options, one: &str, other: &str) -> Result<(), Refusal> {
+pub fn exclusive(options: &Options, one: &str, other: &str) -> Result<(), EarlyExit> {
     if options.has(one) && options.has(other) {
         let text = format!("Options --{one} and --{other} cannot be specified together.");
-        return Err(Refusal::Usage(text));
+        return Err(EarlyExit::Usage(text));
     }
     Ok(())
 }
 
 /// Kafka's check of a list of servers.
-pub fn check_servers(servers: &str) -> Result<(), Refusal> {
+pub fn check_servers(servers: &str) -> Result<(), EarlyExit> {
     if servers.trim().is_empty() {
-        return Err(Refusal::Usage("Error while validating the bootstrap address\n".to_owned()));
+        return Err(EarlyExit::Usage("Error while validating the bootstrap address\n".to_owned()));
     }
     if address::list(servers).all(|server| Address::parse(server).is_some()) {
         return Ok(());
     }
-    Err(Refusal::Usage("Please provide valid host:port like host1:9091,host2:9092\n".to_owned()))
+    Err(EarlyExit::Usage("Please provide valid host:port like host1:9091,host2:9092\n".to_owned()))
 }
 
 /// Kafka's way to settle a setting that an option stands for: what was given wins over the properties, and those over the default.

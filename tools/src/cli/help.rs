@@ -116,8 +116,8 @@ fn title(opt: &Opt) -> String {
 }
 
 fn description(opt: &Opt) -> String {
-    let is_unsaid = opt.is_required && !opt.help.starts_with(REQUIRED);
-    let required = if is_unsaid { format!("{REQUIRED} ") } else { String::new() };
+    let needs_prefix = opt.is_required && !opt.help.starts_with(REQUIRED);
+    let required = if needs_prefix { format!("{REQUIRED} ") } else { String::new() };
     let default = opt.default.filter(|value| !value.is_empty()).map(|value| format!(" Default: {value}"));
     format!("{required}{}{}", opt.help, default.unwrap_or_default())
 }

@@ -95,35 +95,35 @@ impl Streams<'_> {
 
 /// Why there is no more to do.
 #[derive(Debug)]
-pub enum Refusal {
+pub enum EarlyExit {
     /// What was asked for was a text: this one, on standard output, exit code 0.
-    Shown(String),
+    Printed(String),
     /// The same with exit code 1.
-    Helped(String),
+    PrintedAsFailure(String),
     /// A line on standard error and the tool's usage below it, exit code 1.
     Usage(String),
     /// A wrong command line of a tool with commands: what is wrong, and the text that says so below the usage, exit code 1.
-    Misused { why: String, text: String },
+    ParseError { why: String, text: String },
     /// A text on standard error, ending as it is to end, exit code 1.
     Stopped(String),
     /// What the tool's own code does not catch. Printed as `Tool::uncaught` says, exit code 1.
     Thrown(Exception),
     /// Standard output cannot be written: its reader is gone, or its device is full.
-    Closed(std::io::Error),
+    OutputFailed(std::io::Error),
 }
 
 /// What a tool's run comes to: its exit code.
-pub type Outcome = Result<u8, Refusal>;
+pub type Outcome = Result<u8, EarlyExit>;
 
-impl From<Exception> for Refusal {
+impl From<Exception> for EarlyExit {
     fn from(exception: Exception) -> Self {
         Self::Thrown(exception)
     }
 }
 
 /// Of writing to standard output alone: other files are reported where they are opened.
-impl From<std::io::Error> for Refusal {
+impl From<std::io::Error> for EarlyExit {
     fn from(error: std::io::Error) -> Self {
-        Self::Closed(error)
+        Self::OutputFailed(error)
     }
 }

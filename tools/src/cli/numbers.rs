@@ -20,7 +20,7 @@ fn decimal(value: f64, plain: String, text: String) -> String {
     if value == 0.0 || (1e-3..1e7).contains(&value.abs()) {
         return plain;
     }
-    let (digits, exponent) = text.split_once('E').expect("it was asked for");
+    let (digits, exponent) = text.split_once('E').expect("the format has an exponent");
     let point = if digits.contains('.') { "" } else { ".0" };
     format!("{digits}{point}E{exponent}")
 }
@@ -52,7 +52,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_number_is_named() {
+    fn nan_and_infinity_are_formatted_as_in_java() {
         assert_eq!(fixed(2.5, 3), "2.500");
         assert_eq!(fixed(1.0 / 0.0, 2), "Infinity");
         assert_eq!(fixed(f64::NAN, 2), "NaN");

@@ -11,7 +11,7 @@
 mod flat;
 mod nested;
 
-use crate::cli::{Refusal, help};
+use crate::cli::{EarlyExit, help};
 use crate::{Grammar, Tool};
 use kafka_client::cluster::{self, Cluster};
 use kafka_client::failure::Exception;
@@ -186,13 +186,13 @@ pub struct Options {
 
 impl Options {
     /// Creates an admin client from `--bootstrap-server` and `--command-config`.
-    pub fn cluster(&self) -> Result<Cluster, Refusal> {
+    pub fn cluster(&self) -> Result<Cluster, EarlyExit> {
         let config = cluster::load(self.value("command-config"))?;
         Ok(Cluster::new(self.value("bootstrap-server").unwrap_or_default(), false, config)?)
     }
 
     /// Reads them. Help and version are a `Refusal` too: there is nothing to run.
-    pub fn parse(tool: &'static Tool, args: &[String]) -> Result<Self, Refusal> {
+    pub fn parse(tool: &'static Tool, args: &[String]) -> Result<Self, EarlyExit> {
         match tool.grammar {
             Grammar::Flat => flat::parse(tool, args),
             Grammar::Nested(_) => nested::parse(tool, args),
@@ -273,7 +273,7 @@ impl Options {
     }
 
     /// Its value as a number.
-    pub fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>, Refusal> {
+    pub fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>, EarlyExit> {
         let Some(text) = self.value(name) else { return Ok(None) };
         text.parse().map(Some).map_err(|_| {
             let message = format!("Cannot parse argument '{text}' of option {}", self.opt(name).names[0]);
@@ -331,35 +331,37 @@ impl Options {
     }
 
     /// Kafka's check that all of these were given.
-    pub fn require(&self, names: &[&str]) -> Result<(), Refusal> {
+    pub fn require(&self, names: &[&str]) -> Result<(), EarlyExit> {
         match names.iter().find(|name| !self.has(name)) {
-            Some(name) => Err(Refusal::Usage(format!("Missing required argument \"{}\"", self.shown(name)))),
+            Some(name) => {
+                Err(EarlyExit::Usage(format!("Missing required argument \"{}\"", self.shown(name))))
+            }
             None => Ok(()),
         }
     }
 
     /// Kafka's check that none of `others` was given beside `name`.
-    pub fn exclude(&self, name: &str, others: &[&str]) -> Result<(), Refusal> {
+    pub fn exclude(&self, name: &str, others: &[&str]) -> Result<(), EarlyExit> {
         let clash = others.iter().find(|other| self.has(name) && self.has(other));
         clash.map_or(Ok(()), |other| {
             let (name, other) = (self.shown(name), self.shown(other));
-            Err(Refusal::Usage(format!("Option \"{name}\" can't be used with option \"{other}\"")))
+            Err(EarlyExit::Usage(format!("Option \"{name}\" can't be used with option \"{other}\"")))
         })
     }
 
     /// Kafka's check that exactly one of these was given.
-    pub fn one_of(&self, names: &[&str]) -> Result<(), Refusal> {
+    pub fn one_of(&self, names: &[&str]) -> Result<(), EarlyExit> {
         if names.iter().filter(|name| self.has(name)).count() == 1 {
             return Ok(());
         }
         let all: Vec<String> = names.iter().map(|name| self.shown(name)).collect();
         let all = all.join(", ");
-        Err(Refusal::Usage(format!("Exactly one of the following arguments is required: {all}")))
+        Err(EarlyExit::Usage(format!("Exactly one of the following arguments is required: {all}")))
     }
 
     /// What a tool that is written as if it had commands refuses by itself, in the words of its parser.
     #[must_use]
-    pub fn wrong(&self, why: &str) -> Refusal {
+    pub fn wrong(&self, why: &str) -> EarlyExit {
         nested::wrong(self, why)
     }
 
@@ -405,9 +407,9 @@ mod tests {
     fn read(line: &str) -> Result<Options, String> {
         let mut words = line.split(' ').map(str::to_owned);
         let tool = crate::find(&words.next().unwrap()).unwrap();
-        Options::parse(tool, &words.collect::<Vec<_>>()).map_err(|refusal| match refusal {
-            Refusal::Thrown(exception) => exception.message().to_owned(),
-            Refusal::Misused { why, .. } => why,
+        Options::parse(tool, &words.collect::<Vec<_>>()).map_err(|exit| match exit {
+            EarlyExit::Thrown(exception) => exception.message().to_owned(),
+            EarlyExit::ParseError { why, .. } => why,
             other => format!("{other:?}"),
         })
     }
@@ -431,7 +433,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_that_may_be_left_out_is_no_option() {
+    fn optional_value_does_not_consume_the_next_option() {
         let options = read("consumer-groups --list --state --type classic").unwrap();
         assert!(options.has("state") && options.value("state").is_none());
         assert_eq!(options.value("type"), Some("classic"));

@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn short_work_shows_nothing_and_long_work_leaves_nothing() {
+    fn progress_line_appears_after_a_second_and_is_erased() {
         let shown = |steps: &[(u64, u64)]| {
             let mut terminal = Vec::new();
             let mut progress = Progress::on(Some(&mut terminal), "groups", 8);

@@ -1,9 +1,9 @@
 //! Tables as several scripts print them: columns as wide as their widest cell, a tab behind each.
 
 use crate::Streams;
-use crate::cli::Refusal;
+use crate::cli::EarlyExit;
 
-pub fn print(head: &[&str], rows: &[Vec<String>], streams: &mut Streams<'_>) -> Result<(), Refusal> {
+pub fn print(head: &[&str], rows: &[Vec<String>], streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let width = |at: usize| rows.iter().map(|row| row[at].chars().count()).max().unwrap_or(0);
     let widths: Vec<usize> = head.iter().enumerate().map(|(at, word)| word.len().max(width(at))).collect();
     let head: Vec<String> = head.iter().map(|word| (*word).to_owned()).collect();

@@ -10,11 +10,11 @@ use protocol::client::delete_acls::{DeleteAclsFilter, DeleteAclsRequest};
 use protocol::enums::{AclOperation, AclPermissionType, PatternType, ResourceType};
 
 use crate::cli::options::{COMMAND_CONFIG, Opt, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::acls::{Acls, Entry, Pattern, describe};
-use kafka_client::admin::row;
-use kafka_client::cluster::{self, At, Cluster};
+use kafka_client::admin::entry_result;
+use kafka_client::cluster::{self, Cluster, Route};
 use kafka_client::failure::Exception;
 
 pub static TOOL: Tool = Tool {
@@ -74,7 +74,7 @@ pub static TOOL: Tool = Tool {
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     check(options)?;
     match act(options, streams) {
-        Err(Refusal::Thrown(exception)) => {
+        Err(EarlyExit::Thrown(exception)) => {
             writeln!(
                 streams.out,
                 "Error while executing ACL command: {}\n{}",
@@ -87,11 +87,11 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     }
 }
 
-fn usage<T>(why: &str) -> Result<T, Refusal> {
-    Err(Refusal::Usage(why.to_owned()))
+fn usage<T>(why: &str) -> Result<T, EarlyExit> {
+    Err(EarlyExit::Usage(why.to_owned()))
 }
 
-fn check(options: &Options) -> Result<(), Refusal> {
+fn check(options: &Options) -> Result<(), EarlyExit> {
     let has = |name: &str| options.has(name);
     match (has("bootstrap-server"), has("bootstrap-controller")) {
         (true, true) => {
@@ -129,7 +129,7 @@ fn check(options: &Options) -> Result<(), Refusal> {
     }
 }
 
-fn act(options: &Options, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn act(options: &Options, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let patterns = patterns(options)?;
     let connect = || -> Result<Cluster, Exception> {
         let controllers = options.value("bootstrap-controller");
@@ -159,7 +159,7 @@ fn act(options: &Options, streams: &mut Streams<'_>) -> Result<(), Refusal> {
     add(&mut connect()?, &acls, streams)
 }
 
-fn patterns(options: &Options) -> Result<Vec<Pattern>, Refusal> {
+fn patterns(options: &Options) -> Result<Vec<Pattern>, EarlyExit> {
     let text = options.value("resource-pattern-type").unwrap_or_default();
     let Some(&kind) = PatternType::ALL[1..].iter().find(|kind| kind.name().eq_ignore_ascii_case(text)) else {
         return usage(&format!(
@@ -197,7 +197,7 @@ fn principals<'a>(options: &'a Options, option: &str) -> Result<Vec<&'a str>, Ex
 }
 
 /// The entries that the command line gives for each pattern; none if it names no principal.
-fn wanted(options: &Options, patterns: &[Pattern]) -> Result<Acls, Refusal> {
+fn wanted(options: &Options, patterns: &[Pattern]) -> Result<Acls, EarlyExit> {
     use AclOperation::{All, Create, Describe, IdempotentWrite, Read, Write};
     if patterns.is_empty() {
         return usage(
@@ -258,7 +258,7 @@ fn operation(name: &str) -> AclOperation {
     AclOperation::ALL.iter().copied().find(is_named).unwrap_or(AclOperation::Unknown)
 }
 
-fn add(cluster: &mut Cluster, acls: &Acls, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn add(cluster: &mut Cluster, acls: &Acls, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     for (pattern, entries) in acls {
         let existing = describe(cluster, Some(pattern))?.remove(pattern).unwrap_or_default();
         for entry in entries.intersection(&existing) {
@@ -279,12 +279,12 @@ fn add(cluster: &mut Cluster, acls: &Acls, streams: &mut Streams<'_>) -> Result<
             permission_type: entry.permission.code(),
         });
         let request = CreateAclsRequest { creations: creations.collect() };
-        let created = cluster.ask("createAcls", At::Any, |connection| {
+        let created = cluster.call("createAcls", Route::Any, |connection| {
             let response = connection.call_highest(&request)?;
             response
                 .results
                 .iter()
-                .map(|result| row(result.error_code, result.error_message.as_deref()))
+                .map(|result| entry_result(result.error_code, result.error_message.as_deref()))
                 .collect()
         });
         created.and_then(|all: Result<(), _>| all).map_err(Exception::executed)?;
@@ -297,14 +297,14 @@ fn remove(
     acls: &Acls,
     is_forced: bool,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     for (pattern, entries) in acls {
-        let question = match entries.is_empty() {
+        let action = match entries.is_empty() {
             true => format!("delete all ACLs for resource filter `{pattern}`"),
             false => format!("remove ACLs: \n {}\n from resource filter `{pattern}`", lines(entries)),
         };
         if !is_forced {
-            writeln!(streams.out, "Are you sure you want to {question}? (y/n)")?;
+            writeln!(streams.out, "Are you sure you want to {action}? (y/n)")?;
             streams.out.flush()?;
             let mut reply = String::new();
             if streams.input.read_line(&mut reply).unwrap_or(0) == 0 {
@@ -326,12 +326,12 @@ fn remove(
             }
         });
         let request = DeleteAclsRequest { filters: filters.collect() };
-        let deleted = cluster.ask("deleteAcls", At::Any, |connection| {
+        let deleted = cluster.call("deleteAcls", Route::Any, |connection| {
             let response = connection.call_highest(&request)?;
             response
                 .filter_results
                 .iter()
-                .map(|result| row(result.error_code, result.error_message.as_deref()))
+                .map(|result| entry_result(result.error_code, result.error_message.as_deref()))
                 .collect()
         });
         deleted.and_then(|all: Result<(), _>| all).map_err(Exception::executed)?;
@@ -344,7 +344,7 @@ fn list(
     patterns: &[Pattern],
     principals: &[&str],
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let mut acls = Acls::new();
     for pattern in patterns.iter().map(Some).chain(patterns.is_empty().then_some(None)) {
         acls.extend(describe(cluster, pattern)?);

@@ -1,9 +1,9 @@
 //! `kafka-broker-api-versions.sh`: the APIs that each broker serves, and the version that would be spoken.
 
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
-use kafka_client::cluster::{At, Cluster, Node, exception_of};
+use kafka_client::cluster::{Cluster, Node, Route, exception_of};
 use kafka_client::failure::Exception;
 use protocol::ApiKey;
 use protocol::client::api_versions::ApiVersionsRequest;
@@ -28,7 +28,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 }
 
 /// A list for each node.
-pub fn print(cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+pub fn print(cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     for node in cluster.nodes()? {
         let Node { id, host, port, rack } = &node;
         let rack = rack.as_deref().unwrap_or("null");
@@ -43,19 +43,19 @@ pub fn print(cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Ref
 
 fn versions(cluster: &mut Cluster, id: i32) -> Result<Vec<String>, Exception> {
     // What is listed has to be seen as it came: APIs that we do not know too.
-    let mut connection = cluster.connect(At::Broker(id))?;
+    let mut connection = cluster.connect(Route::Broker(id))?;
     let request = ApiVersionsRequest {
         client_software_name: "corelog".into(),
         client_software_version: env!("CARGO_PKG_VERSION").into(),
         ..Default::default()
     };
-    let answer = connection.call(&request, 3).map_err(|error| exception_of(&error))?;
-    let mut rows: Vec<(i16, String)> = answer
+    let response = connection.call(&request, 3).map_err(|error| exception_of(&error))?;
+    let mut rows: Vec<(i16, String)> = response
         .api_keys
         .iter()
         .map(|api| (api.api_key, row(api.api_key, api.min_version, api.max_version)))
         .collect();
-    let is_listed = |key: ApiKey| answer.api_keys.iter().any(|api| api.api_key == key.code());
+    let is_listed = |key: ApiKey| response.api_keys.iter().any(|api| api.api_key == key.code());
     let absent = ApiKey::all().iter().filter(|api| api.broker.is_some() && !is_listed(api.key));
     rows.extend(absent.map(|api| (api.key.code(), format!("{}({}): UNSUPPORTED", api.name, api.key.code()))));
     rows.sort();

@@ -1,7 +1,7 @@
 //! `kafka-client-metrics.sh`: subscriptions to metrics of clients.
 
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::configs::{Op, Resource};
 use kafka_client::calendar;
@@ -51,7 +51,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     check(options)?;
     let done = options.cluster().and_then(|mut cluster| act(options, &mut cluster, streams));
     match done {
-        Err(Refusal::Thrown(exception)) => {
+        Err(EarlyExit::Thrown(exception)) => {
             writeln!(streams.out, "Error while executing client metrics command : {}", exception.message())?;
             streams.log("ERROR", TOOL.class, &exception.trace());
             Ok(1)
@@ -60,10 +60,10 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     }
 }
 
-fn check(options: &Options) -> Result<(), Refusal> {
+fn check(options: &Options) -> Result<(), EarlyExit> {
     let wrong = |why: &str| Err(Exception::argument(why).into());
     if ["alter", "delete", "describe", "list"].iter().filter(|action| options.has(action)).count() != 1 {
-        return Err(Refusal::Usage(
+        return Err(EarlyExit::Usage(
             "Command must include exactly one action: --alter, --delete, --describe or --list.".to_owned(),
         ));
     }
@@ -89,7 +89,7 @@ fn check(options: &Options) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn act(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn act(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let resource = Resource::ClientMetrics;
     let name = options.value("name").map(str::to_owned);
     if options.has("list") {

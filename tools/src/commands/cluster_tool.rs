@@ -1,11 +1,11 @@
 //! `kafka-cluster.sh`: the cluster's id, its endpoints and API versions, and the end of registrations.
 
 use crate::cli::options::{Command, Opt, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::commands::broker_api_versions;
 use crate::{Grammar, Streams, Tool, Uncaught};
-use kafka_client::admin::row;
-use kafka_client::cluster::{At, Cluster, checked, load};
+use kafka_client::admin::entry_result;
+use kafka_client::cluster::{Cluster, Route, checked, load};
 use kafka_client::failure::Exception;
 use protocol::client::describe_cluster::DescribeClusterRequest;
 use protocol::client::unregister_broker::UnregisterBrokerRequest;
@@ -81,9 +81,9 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         )?;
     }
     let config = load(old.or(new))?;
-    let of_controllers = options.value("bootstrap-controller");
-    let servers = options.value("bootstrap-server").or(of_controllers).unwrap_or_default();
-    let mut cluster = Cluster::new(servers, of_controllers.is_some(), config)?;
+    let controllers = options.value("bootstrap-controller");
+    let servers = options.value("bootstrap-server").or(controllers).unwrap_or_default();
+    let mut cluster = Cluster::new(servers, controllers.is_some(), config)?;
     match options.command() {
         "cluster-id" => {
             let id = cluster.id().map_err(Exception::executed)?;
@@ -91,12 +91,12 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         }
         "list-endpoints" => {
             let with_fenced = options.has("include-fenced-brokers");
-            if with_fenced && of_controllers.is_some() {
+            if with_fenced && controllers.is_some() {
                 let why =
                     "The option --include-fenced-brokers is only supported with --bootstrap-server option";
                 return Err(Exception::argument(why).into());
             }
-            endpoints(&mut cluster, of_controllers.is_some(), with_fenced, streams)?;
+            endpoints(&mut cluster, controllers.is_some(), with_fenced, streams)?;
         }
         "api-versions" => broker_api_versions::print(&mut cluster, streams)?,
         command => {
@@ -123,49 +123,49 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 /// Has the controller forget a node; `kind` is `broker` or `controller`.
 pub fn unregister(cluster: &mut Cluster, kind: &str, id: i32) -> Result<(), Exception> {
     let name = if kind == "broker" { "unregisterBroker" } else { "unregisterController" };
-    cluster.ask(name, At::Controller, |connection| {
+    cluster.call(name, Route::Controller, |connection| {
         if kind == "broker" {
-            let answer = connection.call_highest(&UnregisterBrokerRequest { broker_id: id })?;
-            return row(answer.error_code, answer.error_message.as_deref());
+            let response = connection.call_highest(&UnregisterBrokerRequest { broker_id: id })?;
+            return entry_result(response.error_code, response.error_message.as_deref());
         }
-        let answer = connection.call_highest(&UnregisterControllerRequest { controller_id: id })?;
-        row(answer.error_code, answer.error_message.as_deref())
+        let response = connection.call_highest(&UnregisterControllerRequest { controller_id: id })?;
+        entry_result(response.error_code, response.error_message.as_deref())
     })?
 }
 
 fn endpoints(
     cluster: &mut Cluster,
-    is_of_controllers: bool,
+    uses_controllers: bool,
     with_fenced: bool,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let request = DescribeClusterRequest {
-        endpoint_type: if is_of_controllers { 2 } else { 1 },
+        endpoint_type: if uses_controllers { 2 } else { 1 },
         include_fenced_brokers: with_fenced,
         ..Default::default()
     };
-    let answer = cluster.ask("describeCluster", At::Any, |connection| {
-        let answer = connection.call_highest(&request)?;
-        checked(answer.error_code, answer.error_message.as_deref()).map(|()| answer.into_owned())
+    let response = cluster.call("describeCluster", Route::Any, |connection| {
+        let response = connection.call_highest(&request)?;
+        checked(response.error_code, response.error_message.as_deref()).map(|()| response.into_owned())
     });
-    let mut nodes = match answer {
+    let mut nodes = match response {
         Err(exception) if exception.is("UnsupportedVersion") => {
             return Ok(writeln!(streams.out, "{}", exception.message())?);
         }
-        answer => answer.map_err(Exception::executed)?.brokers,
+        response => response.map_err(Exception::executed)?.brokers,
     };
     nodes.sort_by_key(|node| node.broker_id);
     let host = nodes.iter().map(|node| node.host.len()).max().unwrap_or(100);
     let rack = nodes.iter().filter_map(|node| node.rack.as_ref().map(|rack| rack.len())).max().unwrap_or(10);
     let mut line = |id: &str, name: &str, port: &str, of: &str, state: &str, kind: &str| {
-        let state = if is_of_controllers { String::new() } else { format!(" {state:10}") };
+        let state = if uses_controllers { String::new() } else { format!(" {state:10}") };
         writeln!(streams.out, "{id:10} {name:host$} {port:10} {of:rack$}{state} {kind:15}")
     };
     line("ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE")?;
     for node in &nodes {
         let (id, port) = (node.broker_id.to_string(), node.port.to_string());
         let state = if node.is_fenced { "fenced" } else { "unfenced" };
-        let kind = if is_of_controllers { "controller" } else { "broker" };
+        let kind = if uses_controllers { "controller" } else { "broker" };
         line(&id, &node.host, &port, node.rack.as_deref().unwrap_or("null"), state, kind)?;
     }
     Ok(())

@@ -9,7 +9,7 @@ mod resources;
 mod scram;
 
 use crate::cli::options::{COMMAND_CONFIG, Opt, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::cluster::{Cluster, load};
 use kafka_client::failure::Exception;
@@ -125,14 +125,14 @@ impl<'a> Entities<'a> {
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let done = check(options).and_then(|entities| process(options, &entities, streams));
     let exception = match done {
-        Err(Refusal::Thrown(exception)) => exception,
+        Err(EarlyExit::Thrown(exception)) => exception,
         done => return done.map(|()| 0),
     };
     let is_plain = exception.class == "java.lang.IllegalArgumentException"
         || exception.class.starts_with("joptsimple.")
         || exception.is("InvalidConfiguration")
         || exception.is("UnsupportedVersion");
-    Err(Refusal::Stopped(if is_plain {
+    Err(EarlyExit::Stopped(if is_plain {
         format!("{}\n", exception.message())
     } else {
         let args = options.args().join(" ");
@@ -140,10 +140,10 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     }))
 }
 
-fn check(options: &Options) -> Result<Entities<'_>, Refusal> {
+fn check(options: &Options) -> Result<Entities<'_>, EarlyExit> {
     let wrong = |why: String| Err(Exception::argument(why).into());
     if options.has("alter") == options.has("describe") {
-        return Err(Refusal::Usage(
+        return Err(EarlyExit::Usage(
             "Command must include exactly one action: --describe, --alter".to_owned(),
         ));
     }
@@ -191,7 +191,7 @@ fn check(options: &Options) -> Result<Entities<'_>, Refusal> {
     Ok(entities)
 }
 
-fn check_names(options: &Options, entities: &Entities<'_>) -> Result<(), Refusal> {
+fn check_names(options: &Options, entities: &Entities<'_>) -> Result<(), EarlyExit> {
     let wrong = |why: String| Err(Exception::argument(why).into());
     let (types, names) = (&entities.types, &entities.names);
     let (has_name, has_default) = (names.iter().any(|n| !n.is_empty()), names.iter().any(|n| n.is_empty()));
@@ -237,14 +237,14 @@ fn check_names(options: &Options, entities: &Entities<'_>) -> Result<(), Refusal
     }
 }
 
-fn process(options: &Options, entities: &Entities<'_>, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn process(options: &Options, entities: &Entities<'_>, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let config = load(options.value("command-config"))?;
     if options.has("alter") && entities.types.len() != entities.names.len() {
         return Err(Exception::argument("An entity name must be specified for every entity type").into());
     }
-    let of_controllers = options.value("bootstrap-controller");
-    let servers = of_controllers.or(options.value("bootstrap-server")).unwrap_or_default();
-    let mut cluster = Cluster::new(servers, of_controllers.is_some(), config)?;
+    let controllers = options.value("bootstrap-controller");
+    let servers = controllers.or(options.value("bootstrap-server")).unwrap_or_default();
+    let mut cluster = Cluster::new(servers, controllers.is_some(), config)?;
     let is_of_clients = entities.has_type(&["users", "clients", "ips"]);
     if options.has("describe") {
         return if is_of_clients {

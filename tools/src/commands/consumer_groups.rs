@@ -8,7 +8,7 @@ pub(crate) mod print;
 pub mod reset;
 
 use crate::cli::options::{COMMAND_CONFIG, Opt, Options};
-use crate::cli::{Outcome, Refusal, progress};
+use crate::cli::{EarlyExit, Outcome, progress};
 use crate::commands::group_tools;
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::groups::{Described, Listed};
@@ -93,32 +93,32 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     check(options, streams)?;
     let actions = ["list", "describe", "delete", "reset-offsets", "delete-offsets", "validate-regex"];
     if actions.iter().filter(|action| options.has(action)).count() != 1 {
-        return Err(Refusal::Usage(format!(
+        return Err(EarlyExit::Usage(format!(
             "Command must include exactly one action: --{}",
             actions.join(", --")
         )));
     }
     match act(options, streams) {
         Ok(()) => Ok(0),
-        Err(Refusal::Thrown(exception)) => {
+        Err(EarlyExit::Thrown(exception)) => {
             if exception.class == "java.lang.IllegalArgumentException" {
-                return Err(Refusal::Usage(exception.message().to_owned()));
+                return Err(EarlyExit::Usage(exception.message().to_owned()));
             }
             let why = format!("Executing consumer group command failed due to {}", exception.message());
-            complain(streams, &why)?;
+            print_error(streams, &why)?;
             streams.note(&exception.trace());
             Ok(0)
         }
-        Err(refusal) => Err(refusal),
+        Err(exit) => Err(exit),
     }
 }
 
-pub(crate) fn complain(streams: &mut Streams<'_>, why: &str) -> Result<(), Refusal> {
+pub(crate) fn print_error(streams: &mut Streams<'_>, why: &str) -> Result<(), EarlyExit> {
     Ok(writeln!(streams.out, "\nError: {why}")?)
 }
 
-fn check(options: &Options, streams: &mut Streams<'_>) -> Result<(), Refusal> {
-    let usage = |text: String| Err(Refusal::Usage(text));
+fn check(options: &Options, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
+    let usage = |text: String| Err(EarlyExit::Usage(text));
     if !options.has("validate-regex") {
         options.require(&["bootstrap-server"])?;
     }
@@ -180,10 +180,10 @@ fn check(options: &Options, streams: &mut Streams<'_>) -> Result<(), Refusal> {
     options.exclude("topic", &["list", "describe"])
 }
 
-fn act(options: &Options, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn act(options: &Options, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     if let Some(text) = options.value("validate-regex") {
         // Brokers know no look-around, other than clients.
-        let said = match RegexBuilder::new(text).unicode(false).build() {
+        let output = match RegexBuilder::new(text).unicode(false).build() {
             Ok(_) => "valid.".to_owned(),
             Err(error) => {
                 let error = error.to_string();
@@ -191,7 +191,7 @@ fn act(options: &Options, streams: &mut Streams<'_>) -> Result<(), Refusal> {
                 format!("invalid: {reason}.")
             }
         };
-        return Ok(writeln!(streams.out, "The regular expression `{text}` is {said}")?);
+        return Ok(writeln!(streams.out, "The regular expression `{text}` is {output}")?);
     }
     let mut cluster = group_tools::connect(options)?;
     match () {
@@ -226,7 +226,7 @@ fn chosen(options: &Options, cluster: &mut Cluster) -> Result<Vec<String>, Excep
     Ok(groups.into_iter().map(|group| group.id).collect())
 }
 
-fn list(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn list(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     const STATES: [&str; 7] =
         ["PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty", "Assigning", "Reconciling"];
     const TYPES: [&str; 2] = ["Classic", "Consumer"];
@@ -262,7 +262,7 @@ fn list(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> 
     Ok(())
 }
 
-fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let ids: BTreeSet<String> = chosen(options, cluster)?.into_iter().collect();
     let mut groups = Vec::new();
     for id in progress::over("groups described", &ids) {
@@ -324,7 +324,7 @@ fn offsets(cluster: &mut Cluster, group: &Described) -> Result<Vec<print::Row>, 
     Ok(rows)
 }
 
-fn delete(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn delete(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let (mut deleted, mut failed) = (Vec::new(), Vec::new());
     for id in progress::over("groups deleted", chosen(options, cluster)?) {
         match cluster.delete_group(&id) {
@@ -341,7 +341,7 @@ fn delete(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -
         let line = format!("Deletion of requested consumer groups ({deleted}) was successful.");
         return Ok(writeln!(streams.out, "{line}")?);
     }
-    complain(streams, "Deletion of some consumer groups failed:")?;
+    print_error(streams, "Deletion of some consumer groups failed:")?;
     for (id, exception) in &failed {
         writeln!(streams.out, "* Group '{id}' could not be deleted due to: {exception}")?;
     }
@@ -357,7 +357,7 @@ pub(crate) fn delete_offsets(
     group: &str,
     topics: &[String],
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let mut results: BTreeMap<PartitionName, Option<Exception>> = BTreeMap::new();
     let mut partitions = BTreeSet::new();
     for topic in topics {
@@ -394,17 +394,17 @@ pub(crate) fn delete_offsets(
                 .iter()
                 .any(|name| exception.is(name)) =>
         {
-            complain(streams, exception.message())?;
+            print_error(streams, exception.message())?;
         }
         Some(exception)
             if ["GroupSubscribedToTopic", "TopicAuthorization", "UnknownTopicOrPartition"]
                 .iter()
                 .any(|name| exception.is(name)) =>
         {
-            complain(streams, "Encountered some partition-level error, see the follow-up details.")?;
+            print_error(streams, "Encountered some partition-level error, see the follow-up details.")?;
         }
         Some(exception) => {
-            complain(streams, &format!("Encountered some unknown error: {exception}"))?;
+            print_error(streams, &format!("Encountered some unknown error: {exception}"))?;
         }
     }
     let width = results.keys().map(|(topic, _)| topic.len()).max().unwrap_or(0).max(15);
@@ -420,7 +420,11 @@ pub(crate) fn delete_offsets(
     Ok(writeln!(streams.out)?)
 }
 
-fn reset_offsets(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn reset_offsets(
+    options: &Options,
+    cluster: &mut Cluster,
+    streams: &mut Streams<'_>,
+) -> Result<(), EarlyExit> {
     let mut plans: Vec<(String, Vec<(PartitionName, i64)>)> = Vec::new();
     let mut groups = chosen(options, cluster)?;
     let buckets = hashed::buckets_made_for(groups.len());
@@ -437,7 +441,7 @@ fn reset_offsets(options: &Options, cluster: &mut Cluster, streams: &mut Streams
             Err(exception) => return Err(exception.wrapped().into()),
         };
         if !matches!(state.as_str(), "Empty" | "Dead") {
-            reset::complain_of_active(&group, &state, streams)?;
+            reset::print_active_group_error(&group, &state, streams)?;
             plans.push((group, Vec::new()));
             continue;
         }

@@ -10,10 +10,10 @@ use security::sasl::scram;
 use security::token::password;
 
 use crate::cli::options::{COMMAND_CONFIG, Opt, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::calendar::{self, Parts};
-use kafka_client::cluster::{self, At, Cluster};
+use kafka_client::cluster::{self, Cluster, Route};
 use kafka_client::failure::Exception;
 
 pub static TOOL: Tool = Tool {
@@ -84,7 +84,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     if ["create", "renew", "expire", "describe"].into_iter().filter(|action| options.has(action)).count() != 1
     {
         let why = "Command must include exactly one action: --create, --renew, --expire or --describe";
-        return Err(Refusal::Usage(why.to_owned()));
+        return Err(EarlyExit::Usage(why.to_owned()));
     }
     options.require(&["bootstrap-server", "command-config"])?;
     for (action, required) in [
@@ -115,7 +115,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     Ok(0)
 }
 
-fn create(cluster: &mut Cluster, options: &Options, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn create(cluster: &mut Cluster, options: &Options, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let (renewers, max_lifetime_ms) =
         (principals(options, "renewer-principal")?, period_ms(options, "max-life-time-period")?);
     let listed = list(renewers.iter().copied());
@@ -134,7 +134,7 @@ fn create(cluster: &mut Cluster, options: &Options, streams: &mut Streams<'_>) -
         renewers: renewers.iter().map(renewer).collect(),
         max_lifetime_ms,
     };
-    let created = cluster.ask("createDelegationToken", At::Any, |connection| {
+    let created = cluster.call("createDelegationToken", Route::Any, |connection| {
         let token = connection.call_highest(&request)?;
         cluster::checked(token.error_code, None)?;
         Ok([
@@ -154,7 +154,7 @@ fn create(cluster: &mut Cluster, options: &Options, streams: &mut Streams<'_>) -
 }
 
 /// `--renew` and `--expire`.
-fn set_expiry(cluster: &mut Cluster, options: &Options, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn set_expiry(cluster: &mut Cluster, options: &Options, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let is_renewal = options.has("renew");
     let (action, option) =
         if is_renewal { ("renew", "renew-time-period") } else { ("expire", "expiry-time-period") };
@@ -165,7 +165,7 @@ fn set_expiry(cluster: &mut Cluster, options: &Options, streams: &mut Streams<'_
     )?;
     let hmac = scram::decode(text).ok_or_else(|| Exception::argument("--hmac is not valid base64"))?;
     let call = if is_renewal { "renewDelegationToken" } else { "expireDelegationToken" };
-    let expiry = cluster.ask(call, At::Any, |connection| {
+    let expiry = cluster.call(call, Route::Any, |connection| {
         let hmac = hmac.as_slice().into();
         let (code, expiry) = if is_renewal {
             let response =
@@ -182,7 +182,7 @@ fn set_expiry(cluster: &mut Cluster, options: &Options, streams: &mut Streams<'_
     Ok(write!(streams.out, "Completed {action} operation. New expiry date : {expiry}")?)
 }
 
-fn describe(cluster: &mut Cluster, options: &Options, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn describe(cluster: &mut Cluster, options: &Options, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let owners = principals(options, "owner-principal")?;
     if owners.is_empty() {
         writeln!(streams.out, "Calling describe token operation for current user.")?;
@@ -199,7 +199,7 @@ fn describe(cluster: &mut Cluster, options: &Options, streams: &mut Streams<'_>)
     });
     // An empty list would match no token.
     let request = DescribeDelegationTokenRequest { owners: (owners.len() > 0).then(|| owners.collect()) };
-    let described = cluster.ask("describeDelegationToken", At::Any, |connection| {
+    let described = cluster.call("describeDelegationToken", Route::Any, |connection| {
         let response = connection.call_highest(&request)?;
         cluster::checked(response.error_code, None)?;
         let rows = response.tokens.iter().map(|token| {
@@ -234,10 +234,10 @@ fn principals<'a>(options: &'a Options, option: &str) -> Result<Vec<Principal<'a
         .collect()
 }
 
-fn period_ms(options: &Options, option: &str) -> Result<i64, Refusal> {
+fn period_ms(options: &Options, option: &str) -> Result<i64, EarlyExit> {
     options
         .number(option)?
-        .ok_or_else(|| Refusal::Usage(format!("--{option} needs a number of milliseconds")))
+        .ok_or_else(|| EarlyExit::Usage(format!("--{option} needs a number of milliseconds")))
 }
 
 fn list<'a>(principals: impl Iterator<Item = Principal<'a>>) -> String {
@@ -249,7 +249,7 @@ fn date(ms: i64) -> String {
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}")
 }
 
-fn print_table(rows: &[[String; 8]], streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn print_table(rows: &[[String; 8]], streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     for [id, hmac, owner, requester, renewers, issued, expires, max] in
         [HEADER.map(String::from)].iter().chain(rows)
     {

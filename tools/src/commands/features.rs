@@ -3,10 +3,10 @@
 //! What a release has of them, and what a feature needs, `kafka-storage.sh` says in the same words.
 
 use crate::cli::options::{Command, Opt, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
-use kafka_client::admin::row;
-use kafka_client::cluster::{At, Cluster, checked, load};
+use kafka_client::admin::entry_result;
+use kafka_client::cluster::{Cluster, Route, checked, load};
 use kafka_client::failure::Exception;
 use metadata::features::{FEATURES, Feature, KRAFT_VERSION, METADATA_VERSION, MetadataVersion};
 use protocol::client::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
@@ -151,7 +151,7 @@ pub fn feature_dependencies(features: &[String]) -> Result<String, String> {
 }
 
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
-    let said = match options.command() {
+    let output = match options.command() {
         "version-mapping" => Some(version_mapping(options.value("release-version"))),
         "feature-dependencies" => {
             // Its own words for what is no pair, before those of the storage tool.
@@ -160,17 +160,17 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         }
         _ => None,
     };
-    if let Some(said) = said {
-        write!(streams.out, "{}", said.map_err(Exception::terse)?)?;
+    if let Some(output) = output {
+        write!(streams.out, "{}", output.map_err(Exception::terse)?)?;
         return Ok(0);
     }
     let config = load(options.value("command-config"))?;
-    let of_controllers = options.value("bootstrap-controller");
-    let Some(servers) = options.value("bootstrap-server").or(of_controllers) else {
+    let controllers = options.value("bootstrap-controller");
+    let Some(servers) = options.value("bootstrap-server").or(controllers) else {
         let why = "You must specify either --bootstrap-controller or --bootstrap-server.".to_owned();
-        return Err(Refusal::Misused { text: format!("{why}\n"), why });
+        return Err(EarlyExit::ParseError { text: format!("{why}\n"), why });
     };
-    let mut cluster = Cluster::new(servers, of_controllers.is_some(), config)?;
+    let mut cluster = Cluster::new(servers, controllers.is_some(), config)?;
     if options.command() == "describe" {
         return describe(options, &mut cluster, streams);
     }
@@ -197,19 +197,19 @@ fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>)
         client_software_version: env!("CARGO_PKG_VERSION").into(),
         ..Default::default()
     };
-    let answer: ApiVersionsResponse<'static> = cluster
-        .ask("describeFeatures", node.map_or(At::Any, At::Broker), |connection| {
-            let answer = connection.call_highest(&request)?;
-            checked(answer.error_code, None).map(|()| answer.into_owned())
+    let response: ApiVersionsResponse<'static> = cluster
+        .call("describeFeatures", node.map_or(Route::Any, Route::Broker), |connection| {
+            let response = connection.call_highest(&request)?;
+            checked(response.error_code, None).map(|()| response.into_owned())
         })
         .map_err(Exception::executed)?;
-    let epoch = answer.finalized_features_epoch;
+    let epoch = response.finalized_features_epoch;
     let epoch = if epoch >= 0 { epoch.to_string() } else { "-".to_owned() };
-    let mut supported = answer.supported_features;
+    let mut supported = response.supported_features;
     supported.sort_by(|a, b| a.name.cmp(&b.name));
     for feature in supported {
         let name = &*feature.name;
-        let level = answer.finalized_features.iter().find(|known| known.name == feature.name);
+        let level = response.finalized_features.iter().find(|known| known.name == feature.name);
         let level = shown(name, level.map_or(0, |known| known.max_version_level));
         let (min, max) = (shown(name, feature.min_version), shown(name, feature.max_version));
         writeln!(
@@ -235,7 +235,7 @@ fn pair(text: &str) -> Result<(String, i16), Exception> {
 }
 
 /// Which levels were asked for.
-fn wanted(options: &Options, streams: &mut Streams<'_>) -> Result<BTreeMap<String, i16>, Refusal> {
+fn wanted(options: &Options, streams: &mut Streams<'_>) -> Result<BTreeMap<String, i16>, EarlyExit> {
     let mut updates = BTreeMap::new();
     let mut put = |(name, level): (String, i16)| match updates.insert(name.clone(), level) {
         None => Ok(()),
@@ -318,14 +318,14 @@ fn update(
     };
     // From version 2 on there is one answer for all.
     let failed: Result<BTreeMap<String, Exception>, Exception> =
-        cluster.ask("updateFeatures", At::Controller, |connection| {
-            let answer = connection.call_highest(&request)?;
-            if let Err(exception) = row(answer.error_code, answer.error_message.as_deref())? {
+        cluster.call("updateFeatures", Route::Controller, |connection| {
+            let response = connection.call_highest(&request)?;
+            if let Err(exception) = entry_result(response.error_code, response.error_message.as_deref())? {
                 return Ok(updates.keys().map(|name| (name.clone(), exception.clone())).collect());
             }
             let mut failed = BTreeMap::new();
-            for result in &answer.results {
-                if let Err(exception) = row(result.error_code, result.error_message.as_deref())? {
+            for result in &response.results {
+                if let Err(exception) = entry_result(result.error_code, result.error_message.as_deref())? {
                     failed.insert(result.feature.to_string(), exception);
                 }
             }

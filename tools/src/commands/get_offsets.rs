@@ -1,7 +1,7 @@
 //! `kafka-get-offsets.sh`: offsets of partitions, at their ends or by time.
 
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::offsets::{PartitionName, shown};
 use kafka_client::failure::Exception;
@@ -108,11 +108,11 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     Ok(0)
 }
 
-fn terse(why: impl Into<String>) -> Refusal {
+fn terse(why: impl Into<String>) -> EarlyExit {
     Exception::terse(why).into()
 }
 
-fn time(text: &str) -> Result<i64, Refusal> {
+fn time(text: &str) -> Result<i64, EarlyExit> {
     if let Some(at) = NAMES.iter().position(|name| *name == text) {
         return Ok(-1 - at as i64);
     }
@@ -124,7 +124,7 @@ fn time(text: &str) -> Result<i64, Refusal> {
     })
 }
 
-fn rules(options: &Options) -> Result<Vec<Rule>, Refusal> {
+fn rules(options: &Options) -> Result<Vec<Rule>, EarlyExit> {
     if let Some(text) = options.value("topic-partitions") {
         return text.split(',').map(rule).collect();
     }
@@ -142,10 +142,10 @@ fn rules(options: &Options) -> Result<Vec<Rule>, Refusal> {
 }
 
 /// `topic`, `topic:3`, `topic:0-3`, `topic:5-`, `:-3`.
-fn rule(text: &str) -> Result<Rule, Refusal> {
+fn rule(text: &str) -> Result<Rule, EarlyExit> {
     let wrong = || {
         let cause = Exception::terse(format!("Invalid rule specification: {text}"));
-        Refusal::from(cause.caused())
+        EarlyExit::from(cause.caused())
     };
     let (topic, partitions) = text.split_once(':').unwrap_or((text, ""));
     let number = |digits: &str, without: i32| {
@@ -164,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_range_leaves_its_upper_end_out() {
+    fn partition_range_excludes_its_upper_bound() {
         let allows = |text: &str, index| rule(text).unwrap().allows(&("orders".to_owned(), index));
         assert!(allows("orders:0-3", 2) && !allows("orders:0-3", 3));
         assert!(allows(":5-", 5) && !allows(":-3", 3) && allows("ord.*:7", 7) && !allows("ord.*:7", 6));

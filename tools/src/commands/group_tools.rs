@@ -1,11 +1,11 @@
 //! What `share-groups` and `streams-groups` have in common: option checks, listing, deletion and tables.
 
 use crate::Streams;
-use crate::cli::Refusal;
+use crate::cli::EarlyExit;
 use crate::cli::options::{Opt, Options};
-use crate::commands::consumer_groups::complain;
+use crate::commands::consumer_groups::print_error;
 use kafka_client::admin::groups::Listed;
-use kafka_client::cluster::{At, Cluster};
+use kafka_client::cluster::{Cluster, Route};
 use kafka_client::failure::Exception;
 use kafka_client::hashed;
 use std::time::Duration;
@@ -53,7 +53,7 @@ impl Kind {
         options: &Options,
         cluster: &mut Cluster,
         streams: &mut Streams<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), EarlyExit> {
         let text = options.value("state").unwrap_or_default();
         let states: Vec<&str> = text.split_terminator(',').map(str::trim).collect();
         if !states.iter().all(|state| self.states.iter().any(|known| known.eq_ignore_ascii_case(state))) {
@@ -103,7 +103,7 @@ impl Kind {
         results: &Deletions,
         end: &str,
         streams: &mut Streams<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), EarlyExit> {
         let kind = self.name.to_ascii_lowercase();
         let deleted = results.iter().filter(|(_, result)| result.is_ok()).map(|(id, _)| format!("'{id}'"));
         let deleted = deleted.collect::<Vec<_>>().join(", ");
@@ -113,7 +113,7 @@ impl Kind {
                 "Deletion of requested {kind} groups ({deleted}) was successful."
             )?);
         }
-        complain(streams, &format!("Deletion of some {kind} groups failed:"))?;
+        print_error(streams, &format!("Deletion of some {kind} groups failed:"))?;
         for (id, result) in results {
             if let Err(exception) = result {
                 writeln!(streams.out, "* Group '{id}' could not be deleted due to: {exception}")?;
@@ -126,20 +126,23 @@ impl Kind {
     }
 
     /// Prints the exception that ended an action. A wrong argument and other failures are passed on.
-    pub fn report(&self, refusal: Refusal, streams: &mut Streams<'_>) -> Result<(), Refusal> {
-        let Refusal::Thrown(exception) = refusal else { return Err(refusal) };
+    pub fn report(&self, exit: EarlyExit, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
+        let EarlyExit::Thrown(exception) = exit else { return Err(exit) };
         if exception.class == "java.lang.IllegalArgumentException" {
             return usage(exception.message());
         }
         let kind = self.name.to_ascii_lowercase();
-        complain(streams, &format!("Executing {kind} group command failed due to {}", exception.message()))?;
+        print_error(
+            streams,
+            &format!("Executing {kind} group command failed due to {}", exception.message()),
+        )?;
         streams.note(&exception.trace());
         Ok(())
     }
 }
 
 /// The cluster, with the time limit of `--timeout`.
-pub fn connect(options: &Options) -> Result<Cluster, Refusal> {
+pub fn connect(options: &Options) -> Result<Cluster, EarlyExit> {
     let mut cluster = options.cluster()?;
     let is_configured = cluster.config().contains_key("default.api.timeout.ms") && !options.has("timeout");
     if let Some(timeout) = options.number::<u64>("timeout")?.filter(|_| !is_configured) {
@@ -150,7 +153,7 @@ pub fn connect(options: &Options) -> Result<Cluster, Refusal> {
 
 /// The address of a group's coordinator, then `gap` and its id.
 pub fn coordinator(cluster: &mut Cluster, group: &str, gap: &str) -> Result<String, Exception> {
-    let id = cluster.coordinator(At::Group(group))?;
+    let id = cluster.coordinator(Route::Group(group))?;
     let node = cluster.nodes()?.into_iter().find(|node| node.id == id);
     Ok(node.map(|node| format!("{}:{}{gap}({id})", node.host, node.port)).unwrap_or_default())
 }
@@ -174,11 +177,11 @@ pub fn columns<const N: usize>(
     rows.iter().map(line).collect()
 }
 
-pub fn usage<T>(text: &str) -> Result<T, Refusal> {
-    Err(Refusal::Usage(text.to_owned()))
+pub fn usage<T>(text: &str) -> Result<T, EarlyExit> {
+    Err(EarlyExit::Usage(text.to_owned()))
 }
 
-pub fn check_describe(options: &Options, views: &[&str]) -> Result<(), Refusal> {
+pub fn check_describe(options: &Options, views: &[&str]) -> Result<(), EarlyExit> {
     if !options.has("describe") {
         return Ok(());
     }
@@ -195,7 +198,7 @@ pub fn check_describe(options: &Options, views: &[&str]) -> Result<(), Refusal> 
     Ok(())
 }
 
-pub fn check_execution(options: &Options) -> Result<(), Refusal> {
+pub fn check_execution(options: &Options) -> Result<(), EarlyExit> {
     match (options.has("dry-run"), options.has("execute")) {
         (true, true) => usage("Option [reset-offsets] only accepts one of [execute] and [dry-run]"),
         (false, false) => usage("Option [reset-offsets] takes the option: [execute] or [dry-run]"),
@@ -203,13 +206,13 @@ pub fn check_execution(options: &Options) -> Result<(), Refusal> {
     }
 }
 
-pub fn require_any(options: &Options, action: &str, names: &[&str]) -> Result<(), Refusal> {
+pub fn require_any(options: &Options, action: &str, names: &[&str]) -> Result<(), EarlyExit> {
     if names.iter().any(|name| options.has(name)) {
         return Ok(());
     }
     usage(&format!("Option [{action}] takes one of these options: [{}]", names.join("], [")))
 }
 
-pub fn exclude_each_other(options: &Options, names: &[&str]) -> Result<(), Refusal> {
+pub fn exclude_each_other(options: &Options, names: &[&str]) -> Result<(), EarlyExit> {
     (0..names.len()).rev().try_for_each(|at| options.exclude(names[at], &names[..at]))
 }

@@ -1,7 +1,7 @@
 //! `kafka-groups.sh`: lists groups of all types.
 
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::groups::Listed;
 use kafka_client::failure::Exception;
@@ -32,7 +32,7 @@ const TYPES: [&str; 4] = ["Classic", "Consumer", "Share", "Streams"];
 
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     if !options.has("list") {
-        return Err(Refusal::Usage("Command must include exactly one action: --list.".to_owned()));
+        return Err(EarlyExit::Usage("Command must include exactly one action: --list.".to_owned()));
     }
     let wanted = options.value("group-type");
     if wanted.is_some_and(|kind| !TYPES.iter().any(|known| known.eq_ignore_ascii_case(kind))) {
@@ -42,7 +42,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     options.exclude("share", &["consumer", "group-type", "protocol", "streams"])?;
     options.exclude("streams", &["consumer", "group-type", "protocol", "share"])?;
     let groups = match options.cluster().and_then(|mut cluster| Ok(cluster.list_groups(&[], &[])?)) {
-        Err(Refusal::Thrown(exception)) => {
+        Err(EarlyExit::Thrown(exception)) => {
             writeln!(streams.out, "Error while executing groups command : {}", exception.message())?;
             streams.log("ERROR", TOOL.class, &exception.trace());
             return Ok(1);

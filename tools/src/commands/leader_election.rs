@@ -48,7 +48,7 @@ fn failed(why: impl Into<String>) -> Exception {
     Exception::new(ADMIN_COMMAND_FAILED, why)
 }
 
-fn check(options: &Options) -> Result<(), crate::cli::Refusal> {
+fn check(options: &Options) -> Result<(), crate::cli::EarlyExit> {
     let absent: Vec<&str> =
         ["bootstrap-server", "election-type"].into_iter().filter(|name| !options.has(name)).collect();
     if !absent.is_empty() {

@@ -1,7 +1,7 @@
 //! `kafka-log-dirs.sh`: what lies in the log directories of brokers, as JSON.
 
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::replicas::describe_log_dirs;
 use kafka_client::failure::Exception;
@@ -49,23 +49,23 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let unknown = joined(&mut wanted.difference(&known));
     if !unknown.is_empty() {
         let known = joined(&mut known.iter());
-        return Err(Refusal::Stopped(format!(
+        return Err(EarlyExit::Stopped(format!(
             "ERROR: The given brokers do not exist from --broker-list: {unknown}. Current existent brokers: {known}\n"
         )));
     }
-    let asked = if wanted.is_empty() { known } else { wanted };
+    let requested = if wanted.is_empty() { known } else { wanted };
     writeln!(streams.out, "Querying brokers for log directories information")?;
     let mut brokers = Vec::new();
-    for id in &asked {
-        let answer = describe_log_dirs(&mut cluster, *id).map_err(Exception::executed)?;
-        let mut dirs: Vec<&DescribeLogDirsResult<'_>> = answer.results.iter().collect();
+    for id in &requested {
+        let response = describe_log_dirs(&mut cluster, *id).map_err(Exception::executed)?;
+        let mut dirs: Vec<&DescribeLogDirsResult<'_>> = response.results.iter().collect();
         let buckets = hashed::buckets_made_for(dirs.len());
         hashed::sort(&mut dirs, buckets, |dir| hashed::text(&dir.log_dir));
         let dirs: Vec<String> = dirs.into_iter().map(|found| dir(found, &topics)).collect();
         brokers.push(format!("{{\"broker\":{id},\"logDirs\":[{}]}}", dirs.join(",")));
     }
-    let asked = joined(&mut asked.iter());
-    writeln!(streams.out, "Received log directory information from brokers {asked}")?;
+    let requested = joined(&mut requested.iter());
+    writeln!(streams.out, "Received log directory information from brokers {requested}")?;
     writeln!(streams.out, "{{\"brokers\":[{}],\"version\":1}}", brokers.join(","))?;
     Ok(0)
 }

@@ -1,14 +1,14 @@
 //! `kafka-metadata-quorum.sh`: who votes on the metadata log, how far they are, and who is to join or leave.
 
 use crate::cli::options::{Command, Opt, Options};
-use crate::cli::{Outcome, Refusal, table};
+use crate::cli::{EarlyExit, Outcome, table};
 use crate::commands::cluster_tool::unregister;
 use crate::{Grammar, Streams, Tool, Uncaught};
+use kafka_client::admin::entry_result;
 use kafka_client::admin::quorum::describe;
-use kafka_client::admin::row;
 use kafka_client::calendar;
 use kafka_client::client_config::{self, Client};
-use kafka_client::cluster::{At, Cluster, load};
+use kafka_client::cluster::{Cluster, Route, load};
 use kafka_client::failure::Exception;
 use kafka_client::json::quoted;
 use metadata::config::Props;
@@ -72,7 +72,7 @@ pub static TOOL: Tool = Tool {
     run,
 };
 
-fn terse(why: impl Into<String>) -> Refusal {
+fn terse(why: impl Into<String>) -> EarlyExit {
     Exception::terse(why).into()
 }
 
@@ -84,9 +84,9 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let is_adding = options.command() == "add-controller";
     let config =
         if is_adding { client_config::load(file, &[Client::Admin, Client::Controller]) } else { load(file) }?;
-    let of_controllers = options.value("bootstrap-controller");
-    let servers = options.value("bootstrap-server").or(of_controllers).unwrap_or_default();
-    let mut cluster = Cluster::new(servers, of_controllers.is_some(), config.clone())?;
+    let controllers = options.value("bootstrap-controller");
+    let servers = options.value("bootstrap-server").or(controllers).unwrap_or_default();
+    let mut cluster = Cluster::new(servers, controllers.is_some(), config.clone())?;
     match options.command() {
         "describe" => {
             match (options.has("status"), options.has("replication"), options.has("human-readable")) {
@@ -123,16 +123,16 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 }
 
 fn quorum(cluster: &mut Cluster) -> Result<DescribeQuorumResponse<'static>, Exception> {
-    cluster.ask("describeMetadataQuorum", At::Any, describe).map_err(Exception::executed)
+    cluster.call("describeMetadataQuorum", Route::Any, describe).map_err(Exception::executed)
 }
 
 fn absent() -> Exception {
     Exception::new("java.util.NoSuchElementException", "No value present")
 }
 
-fn replication(cluster: &mut Cluster, is_relative: bool, streams: &mut Streams<'_>) -> Result<(), Refusal> {
-    let answer = quorum(cluster)?;
-    let partition = &answer.topics[0].partitions[0];
+fn replication(cluster: &mut Cluster, is_relative: bool, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
+    let response = quorum(cluster)?;
+    let partition = &response.topics[0].partitions[0];
     let leader = partition.current_voters.iter().find(|voter| voter.replica_id == partition.leader_id);
     let leader = leader.ok_or_else(absent)?;
     let time = |at: i64, what: &str| {
@@ -180,10 +180,10 @@ fn replication(cluster: &mut Cluster, is_relative: bool, streams: &mut Streams<'
     table::print(&head, &rows, streams)
 }
 
-fn status(cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn status(cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let id = cluster.id().map_err(Exception::executed)?;
-    let answer = quorum(cluster)?;
-    let partition = &answer.topics[0].partitions[0];
+    let response = quorum(cluster)?;
+    let partition = &response.topics[0].partitions[0];
     let voters = &partition.current_voters;
     let leader = voters.iter().find(|voter| voter.replica_id == partition.leader_id).ok_or_else(absent)?;
     let last = voters.iter().min_by_key(|voter| voter.log_end_offset).ok_or_else(absent)?;
@@ -199,7 +199,7 @@ fn status(cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusa
             if !replica.replica_directory_id.is_zero() {
                 out += &format!(", \"directoryId\": \"{}\"", replica.replica_directory_id);
             }
-            let node = answer.nodes.iter().find(|node| node.node_id == replica.replica_id);
+            let node = response.nodes.iter().find(|node| node.node_id == replica.replica_id);
             let endpoints: Vec<String> = node
                 .iter()
                 .flat_map(|node| &node.listeners)
@@ -239,7 +239,7 @@ fn add(
     config: &Props,
     is_dry: bool,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     const HINT: &str = "Is this a valid controller configuration file?";
     let id = config
         .get("node.id")
@@ -282,9 +282,9 @@ fn add(
             ack_when_committed: true,
         };
         cluster
-            .ask("addRaftVoter", At::Controller, |connection| {
-                let answer = connection.call_highest(&request)?;
-                row(answer.error_code, answer.error_message.as_deref())
+            .call("addRaftVoter", Route::Controller, |connection| {
+                let response = connection.call_highest(&request)?;
+                entry_result(response.error_code, response.error_message.as_deref())
             })
             .and_then(|done| done)
             .map_err(Exception::executed)?;
@@ -300,7 +300,7 @@ fn add(
 }
 
 /// The controller's listeners, as advertised.
-fn listeners(config: &Props) -> Result<Vec<(String, String, u16)>, Refusal> {
+fn listeners(config: &Props) -> Result<Vec<(String, String, u16)>, EarlyExit> {
     let mut known: Vec<(String, String, u16)> = Vec::new();
     for key in ["listeners", "advertised.listeners"] {
         let text = config.get(key).map(String::as_str).unwrap_or_default();
@@ -328,7 +328,7 @@ fn listeners(config: &Props) -> Result<Vec<(String, String, u16)>, Refusal> {
     names.split(',').map(listener).collect()
 }
 
-fn remove(cluster: &mut Cluster, options: &Options, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn remove(cluster: &mut Cluster, options: &Options, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let id: i32 = options.number("controller-id")?.unwrap_or(-1);
     if id < 0 {
         return Err(terse(format!("Invalid negative --controller-id: {id}")));
@@ -343,9 +343,9 @@ fn remove(cluster: &mut Cluster, options: &Options, streams: &mut Streams<'_>) -
         let request =
             RemoveRaftVoterRequest { cluster_id: None, voter_id: id, voter_directory_id: directory };
         cluster
-            .ask("removeRaftVoter", At::Controller, |connection| {
-                let answer = connection.call_highest(&request)?;
-                row(answer.error_code, answer.error_message.as_deref())
+            .call("removeRaftVoter", Route::Controller, |connection| {
+                let response = connection.call_highest(&request)?;
+                entry_result(response.error_code, response.error_message.as_deref())
             })
             .and_then(|done| done)
             .map_err(|exception| match &exception {

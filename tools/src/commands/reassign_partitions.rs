@@ -8,13 +8,13 @@ mod throttle;
 mod verify;
 
 use crate::cli::options::{COMMAND_CONFIG, Opt, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::offsets::{PartitionName, shown};
 use kafka_client::admin::reassignment_plan::{Assignment, Dirs, Replica, joined};
 use kafka_client::admin::replicas::reassign;
 use kafka_client::admin::topics::Reassignment;
-use kafka_client::cluster::{At, Cluster, load};
+use kafka_client::cluster::{Cluster, Route, load};
 use kafka_client::failure::Exception;
 use kafka_client::json::ADMIN_COMMAND_FAILED;
 use protocol::client::alter_replica_log_dirs::{
@@ -129,9 +129,9 @@ const ACTIONS: [(&str, &[&str], &[&str]); 5] = [
 ];
 
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
-    let usage = |text: String| Err(Refusal::Usage(text));
-    let mut asked = ACTIONS.iter().filter(|(action, ..)| options.has(action));
-    let (Some((action, needed, allowed)), None) = (asked.next(), asked.next()) else {
+    let usage = |text: String| Err(EarlyExit::Usage(text));
+    let mut requested = ACTIONS.iter().filter(|(action, ..)| options.has(action));
+    let (Some((action, needed, allowed)), None) = (requested.next(), requested.next()) else {
         let all: Vec<String> = ACTIONS.iter().map(|(action, ..)| format!("--{action}")).collect();
         return usage(format!("Command must include exactly one action: {}", all.join(", ")));
     };
@@ -150,30 +150,30 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let is_fine = |name: &str| {
         name == *action || name == "command-config" || needed.contains(&name) || allowed.contains(&name)
     };
-    let stranger = TOOL.options.iter().find(|opt| options.has(opt.names[0]) && !is_fine(opt.names[0]));
-    if let Some(opt) = stranger {
+    let unexpected = TOOL.options.iter().find(|opt| options.has(opt.names[0]) && !is_fine(opt.names[0]));
+    if let Some(opt) = unexpected {
         let name = options.shown(opt.names[0]);
         return usage(format!("Option \"{name}\" can't be used with action \"[{action}]\""));
     }
     match act(action, options, streams) {
         Ok(()) => Ok(0),
-        Err(Refusal::Thrown(exception)) if exception.is_terse() => {
+        Err(EarlyExit::Thrown(exception)) if exception.is_terse() => {
             writeln!(streams.out, "{}", exception.message())?;
             Ok(1)
         }
-        Err(Refusal::Thrown(exception)) => {
+        Err(EarlyExit::Thrown(exception)) => {
             writeln!(streams.out, "Error: {}\n{}", exception.message(), exception.trace())?;
             Ok(1)
         }
-        Err(refusal) => Err(refusal),
+        Err(exit) => Err(exit),
     }
 }
 
-fn act(action: &str, options: &Options, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn act(action: &str, options: &Options, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let config = load(options.value("command-config"))?;
-    let of_controllers = options.value("bootstrap-controller");
-    let servers = of_controllers.or(options.value("bootstrap-server")).unwrap_or_default();
-    let mut cluster = Cluster::new(servers, of_controllers.is_some(), config)?;
+    let controllers = options.value("bootstrap-controller");
+    let servers = controllers.or(options.value("bootstrap-server")).unwrap_or_default();
+    let mut cluster = Cluster::new(servers, controllers.is_some(), config)?;
     let file = |name: &str| options.value(name).unwrap_or_default();
     match action {
         "verify" => verify::run(
@@ -193,7 +193,7 @@ fn act(action: &str, options: &Options, streams: &mut Streams<'_>) -> Result<(),
     }
 }
 
-fn list(cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn list(cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let moves = cluster.reassignments(None).map_err(Exception::executed)?;
     if moves.is_empty() {
         return Ok(writeln!(streams.out, "No partition reassignments found.")?);
@@ -214,14 +214,14 @@ fn execute(
     cluster: &mut Cluster,
     path: &str,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     // Before anything is begun.
     let between_brokers: i64 = options.number("throttle")?.unwrap_or(-1);
     let between_dirs: i64 = options.number("replica-alter-log-dirs-throttle")?.unwrap_or(-1);
     let timeout = timeout(options)?;
     let (proposed, dirs) = plan::checked(plan::read(path)?)?;
-    let under_way = cluster.reassignments(None).map_err(Exception::executed)?;
-    if !options.has("additional") && !under_way.is_empty() {
+    let in_progress = cluster.reassignments(None).map_err(Exception::executed)?;
+    if !options.has("additional") && !in_progress.is_empty() {
         return Err(Exception::terse(
             "Cannot execute because there is an existing partition assignment.  Use --additional to override this and create a \
              new partition assignment in addition to the existing one. The --additional flag can also be used to change the \
@@ -235,11 +235,11 @@ fn execute(
         return Err(Exception::new(ADMIN_COMMAND_FAILED, format!("Unknown broker id {id}")).into());
     }
     let current = plan::current(cluster, &proposed)?;
-    let lying = dirs_of(cluster, &current)?;
+    let current_dirs = dirs_of(cluster, &current)?;
     writeln!(
         streams.out,
         "Current partition replica assignment\n\n{}\n\nSave this to use as the --reassignment-json-file option during rollback",
-        plan::write(&current, &lying)
+        plan::write(&current, &current_dirs)
     )?;
     if between_brokers >= 0 || between_dirs >= 0 {
         writeln!(
@@ -248,7 +248,7 @@ fn execute(
         )?;
     }
     if between_brokers >= 0 {
-        throttle::limit_moves(cluster, &under_way, &proposed, &current, between_brokers, streams)?;
+        throttle::limit_moves(cluster, &in_progress, &proposed, &current, between_brokers, streams)?;
     }
     if between_dirs >= 0 {
         throttle::limit_dirs(cluster, &dirs, between_dirs, streams)?;
@@ -266,7 +266,7 @@ fn execute(
 }
 
 /// How long brokers may take to begin moves between their directories.
-fn timeout(options: &Options) -> Result<Duration, Refusal> {
+fn timeout(options: &Options) -> Result<Duration, EarlyExit> {
     let ms: i64 = options.number("timeout")?.unwrap_or(10_000);
     Ok(Duration::from_millis(ms.try_into().unwrap_or(0)))
 }
@@ -282,12 +282,12 @@ fn cancel(
     cluster: &mut Cluster,
     path: &str,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let timeout = timeout(options)?;
     let targets = plan::read(path)?;
     let names: Vec<PartitionName> = targets.0.iter().map(|(name, _)| name.clone()).collect();
-    let under_way = cluster.reassignments(Some(&names)).map_err(Exception::executed)?;
-    let active: BTreeMap<PartitionName, Option<Vec<i32>>> = under_way
+    let in_progress = cluster.reassignments(Some(&names)).map_err(Exception::executed)?;
+    let active: BTreeMap<PartitionName, Option<Vec<i32>>> = in_progress
         .into_iter()
         .filter(|(_, moved)| !moved.adding.is_empty() || !moved.removing.is_empty())
         .map(|(name, _)| (name, None))
@@ -336,7 +336,7 @@ fn move_dirs(
     mut pending: Dirs,
     timeout: Duration,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let deadline = Instant::now() + timeout;
     while !pending.is_empty() {
         for replica in alter_dirs(cluster, &pending)? {
@@ -383,17 +383,18 @@ fn alter_dirs(cluster: &mut Cluster, pending: &Dirs) -> Result<BTreeSet<Replica>
         let dirs =
             dirs.into_iter().map(|(path, of)| AlterReplicaLogDir { path: path.into(), topics: topics(of) });
         let request = AlterReplicaLogDirsRequest { dirs: dirs.collect() };
-        let rows: Vec<(Replica, i16)> = cluster.ask("alterReplicaLogDirs", At::Broker(id), |connection| {
-            let answer = connection.call_highest(&request)?;
-            let rows = answer.results.iter().flat_map(|topic| {
-                let row =
+        let rows: Vec<(Replica, i16)> =
+            cluster.call("alterReplicaLogDirs", Route::Broker(id), |connection| {
+                let response = connection.call_highest(&request)?;
+                let rows = response.results.iter().flat_map(|topic| {
+                    let row =
                     |row: &protocol::client::alter_replica_log_dirs::AlterReplicaLogDirPartitionResult| {
                         ((id, topic.topic_name.to_string(), row.partition_index), row.error_code)
                     };
-                topic.partitions.iter().map(row).collect::<Vec<_>>()
-            });
-            Ok(rows.collect())
-        })?;
+                    topic.partitions.iter().map(row).collect::<Vec<_>>()
+                });
+                Ok(rows.collect())
+            })?;
         for (replica, code) in rows {
             match code {
                 0 => drop(begun.insert(replica)),

@@ -4,10 +4,10 @@
 //! high watermark. Where a broker is away, its partitions wait until it is back.
 
 use crate::cli::options::{Opt, Options};
-use crate::cli::{Outcome, Refusal, given};
+use crate::cli::{EarlyExit, Outcome, given};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use client::Connection;
-use kafka_client::cluster::{At, Cluster};
+use kafka_client::cluster::{Cluster, Route};
 use kafka_client::{calendar, pattern, signals};
 use metadata::config::Props;
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
@@ -97,7 +97,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
                 ));
                 continue;
             }
-            let offset = cluster.ask("listOffsets", At::Broker(partition.leader), |connection| {
+            let offset = cluster.call("listOffsets", Route::Broker(partition.leader), |connection| {
                 connection.list_offset(&topic.name, partition.index, Timestamp(time))
             })?;
             let verified = Verified { replicas: partition.replicas, offset: offset.0.0.max(0) };
@@ -147,7 +147,7 @@ impl Verification {
         &mut self,
         cluster: &mut Cluster,
         streams: &mut Streams<'_>,
-    ) -> Result<Option<(i64, Key, i64)>, Refusal> {
+    ) -> Result<Option<(i64, Key, i64)>, EarlyExit> {
         let brokers: BTreeSet<i32> =
             self.partitions.values().flat_map(|partition| &partition.replicas).copied().collect();
         let mut fetched: BTreeMap<Key, BTreeMap<i32, Fetched>> = BTreeMap::new();
@@ -204,20 +204,20 @@ impl Verification {
         };
         let connection = match self.connections.entry(broker) {
             Entry::Occupied(entry) => entry.into_mut(),
-            Entry::Vacant(entry) => match cluster.connect(At::Broker(broker)) {
+            Entry::Vacant(entry) => match cluster.connect(Route::Broker(broker)) {
                 Ok(connection) => entry.insert(connection),
                 Err(_) => return Vec::new(),
             },
         };
-        let answer = connection
+        let response = connection
             .version(ApiKey::Fetch, FETCH_VERSION_MAX)
             .and_then(|version| connection.call(&request, version));
-        let Ok(answer) = answer else {
+        let Ok(response) = response else {
             self.connections.remove(&broker);
             return Vec::new();
         };
         let mut found = Vec::new();
-        for topic in &answer.responses {
+        for topic in &response.responses {
             for row in &topic.partitions {
                 let batches = MixedBatches::new(row.records.as_deref().unwrap_or_default()).flatten();
                 let batches = batches.map(|batch| {
@@ -245,7 +245,7 @@ fn compare(
     verified: &mut Verified,
     replicas: &BTreeMap<i32, Fetched>,
     streams: &mut Streams<'_>,
-) -> Result<bool, Refusal> {
+) -> Result<bool, EarlyExit> {
     let partition = format!("{}-{}", key.0, key.1);
     for at in 0.. {
         let mut first: Option<(i32, i64, u32)> = None;

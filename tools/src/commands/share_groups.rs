@@ -3,9 +3,9 @@
 //! As in Kafka's tool, most failures are printed on standard output, with exit code 0.
 
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::commands::consumer_groups::print::{assignment, or_dash};
-use crate::commands::consumer_groups::{complain, reset};
+use crate::commands::consumer_groups::{print_error, reset};
 use crate::commands::group_tools::{self, Kind, columns, usage};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::offsets::PartitionName;
@@ -79,10 +79,10 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         () if options.has("delete-offsets") => delete_offsets(options, &mut cluster, streams),
         () => reset_offsets(options, &mut cluster, streams),
     });
-    done.or_else(|refusal| KIND.report(refusal, streams)).map(|()| 0)
+    done.or_else(|exit| KIND.report(exit, streams)).map(|()| 0)
 }
 
-fn check(options: &Options) -> Result<(), Refusal> {
+fn check(options: &Options) -> Result<(), EarlyExit> {
     options.require(&["bootstrap-server"])?;
     group_tools::check_describe(options, &["members", "offsets", "state"])?;
     if options.has("delete") {
@@ -119,7 +119,7 @@ fn check(options: &Options) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let ids: BTreeSet<String> = KIND.chosen(options, cluster)?.into_iter().collect();
     let groups: Result<Vec<_>, _> = ids.iter().map(|id| cluster.describe_share_group(id)).collect();
     let is_verbose = options.has("verbose");
@@ -217,7 +217,7 @@ fn state(group: &DescribedGroup<'_>, coordinator: String, is_verbose: bool) -> S
     columns(head, if is_verbose { &[] } else { &["GROUP-EPOCH", "ASSIGNMENT-EPOCH"] }, [row])
 }
 
-fn delete(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn delete(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let missing =
         |id: &str| Exception::kafka("GroupIdNotFound", format!("Group '{id}' is not a share group."));
     let mut results = KIND.check_deletable(options, cluster, missing)?;
@@ -231,7 +231,7 @@ fn delete_offsets(
     options: &Options,
     cluster: &mut Cluster,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let topics: BTreeSet<&str> = options.values("topic").iter().map(String::as_str).collect();
     let topics: Vec<&str> = topics.into_iter().collect();
     let results = cluster.delete_share_offsets(only_group(options)?, &topics).unwrap_or_else(|exception| {
@@ -240,9 +240,9 @@ fn delete_offsets(
     if let Some(exception) = results.values().find_map(|result| result.as_ref().err()) {
         let is_any = |names: &[&str]| names.iter().any(|name| exception.is(name));
         if is_any(&["InvalidGroupId", "GroupIdNotFound", "GroupAuthorization", "GroupNotEmpty"]) {
-            complain(streams, exception.message())?;
+            print_error(streams, exception.message())?;
         } else if !is_any(&["TopicAuthorization", "UnknownTopicOrPartition"]) {
-            complain(streams, &format!("Encounter some unknown error: {exception}"))?;
+            print_error(streams, &format!("Encounter some unknown error: {exception}"))?;
         }
     }
     let rows = results.into_iter().map(|(topic, result)| {
@@ -261,15 +261,19 @@ fn only_group(options: &Options) -> Result<&str, Exception> {
     }
 }
 
-fn reset_offsets(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn reset_offsets(
+    options: &Options,
+    cluster: &mut Cluster,
+    streams: &mut Streams<'_>,
+) -> Result<(), EarlyExit> {
     let id = only_group(options)?;
     options.warn_of_repeats(&SCENARIOS);
     let from_file = reset::read(options, &[id.to_owned()])?;
     match cluster.describe_share_group(id) {
         Ok(group) if matches!(&*group.group_state, "Empty" | "Dead") => {}
-        Ok(_) => return Err(Refusal::Stopped(format!("Share group '{id}' is not empty.\n"))),
+        Ok(_) => return Err(EarlyExit::Stopped(format!("Share group '{id}' is not empty.\n"))),
         Err(exception) if exception.is("GroupIdNotFound") => {}
-        Err(exception) => return Err(Refusal::Stopped(format!("{}\n", exception.message()))),
+        Err(exception) => return Err(EarlyExit::Stopped(format!("{}\n", exception.message()))),
     }
     let partitions = match () {
         () if options.has("topic") => {

@@ -2,14 +2,14 @@
 //! topics that it keeps for itself are deleted.
 
 use crate::cli::options::{COMMAND_CONFIG, Opt, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::commands::consumer_groups::csv;
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::groups::Member;
 use kafka_client::admin::offsets::{self, EARLIEST, LATEST, PartitionName};
 use kafka_client::cluster::{Cluster, load};
 use kafka_client::failure::Exception;
-use kafka_client::pattern::Whole;
+use kafka_client::pattern::FullMatch;
 use kafka_client::{calendar, hashed};
 use metadata::config::java;
 use std::collections::BTreeMap;
@@ -94,8 +94,8 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     }
     options.exclude("config-file", &["command-config"])?;
     match reset(options, streams) {
-        Err(Refusal::Thrown(exception)) => {
-            Err(Refusal::Stopped(format!("ERROR: {exception}\n{}", exception.trace())))
+        Err(EarlyExit::Thrown(exception)) => {
+            Err(EarlyExit::Stopped(format!("ERROR: {exception}\n{}", exception.trace())))
         }
         done => done,
     }
@@ -154,7 +154,7 @@ fn empty(
     is_forced: bool,
     retries: u32,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let described = match cluster.describe_group(group) {
         Err(exception) if exception.is("GroupIdNotFound") => return check_streams_group(cluster, group),
         described => described.map_err(Exception::executed)?,
@@ -183,7 +183,7 @@ fn empty(
 }
 
 /// A group with `group.protocol=streams` is not found among the consumer groups.
-fn check_streams_group(cluster: &mut Cluster, group: &str) -> Result<(), Refusal> {
+fn check_streams_group(cluster: &mut Cluster, group: &str) -> Result<(), EarlyExit> {
     let members = match crate::commands::streams_groups::describe_group(cluster, group, false) {
         Err(exception) if exception.is("GroupIdNotFound") || exception.is("UnsupportedVersion") => Vec::new(),
         described => described.map_err(Exception::executed)?.members,
@@ -282,7 +282,7 @@ fn reset_offsets(
             "Following intermediate topics offsets will be reset to end (for consumer group {group})"
         )?;
         of_between.iter().try_for_each(|(topic, _)| writeln!(streams.out, "Topic: {topic}"))?;
-        plan.extend(found(cluster, &of_between, LATEST)?);
+        plan.extend(list_offsets(cluster, &of_between, LATEST)?);
     }
     if !options.has("dry-run") {
         cluster.commit(group, &plan)?;
@@ -294,9 +294,9 @@ fn reset_offsets(
 type Plan = Vec<(PartitionName, i64)>;
 
 /// What ListOffsets says for a time or a name of one, in the order asked in.
-fn found(cluster: &mut Cluster, partitions: &[PartitionName], time: i64) -> Result<Plan, Exception> {
-    let asked: Plan = partitions.iter().map(|name| (name.clone(), time)).collect();
-    let mut offsets = cluster.offsets(&asked)?;
+fn list_offsets(cluster: &mut Cluster, partitions: &[PartitionName], time: i64) -> Result<Plan, Exception> {
+    let requested: Plan = partitions.iter().map(|name| (name.clone(), time)).collect();
+    let mut offsets = cluster.offsets(&requested)?;
     let mut take = |name: &PartitionName| {
         let offset = offsets.remove(name).unwrap_or_else(|| Err(Exception::of_code(3, None)))?;
         Ok((name.clone(), offset))
@@ -309,33 +309,33 @@ fn wanted(
     cluster: &mut Cluster,
     partitions: &[PartitionName],
     streams: &mut Streams<'_>,
-) -> Result<Plan, Refusal> {
+) -> Result<Plan, EarlyExit> {
     let time = match (options.value("to-datetime"), options.value("by-duration")) {
         (Some(text), _) => Some(calendar::date_time(text)?),
         (_, Some(text)) => Some(calendar::ago(calendar::duration(text)?)),
         _ => None,
     };
     if let Some(time) = time {
-        let mut plan = found(cluster, partitions, time)?;
+        let mut plan = list_offsets(cluster, partitions, time)?;
         for (name, offset) in plan.iter_mut().filter(|(_, offset)| *offset < 0) {
             let (topic, index) = &*name;
             writeln!(
                 streams.out,
                 "Partition {index} from topic {topic} is empty, without a committed record. Falling back to latest known offset."
             )?;
-            *offset = found(cluster, std::slice::from_ref(name), LATEST)?[0].1;
+            *offset = list_offsets(cluster, std::slice::from_ref(name), LATEST)?[0].1;
         }
         return Ok(plan);
     }
     if options.has("to-latest") {
-        return Ok(found(cluster, partitions, LATEST)?);
+        return Ok(list_offsets(cluster, partitions, LATEST)?);
     }
     let wanted: BTreeMap<PartitionName, i64> = if let Some(offset) = options.number("to-offset")? {
         partitions.iter().map(|name| (name.clone(), offset)).collect()
     } else if let Some(by) = options.number::<i64>("shift-by")? {
         // Where nothing is committed a consumer stands at the end.
         let committed = cluster.committed(options.value("application-id").unwrap_or_default())?;
-        let ends = found(cluster, partitions, LATEST)?;
+        let ends = list_offsets(cluster, partitions, LATEST)?;
         let at = |(name, end): (PartitionName, i64)| {
             let at = committed.get(&name).map_or(end, |at| at.offset);
             (name, at.saturating_add(by))
@@ -344,9 +344,10 @@ fn wanted(
     } else if let Some(path) = options.value("from-file") {
         plan_of(path, partitions)?
     } else {
-        return Ok(found(cluster, partitions, EARLIEST)?);
+        return Ok(list_offsets(cluster, partitions, EARLIEST)?);
     };
-    let (starts, ends) = (found(cluster, partitions, EARLIEST)?, found(cluster, partitions, LATEST)?);
+    let (starts, ends) =
+        (list_offsets(cluster, partitions, EARLIEST)?, list_offsets(cluster, partitions, LATEST)?);
     let mut plan = Plan::new();
     for ((name, start), (_, end)) in starts.into_iter().zip(ends) {
         let absent = || Exception::argument(format!("The reset plan has no row for {}-{}", name.0, name.1));
@@ -380,10 +381,11 @@ fn plan_of(path: &str, inputs: &[PartitionName]) -> Result<BTreeMap<PartitionNam
     Ok(plan)
 }
 
-fn internal_topics(options: &Options, topics: &[String]) -> Result<Vec<String>, Refusal> {
+fn internal_topics(options: &Options, topics: &[String]) -> Result<Vec<String>, EarlyExit> {
     let named = [listed(options, "input-topics"), listed(options, "intermediate-topics")].concat();
     let head = format!("{}-", options.value("application-id").unwrap_or_default());
-    let is_own = |topic: &&String| !named.contains(topic) && topic.starts_with(&head) && is_of_streams(topic);
+    let is_own =
+        |topic: &&String| !named.contains(topic) && topic.starts_with(&head) && is_streams_internal(topic);
     let own: Vec<String> = topics.iter().filter(is_own).cloned().collect();
     let chosen = listed(options, "internal-topics");
     if !chosen.iter().all(|topic| own.contains(topic)) {
@@ -402,7 +404,7 @@ fn delete_topics(
     cluster: &mut Cluster,
     wanted: &[String],
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let which = if listed(options, "internal-topics").is_empty() { "inferred" } else { "specified" };
     writeln!(streams.out, "Deleting {which} internal topics {}", java::list_text(wanted))?;
     if !options.has("dry-run") {
@@ -424,10 +426,10 @@ fn delete_topics(
 }
 
 /// Whether Kafka Streams gives such names to topics of its own.
-pub(crate) fn is_of_streams(topic: &str) -> bool {
+pub(crate) fn is_streams_internal(topic: &str) -> bool {
     let ends =
         ["-changelog", "-repartition", "-subscription-registration-topic", "-subscription-response-topic"];
-    let join = Whole::new(r".+-KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\d+-topic");
+    let join = FullMatch::new(r".+-KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\d+-topic");
     ends.iter().any(|end| topic.ends_with(end)) || join.is_ok_and(|join| join.matches(topic))
 }
 
@@ -436,9 +438,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn topics_of_streams_are_known_by_their_ends() {
-        assert!(is_of_streams("app-store-changelog") && is_of_streams("app-x-repartition"));
-        assert!(is_of_streams("app-KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-0000000012-topic"));
-        assert!(!is_of_streams("app-orders") && !is_of_streams("changelog"));
+    fn streams_internal_topics_are_recognised_by_suffix() {
+        assert!(is_streams_internal("app-store-changelog") && is_streams_internal("app-x-repartition"));
+        assert!(is_streams_internal("app-KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-0000000012-topic"));
+        assert!(!is_streams_internal("app-orders") && !is_streams_internal("changelog"));
     }
 }

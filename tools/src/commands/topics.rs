@@ -4,11 +4,11 @@
 //! output and logged, as there.
 
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::configs::{DEFAULT, Entry, Resource};
 use kafka_client::admin::topics::{
-    Described, Partition, Reassignment, add_partitions, ask_to_create, simple,
+    Described, Partition, Reassignment, add_partitions, create_topic, from_metadata,
 };
 use kafka_client::cluster::Cluster;
 use kafka_client::failure::Exception;
@@ -113,17 +113,17 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     };
     match done {
         Ok(()) => Ok(0),
-        Err(Refusal::Thrown(exception)) => {
+        Err(EarlyExit::Thrown(exception)) => {
             writeln!(streams.out, "Error while executing topic command : {}", exception.message())?;
             streams.log("ERROR", TOOL.class, &exception.trace());
             Ok(1)
         }
-        Err(refusal) => Err(refusal),
+        Err(exit) => Err(exit),
     }
 }
 
-fn check(options: &Options, streams: &mut Streams<'_>) -> Result<(), Refusal> {
-    let usage = |text: &str| Err(Refusal::Usage(text.to_owned()));
+fn check(options: &Options, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
+    let usage = |text: &str| Err(EarlyExit::Usage(text.to_owned()));
     if options.args().is_empty() {
         return usage(&crate::cli::help::headline(options));
     }
@@ -192,12 +192,12 @@ fn check(options: &Options, streams: &mut Streams<'_>) -> Result<(), Refusal> {
 }
 
 /// `name` goes with these actions alone.
-fn exclude_actions(options: &Options, name: &str, with: &[&str]) -> Result<(), Refusal> {
+fn exclude_actions(options: &Options, name: &str, with: &[&str]) -> Result<(), EarlyExit> {
     let others: Vec<&str> = ACTIONS.into_iter().filter(|action| !with.contains(action)).collect();
     options.exclude(name, &others)
 }
 
-fn create(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn create(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let name = options.value("topic").unwrap_or_default();
     let partitions: Option<i32> = options.number("partitions")?;
     let factor: Option<i32> = options.number("replication-factor")?;
@@ -231,7 +231,7 @@ fn create(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -
             .map(|(name, value)| CreatableTopicConfig { name: name.into(), value: Some(value.into()) })
             .collect(),
     };
-    match ask_to_create(cluster, topic)? {
+    match create_topic(cluster, topic)? {
         Err(exception) if exception.is("TopicExists") && options.has("if-not-exists") => Ok(()),
         Err(exception) => Err(exception.into()),
         Ok(_) => Ok(writeln!(streams.out, "Created topic {name}.")?),
@@ -301,7 +301,7 @@ fn joined<'a>(ids: impl IntoIterator<Item = &'a i32>) -> String {
 }
 
 /// The topics that `--topic` means, all without it. It has to mean one, unless that was allowed for.
-fn find(options: &Options, cluster: &mut Cluster) -> Result<Vec<String>, Refusal> {
+fn find(options: &Options, cluster: &mut Cluster) -> Result<Vec<String>, EarlyExit> {
     let pattern = options.value("topic").map(TopicPattern::new);
     let topics = cluster.topics(None)?;
     let pattern = pattern.transpose()?;
@@ -311,8 +311,8 @@ fn find(options: &Options, cluster: &mut Cluster) -> Result<Vec<String>, Refusal
     };
     let found: Vec<String> =
         topics.into_iter().map(|topic| topic.name).filter(|name| is_wanted(name)).collect();
-    let asked = options.value("topic").filter(|text| !text.is_empty());
-    match asked {
+    let requested = options.value("topic").filter(|text| !text.is_empty());
+    match requested {
         Some(text) if found.is_empty() && !options.has("if-exists") && !options.has("list") => {
             Err(Exception::argument(format!("Topic '{text}' does not exist as expected")).into())
         }
@@ -320,11 +320,11 @@ fn find(options: &Options, cluster: &mut Cluster) -> Result<Vec<String>, Refusal
     }
 }
 
-fn list(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn list(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     Ok(writeln!(streams.out, "{}", find(options, cluster)?.join("\n"))?)
 }
 
-fn alter(options: &Options, cluster: &mut Cluster) -> Result<(), Refusal> {
+fn alter(options: &Options, cluster: &mut Cluster) -> Result<(), EarlyExit> {
     let count: i32 = options.number("partitions")?.unwrap_or(-1);
     let assignments = assignments(options)?;
     let topics = find(options, cluster)?;
@@ -336,7 +336,7 @@ fn alter(options: &Options, cluster: &mut Cluster) -> Result<(), Refusal> {
         let new = if assignments.is_empty() {
             None
         } else {
-            let described = cluster.describe_topics(std::slice::from_ref(name), PARTITIONS_PER_ANSWER)?;
+            let described = cluster.describe_topics(std::slice::from_ref(name), PARTITIONS_PER_RESPONSE)?;
             let have = described.first().map_or(0, |topic| topic.partitions.len());
             let new = assignments.iter().skip(have).cloned();
             Some(new.map(|broker_ids| CreatePartitionsAssignment { broker_ids }).collect())
@@ -346,9 +346,9 @@ fn alter(options: &Options, cluster: &mut Cluster) -> Result<(), Refusal> {
     Ok(add_partitions(cluster, rows)?)
 }
 
-const PARTITIONS_PER_ANSWER: i32 = 2000;
+const PARTITIONS_PER_RESPONSE: i32 = 2000;
 
-fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let id = options.value("topic-id").map(uuid).transpose()?.filter(|id| !id.is_zero());
     let topics = match id {
         Some(id) => {
@@ -356,7 +356,7 @@ fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>)
             let is_wanted = |topic: &kafka_client::cluster::Topic| {
                 topic.id == id && !(options.has("exclude-internal") && topic.is_internal)
             };
-            let found: Vec<Described> = all.into_iter().filter(is_wanted).map(simple).collect();
+            let found: Vec<Described> = all.into_iter().filter(is_wanted).map(from_metadata).collect();
             if found.is_empty() && !options.has("if-exists") {
                 return Err(Exception::argument(format!("TopicId '{id}' does not exist as expected")).into());
             }
@@ -365,7 +365,7 @@ fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>)
         None => {
             let names = find(options, cluster)?;
             let limit = options.number("partition-size-limit-per-response")?;
-            cluster.describe_topics(&names, limit.unwrap_or(PARTITIONS_PER_ANSWER))?
+            cluster.describe_topics(&names, limit.unwrap_or(PARTITIONS_PER_RESPONSE))?
         }
     };
     let mut configs = Vec::new();
@@ -458,7 +458,7 @@ impl Report<'_> {
         .any(|report| self.options.has(report))
     }
 
-    fn head(&self, topic: &Described, factor: usize, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+    fn head(&self, topic: &Described, factor: usize, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
         let own = self.configs.iter().filter(|config| config.source != DEFAULT);
         let own: Vec<String> = own
             .map(|config| format!("{}={}", config.name, config.value.as_deref().unwrap_or("null")))
@@ -479,12 +479,12 @@ impl Report<'_> {
         let isr = partition.isr.len();
         let least = self.configs.iter().find(|config| config.name == "min.insync.replicas");
         let least = least.and_then(|config| config.value.as_deref()?.parse().ok()).unwrap_or(1);
-        let asked = |report: &str, holds: bool| holds && self.options.has(report);
+        let requested = |report: &str, holds: bool| holds && self.options.has(report);
         self.has_heads()
-            || asked("under-replicated-partitions", factor(partition, moved) > isr)
-            || asked("unavailable-partitions", !has_leader || !self.live.contains(&partition.leader))
-            || asked("under-min-isr-partitions", !has_leader || isr < least)
-            || asked("at-min-isr-partitions", isr == least)
+            || requested("under-replicated-partitions", factor(partition, moved) > isr)
+            || requested("unavailable-partitions", !has_leader || !self.live.contains(&partition.leader))
+            || requested("under-min-isr-partitions", !has_leader || isr < least)
+            || requested("at-min-isr-partitions", isr == least)
     }
 }
 
@@ -493,7 +493,7 @@ fn print(
     partition: &Partition,
     moved: Option<&Reassignment>,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let leader = if partition.leader >= 0 { partition.leader.to_string() } else { "none".to_owned() };
     write!(
         streams.out,

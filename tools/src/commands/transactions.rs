@@ -5,13 +5,13 @@
 mod hanging;
 
 use crate::cli::options::{Command, Opt, Options};
-use crate::cli::{Outcome, Refusal, table};
+use crate::cli::{EarlyExit, Outcome, table};
 use crate::{Grammar, Streams, Tool, Uncaught};
+use kafka_client::admin::entry_result;
 use kafka_client::admin::offsets::{PartitionName, shown};
-use kafka_client::admin::row;
 use kafka_client::admin::transactions::{description, failure_message, transactions};
 use kafka_client::calendar;
-use kafka_client::cluster::{At, Cluster, checked};
+use kafka_client::cluster::{Cluster, Route, checked};
 use kafka_client::failure::Exception;
 use protocol::client::describe_producers::{DescribeProducersRequest, ProducerState, TopicRequest};
 use protocol::client::init_producer_id::InitProducerIdRequest;
@@ -139,16 +139,16 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     Ok(0)
 }
 
-fn stop(why: impl std::fmt::Display) -> Refusal {
-    Refusal::Stopped(format!("{why}\n"))
+fn stop(why: impl std::fmt::Display) -> EarlyExit {
+    EarlyExit::Stopped(format!("{why}\n"))
 }
 
 /// What failed, and why.
-fn failure(what: String) -> impl FnOnce(Exception) -> Refusal {
+fn failure(what: String) -> impl FnOnce(Exception) -> EarlyExit {
     move |exception| stop(failure_message(&what, &exception))
 }
 
-fn list(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn list(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let request = ListTransactionsRequest {
         duration_filter: options.number("duration-filter")?.unwrap_or(-1),
         transactional_id_pattern: options.value("transactional-id-pattern").map(Into::into),
@@ -162,10 +162,10 @@ fn list(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> 
     table::print(&["TransactionalId", "Coordinator", "ProducerId", "TransactionState"], &rows, streams)
 }
 
-fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let id = options.value("transactional-id").unwrap_or_default();
     let what = format!("Failed to describe transaction state of transactional-id `{id}`");
-    let coordinator = cluster.coordinator(At::Transaction(id));
+    let coordinator = cluster.coordinator(Route::Transaction(id));
     let found = coordinator.and_then(|node| Ok((node, description(cluster, id)?)));
     let (coordinator, found) = found.map_err(failure(what))?;
     let (start, duration) = if found.start_ms >= 0 {
@@ -219,12 +219,13 @@ fn producers(
             .map(|(name, partition_indexes)| TopicRequest { name: name.into(), partition_indexes });
         let request = DescribeProducersRequest { topics: topics.collect() };
         let found: Result<Vec<(PartitionName, Vec<ProducerState>)>, Exception> =
-            cluster.ask("describeProducers", At::Broker(node), |connection| {
-                let answer = connection.call_highest(&request)?;
+            cluster.call("describeProducers", Route::Broker(node), |connection| {
+                let response = connection.call_highest(&request)?;
                 let mut rows = Vec::new();
-                for topic in &answer.topics {
+                for topic in &response.topics {
                     for part in &topic.partitions {
-                        if let Err(exception) = row(part.error_code, part.error_message.as_deref())? {
+                        if let Err(exception) = entry_result(part.error_code, part.error_message.as_deref())?
+                        {
                             return Ok(Err(exception));
                         }
                         let name = (topic.name.to_string(), part.partition_index);
@@ -238,7 +239,7 @@ fn producers(
     Ok(out)
 }
 
-fn partition(options: &Options) -> Result<PartitionName, Refusal> {
+fn partition(options: &Options) -> Result<PartitionName, EarlyExit> {
     let topic = options.value("topic").unwrap_or_default();
     Ok((topic.to_owned(), options.number("partition")?.unwrap_or(-1)))
 }
@@ -247,7 +248,7 @@ fn describe_producers(
     options: &Options,
     cluster: &mut Cluster,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let name = partition(options)?;
     let broker: Option<i32> = options.number("broker-id")?;
     let on = broker.map_or_else(|| "leader".to_owned(), |id| format!("broker {id}"));
@@ -279,7 +280,7 @@ fn describe_producers(
     table::print(&head, &rows, streams)
 }
 
-fn abort(options: &Options, cluster: &mut Cluster) -> Result<(), Refusal> {
+fn abort(options: &Options, cluster: &mut Cluster) -> Result<(), EarlyExit> {
     let name = partition(options)?;
     let start: Option<i64> = options.number("start-offset")?;
     let (id, epoch, coordinator_epoch): (i64, i16, i32) = match (start, options.number("producer-id")?) {
@@ -327,19 +328,19 @@ fn abort(options: &Options, cluster: &mut Cluster) -> Result<(), Refusal> {
     };
     let request = WriteTxnMarkersRequest { markers: vec![marker] };
     let done = leader.and_then(|leader| {
-        cluster.ask("abortTransaction", At::Broker(leader), |connection| {
-            let answer = connection.call_highest(&request)?;
+        cluster.call("abortTransaction", Route::Broker(leader), |connection| {
+            let response = connection.call_highest(&request)?;
             let rows =
-                answer.markers.iter().flat_map(|marker| &marker.topics).flat_map(|topic| &topic.partitions);
+                response.markers.iter().flat_map(|marker| &marker.topics).flat_map(|topic| &topic.partitions);
             let first = rows.into_iter().next().ok_or(client::Error::Missing("partition"))?;
-            row(first.error_code, None)
+            entry_result(first.error_code, None)
         })?
     });
     done.map_err(failure(what))
 }
 
 /// Kafka's way: whoever asks for the id's next epoch ends what is open.
-fn terminate(options: &Options, cluster: &mut Cluster) -> Result<(), Refusal> {
+fn terminate(options: &Options, cluster: &mut Cluster) -> Result<(), EarlyExit> {
     let id = options.value("transactionalId").unwrap_or_default();
     let request = InitProducerIdRequest {
         transactional_id: Some(id.into()),
@@ -349,10 +350,10 @@ fn terminate(options: &Options, cluster: &mut Cluster) -> Result<(), Refusal> {
         ..Default::default()
     };
     cluster
-        .ask("fenceProducer", At::Transaction(id), |connection| {
-            let answer = connection.call_highest(&request)?;
+        .call("fenceProducer", Route::Transaction(id), |connection| {
+            let response = connection.call_highest(&request)?;
             // The open transaction is being aborted: it is asked again until that is done.
-            checked(answer.error_code, None)
+            checked(response.error_code, None)
         })
         .map_err(failure(format!("Failed to force terminate transactionalId `{id}`")))
 }

@@ -47,7 +47,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
             value: Some(id.unwrap_or_default().into()),
         }],
     };
-    let count = match topics::ask_to_create(&mut cluster, topic)? {
+    let count = match topics::create_topic(&mut cluster, topic)? {
         Ok(count) => count,
         Err(exception) => {
             writeln!(streams.out, "Error while executing topic command : {}", exception.message())?;

@@ -9,7 +9,7 @@
 use crate::access::lock;
 use crate::call::Failure;
 use client::{Connection, Error, Security};
-use kafka_client::cluster::{At, Cluster, checked, exception_of};
+use kafka_client::cluster::{Cluster, Route, checked, exception_of};
 use protocol::ApiKey;
 use protocol::client::describe_cluster::{DescribeClusterBroker, DescribeClusterRequest};
 use protocol::enums::AclOperation;
@@ -35,7 +35,7 @@ pub struct Registry {
 
 impl Registry {
     pub fn load(cluster: &mut Cluster) -> Result<Self, Failure> {
-        let response = cluster.ask("describeCluster", At::Any, |connection| {
+        let response = cluster.call("describeCluster", Route::Any, |connection| {
             let version = connection.version(ApiKey::DescribeCluster, i16::MAX)?;
             let request = DescribeClusterRequest {
                 include_cluster_authorized_operations: true,

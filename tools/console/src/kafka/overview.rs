@@ -10,7 +10,7 @@ use super::warnings::{Warnings, checked, warning};
 use crate::call::{Call, Failure, Kind};
 use kafka_client::admin::configs::Resource;
 use kafka_client::admin::quorum;
-use kafka_client::cluster::{At, Cluster, exception_of};
+use kafka_client::cluster::{Cluster, Route, exception_of};
 use protocol::client::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use protocol::client::describe_quorum::{ReplicaState, ResponsePartitionData};
 use serde_json::{Value, json};
@@ -94,7 +94,7 @@ fn loads(brokers: &Brokers, topics: &Topics) -> BTreeMap<i32, Load> {
 fn quorum(cluster: &mut Cluster) -> Result<ResponsePartitionData<'static>, Failure> {
     let timeout = cluster.timeout();
     cluster.set_timeout(TIMEOUT);
-    let response = cluster.ask("describeMetadataQuorum", At::Any, quorum::describe);
+    let response = cluster.call("describeMetadataQuorum", Route::Any, quorum::describe);
     cluster.set_timeout(timeout);
     let partition = response?.topics.into_iter().flat_map(|topic| topic.partitions).next();
     partition.ok_or_else(|| exception_of(&client::Error::Missing("partition")).into())
@@ -118,7 +118,7 @@ fn under_min_isr<'a>(
             configuration_keys: Some(vec!["min.insync.replicas".into()]),
         });
         let request = DescribeConfigsRequest { resources: resources.collect(), ..Default::default() };
-        let response = cluster.ask("describeConfigs", At::Any, |connection| {
+        let response = cluster.call("describeConfigs", Route::Any, |connection| {
             Ok(connection.call_highest(&request)?.into_owned())
         });
         let Some(response) = warnings.ok(MISSING, response.map_err(Failure::from)) else { break };

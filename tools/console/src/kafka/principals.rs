@@ -4,7 +4,7 @@ use super::context::Context;
 use super::page::Page;
 use super::warnings::warning;
 use crate::call::{Call, Failure};
-use kafka_client::cluster::{At, Cluster, checked};
+use kafka_client::cluster::{Cluster, Route, checked};
 use protocol::client::describe_client_quotas::DescribeClientQuotasRequest;
 use protocol::client::describe_user_scram_credentials::DescribeUserScramCredentialsRequest;
 use protocol::enums::ScramMechanism;
@@ -29,7 +29,7 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
 }
 
 fn users(cluster: &mut Cluster, page: &Page) -> Result<Value, Failure> {
-    let mut users = cluster.ask("describeUserScramCredentials", At::Any, |connection| {
+    let mut users = cluster.call("describeUserScramCredentials", Route::Any, |connection| {
         let response = connection.call_highest(&DescribeUserScramCredentialsRequest { users: None })?;
         checked(response.error_code, None)?;
         Ok(response.into_owned().results)

@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_is_a_problem_below_five_percent_and_critical_near_its_end() {
+    fn disk_full_severity_depends_on_free_space() {
         let severity = |usable_mib: i64| {
             let (total_bytes, usable_bytes) = (Some(100_000 << 20), Some(usable_mib << 20));
             let dir = LogDir {

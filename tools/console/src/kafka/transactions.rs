@@ -9,7 +9,7 @@ use crate::call::{Call, Failure, Kind};
 use kafka_client::admin::offsets::PartitionName;
 use kafka_client::admin::transactions::{TIMEOUT_MS_MAX, hanging, is_overdue};
 use kafka_client::calendar;
-use kafka_client::cluster::{self, At, Cluster, Partition};
+use kafka_client::cluster::{self, Cluster, Partition, Route};
 use protocol::ErrorCode;
 use protocol::client::describe_producers::{DescribeProducersRequest, ProducerState, TopicRequest};
 use protocol::client::describe_transactions::{self, DescribeTransactionsRequest};
@@ -194,7 +194,7 @@ fn overdue<'a>(
 /// ListTransactions silently omits the ids that the user may not describe. The id `*` is allowed by a wildcard ACL.
 fn check_all_ids_visible(cluster: &mut Cluster) -> Result<(), Failure> {
     let request = DescribeTransactionsRequest { transactional_ids: vec!["*".into()] };
-    let is_denied = cluster.ask("describeTransactions", At::Any, |connection| {
+    let is_denied = cluster.call("describeTransactions", Route::Any, |connection| {
         let rows = connection.call_highest(&request)?.transaction_states;
         Ok(rows.iter().any(|row| row.error_code == ErrorCode::TransactionalIdAuthorizationFailed.code()))
     })?;

@@ -1,6 +1,6 @@
 //! ACL bindings and DescribeAcls.
 
-use crate::cluster::{self, At, Cluster};
+use crate::cluster::{self, Cluster, Route};
 use crate::failure::Exception;
 use protocol::client::describe_acls::DescribeAclsRequest;
 use protocol::enums::{AclOperation, AclPermissionType, PatternType, ResourceType};
@@ -36,7 +36,7 @@ pub fn describe(cluster: &mut Cluster, filter: Option<&Pattern>) -> Result<Acls,
         operation: AclOperation::Any.code(),
         permission_type: AclPermissionType::Any.code(),
     };
-    let described = cluster.ask("describeAcls", At::Any, |connection| {
+    let described = cluster.call("describeAcls", Route::Any, |connection| {
         let response = connection.call_highest(&request)?;
         cluster::checked(response.error_code, response.error_message.as_deref())?;
         let mut acls = Acls::new();

@@ -1,7 +1,7 @@
 //! Configs of topics, brokers, groups and client metrics: described, changed, and who has some.
 
-use super::row;
-use crate::cluster::{At, Cluster, checked};
+use super::entry_result;
+use crate::cluster::{Cluster, Route, checked};
 use crate::failure::Exception;
 use protocol::client::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use protocol::client::incremental_alter_configs::{
@@ -59,10 +59,10 @@ pub enum Op {
 }
 
 /// Who answers for a resource: a broker for its own, anyone for others.
-fn at(resource: Resource, name: &str) -> At<'static> {
+fn at(resource: Resource, name: &str) -> Route<'static> {
     match (resource, name.parse()) {
-        (Resource::Broker | Resource::BrokerLogger, Ok(id)) => At::Broker(id),
-        _ => At::Any,
+        (Resource::Broker | Resource::BrokerLogger, Ok(id)) => Route::Broker(id),
+        _ => Route::Any,
     }
 }
 
@@ -83,10 +83,10 @@ impl Cluster {
             include_synonyms: with_synonyms,
             include_documentation: false,
         };
-        self.ask("describeConfigs", at(resource, name), |connection| {
-            let answer = connection.call_highest(&request)?;
-            let result = answer.results.first().ok_or(client::Error::Missing("resource"))?;
-            if let Err(exception) = row(result.error_code, result.error_message.as_deref())? {
+        self.call("describeConfigs", at(resource, name), |connection| {
+            let response = connection.call_highest(&request)?;
+            let result = response.results.first().ok_or(client::Error::Missing("resource"))?;
+            if let Err(exception) = entry_result(result.error_code, result.error_message.as_deref())? {
                 return Ok(Err(exception));
             }
             let owned = |text: &Option<std::borrow::Cow<'_, str>>| text.as_deref().map(str::to_owned);
@@ -127,25 +127,25 @@ impl Cluster {
         };
         // Controllers pass on to nobody but keep the configs of all, save for the levels of a node's own loggers.
         let at = match resource {
-            Resource::Broker if self.is_of_controllers() => At::Controller,
+            Resource::Broker if self.uses_controllers() => Route::Controller,
             _ => at(resource, name),
         };
-        self.ask("incrementalAlterConfigs", at, |connection| {
-            let answer = connection.call_highest(&request)?;
-            let result = answer.responses.first().ok_or(client::Error::Missing("resource"))?;
-            row(result.error_code, result.error_message.as_deref())
+        self.call("incrementalAlterConfigs", at, |connection| {
+            let response = connection.call_highest(&request)?;
+            let result = response.responses.first().ok_or(client::Error::Missing("resource"))?;
+            entry_result(result.error_code, result.error_message.as_deref())
         })?
     }
 
     /// The names of those that have configs, of one kind.
     pub fn config_resources(&mut self, resource: Resource) -> Result<Vec<String>, Exception> {
-        self.ask("listConfigResources", At::Any, |connection| {
+        self.call("listConfigResources", Route::Any, |connection| {
             // Version 0 knows client metrics alone and has no field for others.
             let version = connection.version(protocol::ApiKey::ListConfigResources, i16::MAX)?;
             let resource_types = if version == 0 { Vec::new() } else { vec![resource as i8] };
-            let answer = connection.call(&ListConfigResourcesRequest { resource_types }, version)?;
-            checked(answer.error_code, None)?;
-            Ok(answer.config_resources.iter().map(|row| row.resource_name.to_string()).collect())
+            let response = connection.call(&ListConfigResourcesRequest { resource_types }, version)?;
+            checked(response.error_code, None)?;
+            Ok(response.config_resources.iter().map(|row| row.resource_name.to_string()).collect())
         })
     }
 }

@@ -1,8 +1,8 @@
 //! Groups: who is in them, what they have committed, and the end of either.
 
+use super::entry_result;
 use super::offsets::PartitionName;
-use super::row;
-use crate::cluster::{At, Cluster, checked};
+use crate::cluster::{Cluster, Route, checked};
 use crate::failure::Exception;
 use client::{Connection, Error};
 use protocol::client::consumer_group_describe::{self, Assignment, ConsumerGroupDescribeRequest};
@@ -136,7 +136,7 @@ impl Cluster {
             Exception::new("org.apache.kafka.common.KafkaException", why).because(cause)
         })?;
         for node in nodes {
-            let groups = self.ask("listGroups", At::Broker(node.id), list)?;
+            let groups = self.call("listGroups", Route::Broker(node.id), list)?;
             out.extend(
                 groups
                     .into_iter()
@@ -152,19 +152,19 @@ impl Cluster {
     pub fn describe_group(&mut self, id: &str) -> Result<Described, Exception> {
         let request =
             ConsumerGroupDescribeRequest { group_ids: vec![id.into()], include_authorized_operations: false };
-        let coordinator = self.coordinator(At::Group(id))?;
-        let newer = self.ask("describeConsumerGroups", At::Group(id), |connection| {
+        let coordinator = self.coordinator(Route::Group(id))?;
+        let newer = self.call("describeConsumerGroups", Route::Group(id), |connection| {
             match connection.version(ApiKey::ConsumerGroupDescribe, i16::MAX) {
                 Err(Error::NoVersion(_)) => return Ok(Ok(None)),
                 known => known.map(drop)?,
             }
-            let answer = connection.call_highest(&request)?;
-            let group = answer.groups.first().ok_or(Error::Missing("group"))?;
+            let response = connection.call_highest(&request)?;
+            let group = response.groups.first().ok_or(Error::Missing("group"))?;
             // No group of the newer kind: it may be one of the older.
             if matches!(group.error_code, GROUP_ID_NOT_FOUND | UNSUPPORTED_VERSION) {
                 return Ok(Ok(None));
             }
-            if let Err(exception) = row(group.error_code, group.error_message.as_deref())? {
+            if let Err(exception) = entry_result(group.error_code, group.error_message.as_deref())? {
                 return Ok(Err(exception));
             }
             Ok(Ok(Some(Described::of_consumer(group, coordinator))))
@@ -177,10 +177,10 @@ impl Cluster {
 
     fn describe_classic_group(&mut self, id: &str, coordinator: i32) -> Result<Described, Exception> {
         let request = DescribeGroupsRequest { groups: vec![id.into()], include_authorized_operations: false };
-        self.ask("describeConsumerGroups", At::Group(id), |connection| {
-            let answer = connection.call_highest(&request)?;
-            let group = answer.groups.first().ok_or(Error::Missing("group"))?;
-            if let Err(exception) = row(group.error_code, group.error_message.as_deref())? {
+        self.call("describeConsumerGroups", Route::Group(id), |connection| {
+            let response = connection.call_highest(&request)?;
+            let group = response.groups.first().ok_or(Error::Missing("group"))?;
+            if let Err(exception) = entry_result(group.error_code, group.error_message.as_deref())? {
                 return Ok(Err(exception));
             }
             if !matches!(&*group.protocol_type, "" | "consumer") {
@@ -193,9 +193,9 @@ impl Cluster {
 
     /// All that a group has committed.
     pub fn committed(&mut self, group: &str) -> Result<Commits, Exception> {
-        self.ask("listConsumerGroupOffsets", At::Group(group), |connection| {
+        self.call("listConsumerGroupOffsets", Route::Group(group), |connection| {
             let (_, code, commits) = commits(connection, &[group])?.pop().ok_or(Error::Missing("group"))?;
-            Ok(row(code, None)?.map(|()| commits))
+            Ok(entry_result(code, None)?.map(|()| commits))
         })?
     }
 
@@ -225,11 +225,11 @@ impl Cluster {
         if request.topics.is_empty() {
             return Ok(());
         }
-        self.ask("offsetCommit", At::Group(group), |connection| {
+        self.call("offsetCommit", Route::Group(group), |connection| {
             let version = connection.version(ApiKey::OffsetCommit, OFFSETS_BY_NAME_MAX)?;
-            let answer = connection.call(&request, version)?;
-            for part in answer.topics.iter().flat_map(|topic| &topic.partitions) {
-                if let Err(exception) = row(part.error_code, None)? {
+            let response = connection.call(&request, version)?;
+            for part in response.topics.iter().flat_map(|topic| &topic.partitions) {
+                if let Err(exception) = entry_result(part.error_code, None)? {
                     return Ok(Err(exception));
                 }
             }
@@ -252,16 +252,16 @@ impl Cluster {
             .into_iter()
             .map(|(name, partitions)| OffsetDeleteRequestTopic { name: name.into(), partitions });
         let request = OffsetDeleteRequest { group_id: group.into(), topics: topics.collect() };
-        self.ask("offsetDelete", At::Group(group), |connection| {
-            let answer = connection.call_highest(&request)?;
-            if let Err(exception) = row(answer.error_code, None)? {
+        self.call("offsetDelete", Route::Group(group), |connection| {
+            let response = connection.call_highest(&request)?;
+            if let Err(exception) = entry_result(response.error_code, None)? {
                 return Ok(Err(exception));
             }
             let mut out = BTreeMap::new();
-            for topic in &answer.topics {
+            for topic in &response.topics {
                 for part in &topic.partitions {
                     let name = (topic.name.to_string(), part.partition_index);
-                    out.insert(name, row(part.error_code, None)?);
+                    out.insert(name, entry_result(part.error_code, None)?);
                 }
             }
             Ok(Ok(out))
@@ -281,13 +281,13 @@ impl Cluster {
             members: members.iter().map(identity).collect(),
             ..Default::default()
         };
-        self.ask("leaveGroup", At::Group(group), |connection| {
-            let answer = connection.call_highest(&request)?;
-            if let Err(exception) = row(answer.error_code, None)? {
+        self.call("leaveGroup", Route::Group(group), |connection| {
+            let response = connection.call_highest(&request)?;
+            if let Err(exception) = entry_result(response.error_code, None)? {
                 return Ok(Err(exception));
             }
-            for member in &answer.members {
-                if let Err(exception) = row(member.error_code, None)? {
+            for member in &response.members {
+                if let Err(exception) = entry_result(member.error_code, None)? {
                     return Ok(Err(exception));
                 }
             }
@@ -298,10 +298,10 @@ impl Cluster {
     /// Deletes a group that nobody is in.
     pub fn delete_group(&mut self, group: &str) -> Result<(), Exception> {
         let request = DeleteGroupsRequest { groups_names: vec![group.into()] };
-        self.ask("deleteConsumerGroups", At::Group(group), |connection| {
-            let answer = connection.call_highest(&request)?;
-            let result = answer.results.first().ok_or(Error::Missing("group"))?;
-            row(result.error_code, result.error_message.as_deref())
+        self.call("deleteConsumerGroups", Route::Group(group), |connection| {
+            let response = connection.call_highest(&request)?;
+            let result = response.results.first().ok_or(Error::Missing("group"))?;
+            entry_result(result.error_code, result.error_message.as_deref())
         })?
     }
 }

@@ -1,6 +1,6 @@
 //! Offsets of partitions, asked of their leaders, and records deleted there.
 
-use crate::cluster::{At, Cluster};
+use crate::cluster::{Cluster, Route};
 use crate::failure::Exception;
 use client::{Connection, Error};
 use protocol::ErrorCode;
@@ -55,7 +55,7 @@ impl Cluster {
         retry: Retry,
     ) -> Result<Offsets, Exception> {
         self.of_leaders(partitions, retry, |cluster, leader, part| {
-            cluster.ask("listOffsets", At::Live(leader), |connection| {
+            cluster.call("listOffsets", Route::Live(leader), |connection| {
                 list(connection, part, IsolationLevel::ReadUncommitted)
             })
         })
@@ -73,9 +73,9 @@ impl Cluster {
                     .collect(),
             });
             let request = DeleteRecordsRequest { topics: topics.collect(), timeout_ms: 30_000 };
-            cluster.ask("deleteRecords", At::Live(leader), |connection| {
-                let answer = connection.call_highest(&request)?;
-                let rows = answer.topics.iter().flat_map(|topic| {
+            cluster.call("deleteRecords", Route::Live(leader), |connection| {
+                let response = connection.call_highest(&request)?;
+                let rows = response.topics.iter().flat_map(|topic| {
                     topic.partitions.iter().map(|row| {
                         ((topic.name.to_string(), row.partition_index), row.error_code, row.low_watermark)
                     })
@@ -90,7 +90,7 @@ impl Cluster {
         &mut self,
         partitions: &[(PartitionName, i64)],
         retry: Retry,
-        mut ask: impl FnMut(
+        mut send: impl FnMut(
             &mut Self,
             i32,
             &[(PartitionName, i64)],
@@ -122,7 +122,7 @@ impl Cluster {
                 }
             }
             for (leader, part) in by_leader {
-                let rows = match ask(self, leader, &part) {
+                let rows = match send(self, leader, &part) {
                     // The leader was fenced meanwhile, so another may have been elected.
                     Err(exception) if exception.is("BrokerNotAvailable") => {
                         part.iter().map(|(name, _)| (name.clone(), NOT_LEADER, -1)).collect()

@@ -15,10 +15,10 @@ pub fn describe(
             partitions: vec![RequestPartitionData { partition_index: 0 }],
         }],
     };
-    let answer = connection.call_highest(&request)?;
-    checked(answer.error_code, answer.error_message.as_deref())?;
-    let partition = answer.topics.first().and_then(|topic| topic.partitions.first());
+    let response = connection.call_highest(&request)?;
+    checked(response.error_code, response.error_message.as_deref())?;
+    let partition = response.topics.first().and_then(|topic| topic.partitions.first());
     let partition = partition.ok_or(client::Error::Missing("partition"))?;
     checked(partition.error_code, partition.error_message.as_deref())?;
-    Ok(answer.into_owned())
+    Ok(response.into_owned())
 }

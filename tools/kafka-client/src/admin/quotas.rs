@@ -1,6 +1,6 @@
 //! Client quotas.
 
-use crate::cluster::{At, Cluster, checked};
+use crate::cluster::{Cluster, Route, checked};
 use crate::failure::Exception;
 use protocol::client::describe_client_quotas::DescribeClientQuotasRequest;
 
@@ -16,10 +16,10 @@ impl Cluster {
         &mut self,
         request: &DescribeClientQuotasRequest<'_>,
     ) -> Result<Vec<Quotas>, Exception> {
-        self.ask("describeClientQuotas", At::Any, |connection| {
-            let answer = connection.call_highest(request)?;
-            checked(answer.error_code, answer.error_message.as_deref())?;
-            let entries = answer.entries.iter().flatten().map(|entry| Quotas {
+        self.call("describeClientQuotas", Route::Any, |connection| {
+            let response = connection.call_highest(request)?;
+            checked(response.error_code, response.error_message.as_deref())?;
+            let entries = response.entries.iter().flatten().map(|entry| Quotas {
                 entity: entry
                     .entity
                     .iter()

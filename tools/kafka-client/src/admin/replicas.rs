@@ -1,8 +1,8 @@
 //! Admin calls for replicas: ElectLeaders, AlterPartitionReassignments and DescribeLogDirs.
 
+use super::entry_result;
 use super::offsets::PartitionName;
-use super::row;
-use crate::cluster::{At, Cluster, Partition, checked};
+use crate::cluster::{Cluster, Partition, Route, checked};
 use crate::failure::Exception;
 use protocol::ApiKey;
 use protocol::client::alter_partition_reassignments::{
@@ -38,10 +38,10 @@ pub fn elect(
         topic_partitions: partitions.is_some().then(|| topics.collect()),
         timeout_ms: 15_000,
     };
-    cluster.ask("electLeaders", At::Controller, |connection| {
-        let answer = connection.call_highest(&request)?;
-        checked(answer.error_code, None)?;
-        let rows = answer.replica_election_results.iter().flat_map(|topic| {
+    cluster.call("electLeaders", Route::Controller, |connection| {
+        let response = connection.call_highest(&request)?;
+        checked(response.error_code, None)?;
+        let rows = response.replica_election_results.iter().flat_map(|topic| {
             topic.partition_result.iter().map(|row| {
                 let exception = Exception::of_code(row.error_code, row.error_message.as_deref());
                 ((topic.topic.to_string(), row.partition_id), (row.error_code != 0).then_some(exception))
@@ -70,14 +70,14 @@ pub fn reassign(
         topics: topics.collect(),
     };
     cluster
-        .ask("alterPartitionReassignments", At::Controller, |connection| {
+        .call("alterPartitionReassignments", Route::Controller, |connection| {
             let version = connection.version(ApiKey::AlterPartitionReassignments, i16::MAX)?;
-            let answer = connection.call(&request, version)?;
-            checked(answer.error_code, answer.error_message.as_deref())?;
+            let response = connection.call(&request, version)?;
+            checked(response.error_code, response.error_message.as_deref())?;
             let mut errors = BTreeMap::new();
-            for topic in &answer.responses {
+            for topic in &response.responses {
                 for part in &topic.partitions {
-                    if let Err(exception) = row(part.error_code, part.error_message.as_deref())? {
+                    if let Err(exception) = entry_result(part.error_code, part.error_message.as_deref())? {
                         errors.insert((topic.name.to_string(), part.partition_index), exception);
                     }
                 }
@@ -91,8 +91,8 @@ pub fn describe_log_dirs(
     cluster: &mut Cluster,
     id: i32,
 ) -> Result<DescribeLogDirsResponse<'static>, Exception> {
-    cluster.ask("describeLogDirs", At::Broker(id), |connection| {
-        let answer = connection.call_highest(&DescribeLogDirsRequest { topics: None })?;
-        checked(answer.error_code, None).map(|()| answer.into_owned())
+    cluster.call("describeLogDirs", Route::Broker(id), |connection| {
+        let response = connection.call_highest(&DescribeLogDirsRequest { topics: None })?;
+        checked(response.error_code, None).map(|()| response.into_owned())
     })
 }

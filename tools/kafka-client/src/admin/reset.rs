@@ -44,9 +44,13 @@ pub fn resolve(
 ) -> Result<Resolution, Exception> {
     let all = |offset: i64| partitions.iter().map(|name| (name.clone(), offset)).collect::<Plan>();
     match target {
-        Target::Offset(offset) => within(cluster, all(offset)),
-        Target::Earliest => Ok(Resolution { plan: found(cluster, all(EARLIEST))?, adjustments: Vec::new() }),
-        Target::Latest => Ok(Resolution { plan: found(cluster, all(LATEST))?, adjustments: Vec::new() }),
+        Target::Offset(offset) => clamp(cluster, all(offset)),
+        Target::Earliest => {
+            Ok(Resolution { plan: list_offsets(cluster, all(EARLIEST))?, adjustments: Vec::new() })
+        }
+        Target::Latest => {
+            Ok(Resolution { plan: list_offsets(cluster, all(LATEST))?, adjustments: Vec::new() })
+        }
         Target::Time(time) => from_time(cluster, all(time)),
         Target::Shift(by) => {
             let committed = current(cluster)?;
@@ -60,7 +64,7 @@ pub fn resolve(
                 })?;
                 wanted.push((name.clone(), at.saturating_add(by)));
             }
-            within(cluster, wanted)
+            clamp(cluster, wanted)
         }
     }
 }
@@ -94,7 +98,7 @@ pub fn check(cluster: &mut Cluster, partitions: &[PartitionName]) -> Result<(), 
 }
 
 /// What ListOffsets finds for each; all have to be found.
-pub fn found(cluster: &mut Cluster, wanted: Plan) -> Result<Plan, Exception> {
+pub fn list_offsets(cluster: &mut Cluster, wanted: Plan) -> Result<Plan, Exception> {
     let mut out = Plan::new();
     for (name, offset) in cluster.offsets(&wanted).map_err(Exception::wrapped)? {
         out.push((name, offset.map_err(Exception::wrapped)?));
@@ -103,10 +107,10 @@ pub fn found(cluster: &mut Cluster, wanted: Plan) -> Result<Plan, Exception> {
 }
 
 /// What was asked for, no lower than a log's start and no higher than its end.
-pub fn within(cluster: &mut Cluster, wanted: Plan) -> Result<Resolution, Exception> {
+pub fn clamp(cluster: &mut Cluster, wanted: Plan) -> Result<Resolution, Exception> {
     let at = |which: i64| wanted.iter().map(|(name, _)| (name.clone(), which)).collect::<Plan>();
-    let starts: BTreeMap<PartitionName, i64> = found(cluster, at(EARLIEST))?.into_iter().collect();
-    let ends: BTreeMap<PartitionName, i64> = found(cluster, at(LATEST))?.into_iter().collect();
+    let starts: BTreeMap<PartitionName, i64> = list_offsets(cluster, at(EARLIEST))?.into_iter().collect();
+    let ends: BTreeMap<PartitionName, i64> = list_offsets(cluster, at(LATEST))?.into_iter().collect();
     let mut out = Resolution::default();
     for (name, offset) in wanted {
         let (Some(&start), Some(&end)) = (starts.get(&name), ends.get(&name)) else {
@@ -124,8 +128,8 @@ pub fn within(cluster: &mut Cluster, wanted: Plan) -> Result<Resolution, Excepti
 /// The first offsets from a time on; where nothing is so new, the ends.
 fn from_time(cluster: &mut Cluster, wanted: Plan) -> Result<Resolution, Exception> {
     let (mut out, old): (Plan, Plan) =
-        found(cluster, wanted)?.into_iter().partition(|(_, offset)| *offset >= 0);
+        list_offsets(cluster, wanted)?.into_iter().partition(|(_, offset)| *offset >= 0);
     let adjustments = old.iter().map(|(name, _)| (name.clone(), Adjustment::NoRecord)).collect();
-    out.extend(found(cluster, old.into_iter().map(|(name, _)| (name, LATEST)).collect())?);
+    out.extend(list_offsets(cluster, old.into_iter().map(|(name, _)| (name, LATEST)).collect())?);
     Ok(Resolution { plan: out, adjustments })
 }

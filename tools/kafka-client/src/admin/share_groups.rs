@@ -1,8 +1,8 @@
 //! Share groups: their members, and the start offsets of their share-partitions.
 
+use super::entry_result;
 use super::offsets::PartitionName;
-use super::row;
-use crate::cluster::{At, Cluster};
+use crate::cluster::{Cluster, Route};
 use crate::failure::Exception;
 use client::Error;
 use protocol::client::alter_share_group_offsets::{
@@ -42,9 +42,9 @@ impl Cluster {
     pub fn describe_share_group(&mut self, id: &str) -> Result<DescribedGroup<'static>, Exception> {
         let request =
             ShareGroupDescribeRequest { group_ids: vec![id.into()], include_authorized_operations: false };
-        self.ask("describeShareGroups", At::Group(id), |connection| {
+        self.call("describeShareGroups", Route::Group(id), |connection| {
             let group = connection.call_highest(&request)?.groups.pop().ok_or(Error::Missing("group"))?;
-            Ok(row(group.error_code, group.error_message.as_deref())?.map(|()| group.into_owned()))
+            Ok(entry_result(group.error_code, group.error_message.as_deref())?.map(|()| group.into_owned()))
         })?
     }
 
@@ -52,16 +52,16 @@ impl Cluster {
     pub fn share_offsets(&mut self, id: &str) -> Result<BTreeMap<PartitionName, ShareOffset>, Exception> {
         let groups = vec![DescribeShareGroupOffsetsRequestGroup { group_id: id.into(), topics: None }];
         let request = DescribeShareGroupOffsetsRequest { groups };
-        self.ask("describeShareGroupOffsets", At::Group(id), |connection| {
+        self.call("describeShareGroupOffsets", Route::Group(id), |connection| {
             let group = connection.call_highest(&request)?.groups.pop().ok_or(Error::Missing("group"))?;
-            if let Err(exception) = row(group.error_code, group.error_message.as_deref())? {
+            if let Err(exception) = entry_result(group.error_code, group.error_message.as_deref())? {
                 return Ok(Err(exception));
             }
             let mut offsets = BTreeMap::new();
             for topic in &group.topics {
                 for entry in &topic.partitions {
                     // Kafka's client leaves out a partition with an error, too.
-                    if row(entry.error_code, entry.error_message.as_deref())?.is_err() {
+                    if entry_result(entry.error_code, entry.error_message.as_deref())?.is_err() {
                         continue;
                     }
                     offsets.insert(
@@ -87,11 +87,11 @@ impl Cluster {
             AlterShareGroupOffsetsRequestTopic { topic_name: name.into(), partitions: partitions.collect() }
         });
         let request = AlterShareGroupOffsetsRequest { group_id: id.into(), topics: topics.collect() };
-        self.ask("alterShareGroupOffsets", At::Group(id), |connection| {
+        self.call("alterShareGroupOffsets", Route::Group(id), |connection| {
             let response = connection.call_highest(&request)?;
-            let mut result = row(response.error_code, response.error_message.as_deref())?;
+            let mut result = entry_result(response.error_code, response.error_message.as_deref())?;
             for entry in response.responses.iter().flat_map(|topic| &topic.partitions) {
-                result = result.and(row(entry.error_code, entry.error_message.as_deref())?);
+                result = result.and(entry_result(entry.error_code, entry.error_message.as_deref())?);
             }
             Ok(result)
         })?
@@ -106,16 +106,16 @@ impl Cluster {
         let topics =
             topics.iter().map(|name| DeleteShareGroupOffsetsRequestTopic { topic_name: (*name).into() });
         let request = DeleteShareGroupOffsetsRequest { group_id: id.into(), topics: topics.collect() };
-        self.ask("deleteShareGroupOffsets", At::Group(id), |connection| {
+        self.call("deleteShareGroupOffsets", Route::Group(id), |connection| {
             let response = connection.call_highest(&request)?;
-            if let Err(exception) = row(response.error_code, response.error_message.as_deref())? {
+            if let Err(exception) = entry_result(response.error_code, response.error_message.as_deref())? {
                 return Ok(Err(exception));
             }
             let mut results = BTreeMap::new();
             for topic in &response.responses {
                 results.insert(
                     topic.topic_name.to_string(),
-                    row(topic.error_code, topic.error_message.as_deref())?,
+                    entry_result(topic.error_code, topic.error_message.as_deref())?,
                 );
             }
             Ok(Ok(results))

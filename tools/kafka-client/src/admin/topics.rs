@@ -1,7 +1,7 @@
 //! Topics in detail, and where their partitions are being moved to.
 
-use super::row;
-use crate::cluster::{At, Cluster, checked};
+use super::entry_result;
+use crate::cluster::{Cluster, Route, checked};
 use crate::failure::Exception;
 use crate::hashed;
 use client::Error;
@@ -61,7 +61,7 @@ impl Cluster {
                     partition_index: *index,
                 }),
             };
-            let answer = self.ask("describeTopicPartitions", At::Any, |connection| {
+            let response = self.call("describeTopicPartitions", Route::Any, |connection| {
                 match connection.version(ApiKey::DescribeTopicPartitions, i16::MAX) {
                     // Older brokers tell less.
                     Err(Error::NoVersion(_)) => Ok(None),
@@ -69,9 +69,9 @@ impl Cluster {
                     Ok(version) => Ok(Some(connection.call(&request, version)?.into_owned())),
                 }
             })?;
-            let Some(answer) = answer else { return self.describe_topics_simply(names) };
-            let next = answer.next_cursor.map(|next| (next.topic_name.into_owned(), next.partition_index));
-            for topic in answer.topics {
+            let Some(response) = response else { return self.describe_topics_by_metadata(names) };
+            let next = response.next_cursor.map(|next| (next.topic_name.into_owned(), next.partition_index));
+            for topic in response.topics {
                 let name = topic.name.unwrap_or_default().into_owned();
                 if topic.error_code != 0 {
                     return Err(Exception::of_code(topic.error_code, None));
@@ -103,14 +103,14 @@ impl Cluster {
         Ok(out)
     }
 
-    fn describe_topics_simply(&mut self, names: &[String]) -> Result<Vec<Described>, Exception> {
+    fn describe_topics_by_metadata(&mut self, names: &[String]) -> Result<Vec<Described>, Exception> {
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let mut out = Vec::new();
         for topic in self.topics(Some(&names))? {
             if topic.error_code != 0 {
                 return Err(Exception::of_code(topic.error_code, None));
             }
-            out.push(simple(topic));
+            out.push(from_metadata(topic));
         }
         hashed::sort(&mut out, hashed::buckets_made_for(names.len()), |topic| hashed::text(&topic.name));
         Ok(out)
@@ -133,11 +133,11 @@ impl Cluster {
             timeout_ms: 30_000,
             topics: of.is_some().then(|| topics.collect()),
         };
-        self.ask("listPartitionReassignments", At::Controller, |connection| {
-            let answer = connection.call_highest(&request)?;
-            checked(answer.error_code, answer.error_message.as_deref())?;
+        self.call("listPartitionReassignments", Route::Controller, |connection| {
+            let response = connection.call_highest(&request)?;
+            checked(response.error_code, response.error_message.as_deref())?;
             let mut out = BTreeMap::new();
-            for topic in &answer.topics {
+            for topic in &response.topics {
                 for row in &topic.partitions {
                     let moved = Reassignment {
                         replicas: row.replicas.clone(),
@@ -157,7 +157,7 @@ impl Cluster {
         if names.is_empty() {
             return Ok(());
         }
-        self.ask("deleteTopics", At::Controller, |connection| {
+        self.call("deleteTopics", Route::Controller, |connection| {
             // Up to version 5 a topic is named in a list of its own.
             let is_plain = connection.version(ApiKey::DeleteTopics, i16::MAX)? <= 5;
             let mut request = DeleteTopicsRequest { timeout_ms: 30_000, ..Default::default() };
@@ -169,9 +169,9 @@ impl Cluster {
                     .map(|name| DeleteTopicState { name: Some(name.as_str().into()), topic_id: Uuid::ZERO })
                     .collect();
             }
-            let answer = connection.call_highest(&request)?;
-            for topic in &answer.responses {
-                if let Err(exception) = row(topic.error_code, topic.error_message.as_deref())? {
+            let response = connection.call_highest(&request)?;
+            for topic in &response.responses {
+                if let Err(exception) = entry_result(topic.error_code, topic.error_message.as_deref())? {
                     return Ok(Err(exception));
                 }
             }
@@ -193,7 +193,7 @@ fn partition(row: DescribeTopicPartitionsResponsePartition) -> Partition {
 
 /// What Metadata says, which is silent about ELRs.
 #[must_use]
-pub fn simple(topic: crate::cluster::Topic) -> Described {
+pub fn from_metadata(topic: crate::cluster::Topic) -> Described {
     let partitions = topic.partitions.into_iter().map(|row| Partition {
         index: row.index,
         leader: row.leader,
@@ -211,15 +211,15 @@ pub fn simple(topic: crate::cluster::Topic) -> Described {
 }
 
 /// How many partitions the topic has got, or why the controller refuses it.
-pub fn ask_to_create(
+pub fn create_topic(
     cluster: &mut Cluster,
     topic: CreatableTopic<'_>,
 ) -> Result<Result<i32, Exception>, Exception> {
     let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, validate_only: false };
-    cluster.ask("createTopics", At::Controller, |connection| {
-        let answer = connection.call_highest(&request)?;
-        let topic = answer.topics.first().ok_or(client::Error::Missing("topic"))?;
-        Ok(row(topic.error_code, topic.error_message.as_deref())?.map(|()| topic.num_partitions))
+    cluster.call("createTopics", Route::Controller, |connection| {
+        let response = connection.call_highest(&request)?;
+        let topic = response.topics.first().ok_or(client::Error::Missing("topic"))?;
+        Ok(entry_result(topic.error_code, topic.error_message.as_deref())?.map(|()| topic.num_partitions))
     })
 }
 
@@ -229,10 +229,10 @@ pub fn add_partitions(
     topics: Vec<CreatePartitionsTopic<'_>>,
 ) -> Result<(), Exception> {
     let request = CreatePartitionsRequest { topics, timeout_ms: 30_000, validate_only: false };
-    cluster.ask("createPartitions", At::Controller, |connection| {
-        let answer = connection.call_highest(&request)?;
-        for result in &answer.results {
-            if let Err(exception) = row(result.error_code, result.error_message.as_deref())? {
+    cluster.call("createPartitions", Route::Controller, |connection| {
+        let response = connection.call_highest(&request)?;
+        for result in &response.results {
+            if let Err(exception) = entry_result(result.error_code, result.error_message.as_deref())? {
                 return Ok(Err(exception));
             }
         }

@@ -1,8 +1,8 @@
 //! ListTransactions, DescribeTransactions, and the detection of hanging transactions (KIP-664).
 
+use super::entry_result;
 use super::offsets::PartitionName;
-use super::row;
-use crate::cluster::{At, Cluster};
+use crate::cluster::{Cluster, Route};
 use crate::failure::Exception;
 use protocol::client::describe_producers::ProducerState;
 use protocol::client::describe_transactions::DescribeTransactionsRequest;
@@ -39,12 +39,12 @@ pub fn transactions(
     let mut out = Vec::new();
     for node in cluster.nodes()? {
         let rows: Result<Vec<Listed>, Exception> =
-            cluster.ask("listTransactions", At::Broker(node.id), |connection| {
-                let answer = connection.call_highest(request)?;
-                if let Err(exception) = row(answer.error_code, None)? {
+            cluster.call("listTransactions", Route::Broker(node.id), |connection| {
+                let response = connection.call_highest(request)?;
+                if let Err(exception) = entry_result(response.error_code, None)? {
                     return Ok(Err(exception));
                 }
-                let rows = answer.transaction_states.iter().map(|row| Listed {
+                let rows = response.transaction_states.iter().map(|row| Listed {
                     id: row.transactional_id.to_string(),
                     coordinator: node.id,
                     producer_id: row.producer_id,
@@ -59,10 +59,10 @@ pub fn transactions(
 
 pub fn description(cluster: &mut Cluster, id: &str) -> Result<Described, Exception> {
     let request = DescribeTransactionsRequest { transactional_ids: vec![id.into()] };
-    cluster.ask("describeTransactions", At::Transaction(id), |connection| {
-        let answer = connection.call_highest(&request)?;
-        let state = answer.transaction_states.first().ok_or(client::Error::Missing("transaction"))?;
-        if let Err(exception) = row(state.error_code, None)? {
+    cluster.call("describeTransactions", Route::Transaction(id), |connection| {
+        let response = connection.call_highest(&request)?;
+        let state = response.transaction_states.first().ok_or(client::Error::Missing("transaction"))?;
+        if let Err(exception) = entry_result(state.error_code, None)? {
             let is_absent = exception.is("TransactionalIdNotFound");
             let why = format!(
                 "DescribeTransactions request for transactionalId `{id}` failed because the ID could not be found"

@@ -54,11 +54,11 @@ fn cause(client: Client, key: &str, value: &str) -> Option<String> {
 mod tests {
     use super::super::{ALL, load};
     use super::*;
-    use crate::stub::Saved;
+    use crate::stub::TempFile;
     use crate::warning;
 
     fn warnings(text: &str, clients: &[Client]) -> String {
-        let file = Saved::new(text);
+        let file = TempFile::new(text);
         load(Some(&file.path), clients).unwrap();
         warning::take().replace(&file.path, "f")
     }
@@ -72,8 +72,11 @@ mod tests {
             (Client::Producer, "compression.gzip.level", "99", "Value must be no more than 9"),
             (Client::Consumer, "enable.auto.commit", "no", "Expected value to be either"),
         ] {
-            let said = warnings(&format!("# client\n{key}={value}\n"), &[client]);
-            assert!(said.starts_with(&format!("f, line 2: invalid value for {key:?}: {cause}")), "{said}");
+            let printed = warnings(&format!("# client\n{key}={value}\n"), &[client]);
+            assert!(
+                printed.starts_with(&format!("f, line 2: invalid value for {key:?}: {cause}")),
+                "{printed}"
+            );
         }
     }
 
@@ -86,8 +89,11 @@ mod tests {
 
     #[test]
     fn a_secret_that_lost_its_line_continuation_is_not_printed() {
-        let said = warnings("client.id=\nMIIEvQIBADANBgkqhkiG9w0B\nAQEFAASCBKcwggSj==\nlinger.sm\n", ALL);
-        assert!(said.contains("f, line 2: ") && said.contains("f, line 3: "), "{said}");
-        assert!(!said.contains("MIIE") && !said.contains("AQEF") && said.contains("linger.ms?"), "{said}");
+        let printed = warnings("client.id=\nMIIEvQIBADANBgkqhkiG9w0B\nAQEFAASCBKcwggSj==\nlinger.sm\n", ALL);
+        assert!(printed.contains("f, line 2: ") && printed.contains("f, line 3: "), "{printed}");
+        assert!(
+            !printed.contains("MIIE") && !printed.contains("AQEF") && printed.contains("linger.ms?"),
+            "{printed}"
+        );
     }
 }

@@ -76,30 +76,31 @@ impl Assignor {
         let mut turn = 0;
         for topic in topics {
             let count = counts.get(topic).copied().unwrap_or_default();
-            let takers: Vec<usize> =
+            let subscribers: Vec<usize> =
                 (0..members.len()).filter(|&at| members[at].topics.contains(topic)).collect();
             for partition in 0..count {
-                let taker = match self {
+                let owner = match self {
                     Self::Range => {
-                        let (share, extra) = (count / takers.len() as i32, count % takers.len() as i32);
+                        let (share, extra) =
+                            (count / subscribers.len() as i32, count % subscribers.len() as i32);
                         // The first `extra` members have one more than the others.
                         let of_larger = extra * (share + 1);
-                        takers[if partition < of_larger {
+                        subscribers[if partition < of_larger {
                             partition / (share + 1)
                         } else {
                             extra + (partition - of_larger) / share
                         } as usize]
                     }
                     _ => {
-                        while !takers.contains(&(turn % members.len())) {
+                        while !subscribers.contains(&(turn % members.len())) {
                             turn += 1;
                         }
                         turn += 1;
                         (turn - 1) % members.len()
                     }
                 };
-                let of_taker = assigned.get_mut(&members[taker].id).expect("every member has a row");
-                of_taker.push((topic.clone(), partition));
+                let of_owner = assigned.get_mut(&members[owner].id).expect("every member has an entry");
+                of_owner.push((topic.clone(), partition));
             }
         }
         assigned
@@ -209,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_members_have_the_rest_of_a_range() {
+    fn range_assignor_gives_the_remainder_to_the_first_members() {
         let members: &[(&str, &[&str])] = &[("m1", &["a", "b"]), ("m2", &["a", "b"])];
         let assigned = assign(Assignor::Range, members, &[("a", 3), ("b", 3)]);
         assert_eq!(assigned, ["m1: a0 a1 b0 b1", "m2: a2 b2"]);
@@ -217,14 +218,14 @@ mod tests {
     }
 
     #[test]
-    fn round_robin_goes_on_from_topic_to_topic() {
+    fn round_robin_assignor_continues_across_topics() {
         let members: &[(&str, &[&str])] = &[("m1", &["a", "b"]), ("m2", &["a", "b"]), ("m3", &["b"])];
         let assigned = assign(Assignor::RoundRobin, members, &[("a", 3), ("b", 3)]);
         assert_eq!(assigned, ["m1: a0 a2 b2", "m2: a1 b0", "m3: b1"]);
     }
 
     #[test]
-    fn members_understand_one_another() {
+    fn subscriptions_and_assignments_round_trip() {
         let rows = vec![("a".to_owned(), 1), ("a".to_owned(), 2), ("b".to_owned(), 0)];
         assert_eq!(read_assignment(&put_assignment(&rows)).unwrap(), rows);
         assert_eq!(read_assignment(&[]).unwrap(), []);

@@ -7,7 +7,7 @@
 //! ```
 
 use super::assignors::{self, Assignor, TopicPartition};
-use super::group::{Change, Seat, Signature};
+use super::group::{Change, CoordinatorClient, MemberInfo};
 use crate::cluster::Cluster;
 use crate::failure::Exception;
 use protocol::ErrorCode;
@@ -19,8 +19,8 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 #[derive(Debug)]
-pub struct Classic {
-    pub seat: Seat,
+pub struct ClassicMember {
+    pub coordinator: CoordinatorClient,
     pub instance_id: Option<String>,
     pub session_timeout_ms: i32,
     pub rebalance_timeout_ms: i32,
@@ -36,14 +36,14 @@ pub struct Classic {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
-    Out,
+    Unjoined,
     Joining,
     Syncing,
-    In,
+    Stable,
 }
 
 /// What JoinGroup has told.
-struct Joined {
+struct JoinResult {
     code: i16,
     generation: i32,
     protocol: String,
@@ -52,10 +52,10 @@ struct Joined {
     members: Vec<(String, Option<String>, Vec<u8>)>,
 }
 
-impl Classic {
+impl ClassicMember {
     pub fn new(group: String) -> Self {
         Self {
-            seat: Seat::new(group),
+            coordinator: CoordinatorClient::new(group),
             instance_id: None,
             session_timeout_ms: 45_000,
             rebalance_timeout_ms: 300_000,
@@ -64,12 +64,12 @@ impl Classic {
             member_id: String::new(),
             generation: -1,
             joined_for: BTreeMap::new(),
-            state: State::Out,
+            state: State::Unjoined,
         }
     }
 
-    pub fn signature(&self) -> Signature {
-        Signature {
+    pub fn member_info(&self) -> MemberInfo {
+        MemberInfo {
             member_id: self.member_id.clone(),
             instance_id: self.instance_id.clone(),
             generation: self.generation,
@@ -82,25 +82,25 @@ impl Classic {
         topics: &BTreeMap<String, i32>,
     ) -> Result<Option<Change>, Exception> {
         // The topics are others than it has joined for, or have more partitions.
-        if self.state == State::In && !self.seat.is_asking() && self.joined_for != *topics {
-            return Ok(self.step_out(Some(Change::Keep(Vec::new()))));
+        if self.state == State::Stable && !self.coordinator.is_in_flight() && self.joined_for != *topics {
+            return Ok(self.rejoin(Some(Change::Keep(Vec::new()))));
         }
-        if self.seat.is_ready(cluster)? {
-            self.ask(cluster, topics)?;
+        if self.coordinator.is_ready(cluster)? {
+            self.send_next(cluster, topics)?;
         }
         match self.state {
-            State::Joining => self.joined(cluster),
-            State::Syncing => self.synced(),
-            State::In => self.on_heartbeat_response(),
-            State::Out => Ok(None),
+            State::Joining => self.on_join_response(cluster),
+            State::Syncing => self.on_sync_response(),
+            State::Stable => self.on_heartbeat_response(),
+            State::Unjoined => Ok(None),
         }
     }
 
-    fn ask(&mut self, cluster: &mut Cluster, topics: &BTreeMap<String, i32>) -> Result<(), Exception> {
+    fn send_next(&mut self, cluster: &mut Cluster, topics: &BTreeMap<String, i32>) -> Result<(), Exception> {
         let instance_id = || self.instance_id.clone().map(Into::into);
-        let (group, member_id) = (self.seat.group.clone(), self.member_id.clone());
+        let (group, member_id) = (self.coordinator.group.clone(), self.member_id.clone());
         match self.state {
-            State::Out => {
+            State::Unjoined => {
                 self.joined_for.clone_from(topics);
                 let names: Vec<String> = topics.keys().cloned().collect();
                 let metadata = assignors::put_subscription(&names);
@@ -120,33 +120,33 @@ impl Classic {
                 };
                 // The answer comes when all members are there.
                 let others = Duration::from_millis(self.rebalance_timeout_ms.max(0) as u64);
-                self.seat.ask(cluster, i16::MAX, others, |_| request)?;
+                self.coordinator.send_request(cluster, i16::MAX, others, |_| request)?;
                 self.state = State::Joining;
             }
-            State::In => {
+            State::Stable => {
                 let request = HeartbeatRequest {
                     group_id: group.into(),
                     generation_id: self.generation,
                     member_id: member_id.into(),
                     group_instance_id: instance_id(),
                 };
-                self.seat.ask(cluster, i16::MAX, Duration::ZERO, |_| request)?;
-                self.seat.due = Instant::now() + self.heartbeat_interval;
+                self.coordinator.send_request(cluster, i16::MAX, Duration::ZERO, |_| request)?;
+                self.coordinator.due = Instant::now() + self.heartbeat_interval;
             }
             // The answer was lost with its connection.
-            State::Joining | State::Syncing => self.state = State::Out,
+            State::Joining | State::Syncing => self.state = State::Unjoined,
         }
         Ok(())
     }
 
-    fn joined(&mut self, cluster: &mut Cluster) -> Result<Option<Change>, Exception> {
-        let answer = self.seat.answer::<JoinGroupRequest<'_>, _>(|answer| Joined {
-            code: answer.error_code,
-            generation: answer.generation_id,
-            protocol: answer.protocol_name.as_deref().unwrap_or_default().to_owned(),
-            member_id: answer.member_id.to_string(),
-            is_leader: answer.leader == answer.member_id && !answer.skip_assignment,
-            members: answer
+    fn on_join_response(&mut self, cluster: &mut Cluster) -> Result<Option<Change>, Exception> {
+        let response = self.coordinator.take_response::<JoinGroupRequest<'_>, _>(|response| JoinResult {
+            code: response.error_code,
+            generation: response.generation_id,
+            protocol: response.protocol_name.as_deref().unwrap_or_default().to_owned(),
+            member_id: response.member_id.to_string(),
+            is_leader: response.leader == response.member_id && !response.skip_assignment,
+            members: response
                 .members
                 .iter()
                 .map(|row| {
@@ -155,24 +155,24 @@ impl Classic {
                 })
                 .collect(),
         });
-        let Some(answer) = answer else { return Ok(None) };
-        let joined = match answer {
+        let Some(response) = response else { return Ok(None) };
+        let joined = match response {
             Ok(joined) if joined.code == 0 => joined,
             Ok(joined) => {
                 if joined.code == ErrorCode::MemberIdRequired.code() {
                     self.member_id = joined.member_id;
-                    self.state = State::Out;
-                    self.seat.due = Instant::now();
+                    self.state = State::Unjoined;
+                    self.coordinator.due = Instant::now();
                     return Ok(None);
                 }
-                return self.refused(code_of(joined.code));
+                return self.on_error(code_of(joined.code));
             }
-            Err(code) => return self.refused(code),
+            Err(code) => return self.on_error(code),
         };
         (self.member_id, self.generation) = (joined.member_id.clone(), joined.generation);
         let assignments = if joined.is_leader { self.assign(cluster, &joined)? } else { Vec::new() };
         let request = SyncGroupRequest {
-            group_id: self.seat.group.clone().into(),
+            group_id: self.coordinator.group.clone().into(),
             generation_id: self.generation,
             member_id: self.member_id.clone().into(),
             group_instance_id: self.instance_id.clone().map(Into::into),
@@ -180,7 +180,7 @@ impl Classic {
             protocol_name: Some(joined.protocol.into()),
             assignments,
         };
-        self.seat.ask(cluster, i16::MAX, Duration::ZERO, |version| {
+        self.coordinator.send_request(cluster, i16::MAX, Duration::ZERO, |version| {
             // Only the newest version names the protocol.
             let has_protocol = version >= 5;
             SyncGroupRequest {
@@ -196,7 +196,7 @@ impl Classic {
     fn assign(
         &self,
         cluster: &mut Cluster,
-        joined: &Joined,
+        joined: &JoinResult,
     ) -> Result<Vec<SyncGroupRequestAssignment<'static>>, Exception> {
         let chosen = self.assignors.iter().find(|assignor| assignor.name() == joined.protocol);
         let chosen = chosen.ok_or_else(|| {
@@ -223,58 +223,58 @@ impl Classic {
             .collect())
     }
 
-    fn synced(&mut self) -> Result<Option<Change>, Exception> {
-        let answer = self
-            .seat
-            .answer::<SyncGroupRequest<'_>, _>(|answer| (answer.error_code, answer.assignment.to_vec()));
-        match answer {
+    fn on_sync_response(&mut self) -> Result<Option<Change>, Exception> {
+        let response = self.coordinator.take_response::<SyncGroupRequest<'_>, _>(|response| {
+            (response.error_code, response.assignment.to_vec())
+        });
+        match response {
             None => Ok(None),
             Some(Ok((0, assignment))) => {
                 let partitions: Vec<TopicPartition> = assignors::read_assignment(&assignment)?;
-                self.state = State::In;
-                self.seat.due = Instant::now() + self.heartbeat_interval;
+                self.state = State::Stable;
+                self.coordinator.due = Instant::now() + self.heartbeat_interval;
                 Ok(Some(Change::Assigned(partitions)))
             }
-            Some(Ok((code, _))) => self.refused(code_of(code)),
-            Some(Err(code)) => self.refused(code),
+            Some(Ok((code, _))) => self.on_error(code_of(code)),
+            Some(Err(code)) => self.on_error(code),
         }
     }
 
     fn on_heartbeat_response(&mut self) -> Result<Option<Change>, Exception> {
-        match self.seat.answer::<HeartbeatRequest<'_>, _>(|answer| answer.error_code) {
+        match self.coordinator.take_response::<HeartbeatRequest<'_>, _>(|response| response.error_code) {
             None | Some(Ok(0)) => Ok(None),
             // The coordinator is elsewhere, and knows the member as this one did.
             Some(Err(_)) => Ok(None),
-            Some(Ok(code)) if Seat::is_elsewhere(code_of(code)) => {
-                self.seat.lose();
+            Some(Ok(code)) if CoordinatorClient::is_coordinator_error(code_of(code)) => {
+                self.coordinator.disconnect();
                 Ok(None)
             }
             Some(Ok(code)) if code_of(code) == ErrorCode::RebalanceInProgress => {
-                Ok(self.step_out(Some(Change::Keep(Vec::new()))))
+                Ok(self.rejoin(Some(Change::Keep(Vec::new()))))
             }
-            Some(Ok(code)) => self.refused(code_of(code)),
+            Some(Ok(code)) => self.on_error(code_of(code)),
         }
     }
 
     /// Begins again where that can help.
-    fn refused(&mut self, code: ErrorCode) -> Result<Option<Change>, Exception> {
+    fn on_error(&mut self, code: ErrorCode) -> Result<Option<Change>, Exception> {
         match code {
             ErrorCode::UnknownMemberId => self.member_id.clear(),
             ErrorCode::IllegalGeneration | ErrorCode::RebalanceInProgress => {}
-            code if Seat::is_elsewhere(code) => {
-                self.seat.lose();
-                self.state = State::Out;
+            code if CoordinatorClient::is_coordinator_error(code) => {
+                self.coordinator.disconnect();
+                self.state = State::Unjoined;
                 return Ok(None);
             }
-            code => return Err(self.seat.explained(Exception::of_code(code.code(), None))),
+            code => return Err(self.coordinator.with_group_id(Exception::of_code(code.code(), None))),
         }
-        let had_partitions = self.state == State::In;
-        Ok(self.step_out(had_partitions.then_some(Change::Lost)))
+        let had_partitions = self.state == State::Stable;
+        Ok(self.rejoin(had_partitions.then_some(Change::Lost)))
     }
 
-    fn step_out(&mut self, change: Option<Change>) -> Option<Change> {
-        self.state = State::Out;
-        self.seat.due = Instant::now();
+    fn rejoin(&mut self, change: Option<Change>) -> Option<Change> {
+        self.state = State::Unjoined;
+        self.coordinator.due = Instant::now();
         change
     }
 
@@ -283,12 +283,12 @@ impl Classic {
         if self.member_id.is_empty() || self.instance_id.is_some() {
             return;
         }
-        let (group, member_id) = (self.seat.group.clone(), self.member_id.clone());
-        if self.seat.is_asking() {
-            self.seat.lose();
+        let (group, member_id) = (self.coordinator.group.clone(), self.member_id.clone());
+        if self.coordinator.is_in_flight() {
+            self.coordinator.disconnect();
         }
         let reason = "the consumer is being closed";
-        let asked = self.seat.ask(cluster, i16::MAX, Duration::ZERO, |version| {
+        let sent = self.coordinator.send_request(cluster, i16::MAX, Duration::ZERO, |version| {
             let member = MemberIdentity {
                 member_id: member_id.clone().into(),
                 group_instance_id: None,
@@ -301,8 +301,8 @@ impl Classic {
                 members: if is_new { vec![member] } else { Vec::new() },
             }
         });
-        if asked.is_ok() {
-            self.seat.settle(until);
+        if sent.is_ok() {
+            self.coordinator.await_response(until);
         }
     }
 }

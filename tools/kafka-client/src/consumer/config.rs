@@ -14,7 +14,7 @@ pub struct ConsumerConfig {
     pub group: Option<String>,
     pub instance_id: Option<String>,
     pub reset: Reset,
-    pub is_committing: bool,
+    pub is_auto_commit: bool,
     pub commit_interval: Duration,
     pub is_read_committed: bool,
     pub fetch_size_min: i32,
@@ -25,11 +25,11 @@ pub struct ConsumerConfig {
     pub poll_interval_max_ms: i32,
     pub heartbeat_interval: Duration,
     /// Of KIP-848.
-    pub is_modern: bool,
+    pub is_consumer_protocol: bool,
     pub remote_assignor: Option<String>,
     pub assignors: Vec<Assignor>,
     pub metadata_age_max: Duration,
-    pub is_making_topics: bool,
+    pub may_create_topics: bool,
     pub excludes_internal: bool,
     pub request_timeout: Duration,
     pub receive_buffer_size: i32,
@@ -82,14 +82,15 @@ impl ConsumerConfig {
                 return Err(invalid("isolation.level", other, why));
             }
         };
-        let is_modern = match text("group.protocol").unwrap_or("classic").to_ascii_lowercase().as_str() {
-            "classic" => false,
-            "consumer" => true,
-            other => {
-                let why = "String must be one of (case insensitive): CONSUMER, CLASSIC";
-                return Err(invalid("group.protocol", other, why));
-            }
-        };
+        let is_consumer_protocol =
+            match text("group.protocol").unwrap_or("classic").to_ascii_lowercase().as_str() {
+                "classic" => false,
+                "consumer" => true,
+                other => {
+                    let why = "String must be one of (case insensitive): CONSUMER, CLASSIC";
+                    return Err(invalid("group.protocol", other, why));
+                }
+            };
         let mut assignors = Vec::new();
         for class in text("partition.assignment.strategy").unwrap_or_default().split(',').map(str::trim) {
             if class.is_empty() {
@@ -108,7 +109,7 @@ impl ConsumerConfig {
             group: owned("group.id"),
             instance_id: owned("group.instance.id"),
             reset,
-            is_committing: flag("enable.auto.commit", true)?,
+            is_auto_commit: flag("enable.auto.commit", true)?,
             commit_interval: ms(props, "auto.commit.interval.ms", 5000)?,
             is_read_committed,
             fetch_size_min: number(props, "fetch.min.bytes", 1, 0..=i32::MAX)?,
@@ -118,11 +119,11 @@ impl ConsumerConfig {
             session_timeout_ms: number(props, "session.timeout.ms", 45_000, 0..=i32::MAX)?,
             poll_interval_max_ms: number(props, "max.poll.interval.ms", 300_000, 1..=i32::MAX)?,
             heartbeat_interval: ms(props, "heartbeat.interval.ms", 3000)?,
-            is_modern,
+            is_consumer_protocol,
             remote_assignor: owned("group.remote.assignor"),
             assignors,
             metadata_age_max: ms(props, "metadata.max.age.ms", 300_000)?,
-            is_making_topics: flag("allow.auto.create.topics", true)?,
+            may_create_topics: flag("allow.auto.create.topics", true)?,
             excludes_internal: flag("exclude.internal.topics", true)?,
             request_timeout: ms(props, "request.timeout.ms", 30_000)?,
             receive_buffer_size: number(props, "receive.buffer.bytes", 65_536, -1..=i32::MAX)?,
@@ -131,7 +132,7 @@ impl ConsumerConfig {
 
     /// Warns of configs that only the other group protocol reads. Kafka's consumer rejects them.
     pub fn warn_of_unused(&self, props: &Props) {
-        let (protocol, keys): (_, &[&str]) = if self.is_modern {
+        let (protocol, keys): (_, &[&str]) = if self.is_consumer_protocol {
             ("consumer", &["heartbeat.interval.ms", "partition.assignment.strategy", "session.timeout.ms"])
         } else {
             ("classic", &["group.remote.assignor"])

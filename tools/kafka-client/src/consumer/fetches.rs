@@ -5,8 +5,8 @@
 use super::records::Fetched;
 use super::{ABSENT_INTERVAL, Assigned, Consumer, TopicPartition};
 use crate::failure::Exception;
-use crate::leaders::{Asking, Leaders};
-use crate::line::{DIALLING_SLICE, Line, Manner};
+use crate::leaders::{Leaders, MetadataLookup};
+use crate::node_connection::{CONNECT_POLL_INTERVAL, ConnectOptions, NodeConnection};
 use crate::sockets::{self, Buffer};
 use client::{Connection, Error};
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
@@ -22,39 +22,39 @@ const LEADERS_INTERVAL: Duration = Duration::from_millis(100);
 /// The line to one broker.
 #[derive(Debug)]
 pub struct Link {
-    line: Line,
-    asked: Option<Question>,
+    node_connection: NodeConnection,
+    in_flight: Option<InFlight>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Question {
+struct InFlight {
     api: ApiKey,
     /// Until when the answer is waited for.
     due: Instant,
 }
 
 /// What a partition's row of an answer says.
-struct Row {
+struct PartitionResult {
     at: TopicPartition,
     code: i16,
-    found: Found,
+    found: Payload,
 }
 
-enum Found {
+enum Payload {
     Offset(i64),
     Records { bytes: Vec<u8>, aborted: Vec<(Offset, ProducerId)> },
 }
 
 impl Assigned {
     /// Whether there is something to ask its leader.
-    fn has_question(&self) -> bool {
+    fn needs_request(&self) -> bool {
         self.leader >= 0
-            && !self.is_asking
-            && if self.is_lost() { self.committed.is_some() } else { self.queued < 2 }
+            && !self.is_in_flight
+            && if self.needs_position() { self.committed.is_some() } else { self.queued < 2 }
     }
 
     /// Nobody has said where to begin.
-    fn is_lost(&self) -> bool {
+    fn needs_position(&self) -> bool {
         self.fetch_at.is_none()
     }
 }
@@ -63,15 +63,15 @@ impl Consumer {
     /// Has somebody ask who leads if that is due, and takes what has been answered.
     pub(super) fn find_leaders(&mut self) -> Result<(), Exception> {
         let now = Instant::now();
-        match Asking::answer(&mut self.leaders_asked) {
+        match MetadataLookup::take_result(&mut self.metadata_lookup) {
             None => {}
-            Some(Ok(response)) => self.learn(response)?,
+            Some(Ok(response)) => self.on_metadata(response)?,
             Some(Err(exception)) if exception.is("Timeout") => {
                 self.leaders_due = Some(now + LEADERS_INTERVAL)
             }
             Some(Err(exception)) => return Err(exception),
         }
-        if self.leaders_asked.is_some() || self.leaders_due.is_none_or(|due| now < due) {
+        if self.metadata_lookup.is_some() || self.leaders_due.is_none_or(|due| now < due) {
             return Ok(());
         }
         self.leaders_due = None;
@@ -80,15 +80,18 @@ impl Consumer {
         names.dedup();
         if !names.is_empty() {
             // Who has a connection is there, most likely.
-            let up = self.links.iter().filter(|(_, link)| matches!(link.line, Line::Up(..)));
+            let up = self
+                .links
+                .iter()
+                .filter(|(_, link)| matches!(link.node_connection, NodeConnection::Connected(..)));
             let servers: Vec<String> = up.filter_map(|(node, _)| self.nodes.get(node).cloned()).collect();
-            let cluster = self.cluster.beside(&servers);
-            self.leaders_asked = Some(Asking::begin(cluster, names, self.config.is_making_topics));
+            let cluster = self.cluster.fork(&servers);
+            self.metadata_lookup = Some(MetadataLookup::begin(cluster, names, self.config.may_create_topics));
         }
         Ok(())
     }
 
-    fn learn(&mut self, response: Leaders) -> Result<(), Exception> {
+    fn on_metadata(&mut self, response: Leaders) -> Result<(), Exception> {
         self.nodes = response.nodes;
         for part in &mut self.assigned {
             let found = response.topics.iter().find(|(name, _)| *name == part.at.0);
@@ -97,13 +100,13 @@ impl Consumer {
                     return Err(Exception::unauthorized(&[&part.at.0]));
                 }
                 Some(Ok(leaders)) => {
-                    let place = usize::try_from(part.at.1).ok();
-                    place.and_then(|place| leaders.get(place)).copied().unwrap_or(-1)
+                    let index = usize::try_from(part.at.1).ok();
+                    index.and_then(|index| leaders.get(index)).copied().unwrap_or(-1)
                 }
                 _ => -1,
             };
             if leader != part.leader {
-                (part.leader, part.is_asking) = (leader, false);
+                (part.leader, part.is_in_flight) = (leader, false);
             }
             if leader < 0 {
                 self.leaders_due = Some(Instant::now() + ABSENT_INTERVAL);
@@ -113,23 +116,23 @@ impl Consumer {
     }
 
     /// Asks each leader that has no question, about all partitions that have one.
-    pub(super) fn ask_leaders(&mut self) -> Result<(), Exception> {
+    pub(super) fn send_to_leaders(&mut self) -> Result<(), Exception> {
         if self.is_paused {
             return Ok(());
         }
         let mut leaders: Vec<i32> =
-            self.assigned.iter().filter(|part| part.has_question()).map(|part| part.leader).collect();
+            self.assigned.iter().filter(|part| part.needs_request()).map(|part| part.leader).collect();
         leaders.sort_unstable();
         leaders.dedup();
         for leader in leaders {
             if !self.is_ready(leader)? {
                 continue;
             }
-            let asks_of = |part: &&Assigned| part.leader == leader && part.has_question();
-            let is_any_lost = self.assigned.iter().filter(asks_of).any(Assigned::is_lost);
-            let done = if is_any_lost { self.ask_offsets(leader)? } else { self.ask_records(leader) };
+            let is_due = |part: &&Assigned| part.leader == leader && part.needs_request();
+            let needs_reset = self.assigned.iter().filter(is_due).any(Assigned::needs_position);
+            let done = if needs_reset { self.send_list_offsets(leader)? } else { self.send_fetch(leader) };
             if done.is_err() {
-                self.lose(leader);
+                self.disconnect(leader);
             }
         }
         Ok(())
@@ -138,37 +141,41 @@ impl Consumer {
     /// Whether a leader takes a question now. If there is no line to it, one is made meanwhile.
     fn is_ready(&mut self, leader: i32) -> Result<bool, Exception> {
         let Some(address) = self.nodes.get(&leader) else {
-            self.miss(leader);
+            self.forget_leader(leader);
             return Ok(false);
         };
-        let manner = Manner {
+        let options = ConnectOptions {
             security: self.cluster.security(),
             client_id: &self.config.client_id,
             timeout: self.config.request_timeout,
             buffer: (Buffer::Receive, self.config.receive_buffer_size),
             api: (ApiKey::Fetch, FETCH_VERSION_MAX),
         };
-        let link = self.links.entry(leader).or_insert_with(|| Link { line: Line::new(), asked: None });
-        match link.line.raise(address, &manner) {
-            Ok(is_up) => Ok(is_up && link.asked.is_none()),
+        let link = self
+            .links
+            .entry(leader)
+            .or_insert_with(|| Link { node_connection: NodeConnection::new(), in_flight: None });
+        match link.node_connection.ensure_connected(address, &options) {
+            Ok(is_connected) => Ok(is_connected && link.in_flight.is_none()),
             Err(Error::NoVersion(key)) => {
                 let why = format!("The node does not support {}", key.name());
                 Err(Exception::kafka("UnsupportedVersion", why))
             }
             Err(_) => {
-                self.miss(leader);
+                self.forget_leader(leader);
                 Ok(false)
             }
         }
     }
 
     /// Asks where to begin in partitions of which nobody has said so.
-    fn ask_offsets(&mut self, leader: i32) -> Result<Result<(), Error>, Exception> {
+    fn send_list_offsets(&mut self, leader: i32) -> Result<Result<(), Error>, Exception> {
         let time = self.reset_time()?;
         let mut topics: Vec<ListOffsetsTopic<'static>> = Vec::new();
-        let asks = |part: &&mut Assigned| part.leader == leader && part.is_lost() && part.has_question();
-        for part in self.assigned.iter_mut().filter(asks) {
-            part.is_asking = true;
+        let is_due =
+            |part: &&mut Assigned| part.leader == leader && part.needs_position() && part.needs_request();
+        for part in self.assigned.iter_mut().filter(is_due) {
+            part.is_in_flight = true;
             let row = ListOffsetsPartition {
                 partition_index: part.at.1,
                 timestamp: if part.begins_at_end { super::offsets::LATEST } else { time },
@@ -187,16 +194,16 @@ impl Consumer {
             topics,
             ..ListOffsetsRequest::default()
         };
-        Ok(self.ask(leader, ApiKey::ListOffsets, Duration::ZERO, |connection, _| {
+        Ok(self.send_request(leader, ApiKey::ListOffsets, Duration::ZERO, |connection, _| {
             let version = connection.version(ApiKey::ListOffsets, i16::MAX)?;
             connection.send(&request, version)
         }))
     }
 
-    fn ask_records(&mut self, leader: i32) -> Result<(), Error> {
+    fn send_fetch(&mut self, leader: i32) -> Result<(), Error> {
         let mut topics: Vec<FetchTopic<'static>> = Vec::new();
-        for part in self.assigned.iter_mut().filter(|part| part.leader == leader && part.has_question()) {
-            part.is_asking = true;
+        for part in self.assigned.iter_mut().filter(|part| part.leader == leader && part.needs_request()) {
+            part.is_in_flight = true;
             let row = FetchPartition {
                 partition: part.at.1,
                 fetch_offset: part.fetch_at.unwrap_or_default(),
@@ -223,11 +230,13 @@ impl Consumer {
             topics,
             ..FetchRequest::default()
         };
-        self.ask(leader, ApiKey::Fetch, wait, |connection, version| connection.send(&request, version))
+        self.send_request(leader, ApiKey::Fetch, wait, |connection, version| {
+            connection.send(&request, version)
+        })
     }
 
     /// Sends a question that the leader may take `at_most` for.
-    fn ask(
+    fn send_request(
         &mut self,
         leader: i32,
         api: ApiKey,
@@ -235,105 +244,107 @@ impl Consumer {
         send: impl FnOnce(&mut Connection, i16) -> Result<i32, Error>,
     ) -> Result<(), Error> {
         let link = self.links.get_mut(&leader).ok_or(Error::Closed)?;
-        let Line::Up(connection, version) = &mut link.line else { return Err(Error::Closed) };
+        let NodeConnection::Connected(connection, version) = &mut link.node_connection else {
+            return Err(Error::Closed);
+        };
         send(connection, *version)?;
         let due = Instant::now() + at_most + self.config.request_timeout;
-        link.asked = Some(Question { api, due });
+        link.in_flight = Some(InFlight { api, due });
         Ok(())
     }
 
     /// Waits for answers, for the group and for whatever is due.
     pub(super) fn wait(&mut self, at_most: Duration) -> Result<(), Exception> {
         let now = Instant::now();
-        let (mut asking, mut wanted, mut until) = (Vec::new(), Vec::new(), now + at_most);
+        let (mut polled, mut interests, mut until) = (Vec::new(), Vec::new(), now + at_most);
         for (node, link) in &self.links {
-            match link.line {
-                Line::Dialled(_) => until = until.min(now + DIALLING_SLICE),
-                Line::Down(next) if next > now => until = until.min(next),
+            match link.node_connection {
+                NodeConnection::Connecting(_) => until = until.min(now + CONNECT_POLL_INTERVAL),
+                NodeConnection::Disconnected(next) if next > now => until = until.min(next),
                 _ => {}
             }
-            if let (Some(question), Some(next)) = (link.asked, link.line.wanted()) {
-                asking.push(*node);
-                wanted.push(next);
-                until = until.min(question.due);
+            if let (Some(in_flight), Some(next)) = (link.in_flight, link.node_connection.interest()) {
+                polled.push(*node);
+                interests.push(next);
+                until = until.min(in_flight.due);
             }
         }
         let leaders_due =
-            if self.leaders_asked.is_some() { Some(now + DIALLING_SLICE) } else { self.leaders_due };
+            if self.metadata_lookup.is_some() { Some(now + CONNECT_POLL_INTERVAL) } else { self.leaders_due };
         until = leaders_due.map_or(until, |due| until.min(due));
         if let Some(membership) = &self.membership {
-            let (socket, due) = membership.wanted();
-            wanted.extend(socket);
+            let (socket, due) = membership.interest();
+            interests.extend(socket);
             until = until.min(due).min(self.topics_due);
-            if self.config.is_committing {
+            if self.config.is_auto_commit {
                 until = until.min(self.commit_due);
             }
         }
-        let ready = sockets::wait(&wanted, until.saturating_duration_since(now));
-        for (leader, is_ready) in asking.into_iter().zip(ready) {
-            match self.take_answer(leader, is_ready) {
-                Ok(rows) => rows.into_iter().try_for_each(|row| self.take_row(row))?,
-                Err(_) => self.lose(leader),
+        let ready = sockets::wait(&interests, until.saturating_duration_since(now));
+        for (leader, is_ready) in polled.into_iter().zip(ready) {
+            match self.take_response(leader, is_ready) {
+                Ok(rows) => rows.into_iter().try_for_each(|row| self.on_partition_result(row))?,
+                Err(_) => self.disconnect(leader),
             }
         }
         Ok(())
     }
 
     /// The rows of an answer, if it is here.
-    fn take_answer(&mut self, leader: i32, is_ready: bool) -> Result<Vec<Row>, Error> {
+    fn take_response(&mut self, leader: i32, is_ready: bool) -> Result<Vec<PartitionResult>, Error> {
         let Some(link) = self.links.get_mut(&leader) else { return Ok(Vec::new()) };
-        let (Some(question), Some(connection)) = (link.asked, link.line.connection()) else {
+        let (Some(in_flight), Some(connection)) = (link.in_flight, link.node_connection.connection()) else {
             return Ok(Vec::new());
         };
         if is_ready {
             connection.push()?;
         }
         if !is_ready || !connection.pull()? {
-            return if question.due <= Instant::now() { Err(Error::Timeout) } else { Ok(Vec::new()) };
+            return if in_flight.due <= Instant::now() { Err(Error::Timeout) } else { Ok(Vec::new()) };
         }
-        link.asked = None;
-        if question.api == ApiKey::ListOffsets {
-            let answer = connection.recv::<ListOffsetsRequest<'_>>()?;
-            let rows = answer.topics.iter().flat_map(|topic| {
-                topic.partitions.iter().map(|row| Row {
+        link.in_flight = None;
+        if in_flight.api == ApiKey::ListOffsets {
+            let response = connection.recv::<ListOffsetsRequest<'_>>()?;
+            let rows = response.topics.iter().flat_map(|topic| {
+                topic.partitions.iter().map(|row| PartitionResult {
                     at: (topic.name.to_string(), row.partition_index),
                     code: row.error_code,
-                    found: Found::Offset(row.offset),
+                    found: Payload::Offset(row.offset),
                 })
             });
             return Ok(rows.collect());
         }
-        let answer = connection.recv::<FetchRequest<'_>>()?;
-        if answer.error_code != 0 {
-            return Err(Error::Kafka { code: answer.error_code, message: None });
+        let response = connection.recv::<FetchRequest<'_>>()?;
+        if response.error_code != 0 {
+            return Err(Error::Kafka { code: response.error_code, message: None });
         }
-        let rows = answer.responses.iter().flat_map(|topic| {
+        let rows = response.responses.iter().flat_map(|topic| {
             topic.partitions.iter().map(|row| {
                 let aborted = row.aborted_transactions.iter().flatten();
                 let aborted = aborted.map(|txn| (Offset(txn.first_offset), ProducerId(txn.producer_id)));
                 let bytes = row.records.as_deref().unwrap_or_default().to_vec();
-                Row {
+                PartitionResult {
                     at: (topic.topic.to_string(), row.partition_index),
                     code: row.error_code,
-                    found: Found::Records { bytes, aborted: aborted.collect() },
+                    found: Payload::Records { bytes, aborted: aborted.collect() },
                 }
             })
         });
         Ok(rows.collect())
     }
 
-    fn take_row(&mut self, row: Row) -> Result<(), Exception> {
+    fn on_partition_result(&mut self, row: PartitionResult) -> Result<(), Exception> {
         let (topic, partition) = &row.at;
-        let Some(part) = self.part(topic, *partition).filter(|part| part.is_asking) else { return Ok(()) };
-        part.is_asking = false;
+        let Some(part) = self.part(topic, *partition).filter(|part| part.is_in_flight) else { return Ok(()) };
+        part.is_in_flight = false;
         let at = part.fetch_at.unwrap_or_default();
         match (ErrorCode::try_from(row.code).unwrap_or(ErrorCode::UnknownServerError), row.found) {
             // No record is as new as the time that was asked for.
-            (ErrorCode::None, Found::Offset(..0)) => part.begins_at_end = true,
-            (ErrorCode::None, Found::Offset(offset)) => {
+            (ErrorCode::None, Payload::Offset(..0)) => part.begins_at_end = true,
+            (ErrorCode::None, Payload::Offset(offset)) => {
                 (part.fetch_at, part.consumed) = (Some(offset), Some(offset));
             }
-            (ErrorCode::None, Found::Records { bytes, aborted }) => {
+            (ErrorCode::None, Payload::Records { bytes, aborted }) => {
                 if !bytes.is_empty() {
                     let fetched = Fetched::new(row.at.0.clone(), row.at.1, bytes, Offset(at), aborted);
                     part.fetch_at = Some(fetched.end().0);
@@ -350,7 +361,7 @@ impl Consumer {
                 );
                 return Err(Exception::new("org.apache.kafka.common.KafkaException", why));
             }
-            (code, Found::Offset(_)) if !code.retriable() => {
+            (code, Payload::Offset(_)) if !code.retriable() => {
                 return Err(Exception::of_code(code.code(), None));
             }
             _ => {
@@ -362,15 +373,15 @@ impl Consumer {
     }
 
     /// A line is of no more use.
-    fn lose(&mut self, leader: i32) {
+    fn disconnect(&mut self, leader: i32) {
         self.links.remove(&leader);
-        self.miss(leader);
+        self.forget_leader(leader);
     }
 
     /// Another broker may lead by now.
-    fn miss(&mut self, leader: i32) {
+    fn forget_leader(&mut self, leader: i32) {
         for part in self.assigned.iter_mut().filter(|part| part.leader == leader) {
-            (part.leader, part.is_asking) = (-1, false);
+            (part.leader, part.is_in_flight) = (-1, false);
         }
         self.leaders_due = Some(Instant::now() + LEADERS_INTERVAL);
     }

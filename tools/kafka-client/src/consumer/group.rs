@@ -4,11 +4,11 @@
 //! descriptor and its time.
 
 use super::assignors::TopicPartition;
-use super::classic::Classic;
-use super::modern::Modern;
-use crate::cluster::{At, Cluster};
+use super::classic::ClassicMember;
+use super::modern::ConsumerMember;
+use crate::cluster::{Cluster, Route};
 use crate::failure::Exception;
-use crate::line::DIALLING_SLICE;
+use crate::node_connection::CONNECT_POLL_INTERVAL;
 use crate::sockets;
 use client::{Connection, Error};
 use protocol::{ErrorCode, Request};
@@ -32,13 +32,13 @@ pub enum Change {
 /// By which rules the group goes.
 #[derive(Debug)]
 pub enum Membership {
-    Classic(Classic),
-    Modern(Modern),
+    Classic(ClassicMember),
+    Consumer(ConsumerMember),
 }
 
 /// How a member names itself when it commits or reads offsets.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Signature {
+pub struct MemberInfo {
     pub member_id: String,
     pub instance_id: Option<String>,
     /// Or the member's epoch.
@@ -54,13 +54,13 @@ impl Membership {
     ) -> Result<Option<Change>, Exception> {
         match self {
             Self::Classic(member) => member.advance(cluster, topics),
-            Self::Modern(member) => member.advance(cluster, topics),
+            Self::Consumer(member) => member.advance(cluster, topics),
         }
     }
 
     /// The partitions that were given are in use, and no others.
     pub fn acknowledge(&mut self, partitions: &[TopicPartition]) {
-        if let Self::Modern(member) = self {
+        if let Self::Consumer(member) = self {
             member.acknowledge(partitions);
         }
     }
@@ -70,24 +70,24 @@ impl Membership {
         match self {
             // It sees by itself that it has joined for others.
             Self::Classic(_) => {}
-            Self::Modern(member) => member.resubscribe(),
+            Self::Consumer(member) => member.resubscribe(),
         }
     }
 
     #[must_use]
-    pub fn signature(&self) -> Signature {
+    pub fn member_info(&self) -> MemberInfo {
         match self {
-            Self::Classic(member) => member.signature(),
-            Self::Modern(member) => member.signature(),
+            Self::Classic(member) => member.member_info(),
+            Self::Consumer(member) => member.member_info(),
         }
     }
 
     /// What to wait for, and until when.
     #[must_use]
-    pub fn wanted(&self) -> (Option<sockets::Wanted>, Instant) {
+    pub fn interest(&self) -> (Option<sockets::Interest>, Instant) {
         match self {
-            Self::Classic(member) => member.seat.wanted(),
-            Self::Modern(member) => member.seat.wanted(),
+            Self::Classic(member) => member.coordinator.interest(),
+            Self::Consumer(member) => member.coordinator.interest(),
         }
     }
 
@@ -95,82 +95,82 @@ impl Membership {
     pub fn leave(&mut self, cluster: &mut Cluster, until: Instant) {
         match self {
             Self::Classic(member) => member.leave(cluster, until),
-            Self::Modern(member) => member.leave(cluster, until),
+            Self::Consumer(member) => member.leave(cluster, until),
         }
     }
 }
 
 /// The connection to the coordinator, with one request under way at most. Nothing waits for it but who leaves.
 #[derive(Debug)]
-pub struct Seat {
+pub struct CoordinatorClient {
     pub group: String,
     /// How long a question may go unanswered, beyond what the coordinator may take for it.
-    pub patience: Duration,
+    pub request_timeout: Duration,
     connection: Option<Connection>,
     /// Who looks for the coordinator.
-    finding: Option<JoinHandle<Result<Connection, Exception>>>,
+    lookup: Option<JoinHandle<Result<Connection, Exception>>>,
     /// Until when the answer to the question under way is waited for.
-    answer_due: Option<Instant>,
+    response_deadline: Option<Instant>,
     /// Nothing is sent before.
     pub due: Instant,
 }
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
-impl Seat {
+impl CoordinatorClient {
     pub fn new(group: String) -> Self {
         Self {
             group,
-            patience: Duration::from_secs(30),
+            request_timeout: Duration::from_secs(30),
             connection: None,
-            finding: None,
-            answer_due: None,
+            lookup: None,
+            response_deadline: None,
             due: Instant::now(),
         }
     }
 
     #[must_use]
-    pub fn wanted(&self) -> (Option<sockets::Wanted>, Instant) {
-        if self.finding.is_some() {
-            return (None, Instant::now() + DIALLING_SLICE);
+    pub fn interest(&self) -> (Option<sockets::Interest>, Instant) {
+        if self.lookup.is_some() {
+            return (None, Instant::now() + CONNECT_POLL_INTERVAL);
         }
-        let socket = self.connection.as_ref().filter(|_| self.is_asking());
-        let socket = socket.map(|connection| sockets::Wanted {
+        let socket = self.connection.as_ref().filter(|_| self.is_in_flight());
+        let socket = socket.map(|connection| sockets::Interest {
             socket: connection.stream().as_raw_fd(),
             has_unsent: connection.has_unsent(),
         });
-        (socket, self.answer_due.unwrap_or(self.due))
+        (socket, self.response_deadline.unwrap_or(self.due))
     }
 
     #[must_use]
-    pub fn is_asking(&self) -> bool {
-        self.answer_due.is_some()
+    pub fn is_in_flight(&self) -> bool {
+        self.response_deadline.is_some()
     }
 
     /// Whether it is time for the next question and somebody is there to ask. If nobody is, the coordinator is looked for meanwhile.
     pub fn is_ready(&mut self, cluster: &Cluster) -> Result<bool, Exception> {
-        if self.is_asking() || self.due > Instant::now() {
+        if self.is_in_flight() || self.due > Instant::now() {
             return Ok(false);
         }
         if self.connection.is_some() {
             return Ok(true);
         }
-        if self.finding.is_none() {
-            let (mut cluster, group) = (cluster.beside(&[]), self.group.clone());
-            self.finding = Some(std::thread::spawn(move || find(&mut cluster, &group)));
+        if self.lookup.is_none() {
+            let (mut cluster, group) = (cluster.fork(&[]), self.group.clone());
+            self.lookup = Some(std::thread::spawn(move || find(&mut cluster, &group)));
         }
-        let Some(found) = self.finding.take_if(|finding| finding.is_finished()) else { return Ok(false) };
+        let Some(found) = self.lookup.take_if(|lookup| lookup.is_finished()) else { return Ok(false) };
         match found.join().unwrap_or_else(|panic| resume_unwind(panic)) {
             Ok(connection) => self.connection = Some(connection),
-            Err(exception) if exception.is("Timeout") => self.lose(),
-            Err(exception) => return Err(self.explained(exception)),
+            Err(exception) if exception.is("Timeout") => self.disconnect(),
+            Err(exception) => return Err(self.with_group_id(exception)),
         }
         Ok(self.connection.is_some())
     }
 
     /// What Kafka's client says of a group that its user may not join.
     #[must_use]
-    pub fn explained(&self, exception: Exception) -> Exception {
+    pub fn with_group_id(&self, exception: Exception) -> Exception {
         if exception.is("GroupAuthorization") {
             return Exception::kafka(
                 "GroupAuthorization",
@@ -182,7 +182,7 @@ impl Seat {
 
     /// Sends a question in the highest version up to this one; `make` has it for the version that is taken. The coordinator may take
     /// `at_most` for it. Who has not asked whether somebody is there waits for that.
-    pub fn ask<'q, R: Request<'q>>(
+    pub fn send_request<'q, R: Request<'q>>(
         &mut self,
         cluster: &mut Cluster,
         version_max: i16,
@@ -192,64 +192,64 @@ impl Seat {
         if self.connection.is_none() {
             self.connection = Some(find(cluster, &self.group)?);
         }
-        let connection = self.connection.as_mut().expect("it was made");
+        let connection = self.connection.as_mut().expect("the coordinator is connected");
         let sent = connection
             .version(R::KEY, version_max)
             .and_then(|version| connection.send(&make(version), version));
         match sent {
-            Ok(_) => self.answer_due = Some(Instant::now() + at_most + self.patience),
+            Ok(_) => self.response_deadline = Some(Instant::now() + at_most + self.request_timeout),
             Err(Error::NoVersion(key)) => {
                 let why = format!("The node does not support {}", key.name());
                 return Err(Exception::kafka("UnsupportedVersion", why));
             }
-            Err(_) => self.lose(),
+            Err(_) => self.disconnect(),
         }
         Ok(())
     }
 
     /// What `read` makes of the answer, if it is here. That the connection is lost, or that nothing has come for too long, is one error
     /// of many.
-    pub fn answer<'q, R: Request<'q>, T>(
+    pub fn take_response<'q, R: Request<'q>, T>(
         &mut self,
         read: impl for<'r> FnOnce(R::Response<'r>) -> T,
     ) -> Option<Result<T, ErrorCode>> {
-        let (connection, answer_due) = (self.connection.as_mut()?, self.answer_due?);
-        let answer = match connection.push().and_then(|()| connection.pull()) {
+        let (connection, response_deadline) = (self.connection.as_mut()?, self.response_deadline?);
+        let response = match connection.push().and_then(|()| connection.pull()) {
             Ok(true) => connection.recv::<R>().map(read),
-            Ok(false) if Instant::now() < answer_due => return None,
+            Ok(false) if Instant::now() < response_deadline => return None,
             Ok(false) => Err(Error::Timeout),
             Err(error) => Err(error),
         };
-        self.answer_due = None;
-        Some(answer.map_err(|_| {
-            self.lose();
+        self.response_deadline = None;
+        Some(response.map_err(|_| {
+            self.disconnect();
             ErrorCode::NetworkException
         }))
     }
 
     /// Waits a little for an answer that nobody needs, so that the question is heard before the connection goes.
-    pub fn settle(&mut self, until: Instant) {
+    pub fn await_response(&mut self, until: Instant) {
         const MOMENT: Duration = Duration::from_secs(2);
         let until = until.min(Instant::now() + MOMENT);
-        while let (Some(wanted), _) = self.wanted()
+        while let (Some(wanted), _) = self.interest()
             && let Some(connection) = &mut self.connection
             && matches!(connection.push().and_then(|()| connection.pull()), Ok(false))
             && Instant::now() < until
         {
             sockets::wait(&[wanted], until.saturating_duration_since(Instant::now()));
         }
-        (self.connection, self.answer_due) = (None, None);
+        (self.connection, self.response_deadline) = (None, None);
     }
 
     /// Looks for the coordinator anew, after a moment.
-    pub fn lose(&mut self) {
-        (self.connection, self.answer_due) = (None, None);
+    pub fn disconnect(&mut self) {
+        (self.connection, self.response_deadline) = (None, None);
         self.due = Instant::now() + RETRY_BACKOFF;
     }
 
     /// Whether the error says that somebody else coordinates the group, or nobody yet.
     #[must_use]
-    pub fn is_elsewhere(code: ErrorCode) -> bool {
+    pub fn is_coordinator_error(code: ErrorCode) -> bool {
         matches!(
             code,
             ErrorCode::CoordinatorLoadInProgress
@@ -262,7 +262,7 @@ impl Seat {
 
 /// A connection to a group's coordinator, of which it is known which versions it speaks.
 fn find(cluster: &mut Cluster, group: &str) -> Result<Connection, Exception> {
-    let mut connection = cluster.connect(At::Group(group))?;
+    let mut connection = cluster.connect(Route::Group(group))?;
     let ready = connection.versions().map(|_| ()).and_then(|()| connection.set_nonblocking());
     // Whoever hangs up at once is not there.
     ready.map_err(|error| Exception::kafka("Timeout", error.to_string()))?;

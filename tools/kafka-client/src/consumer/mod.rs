@@ -24,18 +24,18 @@ mod tests;
 
 pub use assignors::TopicPartition;
 pub use config::{ConsumerConfig, Reset};
-pub(crate) use group::Seat;
-pub use records::{Fetched, Incoming};
+pub(crate) use group::CoordinatorClient;
+pub use records::{ConsumerRecord, Fetched};
 
-use crate::cluster::{At, Cluster};
+use crate::cluster::{Cluster, Route};
 use crate::failure::Exception;
-use crate::leaders::Asking;
-use crate::pattern::Whole;
-use classic::Classic;
+use crate::leaders::MetadataLookup;
+use crate::pattern::FullMatch;
+use classic::ClassicMember;
 use fetches::Link;
 use group::{Change, Membership};
 use metadata::config::Props;
-use modern::Modern;
+use modern::ConsumerMember;
 use protocol::client::metadata::{MetadataRequest, MetadataRequestTopic};
 use protocol::{ErrorCode, Rng, Uuid};
 use std::collections::{BTreeMap, VecDeque};
@@ -49,14 +49,14 @@ const ABSENT_INTERVAL: Duration = Duration::from_millis(500);
 pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long a question to the cluster may take before the caller's own time is looked at again.
-const PATIENCE: Duration = Duration::from_secs(10);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What is to be read.
 #[derive(Clone, Debug)]
-pub enum Wanted {
+pub enum Subscription {
     Topics(Vec<String>),
     /// Topics whose whole name matches.
-    Matching(Whole),
+    Matching(FullMatch),
     /// Partitions of the caller's choice, outside any group.
     Partitions(Vec<TopicPartition>),
 }
@@ -74,7 +74,7 @@ struct Assigned {
     /// No record is as new as the one to begin with: it begins at the end.
     begins_at_end: bool,
     /// Its leader is asked about it.
-    is_asking: bool,
+    is_in_flight: bool,
     /// Answers that the caller has not got yet.
     queued: usize,
 }
@@ -84,7 +84,7 @@ struct Assigned {
 pub struct Consumer {
     config: ConsumerConfig,
     cluster: Cluster,
-    wanted: Wanted,
+    subscription: Subscription,
     membership: Option<Membership>,
     /// Topics that are read, with the number of their partitions.
     topics: BTreeMap<String, i32>,
@@ -96,7 +96,7 @@ pub struct Consumer {
     queue: VecDeque<Fetched>,
     commit_due: Instant,
     leaders_due: Option<Instant>,
-    leaders_asked: Option<Asking>,
+    metadata_lookup: Option<MetadataLookup>,
     is_paused: bool,
     /// What has happened to the assignment, for callers who want to know.
     events: VecDeque<Event>,
@@ -116,33 +116,33 @@ pub(crate) fn random_member_id() -> Uuid {
 
 impl Consumer {
     /// `props` are Kafka's settings of a consumer; `bootstrap.servers` among them.
-    pub fn new(mut props: Props, wanted: Wanted) -> Result<Self, Exception> {
+    pub fn new(mut props: Props, subscription: Subscription) -> Result<Self, Exception> {
         crate::client_config::resolve(&mut props)?;
         let config = ConsumerConfig::new(&props)?;
         config.warn_of_unused(&props);
         props.insert("client.id".to_owned(), config.client_id.clone());
         let servers = props.get("bootstrap.servers").cloned().unwrap_or_default();
         let mut cluster = Cluster::new(&servers, false, props).map_err(|why| why.constructing("consumer"))?;
-        cluster.set_timeout(PATIENCE);
+        cluster.set_timeout(LOOKUP_TIMEOUT);
         let now = Instant::now();
-        let membership = match (&wanted, &config.group) {
-            (Wanted::Partitions(_), _) => None,
+        let membership = match (&subscription, &config.group) {
+            (Subscription::Partitions(_), _) => None,
             (_, None) => {
                 let why = "To use the group management or offset commit APIs, you must provide a valid group.id in the consumer \
                            configuration.";
                 return Err(Exception::kafka("InvalidGroupId", why));
             }
-            (_, Some(group)) if config.is_modern => {
-                let mut member = Modern::new(group.clone(), random_member_id());
-                member.seat.patience = config.request_timeout;
+            (_, Some(group)) if config.is_consumer_protocol => {
+                let mut member = ConsumerMember::new(group.clone(), random_member_id());
+                member.coordinator.request_timeout = config.request_timeout;
                 member.instance_id.clone_from(&config.instance_id);
                 member.rebalance_timeout_ms = config.poll_interval_max_ms;
                 member.assignor.clone_from(&config.remote_assignor);
-                Some(Membership::Modern(member))
+                Some(Membership::Consumer(member))
             }
             (_, Some(group)) => {
-                let mut member = Classic::new(group.clone());
-                member.seat.patience = config.request_timeout;
+                let mut member = ClassicMember::new(group.clone());
+                member.coordinator.request_timeout = config.request_timeout;
                 member.instance_id.clone_from(&config.instance_id);
                 member.session_timeout_ms = config.session_timeout_ms;
                 member.rebalance_timeout_ms = config.poll_interval_max_ms;
@@ -155,7 +155,7 @@ impl Consumer {
             commit_due: now + config.commit_interval,
             config,
             cluster,
-            wanted,
+            subscription,
             membership,
             topics: BTreeMap::new(),
             topics_due: now,
@@ -164,13 +164,13 @@ impl Consumer {
             nodes: BTreeMap::new(),
             queue: VecDeque::new(),
             leaders_due: None,
-            leaders_asked: None,
+            metadata_lookup: None,
             is_paused: false,
             events: VecDeque::new(),
         };
-        if let Wanted::Partitions(partitions) = &consumer.wanted {
+        if let Subscription::Partitions(partitions) = &consumer.subscription {
             let partitions = partitions.clone();
-            consumer.use_only(&partitions);
+            consumer.set_assignment(&partitions);
         }
         Ok(consumer)
     }
@@ -220,7 +220,7 @@ impl Consumer {
         while let Some(fetched) = self.queue.pop_front() {
             if let Some(part) = self.part(&fetched.topic, fetched.partition) {
                 part.queued -= 1;
-                self.ask_leaders()?;
+                self.send_to_leaders()?;
                 return Ok(Some(fetched));
             }
         }
@@ -229,7 +229,7 @@ impl Consumer {
             Err(exception) if exception.is("Timeout") => {}
             done => done?,
         }
-        self.ask_leaders()?;
+        self.send_to_leaders()?;
         self.wait(until.saturating_duration_since(Instant::now()))?;
         Ok(None)
     }
@@ -242,7 +242,7 @@ impl Consumer {
 
     /// Whether it is known where to begin in every partition.
     #[must_use]
-    pub fn is_placed(&self) -> bool {
+    pub fn has_positions(&self) -> bool {
         !self.assigned.is_empty() && self.assigned.iter().all(|part| part.fetch_at.is_some())
     }
 
@@ -256,12 +256,12 @@ impl Consumer {
     /// Commits if that is the consumer's habit, and leaves its group, as far as both are heard within `at_most`.
     pub fn close(mut self, at_most: Duration) {
         let until = Instant::now() + at_most;
-        self.cluster.set_timeout(at_most.min(PATIENCE));
-        if self.config.is_committing && self.membership.is_some() {
+        self.cluster.set_timeout(at_most.min(LOOKUP_TIMEOUT));
+        if self.config.is_auto_commit && self.membership.is_some() {
             let _ = self.commit(None);
         }
         if let Some(mut membership) = self.membership.take() {
-            self.cluster.set_timeout(until.saturating_duration_since(Instant::now()).min(PATIENCE));
+            self.cluster.set_timeout(until.saturating_duration_since(Instant::now()).min(LOOKUP_TIMEOUT));
             membership.leave(&mut self.cluster, until);
         }
     }
@@ -272,7 +272,7 @@ impl Consumer {
 
     /// Keeps the seat in the group, and does what the group asks for.
     fn coordinate(&mut self) -> Result<(), Exception> {
-        if !matches!(self.wanted, Wanted::Partitions(_)) && self.topics_due <= Instant::now() {
+        if !matches!(self.subscription, Subscription::Partitions(_)) && self.topics_due <= Instant::now() {
             let topics = self.find_topics()?;
             if topics != self.topics {
                 self.topics = topics;
@@ -293,7 +293,7 @@ impl Consumer {
         let had: Vec<TopicPartition> = self.assigned.iter().map(|part| part.at.clone()).collect();
         let keeps = match change {
             Change::Keep(kept) => {
-                if self.config.is_committing {
+                if self.config.is_auto_commit {
                     let _ = self.commit(None);
                 }
                 kept
@@ -303,7 +303,7 @@ impl Consumer {
         };
         let revoked: Vec<TopicPartition> = had.iter().filter(|part| !keeps.contains(part)).cloned().collect();
         let added: Vec<TopicPartition> = keeps.iter().filter(|part| !had.contains(part)).cloned().collect();
-        self.use_only(&keeps);
+        self.set_assignment(&keeps);
         if !revoked.is_empty() {
             self.events.push_back(Event::Revoked(revoked));
         }
@@ -315,7 +315,7 @@ impl Consumer {
         }
     }
 
-    fn use_only(&mut self, partitions: &[TopicPartition]) {
+    fn set_assignment(&mut self, partitions: &[TopicPartition]) {
         self.assigned.retain(|part| partitions.contains(&part.at));
         for at in partitions {
             if self.assigned.iter().all(|part| part.at != *at) {
@@ -326,7 +326,7 @@ impl Consumer {
                     consumed: None,
                     committed: None,
                     begins_at_end: false,
-                    is_asking: false,
+                    is_in_flight: false,
                     queued: 0,
                 });
             }
@@ -340,20 +340,20 @@ impl Consumer {
 
     /// The topics that are wanted and there. Those that are named are made by the broker, if it does that.
     fn find_topics(&mut self) -> Result<BTreeMap<String, i32>, Exception> {
-        let names = match &self.wanted {
-            Wanted::Topics(names) => Some(names.clone()),
+        let names = match &self.subscription {
+            Subscription::Topics(names) => Some(names.clone()),
             _ => None,
         };
         let named =
             |name: &String| MetadataRequestTopic { topic_id: Uuid::ZERO, name: Some(name.clone().into()) };
         let request = MetadataRequest {
             topics: names.as_ref().map(|names| names.iter().map(named).collect()),
-            allow_auto_topic_creation: self.config.is_making_topics,
+            allow_auto_topic_creation: self.config.may_create_topics,
             ..MetadataRequest::default()
         };
-        let rows = self.cluster.ask("metadata", At::Any, |connection| {
-            let answer = connection.call_highest(&request)?;
-            let rows = answer.topics.iter().map(|row| {
+        let rows = self.cluster.call("metadata", Route::Any, |connection| {
+            let response = connection.call_highest(&request)?;
+            let rows = response.topics.iter().map(|row| {
                 let name = row.name.as_deref().unwrap_or_default().to_owned();
                 (name, row.error_code, row.is_internal, row.partitions.len() as i32)
             });
@@ -371,8 +371,10 @@ impl Consumer {
         if !unauthorized.is_empty() {
             return Err(Exception::unauthorized(&unauthorized));
         }
-        let is_wanted = |row: &&(String, i16, bool, i32)| match &self.wanted {
-            Wanted::Matching(pattern) => pattern.matches(&row.0) && !(row.2 && self.config.excludes_internal),
+        let is_wanted = |row: &&(String, i16, bool, i32)| match &self.subscription {
+            Subscription::Matching(pattern) => {
+                pattern.matches(&row.0) && !(row.2 && self.config.excludes_internal)
+            }
             _ => true,
         };
         let found: BTreeMap<String, i32> = rows

@@ -3,7 +3,7 @@
 //! Invariant: what the member is told to give up is told back as given up before it gets anything else.
 
 use super::assignors::TopicPartition;
-use super::group::{Change, Seat, Signature};
+use super::group::{Change, CoordinatorClient, MemberInfo};
 use crate::cluster::Cluster;
 use crate::failure::Exception;
 use protocol::client::consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, TopicPartitions};
@@ -12,19 +12,19 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 #[derive(Debug)]
-pub struct Modern {
-    pub seat: Seat,
+pub struct ConsumerMember {
+    pub coordinator: CoordinatorClient,
     pub instance_id: Option<String>,
     pub rebalance_timeout_ms: i32,
     pub assignor: Option<String>,
     member_id: String,
     epoch: i32,
     /// What the coordinator has last been told that we have; `None` is to be told again.
-    told: Option<Vec<TopicPartition>>,
+    reported: Option<Vec<TopicPartition>>,
     owned: Vec<TopicPartition>,
     /// What it is to have once it has given up the rest.
     target: Option<Vec<TopicPartition>>,
-    is_subscription_told: bool,
+    is_subscription_sent: bool,
     ids: BTreeMap<Uuid, String>,
 }
 
@@ -39,27 +39,27 @@ struct HeartbeatResult {
 }
 
 const LEAVING: i32 = -1;
-const LEAVING_FOR_NOW: i32 = -2;
+const LEAVING_STATIC: i32 = -2;
 
-impl Modern {
+impl ConsumerMember {
     pub fn new(group: String, member_id: Uuid) -> Self {
         Self {
-            seat: Seat::new(group),
+            coordinator: CoordinatorClient::new(group),
             instance_id: None,
             rebalance_timeout_ms: 300_000,
             assignor: None,
             member_id: member_id.to_string(),
             epoch: 0,
-            told: None,
+            reported: None,
             owned: Vec::new(),
             target: None,
-            is_subscription_told: false,
+            is_subscription_sent: false,
             ids: BTreeMap::new(),
         }
     }
 
-    pub fn signature(&self) -> Signature {
-        Signature {
+    pub fn member_info(&self) -> MemberInfo {
+        MemberInfo {
             member_id: self.member_id.clone(),
             instance_id: self.instance_id.clone(),
             generation: self.epoch,
@@ -69,14 +69,14 @@ impl Modern {
     pub fn acknowledge(&mut self, partitions: &[TopicPartition]) {
         self.owned = partitions.to_vec();
         self.owned.sort();
-        if self.told.as_ref() != Some(&self.owned) {
-            self.seat.due = Instant::now();
+        if self.reported.as_ref() != Some(&self.owned) {
+            self.coordinator.due = Instant::now();
         }
     }
 
     pub fn resubscribe(&mut self) {
-        self.is_subscription_told = false;
-        self.seat.due = Instant::now();
+        self.is_subscription_sent = false;
+        self.coordinator.due = Instant::now();
     }
 
     pub fn advance(
@@ -87,51 +87,63 @@ impl Modern {
         if let Some(target) = self.target.take() {
             return Ok(Some(Change::Assigned(target)));
         }
-        if self.seat.is_ready(cluster)? {
-            self.beat(cluster, topics)?;
+        if self.coordinator.is_ready(cluster)? {
+            self.send_heartbeat(cluster, topics)?;
         }
-        let answer = self.seat.answer::<ConsumerGroupHeartbeatRequest<'_>, _>(|answer| HeartbeatResult {
-            code: answer.error_code,
-            message: answer.error_message.as_deref().map(str::to_owned),
-            member_id: answer.member_id.as_deref().map(str::to_owned),
-            epoch: answer.member_epoch,
-            interval_ms: answer.heartbeat_interval_ms,
-            assignment: answer.assignment.map(|assignment| {
-                assignment.topic_partitions.into_iter().map(|row| (row.topic_id, row.partitions)).collect()
-            }),
+        let response = self.coordinator.take_response::<ConsumerGroupHeartbeatRequest<'_>, _>(|response| {
+            HeartbeatResult {
+                code: response.error_code,
+                message: response.error_message.as_deref().map(str::to_owned),
+                member_id: response.member_id.as_deref().map(str::to_owned),
+                epoch: response.member_epoch,
+                interval_ms: response.heartbeat_interval_ms,
+                assignment: response.assignment.map(|assignment| {
+                    assignment
+                        .topic_partitions
+                        .into_iter()
+                        .map(|row| (row.topic_id, row.partitions))
+                        .collect()
+                }),
+            }
         });
-        match answer {
+        match response {
             None => Ok(None),
             Some(Ok(response)) if response.code == 0 => self.on_heartbeat_response(cluster, response),
-            Some(Ok(response)) => self.refused(response.code, response.message.as_deref()),
-            Some(Err(code)) => self.refused(code.code(), None),
+            Some(Ok(response)) => self.on_error(response.code, response.message.as_deref()),
+            Some(Err(code)) => self.on_error(code.code(), None),
         }
     }
 
-    fn beat(&mut self, cluster: &mut Cluster, topics: &BTreeMap<String, i32>) -> Result<(), Exception> {
+    fn send_heartbeat(
+        &mut self,
+        cluster: &mut Cluster,
+        topics: &BTreeMap<String, i32>,
+    ) -> Result<(), Exception> {
         let is_first = self.epoch == 0;
-        let tells_owned = is_first || self.told.as_ref() != Some(&self.owned);
-        let tells_topics = is_first || !self.is_subscription_told;
-        if tells_owned {
-            self.told = Some(self.owned.clone());
+        let sends_owned = is_first || self.reported.as_ref() != Some(&self.owned);
+        let sends_topics = is_first || !self.is_subscription_sent;
+        if sends_owned {
+            self.reported = Some(self.owned.clone());
         }
-        self.is_subscription_told = true;
+        self.is_subscription_sent = true;
         let request = ConsumerGroupHeartbeatRequest {
-            group_id: self.seat.group.clone().into(),
+            group_id: self.coordinator.group.clone().into(),
             member_id: self.member_id.clone().into(),
             member_epoch: self.epoch,
             instance_id: self.instance_id.clone().map(Into::into),
             rebalance_timeout_ms: if is_first { self.rebalance_timeout_ms } else { -1 },
-            subscribed_topic_names: tells_topics
+            subscribed_topic_names: sends_topics
                 .then(|| topics.keys().map(|name| name.clone().into()).collect()),
             server_assignor: self.assignor.clone().filter(|_| is_first).map(Into::into),
-            topic_partitions: tells_owned.then(|| self.owned_by_id()),
+            topic_partitions: sends_owned.then(|| self.owned_by_id()),
             ..ConsumerGroupHeartbeatRequest::default()
         };
-        self.seat.ask(cluster, i16::MAX, Duration::ZERO, |version| ConsumerGroupHeartbeatRequest {
-            // Before version 1 the coordinator gives out the ids.
-            member_id: if is_first && version == 0 { "".into() } else { request.member_id },
-            ..request
+        self.coordinator.send_request(cluster, i16::MAX, Duration::ZERO, |version| {
+            ConsumerGroupHeartbeatRequest {
+                // Before version 1 the coordinator gives out the ids.
+                member_id: if is_first && version == 0 { "".into() } else { request.member_id },
+                ..request
+            }
         })
     }
 
@@ -153,7 +165,7 @@ impl Modern {
         if let Some(id) = response.member_id {
             self.member_id = id;
         }
-        self.seat.due =
+        self.coordinator.due =
             Instant::now() + Duration::from_millis(u64::try_from(response.interval_ms).unwrap_or(0).max(1));
         let Some(assignment) = response.assignment else { return Ok(None) };
         if assignment.iter().any(|(id, _)| !self.ids.contains_key(id)) {
@@ -174,21 +186,21 @@ impl Modern {
         Ok(Some(Change::Keep(kept)))
     }
 
-    fn refused(&mut self, code: i16, message: Option<&str>) -> Result<Option<Change>, Exception> {
+    fn on_error(&mut self, code: i16, message: Option<&str>) -> Result<Option<Change>, Exception> {
         match ErrorCode::try_from(code).unwrap_or(ErrorCode::UnknownServerError) {
             ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch => {
-                (self.epoch, self.told) = (0, None);
-                self.seat.due = Instant::now();
+                (self.epoch, self.reported) = (0, None);
+                self.coordinator.due = Instant::now();
                 let had_partitions = !std::mem::take(&mut self.owned).is_empty();
                 Ok(had_partitions.then_some(Change::Lost))
             }
-            code if Seat::is_elsewhere(code) => {
-                self.seat.lose();
-                self.told = None;
-                self.is_subscription_told = false;
+            code if CoordinatorClient::is_coordinator_error(code) => {
+                self.coordinator.disconnect();
+                self.reported = None;
+                self.is_subscription_sent = false;
                 Ok(None)
             }
-            _ => Err(self.seat.explained(Exception::of_code(code, message))),
+            _ => Err(self.coordinator.with_group_id(Exception::of_code(code, message))),
         }
     }
 
@@ -196,18 +208,18 @@ impl Modern {
         if self.epoch == 0 {
             return;
         }
-        if self.seat.is_asking() {
-            self.seat.lose();
+        if self.coordinator.is_in_flight() {
+            self.coordinator.disconnect();
         }
         let request = ConsumerGroupHeartbeatRequest {
-            group_id: self.seat.group.clone().into(),
+            group_id: self.coordinator.group.clone().into(),
             member_id: self.member_id.clone().into(),
-            member_epoch: if self.instance_id.is_some() { LEAVING_FOR_NOW } else { LEAVING },
+            member_epoch: if self.instance_id.is_some() { LEAVING_STATIC } else { LEAVING },
             instance_id: self.instance_id.clone().map(Into::into),
             ..ConsumerGroupHeartbeatRequest::default()
         };
-        if self.seat.ask(cluster, i16::MAX, Duration::ZERO, |_| request).is_ok() {
-            self.seat.settle(until);
+        if self.coordinator.send_request(cluster, i16::MAX, Duration::ZERO, |_| request).is_ok() {
+            self.coordinator.await_response(until);
         }
     }
 }

@@ -1,9 +1,9 @@
 //! Where a consumer begins, and how far it says it has come.
 
-use super::group::Signature;
+use super::group::MemberInfo;
 use super::{Consumer, Reset, TopicPartition};
 use crate::calendar;
-use crate::cluster::{At, checked};
+use crate::cluster::{Route, checked};
 use crate::failure::Exception;
 use client::Error;
 use protocol::client::offset_commit::{
@@ -34,8 +34,8 @@ impl Consumer {
         }
         let committed = match (&self.membership, &self.config.group) {
             (Some(membership), Some(group)) => {
-                let (group, signature) = (group.clone(), membership.signature());
-                self.committed(&group, &signature, &unknown)?
+                let (group, member_info) = (group.clone(), membership.member_info());
+                self.committed(&group, &member_info, &unknown)?
             }
             _ => BTreeMap::new(),
         };
@@ -70,15 +70,15 @@ impl Consumer {
     fn committed(
         &mut self,
         group: &str,
-        signature: &Signature,
+        member_info: &MemberInfo,
         partitions: &[TopicPartition],
     ) -> Result<BTreeMap<TopicPartition, i64>, Exception> {
         let mut by_topic: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
         for (topic, partition) in partitions {
             by_topic.entry(topic).or_default().push(*partition);
         }
-        let is_modern = self.config.is_modern;
-        self.cluster.ask("offsetFetch", At::Group(group), |connection| {
+        let is_consumer_protocol = self.config.is_consumer_protocol;
+        self.cluster.call("offsetFetch", Route::Group(group), |connection| {
             let version = connection.version(ApiKey::OffsetFetch, COMMITTED_VERSION_MAX)?;
             let mut request =
                 OffsetFetchRequest { require_stable: version >= 7, ..OffsetFetchRequest::default() };
@@ -88,11 +88,11 @@ impl Consumer {
                     partition_indexes: rows.clone(),
                     ..OffsetFetchRequestTopics::default()
                 });
-                let names_member = is_modern && version >= 9;
+                let names_member = is_consumer_protocol && version >= 9;
                 request.groups = vec![OffsetFetchRequestGroup {
                     group_id: group.into(),
-                    member_id: names_member.then(|| signature.member_id.as_str().into()),
-                    member_epoch: if names_member { signature.generation } else { -1 },
+                    member_id: names_member.then(|| member_info.member_id.as_str().into()),
+                    member_epoch: if names_member { member_info.generation } else { -1 },
                     topics: Some(topics.collect()),
                 }];
             } else {
@@ -102,8 +102,8 @@ impl Consumer {
                 });
                 (request.group_id, request.topics) = (group.into(), Some(topics.collect()));
             }
-            let answer = connection.call(&request, version)?;
-            checked(answer.error_code, None)?;
+            let response = connection.call(&request, version)?;
+            checked(response.error_code, None)?;
             let mut found = BTreeMap::new();
             let mut take = |topic: &str, partition: i32, code: i16, offset: i64| {
                 // What a transaction is about to commit is waited for.
@@ -111,12 +111,12 @@ impl Consumer {
                 found.insert((topic.to_owned(), partition), offset);
                 Ok::<(), Error>(())
             };
-            for topic in &answer.topics {
+            for topic in &response.topics {
                 for row in &topic.partitions {
                     take(&topic.name, row.partition_index, row.error_code, row.committed_offset)?;
                 }
             }
-            for group in &answer.groups {
+            for group in &response.groups {
                 checked(group.error_code, None)?;
                 for topic in &group.topics {
                     for row in &topic.partitions {
@@ -130,7 +130,7 @@ impl Consumer {
 
     /// Commits every so often, if that is the consumer's habit.
     pub(super) fn maybe_commit(&mut self) {
-        if !self.config.is_committing || self.membership.is_none() || Instant::now() < self.commit_due {
+        if !self.config.is_auto_commit || self.membership.is_none() || Instant::now() < self.commit_due {
             return;
         }
         // What could not be said now is said the next time.
@@ -147,14 +147,14 @@ impl Consumer {
         let (Some(membership), Some(group)) = (&self.membership, self.config.group.clone()) else {
             return Ok(Vec::new());
         };
-        let signature = membership.signature();
+        let member_info = membership.member_info();
         let mut topics: Vec<OffsetCommitRequestTopic<'static>> = Vec::new();
-        let news = self.assigned.iter().filter(|part| {
+        let uncommitted = self.assigned.iter().filter(|part| {
             part.consumed.is_some()
                 && part.consumed != part.committed
                 && only.is_none_or(|only| part.at == *only)
         });
-        for part in news {
+        for part in uncommitted {
             let row = OffsetCommitRequestPartition {
                 partition_index: part.at.1,
                 committed_offset: part.consumed.unwrap_or_default(),
@@ -175,17 +175,17 @@ impl Consumer {
         }
         let request = OffsetCommitRequest {
             group_id: group.clone().into(),
-            generation_id_or_member_epoch: signature.generation,
-            member_id: signature.member_id.clone().into(),
-            group_instance_id: signature.instance_id.clone().map(Into::into),
+            generation_id_or_member_epoch: member_info.generation,
+            member_id: member_info.member_id.clone().into(),
+            group_instance_id: member_info.instance_id.clone().map(Into::into),
             retention_time_ms: -1,
             topics,
         };
-        let rows = self.cluster.ask("offsetCommit", At::Group(&group), |connection| {
+        let rows = self.cluster.call("offsetCommit", Route::Group(&group), |connection| {
             let version = connection.version(ApiKey::OffsetCommit, COMMIT_VERSION_MAX)?;
-            let answer = connection.call(&request, version)?;
+            let response = connection.call(&request, version)?;
             let mut rows = Vec::new();
-            for topic in &answer.topics {
+            for topic in &response.topics {
                 for row in &topic.partitions {
                     let code = ErrorCode::try_from(row.error_code).unwrap_or(ErrorCode::UnknownServerError);
                     // Of a coordinator that is elsewhere all rows say so.
@@ -197,15 +197,15 @@ impl Consumer {
             }
             Ok(rows)
         })?;
-        let mut told = Vec::new();
+        let mut results = Vec::new();
         for (at, code) in rows {
             if let Some(part) = self.assigned.iter_mut().find(|part| part.at == at) {
                 if code == 0 {
                     part.committed = part.consumed;
                 }
-                told.push((at, part.consumed.unwrap_or_default(), code));
+                results.push((at, part.consumed.unwrap_or_default(), code));
             }
         }
-        Ok(told)
+        Ok(results)
     }
 }

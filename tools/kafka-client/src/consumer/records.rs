@@ -11,7 +11,7 @@ use protocol::records::{BatchError, Headers, MixedBatch, OldError, Record, Times
 use protocol::{Offset, ProducerId, Timestamp};
 
 /// The most that one batch may unpack to.
-const UNPACKED_SIZE_MAX: u64 = 1 << 30;
+const DECOMPRESSED_SIZE_MAX: u64 = 1 << 30;
 
 /// What came of one partition.
 #[derive(Debug)]
@@ -27,7 +27,7 @@ pub struct Fetched {
     batch: Option<Batch>,
     /// Records of an old batch, the next one last.
     old: Vec<FetchedRecord>,
-    unpacked: Vec<u8>,
+    decompressed: Vec<u8>,
     scratch: Scratch,
 }
 
@@ -37,7 +37,7 @@ struct Batch {
     /// Where the next record begins: in the bytes or, if `is_packed`, in what was unpacked of them.
     at: usize,
     end: usize,
-    is_packed: bool,
+    is_compressed: bool,
     left: i32,
     base_offset: Offset,
     next_offset: Offset,
@@ -48,14 +48,14 @@ struct Batch {
 
 impl Batch {
     /// The same behind its next record.
-    fn behind(self, size: usize) -> Self {
+    fn advance(self, size: usize) -> Self {
         Self { at: self.at + size, left: self.left - 1, ..self }
     }
 }
 
 /// One record.
 #[derive(Clone, Copy, Debug)]
-pub struct Incoming<'a> {
+pub struct ConsumerRecord<'a> {
     pub offset: i64,
     pub timestamp: i64,
     /// None in the oldest format.
@@ -84,7 +84,7 @@ impl Fetched {
             aborted: Aborted::new(aborted),
             batch: None,
             old: Vec::new(),
-            unpacked: Vec::new(),
+            decompressed: Vec::new(),
             scratch: Scratch::new(),
         }
     }
@@ -107,7 +107,7 @@ impl Fetched {
     }
 
     /// The next record; `None` behind the last.
-    pub fn next_record(&mut self) -> Result<Option<Incoming<'_>>, Exception> {
+    pub fn next_record(&mut self) -> Result<Option<ConsumerRecord<'_>>, Exception> {
         while self.old.is_empty() {
             match self.batch {
                 Some(batch) if batch.left > 0 => break,
@@ -125,14 +125,15 @@ impl Fetched {
         if let Some(record) = self.old.pop() {
             return Ok(Some(self.keep_old(record)));
         }
-        let batch = self.batch.as_mut().expect("the loop ends with one");
-        let bytes = if batch.is_packed { &self.unpacked } else { &self.bytes };
-        let record = Record::parse(&bytes[batch.at..batch.end]).map_err(|why| broken(format!("{why:?}")))?;
+        let batch = self.batch.as_mut().expect("the loop ends with an open batch");
+        let bytes = if batch.is_compressed { &self.decompressed } else { &self.bytes };
+        let record =
+            Record::parse(&bytes[batch.at..batch.end]).map_err(|why| fetch_error(format!("{why:?}")))?;
         let next = batch.base_offset.plus(i64::from(record.offset_delta) + 1);
         self.next = next;
-        *batch = batch.behind(record.size);
+        *batch = batch.advance(record.size);
         let timestamp = batch.base_timestamp.0.wrapping_add(record.timestamp_delta);
-        Ok(Some(Incoming {
+        Ok(Some(ConsumerRecord {
             offset: next.0 - 1,
             timestamp: batch.append_time.map_or(timestamp, |time| time.0),
             timestamp_type: Some(if batch.append_time.is_some() {
@@ -148,8 +149,8 @@ impl Fetched {
     }
 
     fn record(&self, batch: &Batch) -> Result<Record<'_>, Exception> {
-        let bytes = if batch.is_packed { &self.unpacked } else { &self.bytes };
-        Record::parse(&bytes[batch.at..batch.end]).map_err(|why| broken(format!("{why:?}")))
+        let bytes = if batch.is_compressed { &self.decompressed } else { &self.bytes };
+        Record::parse(&bytes[batch.at..batch.end]).map_err(|why| fetch_error(format!("{why:?}")))
     }
 
     /// Goes on to the next batch; false: there is none.
@@ -159,16 +160,16 @@ impl Fetched {
             // The broker cuts its answer where it is full.
             _ if bytes.is_empty() => return Ok(false),
             Err(OldError::Batch(BatchError::Torn { .. })) => return Ok(false),
-            parsed => parsed.map_err(|why| broken(format!("{why:?}")))?,
+            parsed => parsed.map_err(|why| fetch_error(format!("{why:?}")))?,
         };
-        batch.check_crc().map_err(|why| broken(format!("{why:?}")))?;
+        batch.check_crc().map_err(|why| fetch_error(format!("{why:?}")))?;
         let begin = self.at;
         self.at += batch.total_len();
         let view = match batch {
             MixedBatch::V2(view) => view,
             MixedBatch::Old(message) => {
                 let (records, next) =
-                    unpack_records(message.bytes(), self.next).map_err(|why| broken(why.to_string()))?;
+                    unpack_records(message.bytes(), self.next).map_err(|why| fetch_error(why.to_string()))?;
                 self.old = records;
                 self.old.reverse();
                 if self.old.is_empty() {
@@ -181,18 +182,25 @@ impl Fetched {
             self.next = self.next.max(view.next_offset());
             return Ok(true);
         }
-        let codec = view.codec().map_err(|id| broken(format!("Unknown compression type id: {id}")))?;
-        let is_packed = codec != Codec::None;
-        if is_packed {
-            self.unpacked.clear();
-            decompress(codec, 2, view.payload(), UNPACKED_SIZE_MAX, &mut self.scratch, &mut self.unpacked)
-                .map_err(|why| broken(format!("{why:?}")))?;
+        let codec = view.codec().map_err(|id| fetch_error(format!("Unknown compression type id: {id}")))?;
+        let is_compressed = codec != Codec::None;
+        if is_compressed {
+            self.decompressed.clear();
+            decompress(
+                codec,
+                2,
+                view.payload(),
+                DECOMPRESSED_SIZE_MAX,
+                &mut self.scratch,
+                &mut self.decompressed,
+            )
+            .map_err(|why| fetch_error(format!("{why:?}")))?;
         }
         let header = view.total_len() - view.payload().len();
         let mut batch = Batch {
-            at: if is_packed { 0 } else { begin + header },
-            end: if is_packed { self.unpacked.len() } else { self.at },
-            is_packed,
+            at: if is_compressed { 0 } else { begin + header },
+            end: if is_compressed { self.decompressed.len() } else { self.at },
+            is_compressed,
             left: view.record_count(),
             base_offset: view.base_offset(),
             next_offset: view.next_offset(),
@@ -206,34 +214,34 @@ impl Fetched {
             if batch.base_offset.plus(i64::from(record.offset_delta)) >= self.next {
                 break;
             }
-            batch = batch.behind(record.size);
+            batch = batch.advance(record.size);
         }
         self.batch = Some(batch);
         Ok(true)
     }
 
     /// Gives out a record that nothing else holds.
-    fn keep_old(&mut self, record: FetchedRecord) -> Incoming<'_> {
+    fn keep_old(&mut self, record: FetchedRecord) -> ConsumerRecord<'_> {
         self.next = record.offset.plus(1);
-        self.unpacked.clear();
+        self.decompressed.clear();
         let key_size = record.key.as_ref().map(Vec::len);
-        self.unpacked.extend(record.key.unwrap_or_default());
-        let value_at = self.unpacked.len();
+        self.decompressed.extend(record.key.unwrap_or_default());
+        let value_at = self.decompressed.len();
         let has_value = record.value.is_some();
-        self.unpacked.extend(record.value.unwrap_or_default());
-        Incoming {
+        self.decompressed.extend(record.value.unwrap_or_default());
+        ConsumerRecord {
             offset: record.offset.0,
             timestamp: record.timestamp.0,
             timestamp_type: (record.timestamp.0 >= 0).then_some(TimestampType::CreateTime),
-            key: key_size.map(|size| &self.unpacked[..size]),
-            value: has_value.then(|| &self.unpacked[value_at..]),
+            key: key_size.map(|size| &self.decompressed[..size]),
+            value: has_value.then(|| &self.decompressed[value_at..]),
             headers: None,
             delivery_count: None,
         }
     }
 }
 
-fn broken(why: String) -> Exception {
+fn fetch_error(why: String) -> Exception {
     Exception::new(
         "org.apache.kafka.common.KafkaException",
         format!("Received exception when fetching: {why}"),

@@ -123,7 +123,8 @@ pub fn restore(
         let (moving, now) = (cluster.reassignments(None)?, partitions(cluster)?);
         let mut wanted = before.clone();
         wanted.retain(|name, replicas| {
-            now.get(name).is_some_and(|now| !moving.contains_key(name) && is_owed(now, replicas, broker))
+            now.get(name)
+                .is_some_and(|now| !moving.contains_key(name) && needs_restore(now, replicas, broker))
         });
         if wanted.is_empty() {
             let mut lines = Vec::new();
@@ -311,7 +312,7 @@ fn drained(partition: &Partition, broker: i32) -> Option<Vec<i32>> {
 }
 
 /// Whether a partition has the replicas that it had, but not yet their order or this leader.
-fn is_owed(now: &Partition, before: &[i32], broker: i32) -> bool {
+fn needs_restore(now: &Partition, before: &[i32], broker: i32) -> bool {
     has_replicas(now, before)
         && (now.replicas != before || (before.first() == Some(&broker) && now.leader != broker))
 }
@@ -321,9 +322,9 @@ fn reorder(cluster: &mut Cluster, wanted: &Assignment) -> Result<(), Exception> 
     let names: Vec<PartitionName> = wanted.keys().cloned().collect();
     for names in names.chunks(PARTITIONS_MAX) {
         let orders = names.iter().map(|name| (name.clone(), wanted.get(name).cloned())).collect();
-        let mut refusals = reassign(cluster, &orders, true)?.into_values();
-        if let Some(refusal) = refusals.find(|refusal| !refusal.is("UnknownTopicOrPartition")) {
-            return Err(refusal);
+        let mut errors = reassign(cluster, &orders, true)?.into_values();
+        if let Some(error) = errors.find(|error| !error.is("UnknownTopicOrPartition")) {
+            return Err(error);
         }
         elect(cluster, PREFERRED, Some(names))?;
     }
@@ -352,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn leadership_goes_only_to_a_replica_in_sync() {
+    fn drain_moves_leadership_only_to_an_in_sync_replica() {
         assert_eq!(drained(&partition(&[1, 2, 3], &[1, 2, 3]), 1), Some(vec![2, 3, 1]));
         assert_eq!(drained(&partition(&[1, 2, 3], &[1, 3]), 1), Some(vec![3, 2, 1]));
         assert_eq!(drained(&partition(&[1, 2, 3], &[1]), 1), None);
@@ -360,11 +361,11 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_that_was_moved_meanwhile_is_not_moved_back() {
-        assert!(is_owed(&partition(&[2, 3, 1], &[2]), &[1, 2, 3], 1));
-        assert!(is_owed(&partition(&[1, 2, 3], &[2]), &[1, 2, 3], 1));
-        assert!(!is_owed(&partition(&[1, 2, 3], &[1]), &[1, 2, 3], 1));
-        assert!(!is_owed(&partition(&[2, 4, 1], &[2]), &[1, 2, 3], 1));
+    fn restore_skips_a_reassigned_partition() {
+        assert!(needs_restore(&partition(&[2, 3, 1], &[2]), &[1, 2, 3], 1));
+        assert!(needs_restore(&partition(&[1, 2, 3], &[2]), &[1, 2, 3], 1));
+        assert!(!needs_restore(&partition(&[1, 2, 3], &[1]), &[1, 2, 3], 1));
+        assert!(!needs_restore(&partition(&[2, 4, 1], &[2]), &[1, 2, 3], 1));
     }
 
     #[test]

@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn another_config_is_no_drain() {
+    fn unrelated_config_key_is_not_a_drain_record() {
         for key in ["log.retention.ms", "corelog.drained.", "corelog.drained.1/t", "corelog.drained.1/t:0_x"]
         {
             assert_eq!(decode(key), None, "{key}");

@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn idempotence_yields_unless_it_was_asked_for() {
+    fn conflicting_config_disables_idempotence_unless_it_is_explicit() {
         assert!(config(&[]).unwrap().is_idempotent);
         assert!(!config(&[("acks", "1")]).unwrap().is_idempotent);
         assert!(!config(&[("retries", "0")]).unwrap().is_idempotent);
@@ -227,9 +227,9 @@ mod tests {
     }
 
     #[test]
-    fn wrong_values_are_refused_in_kafkas_words() {
-        let refused = config(&[("batch.size", "many")]).unwrap_err();
-        assert_eq!(refused, "Invalid value many for configuration batch.size: Not a number of type INT");
+    fn invalid_producer_config_is_rejected_with_kafkas_message() {
+        let error = config(&[("batch.size", "many")]).unwrap_err();
+        assert_eq!(error, "Invalid value many for configuration batch.size: Not a number of type INT");
         assert!(config(&[("acks", "2")]).is_err());
         assert!(config(&[("compression.type", "lz4"), ("compression.lz4.level", "99")]).is_err());
     }

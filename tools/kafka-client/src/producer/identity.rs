@@ -1,9 +1,9 @@
 //! Who a producer is to the brokers: the id behind idempotence, and transactions.
 
 use super::Producer;
-use super::links::Sent;
+use super::links::InFlightBatch;
 use super::partition::Identity;
-use crate::cluster::{At, checked};
+use crate::cluster::{Route, checked};
 use crate::failure::Exception;
 use client::Error;
 use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic};
@@ -64,7 +64,7 @@ impl<M> Producer<M> {
     /// has taken too long.
     pub fn abort(&mut self) {
         let text = "Failing batch since transaction was aborted";
-        self.abandon(&Exception::kafka("TransactionAborted", text));
+        self.fail_all_queued(&Exception::kafka("TransactionAborted", text));
         self.flush();
         let _ = self.end(false);
     }
@@ -78,7 +78,7 @@ impl<M> Producer<M> {
             return Ok(());
         }
         let id = transaction.id.clone();
-        self.cluster.ask("endTxn", At::Transaction(&id), |connection| {
+        self.cluster.call("endTxn", Route::Transaction(&id), |connection| {
             let version = connection.version(ApiKey::EndTxn, END_TXN_VERSION_MAX)?;
             let request = EndTxnRequest {
                 transactional_id: id.as_str().into(),
@@ -91,7 +91,7 @@ impl<M> Producer<M> {
     }
 
     /// A record was not stored, so that a transaction that it belongs to cannot be committed.
-    pub(super) fn spoil(&mut self, why: &Exception) {
+    pub(super) fn mark_abortable(&mut self, why: &Exception) {
         if let Some(transaction) = &mut self.transaction {
             transaction.failure.get_or_insert_with(|| why.clone());
         }
@@ -121,7 +121,7 @@ impl<M> Producer<M> {
             // The records wait as long as they may.
             Err(exception) if exception.is("Timeout") => false,
             Err(exception) => {
-                self.abandon(&exception);
+                self.fail_all_queued(&exception);
                 false
             }
         }
@@ -135,9 +135,9 @@ impl<M> Producer<M> {
 
     /// The sequence numbers of a batch were lost. The producer goes on in its next epoch, where they begin anew. A transaction cannot go
     /// on without what failed, and stays in its own.
-    pub(super) fn discard_numbers(&mut self, sent: &Sent<M>) {
+    pub(super) fn reset_sequences(&mut self, sent: &InFlightBatch<M>) {
         let (None, Some(identity)) = (&self.transaction, self.identity) else { return };
-        if !self.topics[sent.topic].partitions[sent.partition].discard_numbers(&sent.batch) {
+        if !self.topics[sent.topic].partitions[sent.partition].reset_sequences(&sent.batch) {
             return;
         }
         match identity.epoch.0.checked_add(1) {
@@ -155,11 +155,14 @@ impl<M> Producer<M> {
             transaction_timeout_ms: self.config.transaction_timeout.as_millis().min(i32::MAX as u128) as i32,
             ..InitProducerIdRequest::default()
         };
-        let at = transactional_id.map_or(At::Any, At::Transaction);
-        self.cluster.ask("initProducerId", at, |connection| {
-            let answer = connection.call_highest(&request)?;
-            checked(answer.error_code, None)?;
-            Ok(Identity { id: ProducerId(answer.producer_id), epoch: ProducerEpoch(answer.producer_epoch) })
+        let at = transactional_id.map_or(Route::Any, Route::Transaction);
+        self.cluster.call("initProducerId", at, |connection| {
+            let response = connection.call_highest(&request)?;
+            checked(response.error_code, None)?;
+            Ok(Identity {
+                id: ProducerId(response.producer_id),
+                epoch: ProducerEpoch(response.producer_epoch),
+            })
         })
     }
 
@@ -169,17 +172,17 @@ impl<M> Producer<M> {
         let (Some(transaction), Some(identity)) = (&self.transaction, self.identity) else { return true };
         let mut new = Vec::new();
         let mut topics: Vec<AddPartitionsToTxnTopic<'static>> = Vec::new();
-        for (place, topic) in self.topics.iter().enumerate() {
+        for (topic_index, topic) in self.topics.iter().enumerate() {
             let partitions = topic.partitions.iter().enumerate().filter(|(index, partition)| {
                 partition.leader == leader
                     && partition.may_send(now)
-                    && !transaction.added.contains(&(place, *index))
+                    && !transaction.added.contains(&(topic_index, *index))
             });
             let partitions: Vec<_> = partitions.map(|(index, partition)| (index, partition.index)).collect();
             if partitions.is_empty() {
                 continue;
             }
-            new.extend(partitions.iter().map(|&(index, _)| (place, index)));
+            new.extend(partitions.iter().map(|&(index, _)| (topic_index, index)));
             topics.push(AddPartitionsToTxnTopic {
                 name: topic.name.clone().into(),
                 partitions: partitions.iter().map(|&(_, partition)| partition).collect(),
@@ -196,10 +199,10 @@ impl<M> Producer<M> {
             v3_and_below_topics: topics,
             ..AddPartitionsToTxnRequest::default()
         };
-        let done = self.cluster.ask("addPartitionsToTxn", At::Transaction(&id), |connection| {
+        let done = self.cluster.call("addPartitionsToTxn", Route::Transaction(&id), |connection| {
             let version = connection.version(ApiKey::AddPartitionsToTxn, ADD_PARTITIONS_VERSION_MAX)?;
-            let answer = connection.call(&request, version)?;
-            let topics = answer.results_by_topic_v3_and_below.iter();
+            let response = connection.call(&request, version)?;
+            let topics = response.results_by_topic_v3_and_below.iter();
             let mut codes =
                 topics.flat_map(|topic| &topic.results_by_partition).map(|row| row.partition_error_code);
             // Those that were not tried say so; the first with an error of its own tells why.
@@ -210,12 +213,12 @@ impl<M> Producer<M> {
         });
         match done {
             Ok(()) => {
-                self.transaction.as_mut().expect("it was there above").added.extend(new);
+                self.transaction.as_mut().expect("the producer is transactional").added.extend(new);
                 true
             }
             Err(exception) if exception.is("Timeout") => false,
             Err(exception) => {
-                self.abandon(&exception);
+                self.fail_all_queued(&exception);
                 false
             }
         }

@@ -6,10 +6,10 @@
 
 use super::metadata::Topic;
 use super::partition::Batch;
-use super::{Delivered, Producer};
+use super::{BatchResult, Producer};
 use crate::cluster::exception_of;
 use crate::failure::Exception;
-use crate::line::{DIALLING_SLICE, Line, Manner};
+use crate::node_connection::{CONNECT_POLL_INTERVAL, ConnectOptions, NodeConnection};
 use crate::sockets::{self, Buffer};
 use client::Error;
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
@@ -22,19 +22,19 @@ const PRODUCE_VERSION_MAX: i16 = 11;
 
 /// The line to one broker, with the requests under way, oldest first.
 pub struct Link<M> {
-    line: Line,
-    flying: VecDeque<Flight<M>>,
+    node_connection: NodeConnection,
+    requests: VecDeque<InFlightRequest<M>>,
     /// Somebody has been told that the broker is not reached.
-    is_missed: bool,
+    is_failure_logged: bool,
 }
 
-struct Flight<M> {
+struct InFlightRequest<M> {
     sent: Instant,
-    batches: Vec<Sent<M>>,
+    batches: Vec<InFlightBatch<M>>,
 }
 
 /// A batch under way: topic and partition by their places.
-pub struct Sent<M> {
+pub struct InFlightBatch<M> {
     pub topic: usize,
     pub partition: usize,
     pub batch: Batch<M>,
@@ -42,11 +42,11 @@ pub struct Sent<M> {
 
 impl<M> Link<M> {
     pub fn in_flight(&self) -> usize {
-        self.flying.len()
+        self.requests.len()
     }
 
-    pub fn is_up(&self) -> bool {
-        matches!(self.line, Line::Up(..))
+    pub fn is_connected(&self) -> bool {
+        matches!(self.node_connection, NodeConnection::Connected(..))
     }
 }
 
@@ -86,7 +86,7 @@ impl<M> Producer<M> {
             self.metadata.is_stale = true;
             return false;
         };
-        let manner = Manner {
+        let options = ConnectOptions {
             security: self.cluster.security(),
             client_id: &self.config.client_id,
             timeout: self.config.request_timeout,
@@ -94,23 +94,23 @@ impl<M> Producer<M> {
             api: (ApiKey::Produce, PRODUCE_VERSION_MAX),
         };
         let link = self.links.entry(leader).or_insert_with(|| Link {
-            line: Line::new(),
-            flying: VecDeque::new(),
-            is_missed: false,
+            node_connection: NodeConnection::new(),
+            requests: VecDeque::new(),
+            is_failure_logged: false,
         });
-        let mut raised = link.line.raise(address, &manner);
+        let mut connected = link.node_connection.ensure_connected(address, &options);
         // Brokers hang up on who is silent for long: what is sent then would be lost.
-        let is_idle = link.flying.is_empty();
-        if let Some(connection) = link.line.connection().filter(|_| is_idle)
+        let is_idle = link.requests.is_empty();
+        if let Some(connection) = link.node_connection.connection().filter(|_| is_idle)
             && connection.pull().is_err()
         {
-            link.line = Line::new();
-            raised = link.line.raise(address, &manner);
+            link.node_connection = NodeConnection::new();
+            connected = link.node_connection.ensure_connected(address, &options);
         }
-        match raised {
-            Ok(is_up) => {
-                link.is_missed &= !is_up;
-                is_up && link.flying.len() < self.config.in_flight_max
+        match connected {
+            Ok(is_connected) => {
+                link.is_failure_logged &= !is_connected;
+                is_connected && link.requests.len() < self.config.in_flight_max
             }
             // Trying again does not help.
             Err(error @ Error::NoVersion(_)) => {
@@ -121,7 +121,7 @@ impl<M> Producer<M> {
             Err(_) => {
                 // Another broker may lead by now.
                 self.metadata.is_stale = true;
-                if !std::mem::replace(&mut link.is_missed, true) {
+                if !std::mem::replace(&mut link.is_failure_logged, true) {
                     let text = format!(
                         "Connection to node {leader} ({address}) could not be established. Node may not be available."
                     );
@@ -132,9 +132,9 @@ impl<M> Producer<M> {
         }
     }
 
-    fn take_batches(&mut self, leader: i32, now: Instant) -> Vec<Sent<M>> {
+    fn take_batches(&mut self, leader: i32, now: Instant) -> Vec<InFlightBatch<M>> {
         let (mut batches, mut size) = (Vec::new(), 0);
-        for (place, topic) in self.topics.iter_mut().enumerate() {
+        for (topic_index, topic) in self.topics.iter_mut().enumerate() {
             for (index, partition) in topic.partitions.iter_mut().enumerate() {
                 if partition.leader != leader || !partition.may_send(now) {
                     continue;
@@ -145,15 +145,21 @@ impl<M> Producer<M> {
                 }
                 size += next;
                 let batch = partition.take();
-                batches.extend(batch.map(|batch| Sent { topic: place, partition: index, batch }));
+                batches.extend(batch.map(|batch| InFlightBatch {
+                    topic: topic_index,
+                    partition: index,
+                    batch,
+                }));
             }
         }
         batches
     }
 
-    fn dispatch(&mut self, leader: i32, batches: Vec<Sent<M>>) {
+    fn dispatch(&mut self, leader: i32, batches: Vec<InFlightBatch<M>>) {
         let Some(link) = self.links.get_mut(&leader) else { return self.fail(batches, &Error::Closed) };
-        let Line::Up(connection, version) = &mut link.line else { return self.fail(batches, &Error::Closed) };
+        let NodeConnection::Connected(connection, version) = &mut link.node_connection else {
+            return self.fail(batches, &Error::Closed);
+        };
         let request = ProduceRequest {
             transactional_id: self.transaction.as_ref().map(|transaction| transaction.id().into()),
             acks: self.config.acks,
@@ -162,47 +168,48 @@ impl<M> Producer<M> {
         };
         self.counts.requests += 1;
         self.counts.batches += batches.len() as u64;
-        let is_answered = self.config.acks != 0;
-        let done = if is_answered {
+        let expects_response = self.config.acks != 0;
+        let done = if expects_response {
             connection.send(&request, *version)
         } else {
             connection.send_unanswered(&request, *version)
         };
-        link.flying.push_back(Flight { sent: Instant::now(), batches });
+        link.requests.push_back(InFlightRequest { sent: Instant::now(), batches });
         match done {
-            Ok(_) => self.conclude_unanswered(leader),
-            Err(error) => self.lose(leader, error),
+            Ok(_) => self.complete_without_acks(leader),
+            Err(error) => self.disconnect(leader, error),
         }
     }
 
     /// What is not answered is done when the socket has all of it.
-    fn conclude_unanswered(&mut self, node: i32) {
+    fn complete_without_acks(&mut self, node: i32) {
         let Some(link) = self.links.get_mut(&node).filter(|_| self.config.acks == 0) else { return };
-        if link.line.connection().is_some_and(|connection| !connection.has_unsent()) {
-            let flights = std::mem::take(&mut link.flying);
+        if link.node_connection.connection().is_some_and(|connection| !connection.has_unsent()) {
+            let flights = std::mem::take(&mut link.requests);
             let batches = flights.into_iter().flat_map(|flight| flight.batches);
-            batches.for_each(|sent| self.conclude(sent, -1, None));
+            batches.for_each(|sent| self.complete(sent, -1, None));
         }
     }
 
     /// Takes the answers that are there or come by `until`. `now` is when the turn began.
-    pub(super) fn take_answers(&mut self, now: Instant, mut until: Instant) {
+    pub(super) fn poll_responses(&mut self, now: Instant, mut until: Instant) {
         let (mut waiting, mut wanted) = (Vec::new(), Vec::new());
-        if self.metadata.is_asking() {
-            until = until.min(now + DIALLING_SLICE);
+        if self.metadata.is_in_flight() {
+            until = until.min(now + CONNECT_POLL_INTERVAL);
         }
         for (node, link) in &self.links {
-            match link.line {
-                Line::Dialled(_) => until = until.min(now + DIALLING_SLICE),
-                Line::Down(next) if next > now => until = until.min(next),
+            match link.node_connection {
+                NodeConnection::Connecting(_) => until = until.min(now + CONNECT_POLL_INTERVAL),
+                NodeConnection::Disconnected(next) if next > now => until = until.min(next),
                 _ => {}
             }
-            let next = link.line.wanted().filter(|one| one.has_unsent || !link.flying.is_empty());
+            let next =
+                link.node_connection.interest().filter(|one| one.has_unsent || !link.requests.is_empty());
             if let Some(next) = next {
                 waiting.push(*node);
                 wanted.push(next);
             }
-            if let Some(oldest) = link.flying.front() {
+            if let Some(oldest) = link.requests.front() {
                 until = until.min(oldest.sent + self.config.request_timeout);
             }
         }
@@ -211,12 +218,12 @@ impl<M> Producer<M> {
         for (node, is_ready) in waiting.into_iter().zip(ready) {
             let done = if is_ready { self.serve(node) } else { Ok(()) };
             if let Err(error) = done {
-                self.lose(node, error);
+                self.disconnect(node, error);
                 continue;
             }
-            let oldest = self.links.get(&node).and_then(|link| link.flying.front());
+            let oldest = self.links.get(&node).and_then(|link| link.requests.front());
             if oldest.is_some_and(|oldest| oldest.sent + self.config.request_timeout <= now) {
-                self.lose(node, Error::Timeout);
+                self.disconnect(node, Error::Timeout);
             }
         }
     }
@@ -225,38 +232,38 @@ impl<M> Producer<M> {
     fn serve(&mut self, node: i32) -> Result<(), Error> {
         loop {
             let Some(link) = self.links.get_mut(&node) else { return Ok(()) };
-            let Some(connection) = link.line.connection() else { return Ok(()) };
+            let Some(connection) = link.node_connection.connection() else { return Ok(()) };
             connection.push()?;
             if !connection.pull()? {
-                self.conclude_unanswered(node);
+                self.complete_without_acks(node);
                 return Ok(());
             }
-            self.take_answer(node)?;
+            self.on_produce_response(node)?;
         }
     }
 
-    fn take_answer(&mut self, node: i32) -> Result<(), Error> {
+    fn on_produce_response(&mut self, node: i32) -> Result<(), Error> {
         let Some(link) = self.links.get_mut(&node) else { return Ok(()) };
-        let Some(connection) = link.line.connection() else { return Ok(()) };
-        let answer = connection.recv::<ProduceRequest<'_>>()?;
+        let Some(connection) = link.node_connection.connection() else { return Ok(()) };
+        let response = connection.recv::<ProduceRequest<'_>>()?;
         let mut rows = Vec::new();
-        for topic in &answer.responses {
+        for topic in &response.responses {
             for row in &topic.partition_responses {
                 let message = row.error_message.as_deref().map(str::to_owned);
                 rows.push((topic.name.to_string(), row.index, row.error_code, message, row.base_offset));
             }
         }
-        let batches = link.flying.pop_front().map(|flight| flight.batches).unwrap_or_default();
+        let batches = link.requests.pop_front().map(|flight| flight.batches).unwrap_or_default();
         for sent in batches {
             let topic = &self.topics[sent.topic];
             let index = topic.partitions[sent.partition].index;
             let row = rows.iter().find(|row| row.0 == topic.name && row.1 == index);
             match row {
                 // It was stored when it was sent before.
-                Some((_, _, 0 | 46, _, offset)) => self.conclude(sent, *offset, None),
+                Some((_, _, 0 | 46, _, offset)) => self.complete(sent, *offset, None),
                 Some((_, _, code, message, _)) => {
                     let error = Error::Kafka { code: *code, message: message.clone() };
-                    self.refused(sent, &error);
+                    self.on_partition_error(sent, &error);
                 }
                 None => self.fail(vec![sent], &Error::Missing("partition")),
             }
@@ -265,44 +272,44 @@ impl<M> Producer<M> {
     }
 
     /// A line is of no more use: all that was under way on it may or may not be stored.
-    fn lose(&mut self, node: i32, error: Error) {
+    fn disconnect(&mut self, node: i32, error: Error) {
         let Some(link) = self.links.remove(&node) else { return };
-        let said = |code: ErrorCode, how: &str| Error::Kafka {
+        let disconnected = |code: ErrorCode, how: &str| Error::Kafka {
             code: code.code(),
             message: Some(format!("Disconnected from node {node}{how}")),
         };
         let error = match error {
-            Error::Timeout => said(ErrorCode::RequestTimedOut, " due to timeout"),
-            Error::Closed | Error::Io(_) => said(ErrorCode::NetworkException, ""),
+            Error::Timeout => disconnected(ErrorCode::RequestTimedOut, " due to timeout"),
+            Error::Closed | Error::Io(_) => disconnected(ErrorCode::NetworkException, ""),
             other => other,
         };
-        for flight in link.flying {
+        for flight in link.requests {
             self.fail(flight.batches, &error);
         }
     }
 
     /// The broker has not stored a batch.
-    fn refused(&mut self, sent: Sent<M>, error: &Error) {
+    fn on_partition_error(&mut self, sent: InFlightBatch<M>, error: &Error) {
         if error.code() != Some(ErrorCode::MessageTooLarge.code()) {
             return self.fail(vec![sent], error);
         }
         let attempts = self.config.retries.saturating_sub(sent.batch.tries - 1);
-        let said = self.trouble(&sent, error, "in", "splitting and retrying", attempts);
-        let Sent { topic, partition, batch } = sent;
+        let text = self.retry_message(&sent, error, "in", "splitting and retrying", attempts);
+        let InFlightBatch { topic, partition, batch } = sent;
         let size = batch.bytes.len();
         let part = &mut self.topics[topic].partitions[partition];
-        match part.put_back_parts(batch, self.config.batch_size, self.config.compression) {
+        match part.split_and_requeue(batch, self.config.batch_size, self.config.compression) {
             Ok(parts_size) => {
                 part.in_flight -= 1;
                 self.buffered = self.buffered + parts_size - size;
-                self.log("WARN", &said, "Sender");
+                self.log("WARN", &text, "Sender");
             }
-            Err(batch) => self.fail(vec![Sent { topic, partition, batch }], error),
+            Err(batch) => self.fail(vec![InFlightBatch { topic, partition, batch }], error),
         }
     }
 
     /// Sends batches again if that can help, and gives them up otherwise.
-    fn fail(&mut self, batches: Vec<Sent<M>>, error: &Error) {
+    fn fail(&mut self, batches: Vec<InFlightBatch<M>>, error: &Error) {
         self.metadata.is_stale = true;
         let now = Instant::now();
         let code = error.code().and_then(|code| ErrorCode::try_from(code).ok());
@@ -320,34 +327,42 @@ impl<M> Producer<M> {
             if may_help && !is_late && sent.batch.tries <= self.config.retries {
                 self.counts.retries += 1;
                 let attempts = self.config.retries - sent.batch.tries;
-                let said = self.trouble(&sent, error, "with", "retrying", attempts);
-                self.log("WARN", &said, "Sender");
+                let text = self.retry_message(&sent, error, "with", "retrying", attempts);
+                self.log("WARN", &text, "Sender");
                 if is_out_of_order && !is_early {
-                    self.discard_numbers(&sent);
+                    self.reset_sequences(&sent);
                 }
                 let partition = &mut self.topics[sent.topic].partitions[sent.partition];
                 partition.in_flight -= 1;
-                partition.put_back(sent.batch, now + self.config.retry_backoff);
+                partition.requeue(sent.batch, now + self.config.retry_backoff);
                 continue;
             }
             // The broker waits for the numbers that this batch had.
             if !is_lost {
-                self.discard_numbers(&sent);
+                self.reset_sequences(&sent);
             }
-            let exception = if is_late && may_help { self.expired(&sent) } else { self.said(&sent, error) };
-            self.conclude(sent, -1, Some(exception));
+            let exception =
+                if is_late && may_help { self.expired(&sent) } else { self.to_exception(&sent, error) };
+            self.complete(sent, -1, Some(exception));
         }
     }
 
     /// What Kafka's producer logs of a batch that is not stored yet.
-    fn trouble(&self, sent: &Sent<M>, error: &Error, way: &str, what: &str, attempts: u32) -> String {
+    fn retry_message(
+        &self,
+        sent: &InFlightBatch<M>,
+        error: &Error,
+        way: &str,
+        what: &str,
+        attempts: u32,
+    ) -> String {
         let (topic, number) = (&self.topics[sent.topic], self.counts.requests);
         let (name, index) = (&topic.name, topic.partitions[sent.partition].index);
         let why = match error {
             Error::Kafka { code, message } => {
                 let name = ErrorCode::try_from(*code).unwrap_or(ErrorCode::UnknownServerError).name();
-                let said = message.as_deref().filter(|message| !message.is_empty());
-                format!("{name}{}", said.map(|said| format!(". Error Message: {said}")).unwrap_or_default())
+                let text = message.as_deref().filter(|message| !message.is_empty());
+                format!("{name}{}", text.map(|text| format!(". Error Message: {text}")).unwrap_or_default())
             }
             other => other.to_string(),
         };
@@ -357,7 +372,7 @@ impl<M> Producer<M> {
         )
     }
 
-    fn said(&self, sent: &Sent<M>, error: &Error) -> Exception {
+    fn to_exception(&self, sent: &InFlightBatch<M>, error: &Error) -> Exception {
         match error.code().and_then(|code| ErrorCode::try_from(code).ok()) {
             Some(ErrorCode::TopicAuthorizationFailed) => {
                 Exception::unauthorized(&[&self.topics[sent.topic].name])
@@ -373,30 +388,34 @@ impl<M> Producer<M> {
     /// Gives up what has waited too long for its turn.
     pub(super) fn expire(&mut self, now: Instant) {
         let timeout = self.config.delivery_timeout;
-        self.give_up(|batch| batch.begun + timeout <= now, Self::expired);
+        self.fail_queued(|batch| batch.begun + timeout <= now, Self::expired);
     }
 
     /// Gives up all that waits for its turn.
-    pub(super) fn abandon(&mut self, why: &Exception) {
-        self.give_up(|_| true, |_, _| why.clone());
+    pub(super) fn fail_all_queued(&mut self, why: &Exception) {
+        self.fail_queued(|_| true, |_, _| why.clone());
     }
 
-    fn give_up(&mut self, is_it: impl Fn(&Batch<M>) -> bool, why: impl Fn(&Self, &Sent<M>) -> Exception) {
+    fn fail_queued(
+        &mut self,
+        is_it: impl Fn(&Batch<M>) -> bool,
+        why: impl Fn(&Self, &InFlightBatch<M>) -> Exception,
+    ) {
         for topic in 0..self.topics.len() {
             for partition in 0..self.topics[topic].partitions.len() {
                 while let Some(batch) =
                     self.topics[topic].partitions[partition].full.pop_front_if(|batch| is_it(batch))
                 {
                     self.topics[topic].partitions[partition].in_flight += 1;
-                    let sent = Sent { topic, partition, batch };
+                    let sent = InFlightBatch { topic, partition, batch };
                     let exception = why(self, &sent);
-                    self.conclude(sent, -1, Some(exception));
+                    self.complete(sent, -1, Some(exception));
                 }
             }
         }
     }
 
-    fn expired(&self, sent: &Sent<M>) -> Exception {
+    fn expired(&self, sent: &InFlightBatch<M>) -> Exception {
         let topic = &self.topics[sent.topic];
         let why = format!(
             "Expiring {} record(s) for {}-{}:{} ms has passed since batch creation. The request has not been sent, or no server \
@@ -409,19 +428,19 @@ impl<M> Producer<M> {
         Exception::kafka("Timeout", why)
     }
 
-    fn conclude(&mut self, sent: Sent<M>, base_offset: i64, failure: Option<Exception>) {
+    fn complete(&mut self, sent: InFlightBatch<M>, base_offset: i64, failure: Option<Exception>) {
         if let Some(exception) = &failure {
-            self.spoil(exception);
+            self.mark_abortable(exception);
             self.counts.errors += sent.batch.marks.len() as u64;
         }
         let topic = &mut self.topics[sent.topic];
         let partition = &mut topic.partitions[sent.partition];
         partition.in_flight -= 1;
         if failure.is_none() {
-            partition.stored(&sent.batch);
+            partition.on_acknowledged(&sent.batch);
         }
         self.buffered -= sent.batch.bytes.len();
-        self.delivered.push_back(Delivered {
+        self.delivered.push_back(BatchResult {
             topic: topic.name.clone(),
             partition: partition.index,
             base_offset,
@@ -432,7 +451,7 @@ impl<M> Producer<M> {
 }
 
 /// The batches as a request has them. They come topic by topic.
-fn topic_data<'a, M>(topics: &'a [Topic<M>], batches: &'a [Sent<M>]) -> Vec<TopicProduceData<'a>> {
+fn topic_data<'a, M>(topics: &'a [Topic<M>], batches: &'a [InFlightBatch<M>]) -> Vec<TopicProduceData<'a>> {
     let mut data: Vec<TopicProduceData<'_>> = Vec::new();
     for sent in batches {
         let topic = &topics[sent.topic];

@@ -3,9 +3,9 @@
 //! A topic is looked up when it is first named, and that is waited for. Later it is asked for anew beside what else goes on.
 
 use super::partition::Partition;
-use super::{Producer, place};
+use super::{Producer, partitioner};
 use crate::failure::Exception;
-use crate::leaders::{self, Asking, Leaders};
+use crate::leaders::{self, Leaders, MetadataLookup};
 use crate::signals;
 use protocol::ErrorCode;
 use std::collections::BTreeMap;
@@ -26,30 +26,30 @@ pub struct Metadata {
     pub nodes: BTreeMap<i32, String>,
     /// Something has shown that it is no longer true.
     pub is_stale: bool,
-    asked: Instant,
-    asking: Option<Asking>,
+    requested_at: Instant,
+    lookup: Option<MetadataLookup>,
 }
 
 impl Metadata {
     pub fn new() -> Self {
-        Self { nodes: BTreeMap::new(), is_stale: false, asked: Instant::now(), asking: None }
+        Self { nodes: BTreeMap::new(), is_stale: false, requested_at: Instant::now(), lookup: None }
     }
 
     #[must_use]
-    pub fn is_asking(&self) -> bool {
-        self.asking.is_some()
+    pub fn is_in_flight(&self) -> bool {
+        self.lookup.is_some()
     }
 }
 
 impl<M> Producer<M> {
     /// The topic's place; it is looked up, and may be made by the broker, when it is first named.
     pub(super) fn topic(&mut self, name: &str) -> Result<usize, Exception> {
-        if let Some(place) = self.topics.iter().position(|topic| topic.name == name) {
-            return Ok(place);
+        if let Some(position) = self.topics.iter().position(|topic| topic.name == name) {
+            return Ok(position);
         }
         let deadline = Instant::now() + self.config.block_time_max;
         loop {
-            let response = leaders::ask(&mut self.cluster, &[name.to_owned()], self.may_create_topics)?;
+            let response = leaders::fetch(&mut self.cluster, &[name.to_owned()], self.may_create_topics)?;
             self.metadata.nodes = response.nodes;
             let Some((_, found)) = response.topics.into_iter().next() else {
                 return Err(Exception::of_code(ErrorCode::UnknownTopicOrPartition.code(), None));
@@ -60,7 +60,7 @@ impl<M> Producer<M> {
                     let partitions: Vec<Partition<M>> = partitions
                         .map(|(index, &leader)| Partition::new(index as i32, leader, self.identity))
                         .collect();
-                    let sticky = place::of_choice(&partitions, &mut self.rng);
+                    let sticky = partitioner::next_sticky(&partitions, &mut self.rng);
                     self.topics.push(Topic {
                         name: name.to_owned(),
                         partitions,
@@ -101,34 +101,34 @@ impl<M> Producer<M> {
 
     /// Has somebody ask who leads if that is due, and takes what has been answered.
     pub(super) fn refresh(&mut self, now: Instant) {
-        match Asking::answer(&mut self.metadata.asking) {
+        match MetadataLookup::take_result(&mut self.metadata.lookup) {
             None => {}
-            Some(Ok(response)) => self.learn(response),
+            Some(Ok(response)) => self.on_metadata(response),
             Some(Err(_)) => self.metadata.is_stale = true,
         }
         let age =
             if self.metadata.is_stale { self.config.retry_backoff } else { self.config.metadata_age_max };
-        if self.metadata.is_asking() || self.topics.is_empty() || now < self.metadata.asked + age {
+        if self.metadata.is_in_flight() || self.topics.is_empty() || now < self.metadata.requested_at + age {
             return;
         }
-        (self.metadata.is_stale, self.metadata.asked) = (false, now);
+        (self.metadata.is_stale, self.metadata.requested_at) = (false, now);
         // Who has a connection is there, most likely.
-        let up = self.links.iter().filter(|(_, link)| link.is_up()).map(|(node, _)| node);
+        let up = self.links.iter().filter(|(_, link)| link.is_connected()).map(|(node, _)| node);
         let servers: Vec<String> = up.filter_map(|node| self.metadata.nodes.get(node).cloned()).collect();
-        let mut cluster = self.cluster.beside(&servers);
+        let mut cluster = self.cluster.fork(&servers);
         cluster.set_timeout(self.config.request_timeout);
         let names = self.topics.iter().map(|topic| topic.name.clone()).collect();
-        self.metadata.asking = Some(Asking::begin(cluster, names, self.may_create_topics));
+        self.metadata.lookup = Some(MetadataLookup::begin(cluster, names, self.may_create_topics));
     }
 
     /// When metadata is asked for next, if something waits for that.
     pub(super) fn refresh_due(&self) -> Option<Instant> {
-        let is_due = self.metadata.is_stale && !self.metadata.is_asking();
-        is_due.then(|| self.metadata.asked + self.config.retry_backoff)
+        let is_due = self.metadata.is_stale && !self.metadata.is_in_flight();
+        is_due.then(|| self.metadata.requested_at + self.config.retry_backoff)
     }
 
     /// Partitions that have come are used from now on; none ever goes.
-    fn learn(&mut self, response: Leaders) {
+    fn on_metadata(&mut self, response: Leaders) {
         self.metadata.nodes = response.nodes;
         for topic in &mut self.topics {
             let found = response.topics.iter().find(|(name, _)| *name == topic.name);

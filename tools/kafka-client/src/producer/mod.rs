@@ -14,12 +14,12 @@ mod identity;
 mod links;
 mod metadata;
 mod partition;
-mod place;
+mod partitioner;
 #[cfg(test)]
 mod tests;
 
 pub use config::{ProducerConfig, ms, number};
-pub use place::of_key as partition_of_key;
+pub use partitioner::of_key as partition_of_key;
 
 use crate::calendar;
 use crate::cluster::Cluster;
@@ -29,7 +29,7 @@ use config::Partitioner;
 use identity::Transaction;
 use links::Link;
 use metadata::{Metadata, Topic};
-use partition::{Filling, Identity, Partition};
+use partition::{Identity, OpenBatch, Partition};
 use protocol::records::Header;
 use protocol::{Rng, Timestamp};
 use std::collections::{BTreeMap, VecDeque};
@@ -38,7 +38,7 @@ use std::time::{Duration, Instant};
 
 /// A record to be sent.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Outgoing<'a> {
+pub struct ProducerRecord<'a> {
     pub topic: &'a str,
     /// None said: by its key, or wherever there is room.
     pub partition: Option<i32>,
@@ -51,7 +51,7 @@ pub struct Outgoing<'a> {
 
 /// What became of the records of a batch, in order.
 #[derive(Debug)]
-pub struct Delivered<M> {
+pub struct BatchResult<M> {
     pub topic: String,
     pub partition: i32,
     /// -1 where the broker was not asked to answer.
@@ -80,7 +80,7 @@ pub struct Producer<M> {
     is_flushing: bool,
     may_create_topics: bool,
     rng: Rng,
-    delivered: VecDeque<Delivered<M>>,
+    delivered: VecDeque<BatchResult<M>>,
     counts: Counts,
 }
 
@@ -154,19 +154,19 @@ impl<M> Producer<M> {
 
     /// Whether `send` takes a record of this size, overhead included, without waiting for `buffer.memory`.
     #[must_use]
-    pub fn has_room(&self, size: usize) -> bool {
+    pub fn has_capacity(&self, size: usize) -> bool {
         self.buffered + size <= self.config.buffer_size_max
     }
 
     /// Puts a record into a batch, and sends what is due. An exception is of this record alone, whose mark is then gone; a transaction
     /// cannot do without it.
-    pub fn send(&mut self, record: &Outgoing<'_>, mark: M) -> Result<(), Exception> {
+    pub fn send(&mut self, record: &ProducerRecord<'_>, mark: M) -> Result<(), Exception> {
         self.check_transaction()?;
         let done = self.put(record, mark);
-        done.inspect_err(|exception| self.spoil(exception))
+        done.inspect_err(|exception| self.mark_abortable(exception))
     }
 
-    fn put(&mut self, record: &Outgoing<'_>, mark: M) -> Result<(), Exception> {
+    fn put(&mut self, record: &ProducerRecord<'_>, mark: M) -> Result<(), Exception> {
         let size = record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len);
         let size =
             size + record.headers.iter().map(|h| h.key.len() + h.value.map_or(0, <[u8]>::len)).sum::<usize>();
@@ -185,36 +185,31 @@ impl<M> Producer<M> {
             return Err(Exception::kafka("RecordTooLarge", why));
         }
         let topic = self.topic(record.topic)?;
-        let place = self.place(topic, record, size)?;
-        self.make_room(whole)?;
+        let index = self.choose_partition(topic, record, size)?;
+        self.wait_for_memory(whole)?;
 
         let now = Instant::now();
         let is_transactional = self.transaction.is_some();
         let compression = self.config.compression;
-        let partition = &mut self.topics[topic].partitions[place];
+        let partition = &mut self.topics[topic].partitions[index];
         let is_full = partition
-            .filling
+            .open
             .as_ref()
             .is_some_and(|one| one.builder.size() + size + 21 > self.config.batch_size);
         if is_full {
             self.buffered += partition.close(&mut self.closed);
         }
-        let filling = partition.filling.get_or_insert_with(|| Filling {
+        let open = partition.open.get_or_insert_with(|| OpenBatch {
             builder: partition::builder(compression, is_transactional),
             marks: Vec::new(),
             begun: now,
         });
         let timestamp = record.timestamp.unwrap_or_else(calendar::now);
-        filling.builder.append(
-            Timestamp(timestamp),
-            record.key,
-            record.value,
-            record.headers.iter().copied(),
-        );
-        filling.marks.push(mark);
+        open.builder.append(Timestamp(timestamp), record.key, record.value, record.headers.iter().copied());
+        open.marks.push(mark);
         self.counts.records += 1;
         self.counts.bytes += size as u64;
-        if filling.marks.len() == 1 {
+        if open.marks.len() == 1 {
             let due = now + self.config.linger;
             self.due = Some(self.due.map_or(due, |earlier| earlier.min(due)));
         }
@@ -225,7 +220,7 @@ impl<M> Producer<M> {
     }
 
     /// What has become of records since this was last asked.
-    pub fn delivered(&mut self) -> Option<Delivered<M>> {
+    pub fn delivered(&mut self) -> Option<BatchResult<M>> {
         self.delivered.pop_front()
     }
 
@@ -233,7 +228,7 @@ impl<M> Producer<M> {
     #[must_use]
     pub fn is_idle(&self) -> bool {
         let idle = |partition: &Partition<M>| {
-            partition.filling.is_none() && partition.full.is_empty() && partition.in_flight == 0
+            partition.open.is_none() && partition.full.is_empty() && partition.in_flight == 0
         };
         self.topics.iter().flat_map(|topic| &topic.partitions).all(idle)
     }
@@ -273,7 +268,7 @@ impl<M> Producer<M> {
         } else {
             self.next_due(now).map_or(now + at_most, |next| next.min(now + at_most))
         };
-        self.take_answers(now, until);
+        self.poll_responses(now, until);
         self.advance(Instant::now());
     }
 
@@ -290,7 +285,7 @@ impl<M> Producer<M> {
         let of_partitions = partitions.flat_map(|partition| {
             let oldest = partition.full.front();
             let expiry = oldest.map(|batch| batch.begun + self.config.delivery_timeout);
-            [oldest.and(partition.resting_until), expiry]
+            [oldest.and(partition.backoff_until), expiry]
         });
         let due = of_partitions.chain([self.due]).flatten().filter(|due| *due > now);
         // Nothing is in the way of asking who leads.
@@ -307,8 +302,8 @@ impl<M> Producer<M> {
         let mut next = None::<Instant>;
         self.has_overdue = false;
         for partition in self.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
-            let Some(filling) = &partition.filling else { continue };
-            let due = filling.begun + self.config.linger;
+            let Some(open) = &partition.open else { continue };
+            let due = open.begun + self.config.linger;
             let is_busy = |link: &Link<M>| link.in_flight() >= self.config.in_flight_max;
             let is_blocked =
                 || !partition.full.is_empty() || self.links.get(&partition.leader).is_some_and(is_busy);
@@ -324,7 +319,7 @@ impl<M> Producer<M> {
     }
 
     /// Waits until `size` more bytes may be held.
-    fn make_room(&mut self, size: usize) -> Result<(), Exception> {
+    fn wait_for_memory(&mut self, size: usize) -> Result<(), Exception> {
         if self.buffered + size <= self.config.buffer_size_max {
             return Ok(());
         }
@@ -345,11 +340,16 @@ impl<M> Producer<M> {
         Ok(())
     }
 
-    fn place(&mut self, topic: usize, record: &Outgoing<'_>, size: usize) -> Result<usize, Exception> {
+    fn choose_partition(
+        &mut self,
+        topic: usize,
+        record: &ProducerRecord<'_>,
+        size: usize,
+    ) -> Result<usize, Exception> {
         let topic = &mut self.topics[topic];
         let count = topic.partitions.len();
         if let Some(wanted) = record.partition {
-            return usize::try_from(wanted).ok().filter(|&place| place < count).ok_or_else(|| {
+            return usize::try_from(wanted).ok().filter(|&index| index < count).ok_or_else(|| {
                 let (name, ms) = (&topic.name, self.config.block_time_max.as_millis());
                 let why = format!(
                     "Partition {wanted} of topic {name} with partition count {count} is not present in metadata after \
@@ -359,15 +359,15 @@ impl<M> Producer<M> {
             });
         }
         match (self.config.partitioner, record.key) {
-            (Partitioner::Keyed, Some(key)) => return Ok(place::of_key(key, count)),
+            (Partitioner::Keyed, Some(key)) => return Ok(partitioner::of_key(key, count)),
             (Partitioner::RoundRobin, _) => {
                 topic.placed_count += 1;
-                return Ok(place::in_turn(&topic.partitions, topic.placed_count - 1));
+                return Ok(partitioner::round_robin(&topic.partitions, topic.placed_count - 1));
             }
             _ => {}
         }
         if topic.sticky_size >= self.config.batch_size.max(1) {
-            topic.sticky = place::of_choice(&topic.partitions, &mut self.rng);
+            topic.sticky = partitioner::next_sticky(&topic.partitions, &mut self.rng);
             topic.sticky_size = 0;
         }
         topic.sticky_size += size;
@@ -376,9 +376,9 @@ impl<M> Producer<M> {
 
     fn log(&self, level: &str, text: &str, class: &str) {
         let time = calendar::log_time(calendar::now());
-        let line =
+        let message =
             format!("[{time}] {level} [Producer clientId={}] {text} ({class})\n", self.config.client_id);
         // Nothing is lost but a warning.
-        let _ = std::io::stderr().write_all(line.as_bytes());
+        let _ = std::io::stderr().write_all(message.as_bytes());
     }
 }

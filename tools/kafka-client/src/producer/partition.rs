@@ -22,7 +22,7 @@ pub struct Identity {
 }
 
 /// A batch that is being filled. `marks` are the caller's, one for each record.
-pub struct Filling<M> {
+pub struct OpenBatch<M> {
     pub builder: BatchBuilder,
     pub marks: Vec<M>,
     pub begun: Instant,
@@ -55,13 +55,13 @@ pub struct Partition<M> {
     pub index: i32,
     /// -1: nobody, for now.
     pub leader: i32,
-    pub filling: Option<Filling<M>>,
+    pub open: Option<OpenBatch<M>>,
     pub full: VecDeque<Batch<M>>,
     pub in_flight: usize,
     /// After a failure: what is under way comes back first.
     is_draining: bool,
     /// After a failure: nothing is sent before.
-    pub resting_until: Option<Instant>,
+    pub backoff_until: Option<Instant>,
     /// Under which numbers are given out now.
     identity: Option<Identity>,
     next_sequence: i32,
@@ -79,11 +79,11 @@ impl<M> Partition<M> {
         Self {
             index,
             leader,
-            filling: None,
+            open: None,
             full: VecDeque::new(),
             in_flight: 0,
             is_draining: false,
-            resting_until: None,
+            backoff_until: None,
             identity,
             next_sequence: 0,
             generation: 0,
@@ -94,7 +94,7 @@ impl<M> Partition<M> {
 
     /// Ends the batch that is being filled. `closed` counts the producer's records that are in full batches. Gives the batch's size.
     pub fn close(&mut self, closed: &mut u64) -> usize {
-        let Some(Filling { builder, marks, begun }) = self.filling.take() else { return 0 };
+        let Some(OpenBatch { builder, marks, begun }) = self.open.take() else { return 0 };
         let (order, bytes) = (*closed, builder.finish());
         *closed += marks.len() as u64;
         let size = bytes.len();
@@ -108,7 +108,7 @@ impl<M> Partition<M> {
         let identity = self.identity_of(next);
         let is_first = identity.is_some() && !self.is_known;
         let is_held = self.in_flight > 0 && (self.is_draining || is_first || identity != self.sent_as);
-        !is_held && self.resting_until.is_none_or(|until| until <= now)
+        !is_held && self.backoff_until.is_none_or(|until| until <= now)
     }
 
     /// Whether something waits that belongs before this one.
@@ -124,7 +124,7 @@ impl<M> Partition<M> {
     /// The next batch, with sequence numbers where the producer has an identity.
     pub fn take(&mut self) -> Option<Batch<M>> {
         let mut batch = self.full.pop_front()?;
-        (self.is_draining, self.resting_until) = (false, None);
+        (self.is_draining, self.backoff_until) = (false, None);
         self.in_flight += 1;
         batch.tries += 1;
         self.sent_as = self.identity_of(&batch);
@@ -133,24 +133,24 @@ impl<M> Partition<M> {
         {
             let (sequence, generation) = (self.next_sequence, self.generation);
             batch.put_stamp(Stamp { identity, sequence, generation });
-            self.next_sequence = behind(self.next_sequence, batch.marks.len());
+            self.next_sequence = add_sequence(self.next_sequence, batch.marks.len());
         }
         Some(batch)
     }
 
     /// A batch is back and is to be sent again.
-    pub fn put_back(&mut self, batch: Batch<M>, resting_until: Instant) {
+    pub fn requeue(&mut self, batch: Batch<M>, backoff_until: Instant) {
         self.insert(batch);
-        (self.is_draining, self.resting_until) = (true, Some(resting_until));
+        (self.is_draining, self.backoff_until) = (true, Some(backoff_until));
     }
 
     fn insert(&mut self, batch: Batch<M>) {
-        let place = self.full.partition_point(|other| other.order < batch.order);
-        self.full.insert(place, batch);
+        let position = self.full.partition_point(|other| other.order < batch.order);
+        self.full.insert(position, batch);
     }
 
     /// A batch is back that the broker finds too large: its parts take its place. Gives their size, or the batch where it has no parts.
-    pub fn put_back_parts(
+    pub fn split_and_requeue(
         &mut self,
         batch: Batch<M>,
         size_max: usize,
@@ -174,13 +174,13 @@ impl<M> Partition<M> {
     }
 
     /// A batch is stored.
-    pub fn stored(&mut self, batch: &Batch<M>) {
+    pub fn on_acknowledged(&mut self, batch: &Batch<M>) {
         self.is_known |= batch.stamp.is_some_and(|stamp| Some(stamp.identity) == self.identity);
     }
 
     /// The broker waits for numbers that will not come, those of this batch: what has later ones gets new ones, under the next
     /// identity. False: that is so already.
-    pub fn discard_numbers(&mut self, batch: &Batch<M>) -> bool {
+    pub fn reset_sequences(&mut self, batch: &Batch<M>) -> bool {
         let is_new = batch.stamp.is_some_and(|stamp| stamp.generation == self.generation);
         self.generation += u32::from(is_new);
         is_new
@@ -223,7 +223,7 @@ impl<M> Batch<M> {
                 stamp: None,
             };
             if let Some(stamp) = self.stamp {
-                part.put_stamp(Stamp { sequence: behind(stamp.sequence, from), ..stamp });
+                part.put_stamp(Stamp { sequence: add_sequence(stamp.sequence, from), ..stamp });
             }
             parts.push(part);
             (from, size) = (at, 0);
@@ -233,7 +233,7 @@ impl<M> Batch<M> {
 }
 
 /// The sequence number so many records further on; behind the last one comes 0.
-fn behind(sequence: i32, count: usize) -> i32 {
+fn add_sequence(sequence: i32, count: usize) -> i32 {
     ((i64::from(sequence) + count as i64) % (1 << 31)) as i32
 }
 

@@ -1,8 +1,9 @@
 //! The producer against brokers that fail it.
 
 use super::*;
-use crate::stub::{Asked, Reply, brokers};
+use crate::stub::{Reply, StubRequest, brokers};
 use protocol::ApiKey;
+use protocol::ErrorCode;
 use protocol::client::end_txn::EndTxnRequest;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicI32, AtomicUsize};
@@ -14,16 +15,16 @@ fn producer(servers: &[String], settings: &[(&str, &str)]) -> Producer<usize> {
     Producer::new(props).unwrap()
 }
 
-fn record(value: &[u8], partition: Option<i32>) -> Outgoing<'_> {
-    Outgoing { topic: "t", partition, value: Some(value), ..Outgoing::default() }
+fn record(value: &[u8], partition: Option<i32>) -> ProducerRecord<'_> {
+    ProducerRecord { topic: "t", partition, value: Some(value), ..ProducerRecord::default() }
 }
 
 #[test]
-fn what_a_silent_broker_was_sent_is_sent_again() {
-    let asked = AtomicUsize::new(0);
+fn produce_is_retried_after_request_timeout() {
+    let produce_count = AtomicUsize::new(0);
     let servers = brokers(1, &[0], move |request| match request.key {
-        ApiKey::Produce if asked.fetch_add(1, SeqCst) == 0 => Reply::Silence,
-        _ => Reply::Usual,
+        ApiKey::Produce if produce_count.fetch_add(1, SeqCst) == 0 => Reply::NoResponse,
+        _ => Reply::Default,
     });
     let mut producer = producer(&servers, &[("request.timeout.ms", "200"), ("linger.ms", "0")]);
     producer.send(&record(b"v", None), 1).unwrap();
@@ -40,7 +41,7 @@ fn a_batch_keeps_filling_past_its_linger_while_it_cannot_be_sent() {
         if request.key == ApiKey::Produce {
             gate.wait();
         }
-        Reply::Usual
+        Reply::Default
     });
     let mut producer =
         producer(&servers, &[("linger.ms", "0"), ("max.in.flight.requests.per.connection", "1")]);
@@ -56,26 +57,26 @@ fn a_batch_keeps_filling_past_its_linger_while_it_cannot_be_sent() {
 
 #[test]
 fn a_linger_that_ends_during_a_turn_is_not_slept_through() {
-    let servers = brokers(1, &[0], |_| Reply::Usual);
+    let servers = brokers(1, &[0], |_| Reply::Default);
     let mut producer = producer(&servers, &[("linger.ms", "1")]);
     producer.send(&record(b"v", None), 1).unwrap();
-    let begun = producer.topics[0].partitions[0].filling.as_ref().unwrap().begun;
+    let begun = producer.topics[0].partitions[0].open.as_ref().unwrap().begun;
     std::thread::sleep(Duration::from_millis(2));
     // Nothing is in flight, so only the linger can end this wait.
     producer.turn_from(begun, Duration::from_secs(86_400));
-    assert!(producer.topics[0].partitions[0].filling.is_none());
+    assert!(producer.topics[0].partitions[0].open.is_none());
 }
 
 #[test]
-fn what_nobody_answers_is_sent_before_it_is_done() {
+fn flush_with_acks_0_writes_every_batch_to_the_socket() {
     const SIZE: usize = 1 << 20;
-    let (told, received) = channel();
+    let (sender, received) = channel();
     let servers = brokers(1, &[0], move |request| match request.key {
         ApiKey::Produce => {
-            told.send(()).unwrap();
-            Reply::Silence
+            sender.send(()).unwrap();
+            Reply::NoResponse
         }
-        _ => Reply::Usual,
+        _ => Reply::Default,
     });
     let settings = [("acks", "0"), ("linger.ms", "0"), ("max.request.size", "20000000")];
     let mut producer = producer(&servers, &settings);
@@ -88,39 +89,37 @@ fn what_nobody_answers_is_sent_before_it_is_done() {
 }
 
 #[test]
-fn a_silent_broker_holds_up_its_own_partitions_alone() {
+fn unresponsive_broker_delays_only_its_own_partitions() {
     // It takes connections and answers nothing, not even which versions it has.
     let servers =
-        brokers(2, &[0, 1], |request| if request.node == 0 { Reply::Silence } else { Reply::Usual });
+        brokers(2, &[0, 1], |request| if request.node == 0 { Reply::NoResponse } else { Reply::Default });
     let mut producer = producer(&servers[1..], &[("linger.ms", "0")]);
     producer.send(&record(b"v", Some(0)), 0).unwrap();
     producer.send(&record(b"v", Some(1)), 1).unwrap();
     producer.wait(Instant::now() + Duration::from_secs(20));
     let delivered = producer.delivered().unwrap();
     assert_eq!((delivered.marks, delivered.failure), (vec![1], None));
-    assert_eq!(producer.counts().retries, 0, "the other one is still waited for");
+    assert_eq!(producer.counts().retries, 0, "the batch for broker 0 is still pending");
 }
 
 #[test]
-fn a_batch_that_is_too_large_is_sent_in_parts() {
-    const TOO_LARGE: i16 = 10;
-    const OUT_OF_ORDER: i16 = 45;
-    let (told, stored) = channel();
+fn message_too_large_splits_the_batch() {
+    let (sender, stored) = channel();
     let next = AtomicI32::new(0);
     let servers = brokers(1, &[0], move |request| match request.key {
-        ApiKey::Produce => request.judge(|_, batch| {
+        ApiKey::Produce => request.reply_to_produce(|_, batch| {
             let view = protocol::records::BatchView::parse(batch).unwrap();
             if view.record_count() > 2 {
-                return TOO_LARGE;
+                return ErrorCode::MessageTooLarge.code();
             }
             let (sequence, count) = (view.base_sequence(), view.record_count());
             if next.compare_exchange(sequence, sequence + count, SeqCst, SeqCst).is_err() {
-                return OUT_OF_ORDER;
+                return ErrorCode::OutOfOrderSequenceNumber.code();
             }
-            told.send(count).unwrap();
+            sender.send(count).unwrap();
             0
         }),
-        _ => Reply::Usual,
+        _ => Reply::Default,
     });
     let mut producer = producer(&servers, &[("linger.ms", "1000"), ("compression.type", "gzip")]);
     for mark in 0..7 {
@@ -137,26 +136,24 @@ fn a_batch_that_is_too_large_is_sent_in_parts() {
 }
 
 #[test]
-fn nothing_overtakes_the_first_batch_of_a_producer() {
-    const TOO_LARGE: i16 = 10;
-    const OUT_OF_ORDER: i16 = 45;
-    let (told, stored) = channel();
+fn first_idempotent_batch_is_appended_before_later_batches() {
+    let (sender, stored) = channel();
     // As a broker does, it takes any sequence number until it knows the producer.
     let next = AtomicI32::new(-1);
     let servers = brokers(1, &[0], move |request| match request.key {
-        ApiKey::Produce => request.judge(|_, batch| {
+        ApiKey::Produce => request.reply_to_produce(|_, batch| {
             let view = protocol::records::BatchView::parse(batch).unwrap();
             if view.record_count() > 2 {
-                return TOO_LARGE;
+                return ErrorCode::MessageTooLarge.code();
             }
             if ![-1, view.base_sequence()].contains(&next.load(SeqCst)) {
-                return OUT_OF_ORDER;
+                return ErrorCode::OutOfOrderSequenceNumber.code();
             }
             next.store(view.base_sequence() + view.record_count(), SeqCst);
-            told.send(view.base_sequence()).unwrap();
+            sender.send(view.base_sequence()).unwrap();
             0
         }),
-        _ => Reply::Usual,
+        _ => Reply::Default,
     });
     let settings = [("linger.ms", "1000"), ("batch.size", "4000")];
     let mut producer = producer(&servers, &settings);
@@ -169,16 +166,15 @@ fn nothing_overtakes_the_first_batch_of_a_producer() {
 }
 
 #[test]
-fn a_transaction_that_has_lost_a_record_is_aborted() {
-    const INVALID_RECORD: i16 = 87;
-    let (told, ended) = channel();
-    let servers = brokers(1, &[0], move |request: &Asked<'_>| {
+fn commit_aborts_the_transaction_after_a_failed_send() {
+    let (sender, ended) = channel();
+    let servers = brokers(1, &[0], move |request: &StubRequest<'_>| {
         match request.key {
-            ApiKey::Produce => return request.judge(|_, _| INVALID_RECORD),
-            ApiKey::EndTxn => told.send(request.read::<EndTxnRequest<'_>>().committed).unwrap(),
+            ApiKey::Produce => return request.reply_to_produce(|_, _| ErrorCode::InvalidRecord.code()),
+            ApiKey::EndTxn => sender.send(request.read::<EndTxnRequest<'_>>().committed).unwrap(),
             _ => {}
         }
-        Reply::Usual
+        Reply::Default
     });
     let mut producer = producer(&servers, &[("transactional.id", "x")]);
     producer.init_transactions().unwrap();
@@ -188,13 +184,13 @@ fn a_transaction_that_has_lost_a_record_is_aborted() {
 }
 
 #[test]
-fn a_rest_that_is_over_is_not_waited_for() {
-    let servers = brokers(1, &[-1], |_| Reply::Usual);
+fn expired_retry_backoff_sets_no_timer() {
+    let servers = brokers(1, &[-1], |_| Reply::Default);
     let mut producer = producer(&servers, &[("linger.ms", "0")]);
     producer.send(&record(b"v", None), 1).unwrap();
     producer.wait(Instant::now());
     let now = Instant::now();
-    producer.topics[0].partitions[0].resting_until = Some(now);
+    producer.topics[0].partitions[0].backoff_until = Some(now);
     producer.metadata.is_stale = false;
     assert!(producer.next_due(now).is_some_and(|due| due > now));
 }

@@ -5,7 +5,7 @@
 //! - an acquired offset without a record, such as a transaction marker, is acknowledged as a gap.
 
 use super::Partition;
-use crate::consumer::{Fetched, Incoming};
+use crate::consumer::{ConsumerRecord, Fetched};
 use crate::failure::Exception;
 use protocol::Offset;
 use protocol::client::share_fetch::AcquiredRecords;
@@ -58,7 +58,7 @@ impl Delivery {
     /// Shows each record to `handle`, which decides about it. `None` leaves this record and the later ones unacknowledged.
     pub fn for_each<E: From<Exception>>(
         &mut self,
-        mut handle: impl FnMut(&Incoming<'_>) -> Result<Option<AcknowledgeType>, E>,
+        mut handle: impl FnMut(&ConsumerRecord<'_>) -> Result<Option<AcknowledgeType>, E>,
     ) -> Result<(), E> {
         while !self.acquired.is_empty() {
             let record = self.records.next_record()?;
@@ -71,7 +71,7 @@ impl Delivery {
             }
             let (Some(record), Some(range)) = (record, self.acquired.front_mut()) else { break };
             if range.first_offset == record.offset {
-                let record = Incoming { delivery_count: Some(range.delivery_count), ..record };
+                let record = ConsumerRecord { delivery_count: Some(range.delivery_count), ..record };
                 let Some(kind) = handle(&record)? else { break };
                 push(&mut self.acknowledgements, record.offset..=record.offset, kind);
                 range.first_offset = record.offset.saturating_add(1);

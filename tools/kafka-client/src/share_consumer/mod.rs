@@ -17,8 +17,8 @@ pub use delivery::{AcknowledgeType, Acknowledgements, Delivery};
 use crate::cluster::Cluster;
 use crate::consumer::ConsumerConfig;
 use crate::failure::Exception;
-use crate::leaders::{Asking, Leaders};
-use crate::line::Line;
+use crate::leaders::{Leaders, MetadataLookup};
+use crate::node_connection::NodeConnection;
 use crate::producer::number;
 use member::Member;
 use metadata::config::Props;
@@ -59,7 +59,7 @@ pub struct ShareConsumer {
     /// By partition index; -1 while unknown.
     leaders: Vec<i32>,
     leaders_due: Option<Instant>,
-    leaders_request: Option<Asking>,
+    leaders_request: Option<MetadataLookup>,
     addresses: BTreeMap<i32, String>,
     /// By broker id.
     sessions: BTreeMap<i32, Session>,
@@ -182,7 +182,7 @@ impl ShareConsumer {
     }
 
     fn maybe_refresh_leaders(&mut self) -> Result<(), Exception> {
-        match Asking::answer(&mut self.leaders_request) {
+        match MetadataLookup::take_result(&mut self.leaders_request) {
             None => {}
             Some(Ok(response)) => self.on_metadata(response)?,
             Some(Err(exception)) if exception.is("Timeout") => self.retry_leaders(),
@@ -190,11 +190,15 @@ impl ShareConsumer {
         }
         if self.leaders_request.is_none() && self.leaders_due.take_if(|due| *due <= Instant::now()).is_some()
         {
-            let connected = self.sessions.iter().filter(|(_, session)| matches!(session.line, Line::Up(..)));
+            let connected = self
+                .sessions
+                .iter()
+                .filter(|(_, session)| matches!(session.node_connection, NodeConnection::Connected(..)));
             let servers: Vec<String> =
                 connected.filter_map(|(node, _)| self.addresses.get(node).cloned()).collect();
-            let (cluster, topics) = (self.cluster.beside(&servers), vec![self.topic.clone()]);
-            self.leaders_request = Some(Asking::begin(cluster, topics, self.config.common.is_making_topics));
+            let (cluster, topics) = (self.cluster.fork(&servers), vec![self.topic.clone()]);
+            self.leaders_request =
+                Some(MetadataLookup::begin(cluster, topics, self.config.common.may_create_topics));
         }
         Ok(())
     }

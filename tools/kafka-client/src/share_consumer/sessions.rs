@@ -7,7 +7,7 @@ use super::{
 };
 use crate::cluster::{checked, exception_of};
 use crate::failure::Exception;
-use crate::line::{DIALLING_SLICE, Line, Manner};
+use crate::node_connection::{CONNECT_POLL_INTERVAL, ConnectOptions, NodeConnection};
 use crate::sockets::{self, Buffer};
 use client::Error;
 use protocol::client::share_acknowledge::{
@@ -27,7 +27,7 @@ const CLOSING: i32 = -1;
 pub struct Session {
     /// Differs from that of every earlier session with this broker.
     pub id: u64,
-    pub line: Line,
+    pub node_connection: NodeConnection,
     /// Of the next request.
     epoch: i32,
     /// As the broker has cached them.
@@ -51,10 +51,10 @@ struct PartitionResult {
 }
 
 impl Session {
-    fn new(id: u64, line: Line) -> Self {
+    fn new(id: u64, node_connection: NodeConnection) -> Self {
         Self {
             id,
-            line,
+            node_connection,
             epoch: OPENING,
             partitions: BTreeSet::new(),
             pending: BTreeMap::new(),
@@ -73,7 +73,9 @@ impl Session {
 
     /// Sends a request that carries the pending acknowledgements.
     fn send<'q, R: Request<'q>>(&mut self, request: &R, epoch: i32, timeout: Duration) -> Result<(), Error> {
-        let Line::Up(connection, version) = &mut self.line else { return Err(Error::Closed) };
+        let NodeConnection::Connected(connection, version) = &mut self.node_connection else {
+            return Err(Error::Closed);
+        };
         connection.send(request, *version)?;
         self.epoch = if epoch == CLOSING { OPENING } else { epoch.checked_add(1).unwrap_or(1) };
         let acknowledgements = std::mem::take(&mut self.pending);
@@ -83,7 +85,7 @@ impl Session {
 
     /// The response, once it is complete.
     fn receive(&mut self, is_readable: bool) -> Result<Option<Vec<PartitionResult>>, Error> {
-        let (Some(sent), Some(connection)) = (&self.in_flight, self.line.connection()) else {
+        let (Some(sent), Some(connection)) = (&self.in_flight, self.node_connection.connection()) else {
             return Ok(None);
         };
         if !is_readable || !connection.push().and_then(|()| connection.pull())? {
@@ -133,13 +135,13 @@ impl ShareConsumer {
             }
         }
         for (node, partitions) in wanted {
-            let session = self.sessions.entry(node).or_insert_with(|| Session::new(0, Line::new()));
+            let session = self.sessions.entry(node).or_insert_with(|| Session::new(0, NodeConnection::new()));
             let sent = match () {
                 () if session.in_flight.is_some() => Ok(()),
                 () if !partitions.is_empty() => self.send_fetch(node, partitions),
                 () if session.is_open() => self.send_acknowledge(node, true),
                 () => {
-                    *session = Session::new(session.id + 1, Line::new());
+                    *session = Session::new(session.id + 1, NodeConnection::new());
                     Ok(())
                 }
             };
@@ -154,7 +156,7 @@ impl ShareConsumer {
 
     fn send_fetch(&mut self, node: i32, partitions: BTreeSet<Partition>) -> Result<(), Error> {
         let config = &self.config.common;
-        let manner = Manner {
+        let options = ConnectOptions {
             security: self.cluster.security(),
             client_id: &config.client_id,
             timeout: config.request_timeout,
@@ -162,7 +164,10 @@ impl ShareConsumer {
             api: (ApiKey::ShareFetch, i16::MAX),
         };
         let session = self.sessions.get_mut(&node).ok_or(Error::Closed)?;
-        if !session.line.raise(self.addresses.get(&node).ok_or(Error::Closed)?, &manner)? {
+        if !session
+            .node_connection
+            .ensure_connected(self.addresses.get(&node).ok_or(Error::Closed)?, &options)?
+        {
             return Ok(());
         }
         let batch = |(offsets, kind): &(std::ops::RangeInclusive<i64>, AcknowledgeType)| {
@@ -251,20 +256,20 @@ impl ShareConsumer {
         let now = Instant::now();
         let (mut nodes, mut wanted) = (Vec::new(), Vec::new());
         for (node, session) in &self.sessions {
-            match session.line {
-                Line::Dialled(_) => until = until.min(now + DIALLING_SLICE),
-                Line::Down(next) if next > now => until = until.min(next),
+            match session.node_connection {
+                NodeConnection::Connecting(_) => until = until.min(now + CONNECT_POLL_INTERVAL),
+                NodeConnection::Disconnected(next) if next > now => until = until.min(next),
                 _ => {}
             }
-            if let (Some(sent), Some(socket)) = (&session.in_flight, session.line.wanted()) {
+            if let (Some(sent), Some(socket)) = (&session.in_flight, session.node_connection.interest()) {
                 nodes.push(*node);
                 wanted.push(socket);
                 until = until.min(sent.deadline);
             }
         }
         let leaders_due = if self.leaders_request.is_some() { Some(now) } else { self.leaders_due };
-        until = leaders_due.map_or(until, |due| until.min(due.max(now + DIALLING_SLICE)));
-        if let Some((socket, due)) = self.member.wanted() {
+        until = leaders_due.map_or(until, |due| until.min(due.max(now + CONNECT_POLL_INTERVAL)));
+        if let Some((socket, due)) = self.member.interest() {
             wanted.extend(socket);
             until = until.min(due);
         }
@@ -330,7 +335,7 @@ impl ShareConsumer {
     /// Fails the session's acknowledgements, and discards the records that the caller has not seen.
     pub(super) fn drop_session(&mut self, node: i32, why: &Exception) {
         let Some(session) = self.sessions.get_mut(&node) else { return };
-        let next = Session::new(session.id + 1, Line::Down(Instant::now() + RETRY_BACKOFF));
+        let next = Session::new(session.id + 1, NodeConnection::Disconnected(Instant::now() + RETRY_BACKOFF));
         let Session { pending, in_flight, .. } = std::mem::replace(session, next);
         for (at, acknowledgements) in
             in_flight.into_iter().flat_map(|sent| sent.acknowledgements).chain(pending)

@@ -4,11 +4,11 @@
 //! in its own way; help and version end the tool at once.
 
 use super::{Argument, COMMON, Opt, Options, dashed, pieces};
-use crate::cli::{Refusal, help};
+use crate::cli::{EarlyExit, help};
 use crate::{KAFKA_VERSION, Tool};
 use kafka_client::failure::Exception;
 
-pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, Refusal> {
+pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, EarlyExit> {
     let mut options = Options::new(tool, args);
     let (mut help, mut version) = (false, false);
     let mut rest = args.iter().peekable();
@@ -58,13 +58,13 @@ pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, Ref
     if help {
         // Kafka's scripts print their help on standard error and exit with 1.
         let text = help::text(tool);
-        return Err(if tool.is_own() { Refusal::Shown(text) } else { Refusal::Stopped(text) });
+        return Err(if tool.is_own() { EarlyExit::Printed(text) } else { EarlyExit::Stopped(text) });
     }
     if args.is_empty() && !tool.runs_without_options {
-        return Err(Refusal::Usage(help::headline(&options)));
+        return Err(EarlyExit::Usage(help::headline(&options)));
     }
     if version {
-        return Err(Refusal::Shown(format!("{KAFKA_VERSION}\n")));
+        return Err(EarlyExit::Printed(format!("{KAFKA_VERSION}\n")));
     }
     let twice = options.given.iter().find(|(opt, values)| !opt.is_repeated && values.len() > 1);
     if let Some((opt, _)) = twice {
@@ -76,7 +76,7 @@ pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, Ref
 }
 
 /// That all is there that has to be, and nothing that goes only with what is not there.
-fn check(tool: &'static Tool, options: &Options) -> Result<(), Refusal> {
+fn check(tool: &'static Tool, options: &Options) -> Result<(), EarlyExit> {
     let missing = tool.options.iter().filter(|opt| opt.is_required && !options.has(opt.names[0]));
     let missing: Vec<String> = missing.map(shown).collect();
     if !missing.is_empty() {
@@ -102,7 +102,7 @@ fn find(tool: &'static Tool, name: &str) -> Option<&'static Opt> {
     tool.options.iter().chain(&COMMON).find(|opt| opt.names.contains(&name))
 }
 
-fn thrown(name: &str, message: String) -> Refusal {
+fn thrown(name: &str, message: String) -> EarlyExit {
     Exception::new(format!("joptsimple.{name}Exception"), message).into()
 }
 

@@ -4,7 +4,7 @@
 //! usage of the parser it is wrong for, with the nearest known names.
 
 use super::{Argument, Command, Opt, Options, pieces};
-use crate::cli::{Refusal, help};
+use crate::cli::{EarlyExit, help};
 use crate::{Grammar, KAFKA_VERSION, Tool};
 
 const WIDTH: usize = 75;
@@ -26,14 +26,14 @@ struct Parser {
     command: Option<&'static Command>,
 }
 
-pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, Refusal> {
+pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, EarlyExit> {
     let mut options = Options::new(tool, args);
     let mut parser = Parser { tool, command: None };
     let mut rest = args.iter().peekable();
     let mut missing = None;
     // A tool without commands says what it can do when it is called without anything.
     if args.is_empty() && parser.commands().is_empty() && !tool.runs_without_options {
-        return Err(Refusal::Shown(parser.help()));
+        return Err(EarlyExit::Printed(parser.help()));
     }
     while let Some(arg) = rest.next() {
         if !is_flag(arg) {
@@ -65,14 +65,14 @@ pub(super) fn parse(tool: &'static Tool, args: &[String]) -> Result<Options, Ref
             return Err(parser.helped());
         }
         if opt.names.contains(&"version") && opt.argument == Argument::None {
-            return Err(Refusal::Shown(format!("{KAFKA_VERSION}\n")));
+            return Err(EarlyExit::Printed(format!("{KAFKA_VERSION}\n")));
         }
         let wrong = |why: &str| parser.wrong(&format!("argument {}: {why}", opt.flags().join("/")), None);
-        let rival = options.given.iter().find(|(other, _)| {
+        let conflict = options.given.iter().find(|(other, _)| {
             other.group.is_some() && other.group == opt.group && !std::ptr::eq(*other, opt)
         });
-        if let Some((rival, _)) = rival {
-            return Err(wrong(&format!("not allowed with argument {}", rival.flags().join("/"))));
+        if let Some((conflict, _)) = conflict {
+            return Err(wrong(&format!("not allowed with argument {}", conflict.flags().join("/"))));
         }
         match opt.argument {
             Argument::None => match attached {
@@ -163,7 +163,7 @@ impl Parser {
     }
 
     /// The option that is called so, or that alone begins so.
-    fn option(self, flag: &str) -> Result<Option<&'static Opt>, Refusal> {
+    fn option(self, flag: &str) -> Result<Option<&'static Opt>, EarlyExit> {
         if let Some(opt) = self.options().find(|opt| opt.flags().iter().any(|known| known == flag)) {
             return Ok(Some(opt));
         }
@@ -189,7 +189,7 @@ impl Parser {
         Some((opt, Some(arg[1 + letter.len_utf8()..].to_owned()).filter(|value| !value.is_empty())))
     }
 
-    fn command(self, word: &str) -> Result<&'static Command, Refusal> {
+    fn command(self, word: &str) -> Result<&'static Command, EarlyExit> {
         let commands = self.commands();
         if let Some(command) = commands.iter().find(|command| command.name == word) {
             return Ok(command);
@@ -236,11 +236,11 @@ impl Parser {
         groups
     }
 
-    fn wrong(self, why: &str, near: Option<String>) -> Refusal {
+    fn wrong(self, why: &str, near: Option<String>) -> EarlyExit {
         // The line's end takes room too, as there.
         let line = wrap(&format!("{}: error: {why}\n", self.program()), 0);
         let text = format!("{}{line}{}", self.usage(), near.unwrap_or_default());
-        Refusal::Misused { why: why.to_owned(), text }
+        EarlyExit::ParseError { why: why.to_owned(), text }
     }
 
     fn syntax(self, opt: &Opt) -> String {
@@ -306,11 +306,11 @@ impl Parser {
     }
 
     /// Two scripts take a question for help as a failure.
-    fn helped(self) -> Refusal {
+    fn helped(self) -> EarlyExit {
         if matches!(self.tool.name, "cluster" | "transactions") {
-            Refusal::Helped(self.help())
+            EarlyExit::PrintedAsFailure(self.help())
         } else {
-            Refusal::Shown(self.help())
+            EarlyExit::Printed(self.help())
         }
     }
 
@@ -319,7 +319,7 @@ impl Parser {
     }
 }
 
-pub(super) fn wrong(options: &Options, why: &str) -> Refusal {
+pub(super) fn wrong(options: &Options, why: &str) -> EarlyExit {
     Parser { tool: options.tool, command: options.command }.wrong(why, None)
 }
 

@@ -3,10 +3,10 @@
 use super::Entities;
 use super::scram::{ITERATIONS_MIN, MECHANISMS, salted};
 use crate::Streams;
-use crate::cli::Refusal;
+use crate::cli::EarlyExit;
+use kafka_client::admin::entry_result;
 use kafka_client::admin::quotas::Quotas;
-use kafka_client::admin::row;
-use kafka_client::cluster::{At, Cluster, checked};
+use kafka_client::cluster::{Cluster, Route, checked};
 use kafka_client::failure::Exception;
 use kafka_client::hashed;
 use metadata::config::{java, keys};
@@ -63,7 +63,7 @@ pub(super) fn describe(
     cluster: &mut Cluster,
     entities: &Entities<'_>,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     for quotas in quotas(cluster, entities)? {
         let part = |(_, wire, shown): &(&str, &str, &str)| {
             let (_, name) = quotas.entity.iter().find(|(kind, _)| kind == wire)?;
@@ -86,10 +86,10 @@ pub(super) fn describe(
     let users = (!entities.names.is_empty()).then(|| users.collect());
     let request = DescribeUserScramCredentialsRequest { users };
     let lines: Vec<String> = cluster
-        .ask("describeUserScramCredentials", At::Any, |connection| {
-            let answer = connection.call_highest(&request)?;
-            checked(answer.error_code, answer.error_message.as_deref())?;
-            let users = answer.results.iter().filter(|user| user.error_code != RESOURCE_NOT_FOUND);
+        .call("describeUserScramCredentials", Route::Any, |connection| {
+            let response = connection.call_highest(&request)?;
+            checked(response.error_code, response.error_message.as_deref())?;
+            let users = response.results.iter().filter(|user| user.error_code != RESOURCE_NOT_FOUND);
             let line = |user: &protocol::client::describe_user_scram_credentials::DescribeUserScramCredentialsResult<'_>| {
                 if user.error_code != 0 {
                     let why = Exception::of_code(user.error_code, user.error_message.as_deref());
@@ -204,10 +204,10 @@ fn alter_quotas(
     let request =
         AlterClientQuotasRequest { entries: vec![RequestEntryData { entity, ops }], validate_only: false };
     cluster
-        .ask("alterClientQuotas", At::Controller, |connection| {
-            let answer = connection.call_highest(&request)?;
-            let entry = answer.entries.first().ok_or(client::Error::Missing("entity"))?;
-            row(entry.error_code, entry.error_message.as_deref())
+        .call("alterClientQuotas", Route::Controller, |connection| {
+            let response = connection.call_highest(&request)?;
+            let entry = response.entries.first().ok_or(client::Error::Missing("entity"))?;
+            entry_result(entry.error_code, entry.error_message.as_deref())
         })
         .and_then(|done| done)
         .map_err(Exception::executed)
@@ -242,10 +242,10 @@ fn alter_credentials(
         deleted.iter().map(|name| ScramCredentialDeletion { name: user.into(), mechanism: number(name) });
     let request = AlterUserScramCredentialsRequest { deletions: deletions.collect(), upsertions };
     cluster
-        .ask("alterUserScramCredentials", At::Controller, |connection| {
-            let answer = connection.call_highest(&request)?;
-            for result in &answer.results {
-                if let Err(exception) = row(result.error_code, result.error_message.as_deref())? {
+        .call("alterUserScramCredentials", Route::Controller, |connection| {
+            let response = connection.call_highest(&request)?;
+            for result in &response.results {
+                if let Err(exception) = entry_result(result.error_code, result.error_message.as_deref())? {
                     return Ok(Err(exception));
                 }
             }

@@ -1,7 +1,7 @@
 //! Configs of topics, brokers, their loggers, groups and client metrics.
 
 use crate::Streams;
-use crate::cli::Refusal;
+use crate::cli::EarlyExit;
 use kafka_client::admin::configs::{Entry, Op, Resource, SOURCES};
 use kafka_client::cluster::Cluster;
 use kafka_client::failure::Exception;
@@ -92,7 +92,7 @@ pub(super) fn describe(
     name: Option<&str>,
     with_all: bool,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let singular = &kind[..kind.len() - 1];
     let names = match name {
         None => {
@@ -144,7 +144,7 @@ pub(super) fn alter(
     name: &str,
     added: &BTreeMap<String, String>,
     deleted: &[String],
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     if kind == "broker-loggers" {
         let known = configs(cluster, kind, name, true)?;
         let is_unknown = |key: &&String| !known.iter().any(|entry| entry.name == **key);

@@ -20,7 +20,7 @@ mod tests {
 
     // Known values of PBKDF2, which it is.
     #[test]
-    fn a_password_is_salted_as_the_rfc_wants() {
+    fn salted_password_matches_pbkdf2_test_vectors() {
         let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
         let once = salted(1, b"password", b"salt", 1);
         assert_eq!(hex(&once), "120fb6cffcf8b32c43e7225256c4f837a86548c92ccc35480805987cb70be17b");

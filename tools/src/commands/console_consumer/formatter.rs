@@ -1,9 +1,9 @@
 //! What a record looks like on the console: Kafka's own formatters, by the names of their classes.
 
-use crate::cli::Refusal;
+use crate::cli::EarlyExit;
 use crate::cli::numbers;
 use crate::commands::records::{CoordinatorRecords, Family, Unreadable, remote_log};
-use kafka_client::consumer::Incoming;
+use kafka_client::consumer::ConsumerRecord;
 use kafka_client::failure::Exception;
 use protocol::records::TimestampType;
 use std::collections::BTreeMap;
@@ -77,7 +77,12 @@ impl Formatter {
     }
 
     /// Writes a record of this partition.
-    pub fn write(&self, partition: i32, record: &Incoming<'_>, out: &mut dyn Write) -> Result<(), Refusal> {
+    pub fn write(
+        &self,
+        partition: i32,
+        record: &ConsumerRecord<'_>,
+        out: &mut dyn Write,
+    ) -> Result<(), EarlyExit> {
         match self {
             Self::Default(columns) => columns.write(partition, record, out)?,
             Self::Nothing => {}
@@ -96,9 +101,9 @@ impl Formatter {
 fn coordinator(
     records: &CoordinatorRecords,
     types: &[i16],
-    record: &Incoming<'_>,
+    record: &ConsumerRecord<'_>,
     out: &mut dyn Write,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let Some(key) = record.key else { return Ok(()) };
     let read = match records.read(key, record.value) {
         Ok(read) if !types.is_empty() && !types.contains(&read.type_id) => return Ok(()),
@@ -178,7 +183,12 @@ impl Columns {
         }
     }
 
-    fn write(&self, partition: i32, record: &Incoming<'_>, out: &mut dyn Write) -> Result<(), Refusal> {
+    fn write(
+        &self,
+        partition: i32,
+        record: &ConsumerRecord<'_>,
+        out: &mut dyn Write,
+    ) -> Result<(), EarlyExit> {
         let mut is_first = true;
         // Behind the last column stands the end of the line, between others the separator.
         let mut begin = |out: &mut dyn Write| {
@@ -246,7 +256,7 @@ impl Columns {
         deserializer: Option<Deserializer>,
         bytes: Option<&[u8]>,
         out: &mut dyn Write,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), EarlyExit> {
         let bytes = bytes.unwrap_or(self.null.as_bytes());
         match deserializer {
             None => out.write_all(bytes)?,
@@ -349,7 +359,7 @@ impl Deserializer {
 mod tests {
     use super::*;
 
-    fn written(properties: &[(&str, &str)], record: &Incoming<'_>) -> String {
+    fn written(properties: &[(&str, &str)], record: &ConsumerRecord<'_>) -> String {
         let properties =
             properties.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
         let formatter = Formatter::named(DEFAULT, &properties, &mut |class| panic!("{class}")).unwrap();
@@ -359,8 +369,8 @@ mod tests {
     }
 
     #[test]
-    fn columns_stand_in_kafkas_order_with_separators_between() {
-        let record = Incoming {
+    fn default_formatter_prints_fields_in_kafkas_order() {
+        let record = ConsumerRecord {
             delivery_count: None,
             offset: 5,
             timestamp: 9,
@@ -383,7 +393,7 @@ mod tests {
     }
 
     #[test]
-    fn deserializers_show_what_java_shows() {
+    fn deserializer_output_matches_java() {
         let show =
             |kind: Deserializer, bytes: &[u8]| kind.show(bytes).map_err(|why| why.message().to_owned());
         assert_eq!(show(Deserializer::Integer, b"null"), Ok("1853189228".to_owned()));
@@ -394,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn records_of_coordinators_are_shown_by_their_types() {
+    fn coordinator_formatters_print_only_their_record_types() {
         use protocol::group::group_metadata::GroupMetadataKey;
         use protocol::group::offset_commit::{OffsetCommitKey, OffsetCommitValue};
         use protocol::group::{Key, Value};
@@ -408,7 +418,7 @@ mod tests {
                 value.encode_framed(&mut bytes, 3).unwrap();
                 bytes
             });
-            let record = Incoming {
+            let record = ConsumerRecord {
                 delivery_count: None,
                 offset: 5,
                 timestamp: 9,

@@ -4,12 +4,12 @@ mod formatter;
 pub mod share;
 
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, COMMAND_PROPERTY, Opt, Options};
-use crate::cli::{Outcome, Refusal, given};
+use crate::cli::{EarlyExit, Outcome, given};
 use crate::commands::group_tools::usage;
 use crate::{Grammar, Streams, Tool, Uncaught};
 use formatter::Formatter;
 use kafka_client::client_config::Client;
-use kafka_client::consumer::{CLOSE_TIMEOUT, Consumer, Fetched, Wanted};
+use kafka_client::consumer::{CLOSE_TIMEOUT, Consumer, Fetched, Subscription};
 use kafka_client::failure::Exception;
 use kafka_client::{calendar, pattern, signals};
 use metadata::config::Props;
@@ -124,38 +124,38 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 
     signals::watch();
     let mut consumer = match consumer(options, props, offset) {
-        Err(Refusal::Thrown(exception)) => return Err(unknown(CLASS, &exception, streams)),
+        Err(EarlyExit::Thrown(exception)) => return Err(unknown(CLASS, &exception, streams)),
         made => made?,
     };
-    if !options.has("partition") && !consumer.config().is_modern {
+    if !options.has("partition") && !consumer.config().is_consumer_protocol {
         let text = "The consumer rebalance protocol (KIP-848) is production-ready! Set group.protocol=consumer to try it out. See \
                     https://kafka.apache.org/documentation/#consumer_rebalance_protocol";
         let _ = writeln!(streams.err, "{text}");
     }
-    let mut seen = Seen { count: 0, max: None, timeout: timeout.map(Duration::from_millis) };
+    let mut limit = ReadLimit { count: 0, max: None, timeout: timeout.map(Duration::from_millis) };
     let done = options.number::<i32>("max-messages").and_then(|max| {
-        seen.max = max.filter(|&max| max != -1);
-        read(&mut consumer, &formatter, &mut seen, options.has("skip-message-on-error"), streams)
+        limit.max = max.filter(|&max| max != -1);
+        read(&mut consumer, &formatter, &mut limit, options.has("skip-message-on-error"), streams)
     });
     consumer.close(CLOSE_TIMEOUT);
-    let is_closed = matches!(done, Err(Refusal::Closed(_)));
+    let is_closed = matches!(done, Err(EarlyExit::OutputFailed(_)));
     // Who reads no more does not want to hear of it either.
     if !is_closed {
         streams.out.flush()?;
-        let _ = writeln!(streams.err, "Processed a total of {} messages", seen.count);
+        let _ = writeln!(streams.err, "Processed a total of {} messages", limit.count);
         if options.has("enable-systest-events") {
             writeln!(streams.out, "shutdown_complete")?;
         }
     }
     match done {
-        Err(Refusal::Thrown(exception)) => Err(unknown(CLASS, &exception, streams)),
+        Err(EarlyExit::Thrown(exception)) => Err(unknown(CLASS, &exception, streams)),
         other => other,
     }
 }
 
-fn unknown(class: &str, exception: &Exception, streams: &mut Streams<'_>) -> Refusal {
+fn unknown(class: &str, exception: &Exception, streams: &mut Streams<'_>) -> EarlyExit {
     streams.log("ERROR", class, "Unknown error when running consumer: ");
-    Refusal::Stopped(exception.trace())
+    EarlyExit::Stopped(exception.trace())
 }
 
 fn warn_of(options: &Options, old: &str, new: &str, streams: &mut Streams<'_>) -> io::Result<()> {
@@ -171,14 +171,14 @@ fn warn_of(options: &Options, old: &str, new: &str, streams: &mut Streams<'_>) -
 const GROUP: &str = "group.id";
 
 /// The group id on which the option and the configs agree, if any of them has one.
-fn group_id(options: &Options, configs: [&Props; 2], file_option: &str) -> Result<Option<String>, Refusal> {
+fn group_id(options: &Options, configs: [&Props; 2], file_option: &str) -> Result<Option<String>, EarlyExit> {
     let mut groups: Vec<&str> = options.values("group").iter().map(String::as_str).collect();
     groups.extend(configs.into_iter().filter_map(|props| props.get(GROUP)).map(String::as_str));
     groups.sort_unstable();
     groups.dedup();
     if groups.len() > 1 {
         let groups: Vec<String> = groups.iter().map(|group| format!("'{group}'")).collect();
-        return Err(Refusal::Usage(format!(
+        return Err(EarlyExit::Usage(format!(
             "The group ids provided in different places (directly using '--group', via '--consumer-property', or via \
              '--{file_option}') do not match. Detected group ids: {}",
             groups.join(", ")
@@ -187,7 +187,7 @@ fn group_id(options: &Options, configs: [&Props; 2], file_option: &str) -> Resul
     Ok(groups.first().map(|&group| group.to_owned()))
 }
 
-fn consumer_props(options: &Options) -> Result<Props, Refusal> {
+fn consumer_props(options: &Options) -> Result<Props, EarlyExit> {
     let file = given::file(options, ["command-config", "consumer.config"], Client::Consumer)?;
     let extra =
         given::configs(given::values(options, ["command-property", "consumer-property"]), Client::Consumer)?;
@@ -200,7 +200,7 @@ fn consumer_props(options: &Options) -> Result<Props, Refusal> {
     let is_from_beginning = options.has("from-beginning");
     match props.get("auto.offset.reset") {
         Some(reset) if is_from_beginning && reset != "earliest" => {
-            return Err(Refusal::Stopped(format!(
+            return Err(EarlyExit::Stopped(format!(
                 "Can't simultaneously specify --from-beginning and 'auto.offset.reset={reset}', please remove one option\n"
             )));
         }
@@ -228,7 +228,7 @@ const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 
 /// Where to begin in a partition that was named: an offset, -1 for the end, -2 for the start.
-fn offset(options: &Options) -> Result<i64, Refusal> {
+fn offset(options: &Options) -> Result<i64, EarlyExit> {
     if !options.has("offset") {
         return Ok(if options.has("from-beginning") { EARLIEST } else { LATEST });
     }
@@ -237,14 +237,14 @@ fn offset(options: &Options) -> Result<i64, Refusal> {
         "earliest" => Ok(EARLIEST),
         "latest" => Ok(LATEST),
         _ => text.parse().ok().filter(|&offset| offset >= 0).ok_or_else(|| {
-            Refusal::Usage(format!(
+            EarlyExit::Usage(format!(
                 "The provided offset value '{text}' is incorrect. Valid values are 'earliest', 'latest', or a non-negative long."
             ))
         }),
     }
 }
 
-fn formatter(options: &Options, streams: &mut Streams<'_>) -> Result<Formatter, Refusal> {
+fn formatter(options: &Options, streams: &mut Streams<'_>) -> Result<Formatter, EarlyExit> {
     given::exclusive(options, "property", "formatter-property")?;
     warn_of(options, "property", "formatter-property", streams)?;
     let mut properties = given::settings(options, "formatter-config")?;
@@ -265,24 +265,24 @@ fn formatter(options: &Options, streams: &mut Streams<'_>) -> Result<Formatter, 
         given::warn_of_unused(&properties, "formatter", &[], &[]);
     }
     // What Java says of a class that it cannot load is its name.
-    found.ok_or_else(|| Refusal::Usage(class.to_owned()))
+    found.ok_or_else(|| EarlyExit::Usage(class.to_owned()))
 }
 
 /// How far it has come, and how far it is to come.
-struct Seen {
+struct ReadLimit {
     count: i32,
     max: Option<i32>,
     timeout: Option<Duration>,
 }
 
-impl Seen {
+impl ReadLimit {
     fn wants_more(&self) -> bool {
         self.max.is_none_or(|max| self.count < max) && !signals::is_stopped()
     }
 }
 
 /// The consumer of what is asked for. `offset` is where to begin in a partition that was named.
-fn consumer(options: &Options, mut props: Props, offset: i64) -> Result<Consumer, Refusal> {
+fn consumer(options: &Options, mut props: Props, offset: i64) -> Result<Consumer, EarlyExit> {
     let topic = options.value("topic").unwrap_or_default().to_owned();
     let partition = options.number::<i32>("partition")?;
     let wanted = match (partition, options.value("include")) {
@@ -292,10 +292,10 @@ fn consumer(options: &Options, mut props: Props, offset: i64) -> Result<Consumer
                 let reset = if offset == EARLIEST { "earliest" } else { "latest" };
                 props.insert("auto.offset.reset".to_owned(), reset.to_owned());
             }
-            Wanted::Partitions(vec![(topic.clone(), partition)])
+            Subscription::Partitions(vec![(topic.clone(), partition)])
         }
-        (None, Some(expression)) => Wanted::Matching(pattern::Whole::new(expression)?),
-        (None, None) => Wanted::Topics(vec![topic.clone()]),
+        (None, Some(expression)) => Subscription::Matching(pattern::FullMatch::new(expression)?),
+        (None, None) => Subscription::Topics(vec![topic.clone()]),
     };
     let mut consumer = Consumer::new(props, wanted)?;
     if let (Some(partition), 0..) = (partition, offset) {
@@ -307,15 +307,15 @@ fn consumer(options: &Options, mut props: Props, offset: i64) -> Result<Consumer
 fn read(
     consumer: &mut Consumer,
     formatter: &Formatter,
-    seen: &mut Seen,
+    limit: &mut ReadLimit,
     is_skipping: bool,
     streams: &mut Streams<'_>,
 ) -> Outcome {
     /// How soon a signal is noticed that came between two waits.
     const SLICE: Duration = Duration::from_millis(500);
     let mut silent_since = Instant::now();
-    while seen.wants_more() {
-        let end = seen.timeout.map(|timeout| silent_since + timeout);
+    while limit.wants_more() {
+        let end = limit.timeout.map(|timeout| silent_since + timeout);
         let slice = Instant::now() + SLICE;
         let until = end.map_or(slice, |end| end.min(slice));
         // Whoever looks at the output sees all that came before there is a pause.
@@ -328,13 +328,13 @@ fn read(
             Ok(None) => continue,
             Err(exception) => return terminated(CLASS, &exception.trace(), streams),
         };
-        let before = seen.count;
-        let shown = show(&mut fetched, formatter, seen, is_skipping, streams);
-        if seen.count > before {
+        let before = limit.count;
+        let shown = show(&mut fetched, formatter, limit, is_skipping, streams);
+        if limit.count > before {
             silent_since = Instant::now();
         }
         // What nobody was there to read is not taken for read. What cannot be shown is: it is not shown the next time either.
-        if !matches!(shown, Err(Refusal::Closed(_))) {
+        if !matches!(shown, Err(EarlyExit::OutputFailed(_))) {
             streams.out.flush()?;
             consumer.consumed(&fetched.topic, fetched.partition, fetched.position());
         }
@@ -349,25 +349,25 @@ fn read(
 fn show(
     fetched: &mut Fetched,
     formatter: &Formatter,
-    seen: &mut Seen,
+    limit: &mut ReadLimit,
     is_skipping: bool,
     streams: &mut Streams<'_>,
-) -> Result<Option<Exception>, Refusal> {
+) -> Result<Option<Exception>, EarlyExit> {
     let partition = fetched.partition;
-    while seen.wants_more() {
+    while limit.wants_more() {
         let record = match fetched.next_record() {
             Ok(Some(record)) => record,
             Ok(None) => break,
             Err(exception) => return Ok(Some(exception)),
         };
-        seen.count += 1;
+        limit.count += 1;
         match formatter.write(partition, &record, streams.out) {
             Ok(()) => {}
-            Err(Refusal::Thrown(exception)) if is_skipping => {
+            Err(EarlyExit::Thrown(exception)) if is_skipping => {
                 streams.log("ERROR", CLASS, "Error processing message, skipping this message: ");
                 let _ = streams.err.write_all(exception.trace().as_bytes());
             }
-            Err(refusal) => return Err(refusal),
+            Err(exit) => return Err(exit),
         }
     }
     Ok(None)

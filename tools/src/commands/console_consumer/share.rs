@@ -3,9 +3,11 @@
 //! Invariant: a record is acknowledged only after its text has been flushed to standard output.
 
 use super::formatter::Formatter;
-use super::{FORMATTER, FORMATTER_CONFIG, FORMATTER_PROPERTY, Seen, group_id, terminated, unknown, warn_of};
+use super::{
+    FORMATTER, FORMATTER_CONFIG, FORMATTER_PROPERTY, ReadLimit, group_id, terminated, unknown, warn_of,
+};
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, COMMAND_PROPERTY, Opt, Options};
-use crate::cli::{Outcome, Refusal, given};
+use crate::cli::{EarlyExit, Outcome, given};
 use crate::commands::group_tools::usage;
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::client_config::Client;
@@ -68,25 +70,25 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let formatter = super::formatter(options, streams)?;
     let timeout = options.number::<i32>("timeout-ms")?.and_then(|ms| u64::try_from(ms).ok());
     let max = options.number::<i32>("max-messages")?.filter(|&max| max != -1);
-    let mut seen = Seen { count: 0, max, timeout: timeout.map(Duration::from_millis) };
+    let mut limit = ReadLimit { count: 0, max, timeout: timeout.map(Duration::from_millis) };
 
     signals::watch();
     let mut consumer = ShareConsumer::new(props, topic).map_err(|why| unknown(CLASS, &why, streams))?;
-    let done = read(&mut consumer, options, &formatter, &mut seen, streams);
+    let done = read(&mut consumer, options, &formatter, &mut limit, streams);
     report_failures(consumer.close(CLOSE_TIMEOUT), topic, streams);
-    if !matches!(done, Err(Refusal::Closed(_))) {
-        streams.note(&format!("Processed a total of {} messages\n", seen.count));
+    if !matches!(done, Err(EarlyExit::OutputFailed(_))) {
+        streams.note(&format!("Processed a total of {} messages\n", limit.count));
         if options.has("enable-systest-events") {
             writeln!(streams.out, "shutdown_complete")?;
         }
     }
     match done {
-        Err(Refusal::Thrown(exception)) => Err(unknown(CLASS, &exception, streams)),
+        Err(EarlyExit::Thrown(exception)) => Err(unknown(CLASS, &exception, streams)),
         other => other,
     }
 }
 
-fn consumer_props(options: &Options) -> Result<Props, Refusal> {
+fn consumer_props(options: &Options) -> Result<Props, EarlyExit> {
     let mut props = given::file(options, ["command-config", "consumer-config"], Client::ShareConsumer)?;
     let extra = given::values(options, ["command-property", "consumer-property"]);
     let extra = given::configs(extra, Client::ShareConsumer)?;
@@ -102,14 +104,14 @@ fn read(
     consumer: &mut ShareConsumer,
     options: &Options,
     formatter: &Formatter,
-    seen: &mut Seen,
+    limit: &mut ReadLimit,
     streams: &mut Streams<'_>,
 ) -> Outcome {
     /// How soon a signal is noticed.
     const SLICE: Duration = Duration::from_millis(500);
     let mut silent_since = Instant::now();
-    while seen.wants_more() {
-        let end = seen.timeout.map(|timeout| silent_since + timeout);
+    while limit.wants_more() {
+        let end = limit.timeout.map(|timeout| silent_since + timeout);
         let slice = Instant::now() + SLICE;
         let polled = consumer.poll(end.map_or(slice, |end| end.min(slice)));
         report_failures(consumer.completions(), options.value("topic").unwrap_or_default(), streams);
@@ -121,8 +123,8 @@ fn read(
             Ok(None) => continue,
             Err(exception) => return terminated(CLASS, &exception.trace(), streams),
         };
-        let shown = show(&mut delivery, options, formatter, seen, streams);
-        if !matches!(shown, Err(Refusal::Closed(_))) {
+        let shown = show(&mut delivery, options, formatter, limit, streams);
+        if !matches!(shown, Err(EarlyExit::OutputFailed(_))) {
             streams.out.flush()?;
             consumer.acknowledge(&mut delivery);
         }
@@ -136,9 +138,9 @@ fn show(
     delivery: &mut Delivery,
     options: &Options,
     formatter: &Formatter,
-    seen: &mut Seen,
+    limit: &mut ReadLimit,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let kind = match () {
         () if options.has("reject") => AcknowledgeType::Reject,
         () if options.has("release") => AcknowledgeType::Release,
@@ -146,12 +148,12 @@ fn show(
     };
     let partition = delivery.partition();
     delivery.for_each(|record| {
-        if !seen.wants_more() {
+        if !limit.wants_more() {
             return Ok(None);
         }
-        seen.count += 1;
+        limit.count += 1;
         match formatter.write(partition, record, streams.out) {
-            Err(Refusal::Thrown(exception)) if options.has("reject-message-on-error") => {
+            Err(EarlyExit::Thrown(exception)) if options.has("reject-message-on-error") => {
                 streams.log("ERROR", CLASS, "Error processing message, rejecting this message: ");
                 streams.note(&exception.trace());
                 Ok(Some(AcknowledgeType::Reject))

@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_are_taken_apart_as_the_properties_say() {
+    fn reader_properties_control_line_parsing() {
         assert_eq!(parse(&[], "a\tb"), Ok(record(None, Some("a\tb"), &[])));
         let key = [("parse.key", "true"), ("key.separator", "|")];
         assert_eq!(parse(&key, "k|v|w"), Ok(record(Some("k"), Some("v|w"), &[])));

@@ -3,12 +3,12 @@
 mod lines;
 
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
-use crate::cli::{Outcome, Refusal, given};
+use crate::cli::{EarlyExit, Outcome, given};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::client_config::Client;
 use kafka_client::failure::Exception;
 use kafka_client::files::Encoding;
-use kafka_client::producer::{Delivered, Outgoing, Producer};
+use kafka_client::producer::{BatchResult, Producer, ProducerRecord};
 use kafka_client::warning::warn;
 use kafka_client::{signals, sockets};
 use lines::{LineFormat, LineRecord};
@@ -187,7 +187,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     Ok(0)
 }
 
-fn producer_props(options: &Options) -> Result<Props, Refusal> {
+fn producer_props(options: &Options) -> Result<Props, EarlyExit> {
     let mut props = given::file(options, ["command-config", "producer.config"], Client::Producer)?;
     props.extend(given::configs(
         given::values(options, ["command-property", "producer-property"]),
@@ -234,9 +234,9 @@ struct Session {
 }
 
 impl Session {
-    fn read(&mut self, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+    fn read(&mut self, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
         let mut line = Vec::new();
-        let mut is_behind_return = false;
+        let mut follows_return = false;
         self.prompt(streams)?;
         while !signals::is_stopped() {
             self.wait_for_input(streams)?;
@@ -260,10 +260,10 @@ impl Session {
             // A line ends with a line feed, a carriage return, or both.
             for byte in input {
                 let is_end = matches!(byte, b'\n' | b'\r');
-                if byte == b'\n' && std::mem::take(&mut is_behind_return) {
+                if byte == b'\n' && std::mem::take(&mut follows_return) {
                     continue;
                 }
-                is_behind_return = byte == b'\r';
+                follows_return = byte == b'\r';
                 if is_end {
                     self.take(&line, streams)?;
                     line.clear();
@@ -288,7 +288,7 @@ impl Session {
     }
 
     /// As long as nothing is typed, what was typed goes on its way.
-    fn wait_for_input(&mut self, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+    fn wait_for_input(&mut self, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
         const STANDARD_INPUT: i32 = 0;
         const SLICE: Duration = Duration::from_millis(5);
         while !self.producer.is_idle()
@@ -301,7 +301,7 @@ impl Session {
         Ok(())
     }
 
-    fn take(&mut self, line: &[u8], streams: &mut Streams<'_>) -> Result<(), Refusal> {
+    fn take(&mut self, line: &[u8], streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
         self.line_number += 1;
         self.check_encoding(line);
         let LineRecord { key, value, headers } =
@@ -310,19 +310,19 @@ impl Session {
             .iter()
             .map(|(name, value)| Header { key: name.as_bytes(), value: value.as_deref().map(str::as_bytes) })
             .collect();
-        let record = Outgoing {
+        let record = ProducerRecord {
             topic: &self.topic,
             key: key.as_deref().map(str::as_bytes),
             value: value.as_deref().map(str::as_bytes),
             headers: &headers,
-            ..Outgoing::default()
+            ..ProducerRecord::default()
         };
         let sizes = (key.as_ref().map(String::len), value.as_ref().map(String::len));
         if let Err(exception) = self.producer.send(&record, sizes) {
             if self.is_sync {
                 return Err(exception.executed().into());
             }
-            complain(&self.topic, sizes, &exception, streams);
+            print_error(&self.topic, sizes, &exception, streams);
         }
         if self.is_sync {
             self.producer.flush();
@@ -355,14 +355,14 @@ impl Session {
 
     /// Tells of records that could not be sent.
     fn report(&mut self, streams: &mut Streams<'_>) {
-        while let Some(Delivered { topic, marks, failure, .. }) = self.producer.delivered() {
+        while let Some(BatchResult { topic, marks, failure, .. }) = self.producer.delivered() {
             let Some(exception) = failure else { continue };
-            marks.into_iter().for_each(|sizes| complain(&topic, sizes, &exception, streams));
+            marks.into_iter().for_each(|sizes| print_error(&topic, sizes, &exception, streams));
         }
     }
 }
 
-fn complain(topic: &str, (key, value): Sizes, exception: &Exception, streams: &mut Streams<'_>) {
+fn print_error(topic: &str, (key, value): Sizes, exception: &Exception, streams: &mut Streams<'_>) {
     let shown = |size: Option<usize>| size.map_or("null".to_owned(), |size| format!("{size} bytes"));
     let (key, value) = (shown(key), shown(value));
     let text =

@@ -1,7 +1,7 @@
 //! The tables of a described group, in the columns of Kafka's script.
 
 use crate::Streams;
-use crate::cli::Refusal;
+use crate::cli::EarlyExit;
 use kafka_client::admin::groups::{Described, Member};
 use kafka_client::admin::offsets::PartitionName;
 use kafka_client::cluster::Node;
@@ -23,7 +23,7 @@ pub(crate) fn or_dash<T: ToString>(value: Option<T>) -> String {
 }
 
 /// Says what is odd about the state. Whether there is a table to print.
-fn introduce(group: &Described, rows: usize, streams: &mut Streams<'_>) -> Result<bool, Refusal> {
+fn introduce(group: &Described, rows: usize, streams: &mut Streams<'_>) -> Result<bool, EarlyExit> {
     let id = &group.id;
     match group.state.as_str() {
         "Dead" => writeln!(streams.out, "\nError: Consumer group '{id}' does not exist.")?,
@@ -65,7 +65,7 @@ pub(super) fn offsets(
     rows: &[Row],
     is_verbose: bool,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     if !introduce(group, rows.len(), streams)? {
         return Ok(());
     }
@@ -114,7 +114,11 @@ pub(crate) fn assignment(partitions: &[PartitionName]) -> String {
     if parts.is_empty() { "-".to_owned() } else { parts.join(";") }
 }
 
-pub(super) fn members(group: &Described, is_verbose: bool, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+pub(super) fn members(
+    group: &Described,
+    is_verbose: bool,
+    streams: &mut Streams<'_>,
+) -> Result<(), EarlyExit> {
     // The head is printed even where nobody is, as there.
     introduce(group, group.members.len(), streams)?;
     let has_instances = group.members.iter().any(|member| member.instance_id.is_some());
@@ -167,7 +171,7 @@ pub(super) fn state(
     node: Option<&Node>,
     is_verbose: bool,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     if !introduce(group, 1, streams)? {
         return Ok(());
     }

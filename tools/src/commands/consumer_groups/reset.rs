@@ -1,13 +1,13 @@
 //! Where the offsets of a group are set to: what an option says of each partition, kept within what the log has.
 
-pub(crate) use kafka_client::admin::reset::{Plan, check, found};
+pub(crate) use kafka_client::admin::reset::{Plan, check, list_offsets};
 
 use super::csv::{Row, invalid};
 use crate::Streams;
-use crate::cli::Refusal;
+use crate::cli::EarlyExit;
 use crate::cli::options::{Opt, Options};
 use kafka_client::admin::offsets::{LATEST, PartitionName, shown};
-use kafka_client::admin::reset::{Adjustment, Resolution, Target, resolve, within};
+use kafka_client::admin::reset::{Adjustment, Resolution, Target, clamp, resolve};
 use kafka_client::cluster::Cluster;
 use kafka_client::failure::Exception;
 use kafka_client::warning::warn;
@@ -108,7 +108,7 @@ pub(crate) fn plan(
     group: &str,
     from_file: Option<&Plan>,
     streams: &mut Streams<'_>,
-) -> Result<Plan, Refusal> {
+) -> Result<Plan, EarlyExit> {
     let partitions = match () {
         () if options.has("all-topics") => {
             cluster.committed(group).map_err(Exception::wrapped)?.into_keys().collect()
@@ -116,7 +116,7 @@ pub(crate) fn plan(
         () if options.has("topic") => partitions(cluster, options.values("topic")).map_err(unwrapped)?,
         () if options.has("from-file") => Vec::new(),
         () => {
-            return Err(Refusal::Usage(
+            return Err(EarlyExit::Usage(
                 "One of the reset scopes should be defined: --all-topics, --topic.".to_owned(),
             ));
         }
@@ -124,18 +124,22 @@ pub(crate) fn plan(
     targets(options, cluster, group, &partitions, |cluster| committed(cluster, group), from_file, streams)
 }
 
-pub(crate) fn check_scenarios(options: &Options) -> Result<(), Refusal> {
+pub(crate) fn check_scenarios(options: &Options) -> Result<(), EarlyExit> {
     SCENARIOS.into_iter().try_for_each(|scenario| {
         let others: Vec<&str> = SCENARIOS.into_iter().filter(|other| *other != scenario).collect();
         options.exclude(scenario, &others)
     })
 }
 
-pub(crate) fn complain_of_active(group: &str, state: &str, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+pub(crate) fn print_active_group_error(
+    group: &str,
+    state: &str,
+    streams: &mut Streams<'_>,
+) -> Result<(), EarlyExit> {
     let why = format!(
         "Assignments can only be reset if the group '{group}' is inactive, but the current state is {state}."
     );
-    super::complain(streams, &why)
+    super::print_error(streams, &why)
 }
 
 pub(crate) fn committed(
@@ -155,7 +159,7 @@ pub(crate) fn targets(
     current: impl FnOnce(&mut Cluster) -> Result<BTreeMap<PartitionName, i64>, Exception>,
     from_file: Option<&Plan>,
     streams: &mut Streams<'_>,
-) -> Result<Plan, Refusal> {
+) -> Result<Plan, EarlyExit> {
     check(cluster, partitions)?;
     let mut plan = match target(options)? {
         Some(target) => report_adjustments(resolve(cluster, partitions, target, current)?, streams)?,
@@ -163,7 +167,7 @@ pub(crate) fn targets(
             Some(wanted) => {
                 let names: Vec<PartitionName> = wanted.iter().map(|(name, _)| name.clone()).collect();
                 check(cluster, &names)?;
-                report_adjustments(within(cluster, wanted.clone())?, streams)?
+                report_adjustments(clamp(cluster, wanted.clone())?, streams)?
             }
             None => {
                 writeln!(streams.out, "\nError: No reset plan for group {group} found")?;
@@ -176,12 +180,12 @@ pub(crate) fn targets(
                 partitions.iter().cloned().partition(|name| committed.contains_key(name));
             let mut plan: Plan =
                 known.into_iter().filter_map(|name| Some((name.clone(), *committed.get(&name)?))).collect();
-            plan.extend(found(cluster, new.into_iter().map(|name| (name, LATEST)).collect())?);
+            plan.extend(list_offsets(cluster, new.into_iter().map(|name| (name, LATEST)).collect())?);
             plan
         }
         None => {
             let all: Vec<String> = SCENARIOS.iter().map(|name| format!("[{name}]")).collect();
-            return Err(Refusal::Usage(format!(
+            return Err(EarlyExit::Usage(format!(
                 "Option '[reset-offsets]' requires one of the following scenarios: [{}]",
                 all.join(", ")
             )));
@@ -192,7 +196,7 @@ pub(crate) fn targets(
     Ok(plan)
 }
 
-fn report_adjustments(resolution: Resolution, streams: &mut Streams<'_>) -> Result<Plan, Refusal> {
+fn report_adjustments(resolution: Resolution, streams: &mut Streams<'_>) -> Result<Plan, EarlyExit> {
     for ((topic, index), adjustment) in resolution.adjustments {
         match adjustment {
             Adjustment::NoRecord => writeln!(
@@ -212,7 +216,7 @@ fn report_adjustments(resolution: Resolution, streams: &mut Streams<'_>) -> Resu
     Ok(resolution.plan)
 }
 
-fn target(options: &Options) -> Result<Option<Target>, Refusal> {
+fn target(options: &Options) -> Result<Option<Target>, EarlyExit> {
     Ok(Some(match () {
         () if options.has("to-offset") => Target::Offset(options.number("to-offset")?.unwrap_or(0)),
         () if options.has("to-earliest") => Target::Earliest,
@@ -238,7 +242,7 @@ pub(crate) fn unwrapped(exception: Exception) -> Exception {
     }
 }
 
-pub(crate) fn print(plans: &[(String, Plan)], streams: &mut Streams<'_>) -> Result<(), Refusal> {
+pub(crate) fn print(plans: &[(String, Plan)], streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let groups = plans.iter().map(|(group, _)| group.len()).max().unwrap_or(0).max(15);
     let topics = plans.iter().flat_map(|(_, plan)| plan).map(|((topic, _), _)| topic.len());
     let topics = topics.max().unwrap_or(0).max(15);
@@ -323,21 +327,21 @@ mod tests {
     use super::*;
 
     fn plan_of(text: &str) -> Result<Vec<i64>, Exception> {
-        let file = kafka_client::stub::Saved::new(text);
+        let file = kafka_client::stub::TempFile::new(text);
         let args = ["--group", "g", "--from-file", &file.path].map(str::to_owned);
         let plans = read(&Options::parse(&super::super::TOOL, &args).unwrap(), &["g".to_owned()])?;
         Ok(plans["g"].iter().map(|(_, offset)| *offset).collect())
     }
 
     #[test]
-    fn a_reset_file_means_what_it_means_to_kafka() {
+    fn from_file_is_parsed_as_in_kafka() {
         assert_eq!(plan_of("\u{feff}g,t,0,5\r\ng,t,1,7\r\nother,t,0,1\r\n"), Ok(vec![5, 7]));
         assert_eq!(plan_of("t,0,5\nt,0,9\n"), Ok(vec![9]));
         assert!(plan_of("t,0,-1\n").unwrap_err().message().starts_with("Invalid negative offset"));
     }
 
     #[test]
-    fn partitions_of_a_topic_are_numbers() {
+    fn topic_option_accepts_only_numeric_partitions() {
         let name = |index| ("t".to_owned(), index);
         assert_eq!(partitions_of("t:0,2"), Ok(vec![name(0), name(2)]));
         assert!(partitions_of("t:a").is_err() && partitions_of("t:0:1").is_err());

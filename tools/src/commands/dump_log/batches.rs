@@ -1,6 +1,6 @@
 //! Logs and snapshots of the metadata log: a line for each batch and, if asked for, one for each record.
 
-use crate::cli::Refusal;
+use crate::cli::EarlyExit;
 use crate::cli::progress::Progress;
 use crate::commands::dump_log::FINDINGS_MAX;
 use crate::commands::dump_log::decoder::Decoder;
@@ -15,7 +15,7 @@ use std::io::Write;
 use std::path::Path;
 
 /// What is wanted of a log.
-pub struct Wanted {
+pub struct DumpOptions {
     /// Records too, not only batches.
     pub is_deep: bool,
     /// Their keys and values.
@@ -30,7 +30,12 @@ pub struct Wanted {
 pub type Gaps = BTreeMap<i64, i64>;
 
 /// Prints a file.
-pub fn dump(path: &Path, wanted: &Wanted, gaps: &mut Gaps, out: &mut dyn Write) -> Result<(), Refusal> {
+pub fn dump(
+    path: &Path,
+    dump_options: &DumpOptions,
+    gaps: &mut Gaps,
+    out: &mut dyn Write,
+) -> Result<(), EarlyExit> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     if let Some(stem) = name.strip_suffix(".log") {
         let start = super::number(stem.split('.').next().unwrap_or_default())?;
@@ -50,16 +55,22 @@ pub fn dump(path: &Path, wanted: &Wanted, gaps: &mut Gaps, out: &mut dyn Write) 
         writeln!(out, "Snapshot end offset: {offset}, epoch: {epoch}")?;
     }
     let segment = Segment::open(path)?;
-    let mut batches = segment.batches(0, wanted.size_max.unwrap_or(u64::MAX))?;
-    let mut printer =
-        Printer { wanted, control: ControlRecords::new(), scratch: Scratch::new(), last: -1, gaps, out };
+    let mut batches = segment.batches(0, dump_options.size_max.unwrap_or(u64::MAX))?;
+    let mut printer = Printer {
+        dump_options,
+        control: ControlRecords::new(),
+        scratch: Scratch::new(),
+        last: -1,
+        gaps,
+        out,
+    };
     let (mut position, mut progress) = (0, Progress::beside_output("bytes", segment.size));
     while let Some(batch) = batches.next_batch()? {
         printer.batch(&batch)?;
         position = batch.position + batch.size;
         progress.reach(position);
     }
-    if segment.size > position && wanted.size_max.is_none() {
+    if segment.size > position && dump_options.size_max.is_none() {
         let left = segment.size - position;
         writeln!(out, "Found {left} invalid bytes at the end of {name}")?;
     }
@@ -67,7 +78,7 @@ pub fn dump(path: &Path, wanted: &Wanted, gaps: &mut Gaps, out: &mut dyn Write) 
 }
 
 struct Printer<'a> {
-    wanted: &'a Wanted,
+    dump_options: &'a DumpOptions,
     control: ControlRecords,
     scratch: Scratch,
     /// The offset of the record before.
@@ -77,7 +88,7 @@ struct Printer<'a> {
 }
 
 impl Printer<'_> {
-    fn batch(&mut self, batch: &FileBatch<'_>) -> Result<(), Refusal> {
+    fn batch(&mut self, batch: &FileBatch<'_>) -> Result<(), EarlyExit> {
         let (time_type, time, codec, crc);
         if batch.magic >= 2 {
             let header = batch.header();
@@ -134,25 +145,25 @@ impl Printer<'_> {
             batch.magic,
             batch.is_valid()?,
         )?;
-        if self.wanted.is_deep {
+        if self.dump_options.is_deep {
             if batch.magic >= 2 { self.records(batch) } else { self.old_records(batch, time_type) }?;
         }
         Ok(())
     }
 
-    fn records(&mut self, batch: &FileBatch<'_>) -> Result<(), Refusal> {
-        let bytes = batch.whole()?;
+    fn records(&mut self, batch: &FileBatch<'_>) -> Result<(), EarlyExit> {
+        let bytes = batch.read_all()?;
         let Ok(view) = BatchView::parse(&bytes) else { return Ok(()) };
         let mut scratch = std::mem::take(&mut self.scratch);
         let mut records = BatchRecords::new(&view, &mut scratch)?;
         let mut count = 0;
         while let Some(record) = records.next_record()? {
             let offset = view.base_offset().plus(i64::from(record.offset_delta));
-            self.follow(offset);
-            if !self.wanted.is_skipping_metadata {
+            self.track_gap(offset);
+            if !self.dump_options.is_skipping_metadata {
                 self.metadata(&view, &record, offset)?;
             }
-            if self.wanted.is_printing && !view.is_control() {
+            if self.dump_options.is_printing && !view.is_control() {
                 self.contents(offset, record.key, record.value)?;
             }
             writeln!(self.out)?;
@@ -169,7 +180,7 @@ impl Printer<'_> {
         batch: &BatchView<'_>,
         record: &Record<'_>,
         offset: Offset,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), EarlyExit> {
         let sequence = match batch.base_sequence() {
             -1 => -1,
             base => (i64::from(base) + i64::from(record.offset_delta)).rem_euclid(1 << 31),
@@ -190,7 +201,7 @@ impl Printer<'_> {
         Ok(())
     }
 
-    fn control(&mut self, record: &Record<'_>) -> Result<(), Refusal> {
+    fn control(&mut self, record: &Record<'_>) -> Result<(), EarlyExit> {
         let value = record.value.unwrap_or_default();
         let (title, name) = match ControlType::of_key(record.key) {
             Some(kind @ (ControlType::Abort | ControlType::Commit)) => {
@@ -221,11 +232,11 @@ impl Printer<'_> {
         Ok(write!(self.out, " {title} {body}")?)
     }
 
-    fn old_records(&mut self, batch: &FileBatch<'_>, time_type: &str) -> Result<(), Refusal> {
-        for record in old_records(&batch.whole()?, &mut self.scratch)? {
-            self.follow(record.offset);
+    fn old_records(&mut self, batch: &FileBatch<'_>, time_type: &str) -> Result<(), EarlyExit> {
+        for record in old_records(&batch.read_all()?, &mut self.scratch)? {
+            self.track_gap(record.offset);
             let (key, value) = (record.key.as_deref(), record.value.as_deref());
-            if !self.wanted.is_skipping_metadata {
+            if !self.dump_options.is_skipping_metadata {
                 write!(
                     self.out,
                     "| offset: {} {time_type}: {} keySize: {} valueSize: {} isValid: {} crc: {}",
@@ -237,7 +248,7 @@ impl Printer<'_> {
                     record.crc,
                 )?;
             }
-            if self.wanted.is_printing {
+            if self.dump_options.is_printing {
                 self.contents(record.offset, key, value)?;
             }
             writeln!(self.out)?;
@@ -245,9 +256,14 @@ impl Printer<'_> {
         Ok(())
     }
 
-    fn contents(&mut self, offset: Offset, key: Option<&[u8]>, value: Option<&[u8]>) -> Result<(), Refusal> {
-        let shown = self.wanted.decoder.show(offset.0, key, value)?;
-        let mut lead = if self.wanted.is_skipping_metadata { "| " } else { " " };
+    fn contents(
+        &mut self,
+        offset: Offset,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+    ) -> Result<(), EarlyExit> {
+        let shown = self.dump_options.decoder.show(offset.0, key, value)?;
+        let mut lead = if self.dump_options.is_skipping_metadata { "| " } else { " " };
         if let Some(key) = shown.key {
             write!(self.out, "{lead}key: {key}")?;
             lead = " ";
@@ -258,7 +274,7 @@ impl Printer<'_> {
         Ok(())
     }
 
-    fn follow(&mut self, offset: Offset) {
+    fn track_gap(&mut self, offset: Offset) {
         if offset.0 != self.last.wrapping_add(1) && self.gaps.len() < FINDINGS_MAX {
             self.gaps.insert(self.last, offset.0);
         }

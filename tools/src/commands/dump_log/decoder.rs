@@ -13,7 +13,7 @@ pub enum Decoder {
 
 /// Key and value as they are printed; what there is not is not printed.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Shown {
+pub struct DecodedRecord {
     pub key: Option<String>,
     pub value: Option<String>,
 }
@@ -46,7 +46,7 @@ impl Class {
     }
 
     fn show(self, bytes: &[u8]) -> Result<String, Exception> {
-        let short = || super::silent("java.nio.BufferUnderflowException");
+        let short = || super::exception_without_message("java.nio.BufferUnderflowException");
         Ok(match self {
             Self::String => String::from_utf8_lossy(bytes).into_owned(),
             Self::Integer => i32::from_be_bytes(*bytes.first_chunk().ok_or_else(short)?).to_string(),
@@ -62,9 +62,14 @@ impl Decoder {
     }
 
     /// Shows the record at `offset`.
-    pub fn show(&self, offset: i64, key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Shown, Exception> {
+    pub fn show(
+        &self,
+        offset: i64,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+    ) -> Result<DecodedRecord, Exception> {
         Ok(match self {
-            Self::Classes { key: of_key, value: of_value } => Shown {
+            Self::Classes { key: of_key, value: of_value } => DecodedRecord {
                 key: key.map(|key| of_key.show(key)).transpose()?,
                 value: value.map(|value| of_value.show(value)).transpose()?,
             },
@@ -81,31 +86,31 @@ impl Decoder {
             Self::Metadata(records) => {
                 let shown = records.read(value.unwrap_or_default());
                 let shown = shown.unwrap_or_else(|why| format!("Error at {offset}, skipping. {why}"));
-                Shown { key: None, value: Some(shown) }
+                DecodedRecord { key: None, value: Some(shown) }
             }
             Self::RemoteLog => {
                 let shown = remote_log::read(value.unwrap_or_default());
                 let shown = shown.unwrap_or_else(|why| format!("Error at offset {offset}, skipping. {why}"));
-                Shown { key: None, value: Some(shown) }
+                DecodedRecord { key: None, value: Some(shown) }
             }
         })
     }
 }
 
-fn coordinator(records: &CoordinatorRecords, offset: i64, key: &[u8], value: Option<&[u8]>) -> Shown {
+fn coordinator(records: &CoordinatorRecords, offset: i64, key: &[u8], value: Option<&[u8]>) -> DecodedRecord {
     match records.read(key, value) {
-        Ok(record) => Shown {
+        Ok(record) => DecodedRecord {
             key: Some(format!("{{\"type\":\"{}\",\"data\":{}}}", record.type_id, record.key)),
             value: Some(record.value.map_or("<DELETE>".to_string(), |(version, data)| {
                 format!("{{\"version\":\"{version}\",\"data\":{data}}}")
             })),
         },
-        Err(Unreadable::UnknownType(id)) => Shown {
+        Err(Unreadable::UnknownType(id)) => DecodedRecord {
             key: Some(format!("Unknown record type {id} at offset {offset}, skipping.")),
             value: None,
         },
         Err(Unreadable::Broken(why)) => {
-            Shown { key: Some(format!("Error at offset {offset}, skipping. {why}")), value: None }
+            DecodedRecord { key: Some(format!("Error at offset {offset}, skipping. {why}")), value: None }
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The files beside a log: offset and time indexes, compared with the log they are for; aborted transactions; producers.
 
-use crate::cli::Refusal;
+use crate::cli::EarlyExit;
 use crate::commands::dump_log::FINDINGS_MAX;
 use crate::commands::dump_log::segment::{BatchRecords, FileBatch, Segment, old_records};
 use kafka_client::failure::Exception;
@@ -16,7 +16,7 @@ use storage::index::{Entry, OffsetEntry, TimeEntry};
 
 /// How to look at an index.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Look {
+pub enum IndexMode {
     /// Compare it with its log and print it.
     Print,
     /// Compare it with its log.
@@ -55,7 +55,7 @@ const PAGE_ENTRIES: u64 = 4096;
 impl<E: Entry> Entries<E> {
     fn open(path: &Path, base: Offset) -> Result<Self, Exception> {
         let file = File::open(path).map_err(|why| super::not_found(path, &why))?;
-        let size = file.metadata().map_err(|why| super::unread(path, &why))?.len();
+        let size = file.metadata().map_err(|why| super::read_error(path, &why))?.len();
         let (page, page_at, kind) = (Vec::new(), 0, std::marker::PhantomData);
         Ok(Self { path: path.to_path_buf(), file, base, size, page, page_at, kind })
     }
@@ -70,7 +70,7 @@ impl<E: Entry> Entries<E> {
             let entries = PAGE_ENTRIES.min(self.count() - page_at);
             self.page.resize(entries as usize * E::BYTES, 0);
             let read = self.file.read_exact_at(&mut self.page, page_at * E::BYTES as u64);
-            read.map_err(|why| super::unread(&self.path, &why))?;
+            read.map_err(|why| super::read_error(&self.path, &why))?;
             self.page_at = page_at;
         }
         let at = (index - page_at) as usize * E::BYTES;
@@ -125,18 +125,18 @@ fn segment_of(path: &Path) -> Result<(Offset, impl Fn(&str) -> PathBuf), Excepti
 /// An offset index.
 pub fn dump_offsets(
     path: &Path,
-    look: Look,
+    mode: IndexMode,
     batch_size_max: u64,
     found: &mut Mismatches,
     out: &mut dyn Write,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let (base, sibling) = segment_of(path)?;
     let log = Segment::open(&sibling("log"))?;
     let mut index = Entries::<OffsetEntry>::open(path, base)?;
     if index.count() == 0 {
         return Ok(writeln!(out, "{} is empty.", path.display())?);
     }
-    if look == Look::Sanity {
+    if mode == IndexMode::Sanity {
         if let Some(last) = index.last()?.filter(|last| last.offset < base) {
             return Err(corrupt(format!(
                 "Corrupt index found, index file {} has non-zero size but the last offset is {} which is less than \
@@ -157,13 +157,13 @@ pub fn dump_offsets(
         }
         let mut batches = log.batches(u64::from(entry.position), batch_size_max)?;
         let Some(batch) = batches.next_batch()? else {
-            return Err(super::silent("java.util.NoSuchElementException").into());
+            return Err(super::exception_without_message("java.util.NoSuchElementException").into());
         };
         let last = batch.last_offset();
         if last != entry.offset && found.len() < FINDINGS_MAX {
             found.insert(std::cmp::Reverse(entry.offset.0), last.0);
         }
-        if look == Look::Print {
+        if mode == IndexMode::Print {
             writeln!(out, "offset: {} position: {}", entry.offset, entry.position)?;
         }
     }
@@ -173,15 +173,15 @@ pub fn dump_offsets(
 /// A time index.
 pub fn dump_times(
     path: &Path,
-    look: Look,
+    mode: IndexMode,
     found: &mut TimeFindings,
     out: &mut dyn Write,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let (base, sibling) = segment_of(path)?;
     let log = Segment::open(&sibling("log"))?;
     let mut offsets = Entries::<OffsetEntry>::open(&sibling("index"), base)?;
     let mut times = Entries::<TimeEntry>::open(path, base)?;
-    if look == Look::Sanity {
+    if mode == IndexMode::Sanity {
         check_times(path, base, &mut times)?;
         return Ok(writeln!(out, "{} passed sanity check.", path.display())?);
     }
@@ -215,7 +215,7 @@ pub fn dump_times(
                 push(&mut found.not_found, (entry.offset.0, instead));
             }
         }
-        if look == Look::Print {
+        if mode == IndexMode::Print {
             writeln!(out, "timestamp: {} offset: {}", entry.timestamp, entry.offset)?;
         }
         before = entry.timestamp;
@@ -255,7 +255,7 @@ fn check_times(path: &Path, base: Offset, times: &mut Entries<TimeEntry>) -> Res
 
 /// Of the records themselves, not as the header says.
 fn largest_timestamp(batch: &FileBatch<'_>, scratch: &mut Scratch) -> Result<Timestamp, Exception> {
-    let bytes = batch.whole()?;
+    let bytes = batch.read_all()?;
     if batch.magic < 2 {
         let records = old_records(&bytes, scratch)?;
         return Ok(records.iter().map(|record| record.timestamp).max().unwrap_or(Timestamp::NONE));
@@ -270,15 +270,15 @@ fn largest_timestamp(batch: &FileBatch<'_>, scratch: &mut Scratch) -> Result<Tim
 }
 
 /// The aborted transactions of a segment.
-pub fn dump_aborted(path: &Path, out: &mut dyn Write) -> Result<(), Refusal> {
+pub fn dump_aborted(path: &Path, out: &mut dyn Write) -> Result<(), EarlyExit> {
     const ENTRY_SIZE: usize = 34;
     let _ = segment_of(path)?;
-    let file = File::open(path).map_err(|why| super::unread(path, &why))?;
-    let size = file.metadata().map_err(|why| super::unread(path, &why))?.len();
+    let file = File::open(path).map_err(|why| super::read_error(path, &why))?;
+    let size = file.metadata().map_err(|why| super::read_error(path, &why))?.len();
     let mut entry = [0; ENTRY_SIZE];
     for at in 0..size / ENTRY_SIZE as u64 {
         let read = file.read_exact_at(&mut entry, at * ENTRY_SIZE as u64);
-        read.map_err(|why| super::unread(path, &why))?;
+        read.map_err(|why| super::read_error(path, &why))?;
         let long =
             |at: usize| i64::from_be_bytes(entry[at..at + 8].try_into().expect("eight bytes of an entry"));
         let version = i16::from_be_bytes([entry[0], entry[1]]);
@@ -302,16 +302,16 @@ pub fn dump_aborted(path: &Path, out: &mut dyn Write) -> Result<(), Refusal> {
 }
 
 /// A snapshot of producers. One that is corrupt is an error to tell, and the next file follows.
-pub fn dump_producers(path: &Path, out: &mut dyn Write) -> Result<Result<(), String>, Refusal> {
+pub fn dump_producers(path: &Path, out: &mut dyn Write) -> Result<Result<(), String>, EarlyExit> {
     /// More than a partition of ten million producers has.
     const SIZE_MAX: u64 = 1 << 30;
     const CRC_AT: usize = 2;
     const COUNT_AT: usize = 6;
-    let size = std::fs::metadata(path).map_err(|why| super::unread(path, &why))?.len();
+    let size = std::fs::metadata(path).map_err(|why| super::read_error(path, &why))?.len();
     if size > SIZE_MAX {
         return Ok(Err(format!("Snapshot failed schema validation: it has {size} bytes")));
     }
-    let bytes = std::fs::read(path).map_err(|why| super::unread(path, &why))?;
+    let bytes = std::fs::read(path).map_err(|why| super::read_error(path, &why))?;
     let mut reader = Reader::new(&bytes);
     let schema = |why: String| Err(format!("Snapshot failed schema validation: {why}"));
     let version = match reader.i16() {
@@ -324,7 +324,7 @@ pub fn dump_producers(path: &Path, out: &mut dyn Write) -> Result<Result<(), Str
         Ok(snapshot) => snapshot,
         Err(why) => return Ok(schema(why.to_string())),
     };
-    let stored = u32::from_be_bytes(bytes[CRC_AT..COUNT_AT].try_into().expect("it was read whole"));
+    let stored = u32::from_be_bytes(bytes[CRC_AT..COUNT_AT].try_into().expect("the CRC has four bytes"));
     let computed = protocol::crc::crc32c(&bytes[COUNT_AT..]);
     if stored != computed {
         return Ok(Err(format!(

@@ -9,12 +9,12 @@ mod indexes;
 mod segment;
 
 use crate::cli::options::{Opt, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::commands::records::{CoordinatorRecords, Family, MetadataRecords};
 use crate::{Grammar, Streams, Tool, Uncaught};
-use batches::{Gaps, Wanted};
+use batches::{DumpOptions, Gaps};
 use decoder::{Class, Decoder};
-use indexes::{Look, Mismatches, TimeFindings};
+use indexes::{IndexMode, Mismatches, TimeFindings};
 use kafka_client::failure::Exception;
 use std::io::{self, Write};
 use std::path::Path;
@@ -82,10 +82,10 @@ const FINDINGS_MAX: usize = 1 << 20;
 
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     options.require(&["files"])?;
-    let look = match (options.has("index-sanity-check"), options.has("verify-index-only")) {
-        (true, _) => Look::Sanity,
-        (false, true) => Look::Verify,
-        (false, false) => Look::Print,
+    let mode = match (options.has("index-sanity-check"), options.has("verify-index-only")) {
+        (true, _) => IndexMode::Sanity,
+        (false, true) => IndexMode::Verify,
+        (false, false) => IndexMode::Print,
     };
     let mut findings = Findings::default();
     for name in options.value("files").unwrap_or_default().split(',') {
@@ -96,7 +96,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         match ending.rfind('.').map(|dot| &ending[dot..]) {
             Some(".log" | ".checkpoint") => {
                 let mut gaps = Gaps::new();
-                let done = batches::dump(path, &wanted(options)?, &mut gaps, streams.out);
+                let done = batches::dump(path, &dump_options(options)?, &mut gaps, streams.out);
                 findings.gaps.push((title, gaps));
                 done?;
             }
@@ -104,12 +104,12 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
                 let size_max = options.number::<i32>("max-message-size")?.unwrap_or_default();
                 let size_max = u64::try_from(size_max).unwrap_or_default();
                 let mut mismatches = Mismatches::new();
-                indexes::dump_offsets(path, look, size_max, &mut mismatches, streams.out)?;
+                indexes::dump_offsets(path, mode, size_max, &mut mismatches, streams.out)?;
                 findings.offsets.push((title, mismatches));
             }
             Some(".timeindex") => {
                 let mut found = TimeFindings::default();
-                indexes::dump_times(path, look, &mut found, streams.out)?;
+                indexes::dump_times(path, mode, &mut found, streams.out)?;
                 findings.times.push((title, found));
             }
             Some(".snapshot") => {
@@ -128,7 +128,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     Ok(0)
 }
 
-fn wanted(options: &Options) -> Result<Wanted, Refusal> {
+fn dump_options(options: &Options) -> Result<DumpOptions, EarlyExit> {
     let is_printing = [
         "print-data-log",
         "offsets-decoder",
@@ -156,7 +156,7 @@ fn wanted(options: &Options) -> Result<Wanted, Refusal> {
         Decoder::Classes { value: class("value-decoder-class")?, key: class("key-decoder-class")? }
     };
     let size_max = options.number::<i32>("max-bytes")?.unwrap_or(i32::MAX);
-    Ok(Wanted {
+    Ok(DumpOptions {
         is_deep: is_printing || options.has("deep-iteration"),
         is_printing,
         is_skipping_metadata: options.has("skip-record-metadata"),
@@ -217,7 +217,7 @@ fn number(text: &str) -> Result<i64, Exception> {
 }
 
 /// A file of records that cannot be read.
-fn unread(path: &Path, why: &io::Error) -> Exception {
+fn read_error(path: &Path, why: &io::Error) -> Exception {
     match why.kind() {
         io::ErrorKind::NotFound => {
             Exception::new("java.nio.file.NoSuchFileException", path.display().to_string())
@@ -240,6 +240,6 @@ fn not_found(path: &Path, why: &io::Error) -> Exception {
 }
 
 /// An exception that says nothing.
-fn silent(class: &str) -> Exception {
+fn exception_without_message(class: &str) -> Exception {
     Exception { message: None, ..Exception::new(class, String::new()) }
 }

@@ -45,8 +45,8 @@ pub struct FileBatch<'s> {
 
 impl Segment {
     pub fn open(path: &Path) -> Result<Self, Exception> {
-        let file = File::open(path).map_err(|why| super::unread(path, &why))?;
-        let size = file.metadata().map_err(|why| super::unread(path, &why))?.len();
+        let file = File::open(path).map_err(|why| super::read_error(path, &why))?;
+        let size = file.metadata().map_err(|why| super::read_error(path, &why))?.len();
         Ok(Self { path: path.to_path_buf(), file, size })
     }
 
@@ -64,7 +64,7 @@ impl Segment {
     }
 
     fn read(&self, buffer: &mut [u8], position: u64) -> Result<(), Exception> {
-        self.file.read_exact_at(buffer, position).map_err(|why| super::unread(&self.path, &why))
+        self.file.read_exact_at(buffer, position).map_err(|why| super::read_error(&self.path, &why))
     }
 }
 
@@ -114,7 +114,7 @@ impl FileBatch<'_> {
     /// The header of a batch of format 2.
     #[must_use]
     pub fn header(&self) -> BatchView<'_> {
-        BatchView::parse(&self.head).expect("the header was made to be whole")
+        BatchView::parse(&self.head).expect("the length was set to that of the header")
     }
 
     /// Of the older formats the offset in front, which is the last one.
@@ -123,7 +123,7 @@ impl FileBatch<'_> {
         if self.magic >= 2 {
             self.header().last_offset()
         } else {
-            Offset(i64::from_be_bytes(*self.head.first_chunk().expect("a header has it")))
+            Offset(i64::from_be_bytes(*self.head.first_chunk().expect("a header starts with the offset")))
         }
     }
 
@@ -136,7 +136,7 @@ impl FileBatch<'_> {
     /// Whether the checksum is right.
     pub fn is_valid(&self) -> Result<bool, Exception> {
         if self.magic < 2 {
-            return Ok(OldMessage::parse(&self.whole()?).is_ok_and(|message| message.check_crc().is_ok()));
+            return Ok(OldMessage::parse(&self.read_all()?).is_ok_and(|message| message.check_crc().is_ok()));
         }
         if self.size < BATCH_OVERHEAD as u64 {
             return Ok(false);
@@ -153,7 +153,7 @@ impl FileBatch<'_> {
     }
 
     /// All its bytes.
-    pub fn whole(&self) -> Result<Vec<u8>, Exception> {
+    pub fn read_all(&self) -> Result<Vec<u8>, Exception> {
         if self.size > OPENED_SIZE_MAX as u64 {
             return Err(too_large(self.size));
         }

@@ -6,7 +6,7 @@ use crate::cli::Outcome;
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::commands::features::parse_release;
 use crate::{KAFKA_VERSION, Streams, Tool};
-use kafka_client::cluster::{At, checked};
+use kafka_client::cluster::{Route, checked};
 use kafka_client::failure::Exception;
 use metadata::features::{KRAFT_VERSION, METADATA_VERSION, MetadataVersion, feature};
 use protocol::client::api_versions::ApiVersionsRequest;
@@ -33,15 +33,16 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         client_software_version: KAFKA_VERSION.into(),
         ..Default::default()
     };
-    let levels: Vec<(String, i16)> = options.cluster()?.ask("describeFeatures", At::Any, |connection| {
-        let answer = connection.call_highest(&request)?;
-        checked(answer.error_code, None)?;
-        Ok(answer
-            .finalized_features
-            .iter()
-            .map(|row| (row.name.to_string(), row.max_version_level))
-            .collect())
-    })?;
+    let levels: Vec<(String, i16)> =
+        options.cluster()?.call("describeFeatures", Route::Any, |connection| {
+            let response = connection.call_highest(&request)?;
+            checked(response.error_code, None)?;
+            Ok(response
+                .finalized_features
+                .iter()
+                .map(|row| (row.name.to_string(), row.max_version_level))
+                .collect())
+        })?;
     let mut is_forbidden = false;
     for (name, level) in &levels {
         let wanted = feature(name).map_or(0, |feature| feature.default_level(release));

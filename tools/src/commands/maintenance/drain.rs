@@ -2,7 +2,7 @@
 
 use super::{BROKER, cluster_and_broker, tool};
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::{Streams, Tool};
 use kafka_client::cluster::Cluster;
 use kafka_client::drain::{DrainFile, Report, drain, file_name, restore};
@@ -69,7 +69,7 @@ fn file(options: &Options, cluster: &mut Cluster, broker: i32) -> Result<String,
     Ok(if is_taken || Path::new(&own).exists() { own } else { default })
 }
 
-fn deadline(options: &Options) -> Result<Instant, Refusal> {
+fn deadline(options: &Options) -> Result<Instant, EarlyExit> {
     let ms: u32 = options.number("timeout")?.unwrap_or(60_000);
     Ok(Instant::now() + Duration::from_millis(ms.into()))
 }

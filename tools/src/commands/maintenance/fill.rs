@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn where_each_rack_has_one_replica_it_takes_from_its_own_rack_alone() {
+    fn fill_keeps_one_replica_per_rack() {
         assert_eq!(filled(2, 12, 3, ["a", "b", "c", "a"]).map(|(replicas, _)| replicas), [12, 24, 24, 12]);
     }
 }

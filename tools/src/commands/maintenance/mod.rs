@@ -6,7 +6,7 @@ mod drain;
 mod fill;
 
 use crate::cli::options::{Opt, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::replicas::partitions;
 use kafka_client::cluster::Cluster;
@@ -40,7 +40,7 @@ const fn tool(
 }
 
 /// The cluster, and the broker that it is about, which must be running.
-fn cluster_and_broker(options: &Options) -> Result<(Cluster, i32), Refusal> {
+fn cluster_and_broker(options: &Options) -> Result<(Cluster, i32), EarlyExit> {
     options.require(&["bootstrap-server", "broker"])?;
     let (mut cluster, broker) = (options.cluster()?, options.number("broker")?.unwrap_or(-1));
     if !cluster.nodes()?.iter().any(|node| node.id == broker) {

@@ -4,10 +4,10 @@ use super::dates::DateFormat;
 use crate::cli::numbers::fixed;
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, COMMAND_PROPERTY, Opt, Options};
 use crate::cli::progress::Progress;
-use crate::cli::{Outcome, Refusal, given};
+use crate::cli::{EarlyExit, Outcome, given};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::client_config::Client;
-use kafka_client::consumer::{CLOSE_TIMEOUT, Consumer, Event, Incoming, Wanted};
+use kafka_client::consumer::{CLOSE_TIMEOUT, Consumer, ConsumerRecord, Event, Subscription};
 use kafka_client::failure::Exception;
 use kafka_client::{calendar, pattern, signals};
 use metadata::config::Props;
@@ -63,7 +63,7 @@ pub(super) struct Reading {
 }
 
 impl Reading {
-    pub(super) fn count(&mut self, record: &Incoming<'_>) {
+    pub(super) fn count(&mut self, record: &ConsumerRecord<'_>) {
         self.records += 1;
         self.bytes += (record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len)) as u64;
     }
@@ -93,8 +93,8 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let dates = DateFormat::new(options.value("date-format").unwrap_or_default())?;
     let is_detailed = options.has("show-detailed-stats");
     let topics = match options.value("include") {
-        Some(expression) => Wanted::Matching(pattern::Whole::new(expression)?),
-        None => Wanted::Topics(vec![options.value("topic").unwrap_or_default().to_owned()]),
+        Some(expression) => Subscription::Matching(pattern::FullMatch::new(expression)?),
+        None => Subscription::Topics(vec![options.value("topic").unwrap_or_default().to_owned()]),
     };
     if !options.has("hide-header") {
         let begin = if is_detailed { "time, threadId" } else { "start.time, end.time" };
@@ -140,7 +140,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 }
 
 /// Checks the options that both consumer tests have. Returns the number of records to read, and the reporting interval.
-pub(super) fn wanted_count(options: &Options, streams: &mut Streams<'_>) -> Result<(u64, i64), Refusal> {
+pub(super) fn wanted_count(options: &Options, streams: &mut Streams<'_>) -> Result<(u64, i64), EarlyExit> {
     options.one_of(&["messages", "num-records"])?;
     options.exclude("consumer.config", &["command-config"])?;
     for (old, new) in [("messages", "num-records"), ("consumer.config", "command-config")] {
@@ -167,7 +167,7 @@ pub(super) fn warn_of_timeout(timeout: Duration, out: &mut dyn Write) -> io::Res
     )
 }
 
-fn consumer_props(options: &Options) -> Result<Props, Refusal> {
+fn consumer_props(options: &Options) -> Result<Props, EarlyExit> {
     let mut props = given::file(options, ["command-config", "consumer.config"], Client::Consumer)?;
     props.extend(given::configs(options.values("command-property"), Client::Consumer)?);
     let group = options.value("group").map_or_else(
@@ -196,7 +196,7 @@ pub(super) fn mebibytes(bytes: u64) -> f64 {
 }
 
 impl Test {
-    fn read(&mut self, consumer: &mut Consumer, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+    fn read(&mut self, consumer: &mut Consumer, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
         const SLICE: Duration = Duration::from_millis(100);
         let mut silent_since = Instant::now();
         let begin = if self.is_detailed { Progress::beside_output } else { Progress::new };
@@ -209,7 +209,7 @@ impl Test {
             let fetched = consumer.poll(Instant::now() + SLICE)?;
             self.now.at = calendar::now();
             while let Some(event) = consumer.event() {
-                self.joined(&event);
+                self.on_rebalance(&event);
             }
             let Some(mut fetched) = fetched else { continue };
             silent_since = Instant::now();
@@ -232,7 +232,7 @@ impl Test {
         Ok(())
     }
 
-    fn joined(&mut self, event: &Event) {
+    fn on_rebalance(&mut self, event: &Event) {
         match event {
             Event::Revoked(_) => (self.has_partitions, self.joining_since) = (false, self.now.at),
             Event::Assigned(_) => {

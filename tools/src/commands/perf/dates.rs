@@ -117,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn patterns_mean_what_they_mean_in_java() {
+    fn date_patterns_match_simple_date_format() {
         let ms = 1_769_903_999_123; // 2026-01-31T23:59:59.123, a Saturday
         for (pattern, text) in [
             ("yyyy-MM-dd HH:mm:ss:SSS", "2026-01-31 23:59:59:123"),

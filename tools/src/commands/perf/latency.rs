@@ -2,12 +2,12 @@
 
 use crate::cli::numbers::{double, fixed};
 use crate::cli::options::{BOOTSTRAP_SERVER, Opt, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
-use kafka_client::cluster::{At, Cluster};
-use kafka_client::consumer::{CLOSE_TIMEOUT, Consumer, Incoming, Wanted};
+use kafka_client::cluster::{Cluster, Route};
+use kafka_client::consumer::{CLOSE_TIMEOUT, Consumer, ConsumerRecord, Subscription};
 use kafka_client::failure::Exception;
-use kafka_client::producer::{Outgoing, Producer};
+use kafka_client::producer::{Producer, ProducerRecord};
 use kafka_client::{client_config, signals};
 use metadata::config::Props;
 use protocol::Rng;
@@ -76,7 +76,7 @@ struct Plan {
 
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let plan = plan(options, streams)?;
-    make_topic(&plan, streams)?;
+    ensure_topic(&plan, streams)?;
     signals::watch();
     let with = |settings: &[(&str, &str)]| {
         let mut props = plan.props.clone();
@@ -93,9 +93,9 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let partitions = topics.iter().flat_map(|topic| &topic.partitions);
     let partitions = partitions.map(|row| (plan.topic.clone(), row.index)).collect();
     let mut consumer =
-        Consumer::new(with(&[("auto.offset.reset", "latest")]), Wanted::Partitions(partitions))?;
+        Consumer::new(with(&[("auto.offset.reset", "latest")]), Subscription::Partitions(partitions))?;
     let deadline = Instant::now() + POLL_TIMEOUT;
-    while !consumer.is_placed() && Instant::now() < deadline {
+    while !consumer.has_positions() && Instant::now() < deadline {
         consumer.poll(Instant::now() + Duration::from_millis(1))?;
     }
     let mut producer = Producer::without_transactions(with(&[("linger.ms", "0"), ("acks", &plan.acks)]))?;
@@ -104,14 +104,14 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     print(latencies, streams)
 }
 
-fn plan(options: &Options, streams: &mut Streams<'_>) -> Result<Plan, Refusal> {
+fn plan(options: &Options, streams: &mut Streams<'_>) -> Result<Plan, EarlyExit> {
     let others = options.others();
     let is_positional = !others.is_empty();
     let names = ["bootstrap-server", "topic", "num-records", "producer-acks", "record-size"];
     let mut given: Vec<String> = Vec::new();
     if is_positional {
         if !(5..=6).contains(&others.len()) {
-            return Err(Refusal::Stopped(format!(
+            return Err(EarlyExit::Stopped(format!(
                 "Invalid number of arguments. Expected 5 or 6 positional arguments, but got {}. Usage: bootstrap-server topic \
                  num-records producer-acks record-size [optional] command-config\n",
                 others.len()
@@ -130,14 +130,14 @@ fn plan(options: &Options, streams: &mut Streams<'_>) -> Result<Plan, Refusal> {
     let number = |text: &str, name: &str| {
         text.parse::<i32>().map_err(|_| {
             let text = format!("Cannot parse argument '{text}' of option {name}");
-            Refusal::from(Exception::new("joptsimple.OptionArgumentConversionException", text))
+            EarlyExit::from(Exception::new("joptsimple.OptionArgumentConversionException", text))
         })
     };
     let (count, size) = (number(&given[2], "num-records")?, number(&given[4], "record-size")?);
     let of = |name: &str| options.number::<i32>(name).map(Option::unwrap_or_default);
     let (key_size, header_key_size) = (of("record-key-size")?, of("record-header-key-size")?);
     let (header_size, headers_count) = (of("record-header-size")?, of("num-headers")?);
-    let refusals = [
+    let checks = [
         (
             !matches!(given[3].as_str(), "1" | "all"),
             "Invalid value for --producer-acks. Latency testing requires synchronous acknowledgement. Please use '1' or 'all'.",
@@ -152,8 +152,8 @@ fn plan(options: &Options, streams: &mut Streams<'_>) -> Result<Plan, Refusal> {
         ),
         (headers_count < 0, "Value for --num-headers must be a non-negative integer."),
     ];
-    if let Some((_, why)) = refusals.iter().find(|(is_wrong, _)| *is_wrong) {
-        return Err(Refusal::Usage((*why).to_owned()));
+    if let Some((_, why)) = checks.iter().find(|(is_wrong, _)| *is_wrong) {
+        return Err(EarlyExit::Usage((*why).to_owned()));
     }
     let file = if is_positional { given.get(5).map(String::as_str) } else { options.value("command-config") };
     let props = client_config::load(file.filter(|file| !file.trim().is_empty()), client_config::ALL)?;
@@ -174,7 +174,7 @@ fn plan(options: &Options, streams: &mut Streams<'_>) -> Result<Plan, Refusal> {
     })
 }
 
-fn make_topic(plan: &Plan, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn ensure_topic(plan: &Plan, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let mut cluster = Cluster::new(&plan.servers, false, plan.props.clone())?;
     let is_there = cluster.topics(None)?.iter().any(|topic| topic.name == plan.topic);
     if is_there {
@@ -185,7 +185,7 @@ fn make_topic(plan: &Plan, streams: &mut Streams<'_>) -> Result<(), Refusal> {
         "Topic \"{}\" does not exist. Will create topic with 1 partition(s) and replication factor = 1",
         plan.topic
     )?;
-    cluster.ask("createTopics", At::Controller, |connection| {
+    cluster.call("createTopics", Route::Controller, |connection| {
         connection.create_topic(&plan.topic, 1, 1, &[]).map(|_| ())
     })?;
     Ok(())
@@ -201,7 +201,7 @@ fn measure(
     consumer: &mut Consumer,
     producer: &mut Producer<()>,
     streams: &mut Streams<'_>,
-) -> Result<Vec<Duration>, Refusal> {
+) -> Result<Vec<Duration>, EarlyExit> {
     let mut rng = Rng::new(0);
     let mut latencies = Vec::new();
     for number in 0..plan.count {
@@ -220,12 +220,12 @@ fn measure(
             .collect();
         let headers: Vec<Header<'_>> =
             headers.iter().map(|(key, value)| Header { key, value: value.as_deref() }).collect();
-        let record = Outgoing {
+        let record = ProducerRecord {
             topic: &plan.topic,
             key: Some(&key),
             value: Some(&value),
             headers: &headers,
-            ..Outgoing::default()
+            ..ProducerRecord::default()
         };
         let began = Instant::now();
         producer.send(&record, ())?;
@@ -258,7 +258,7 @@ fn measure(
 }
 
 /// Whether what came back is what was sent.
-fn check(sent: &Outgoing<'_>, found: &Incoming<'_>) -> Result<(), Exception> {
+fn check(sent: &ProducerRecord<'_>, found: &ConsumerRecord<'_>) -> Result<(), Exception> {
     let text = |bytes: Option<&[u8]>| {
         bytes.map_or("null".to_owned(), |bytes| String::from_utf8_lossy(bytes).into_owned())
     };

@@ -2,11 +2,11 @@
 
 use super::stats::Stats;
 use crate::cli::options::{Opt, Options};
-use crate::cli::{Outcome, Refusal};
+use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::client_config::Client;
 use kafka_client::failure::Exception;
-use kafka_client::producer::{Outgoing, Producer};
+use kafka_client::producer::{Producer, ProducerRecord};
 use kafka_client::{calendar, signals};
 use metadata::config::Props;
 use protocol::{Rng, Uuid};
@@ -142,10 +142,10 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         steady: None,
         is_transactional: plan.transaction_ms.is_some(),
     };
-    if let Err(refusal) = test.drive(&mut producer, &mut plan, streams) {
+    if let Err(exit) = test.drive(&mut producer, &mut plan, streams) {
         producer.abort();
         test.take(&mut producer, streams)?;
-        return Err(refusal);
+        return Err(exit);
     }
     let now = calendar::now();
     test.stats.print_total(now, streams.out)?;
@@ -168,7 +168,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     Ok(0)
 }
 
-fn plan(options: &Options, streams: &mut Streams<'_>) -> Result<Plan, Refusal> {
+fn plan(options: &Options, streams: &mut Streams<'_>) -> Result<Plan, EarlyExit> {
     let count = options.number::<i64>("num-records")?.unwrap_or_default();
     let warmup = options.number::<i64>("warmup-records")?.unwrap_or_default().max(0);
     let size = options.number::<i32>("record-size")?;
@@ -184,7 +184,7 @@ fn plan(options: &Options, streams: &mut Streams<'_>) -> Result<Plan, Refusal> {
         ["bootstrap-server", "command-property", "producer-props", "producer.config", "command-config"]
             .iter()
             .any(|name| options.has(name));
-    let refusals = [
+    let checks = [
         (count <= 0, "--num-records should be greater than zero."),
         (
             warmup >= count,
@@ -216,7 +216,7 @@ fn plan(options: &Options, streams: &mut Streams<'_>) -> Result<Plan, Refusal> {
             "--key-distribution must be 'range' or 'random' when --record-key-range is specified.",
         ),
     ];
-    if let Some((_, why)) = refusals.iter().find(|(is_wrong, _)| *is_wrong) {
+    if let Some((_, why)) = checks.iter().find(|(is_wrong, _)| *is_wrong) {
         return Err(options.wrong(why));
     }
     let range = u64::try_from(range.unwrap_or_default()).unwrap_or_default();
@@ -255,7 +255,7 @@ fn plan(options: &Options, streams: &mut Streams<'_>) -> Result<Plan, Refusal> {
 }
 
 /// The settings, and how long a transaction is, where there are some.
-fn producer_props(options: &Options, transaction_ms: Option<i64>) -> Result<(Props, Option<i64>), Refusal> {
+fn producer_props(options: &Options, transaction_ms: Option<i64>) -> Result<(Props, Option<i64>), EarlyExit> {
     const DURATION_MS: i64 = 3000;
     const TRANSACTIONAL_ID: &str = "transactional.id";
     let file = crate::cli::given::file(options, ["command-config", "producer.config"], Client::Producer)?;
@@ -286,7 +286,7 @@ fn producer_props(options: &Options, transaction_ms: Option<i64>) -> Result<(Pro
 }
 
 /// The payloads of a file.
-fn lines(name: &str, options: &Options, streams: &mut Streams<'_>) -> Result<Vec<Vec<u8>>, Refusal> {
+fn lines(name: &str, options: &Options, streams: &mut Streams<'_>) -> Result<Vec<Vec<u8>>, EarlyExit> {
     let path = std::path::absolute(name).unwrap_or_else(|_| name.into());
     writeln!(streams.out, "Reading payloads from: {}", path.display())?;
     if !std::fs::metadata(name).is_ok_and(|about| about.len() > 0) {
@@ -332,7 +332,7 @@ impl Test {
         producer: &mut Producer<Mark>,
         plan: &mut Plan,
         streams: &mut Streams<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), EarlyExit> {
         if self.is_transactional {
             producer.init_transactions()?;
         }
@@ -362,7 +362,7 @@ impl Test {
                 transaction_began = None;
             }
             if let Some(rate) = plan.throughput {
-                self.rest(producer, started, number, rate, streams)?;
+                self.throttle(producer, started, number, rate, streams)?;
             }
             self.take(producer, streams)?;
         }
@@ -380,7 +380,7 @@ impl Test {
         number: u64,
         sent: i64,
         streams: &mut Streams<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), EarlyExit> {
         let key = match plan.keys {
             Keys::None => None,
             Keys::Range(range) => Some(number % range),
@@ -399,16 +399,16 @@ impl Test {
                 shown.as_bytes()
             }
         };
-        let record = Outgoing {
+        let record = ProducerRecord {
             topic: &plan.topic,
             timestamp: Some(sent),
             key: key.as_deref().map(str::as_bytes),
             value: Some(value),
-            ..Outgoing::default()
+            ..ProducerRecord::default()
         };
         let mark = Mark { sent, size: value.len() as u32, is_steady: self.steady.is_some() };
         match producer.send(&record, mark) {
-            Err(exception) if exception.is_of_record() => {
+            Err(exception) if exception.is_record_error() => {
                 let _ = streams.err.write_all(exception.trace().as_bytes());
                 Ok(())
             }
@@ -417,14 +417,14 @@ impl Test {
     }
 
     /// Waits until the record behind this one may go.
-    fn rest(
+    fn throttle(
         &mut self,
         producer: &mut Producer<Mark>,
         started: Instant,
         number: u64,
         rate: f64,
         streams: &mut Streams<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), EarlyExit> {
         // Nothing a second is nothing until somebody ends it.
         const FOREVER: Duration = Duration::from_secs(365 * 86_400);
         let wait =
@@ -437,7 +437,7 @@ impl Test {
         Ok(())
     }
 
-    fn take(&mut self, producer: &mut Producer<Mark>, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+    fn take(&mut self, producer: &mut Producer<Mark>, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
         while let Some(delivered) = producer.delivered() {
             if let Some(exception) = delivered.failure {
                 // Each record has its own there, too.

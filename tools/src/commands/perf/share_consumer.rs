@@ -4,7 +4,7 @@ use super::consumer::{Reading, mebibytes, wanted_count};
 use super::dates::DateFormat;
 use crate::cli::numbers::fixed;
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, COMMAND_PROPERTY, Opt, Options};
-use crate::cli::{Outcome, Refusal, given};
+use crate::cli::{EarlyExit, Outcome, given};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::client_config::Client;
 use kafka_client::consumer::CLOSE_TIMEOUT;
@@ -101,7 +101,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         }
         let results =
             threads.into_iter().map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)));
-        results.collect::<Result<Vec<Reading>, Exception>>().map_err(Refusal::from)
+        results.collect::<Result<Vec<Reading>, Exception>>().map_err(EarlyExit::from)
     })?;
     let total = Reading {
         at: readings.iter().map(|reading| reading.at).max().unwrap_or(start.at),
@@ -128,7 +128,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 }
 
 /// Each with its client id.
-fn consumers(options: &Options) -> Result<Vec<(String, ShareConsumer)>, Refusal> {
+fn consumers(options: &Options) -> Result<Vec<(String, ShareConsumer)>, EarlyExit> {
     let count = options.number::<i32>("threads")?.and_then(|count| usize::try_from(count).ok());
     let Some(count) = count.filter(|count| (1..=THREADS_MAX).contains(count)) else {
         return Err(Exception::argument(format!("--threads must be between 1 and {THREADS_MAX}.")).into());

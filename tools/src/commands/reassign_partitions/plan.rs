@@ -3,7 +3,7 @@
 pub(crate) use kafka_client::admin::reassignment_plan::{Assignment, Dirs, Raw, Replica, write};
 
 use crate::Streams;
-use crate::cli::Refusal;
+use crate::cli::EarlyExit;
 use kafka_client::admin::offsets::{PartitionName, shown};
 use kafka_client::admin::reassignment_plan::{FIELDS, decode};
 use kafka_client::cluster::Cluster;
@@ -96,7 +96,7 @@ pub(super) fn generate(
     brokers: &str,
     is_by_rack: bool,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let wrong = |text: &str| Exception::number(text);
     let ids: Vec<i32> =
         brokers.split(',').map(|id| id.parse().map_err(|_| wrong(id))).collect::<Result<_, _>>()?;
@@ -155,7 +155,7 @@ mod tests {
     use super::*;
 
     fn read(text: &str) -> Result<Raw, Exception> {
-        super::read(&kafka_client::stub::Saved::new(text).path)
+        super::read(&kafka_client::stub::TempFile::new(text).path)
     }
 
     #[test]
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_that_says_something_twice_is_refused() {
+    fn plan_with_duplicate_partitions_or_replicas_is_rejected() {
         let plan = |rows: &str| checked(read(&format!("{{\"partitions\":[{rows}]}}")).unwrap());
         let row = r#"{"topic":"t","partition":0,"replicas":[1]}"#;
         assert!(plan(row).is_ok() && plan("").is_err() && plan(&format!("{row},{row}")).is_err());

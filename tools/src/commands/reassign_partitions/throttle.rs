@@ -3,7 +3,7 @@
 use super::joined;
 use super::plan::{Assignment, Dirs};
 use crate::Streams;
-use crate::cli::Refusal;
+use crate::cli::EarlyExit;
 use kafka_client::admin::configs::{Op, Resource};
 use kafka_client::admin::offsets::PartitionName;
 use kafka_client::admin::topics::Reassignment;
@@ -22,7 +22,7 @@ pub(super) fn clear(
     cluster: &mut Cluster,
     partitions: &[(PartitionName, Vec<i32>)],
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let mut brokers: BTreeSet<i32> =
         cluster.nodes().map_err(Exception::executed)?.iter().map(|node| node.id).collect();
     brokers.extend(partitions.iter().flat_map(|(_, replicas)| replicas));
@@ -73,14 +73,14 @@ type Move = (BTreeSet<i32>, BTreeSet<i32>);
 /// Limits what the brokers of moves send one another, of those under way too.
 pub(super) fn limit_moves(
     cluster: &mut Cluster,
-    under_way: &BTreeMap<PartitionName, Reassignment>,
+    in_progress: &BTreeMap<PartitionName, Reassignment>,
     proposed: &Assignment,
     current: &Assignment,
     rate: i64,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let mut moves: BTreeMap<PartitionName, Move> = BTreeMap::new();
-    for (name, moved) in under_way {
+    for (name, moved) in in_progress {
         let sources = moved.replicas.iter().filter(|id| !moved.adding.contains(id)).copied().collect();
         moves.insert(name.clone(), (sources, moved.adding.iter().copied().collect()));
     }
@@ -118,7 +118,7 @@ pub(super) fn limit_dirs(
     dirs: &Dirs,
     rate: i64,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let brokers: BTreeSet<i32> = dirs.keys().map(|(id, ..)| *id).collect();
     for id in brokers {
         alter(cluster, Resource::Broker, &id.to_string(), &[set(DIRS_RATE, rate)])?;

@@ -3,9 +3,9 @@
 use super::plan::{Dirs, Raw, Replica};
 use super::{joined, throttle};
 use crate::Streams;
-use crate::cli::Refusal;
+use crate::cli::EarlyExit;
 use kafka_client::admin::offsets::shown;
-use kafka_client::cluster::{At, Cluster, checked};
+use kafka_client::cluster::{Cluster, Route, checked};
 use kafka_client::failure::Exception;
 use protocol::client::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest};
 use std::collections::BTreeMap;
@@ -16,7 +16,7 @@ pub(super) enum DirState {
     Absent,
     Done,
     /// It lies elsewhere, and nobody moves it.
-    Resting {
+    NotMoving {
         current: String,
     },
     Active {
@@ -30,14 +30,14 @@ pub(super) fn run(
     (partitions, dirs): &Raw,
     keeps_throttles: bool,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
-    let under_way = cluster.reassignments(None).map_err(Exception::executed)?;
+) -> Result<(), EarlyExit> {
+    let in_progress = cluster.reassignments(None).map_err(Exception::executed)?;
     writeln!(streams.out, "Status of partition reassignment:")?;
     let mut sorted: Vec<_> = partitions.iter().collect();
     sorted.sort();
     for (name, target) in sorted {
         let shown = shown(name);
-        if under_way.contains_key(name) {
+        if in_progress.contains_key(name) {
             writeln!(streams.out, "Reassignment of partition {shown} is still in progress.")?;
             continue;
         }
@@ -60,7 +60,7 @@ pub(super) fn run(
     writeln!(streams.out, "{}", lines.join("\n"))?;
     // A replica that nobody sees may still be on its way.
     let is_moving = states.values().any(|state| matches!(state, DirState::Active { .. } | DirState::Absent));
-    if under_way.is_empty() && !is_moving && !keeps_throttles {
+    if in_progress.is_empty() && !is_moving && !keeps_throttles {
         throttle::clear(cluster, partitions, streams)?;
     }
     Ok(())
@@ -81,7 +81,7 @@ fn line(replica: &Replica, state: &DirState, target: &str) -> String {
         DirState::Active { future, .. } => format!(
             "Partition {topic}-{index} on broker {id} is being moved to log dir {future} instead of {target}."
         ),
-        DirState::Resting { current } => format!(
+        DirState::NotMoving { current } => format!(
             "Partition {topic}-{index} on broker {id} is not being moved from log dir {current} to {target}."
         ),
     }
@@ -98,7 +98,7 @@ pub(super) fn dir_states(
             (None, _) => DirState::Absent,
             (Some(current), Some(future)) => DirState::Active { current, future },
             (Some(current), None) if current == *target => DirState::Done,
-            (Some(current), None) => DirState::Resting { current },
+            (Some(current), None) => DirState::NotMoving { current },
         };
         (replica.clone(), state)
     };
@@ -106,32 +106,32 @@ pub(super) fn dir_states(
 }
 
 /// The directory that a replica is in, and the one that it is being moved to.
-type Places = (Option<String>, Option<String>);
+type ReplicaDirs = (Option<String>, Option<String>);
 
 /// The log directories of replicas. Those on a broker that is down are left out.
 pub(super) fn replica_dirs(
     cluster: &mut Cluster,
     replicas: &[Replica],
-) -> Result<BTreeMap<Replica, Places>, Exception> {
+) -> Result<BTreeMap<Replica, ReplicaDirs>, Exception> {
     let mut by_broker: BTreeMap<i32, BTreeMap<&str, Vec<i32>>> = BTreeMap::new();
     for (id, topic, index) in replicas {
         by_broker.entry(*id).or_default().entry(topic).or_default().push(*index);
     }
-    let mut out: BTreeMap<Replica, Places> = BTreeMap::new();
+    let mut out: BTreeMap<Replica, ReplicaDirs> = BTreeMap::new();
     for (id, topics) in by_broker {
         let topics = topics
             .into_iter()
             .map(|(topic, partitions)| DescribableLogDirTopic { topic: topic.into(), partitions });
         let request = DescribeLogDirsRequest { topics: Some(topics.collect()) };
-        let answer = cluster.ask("describeReplicaLogDirs", At::Live(id), |connection| {
-            let answer = connection.call_highest(&request)?;
-            checked(answer.error_code, None).map(|()| answer.into_owned())
+        let response = cluster.call("describeReplicaLogDirs", Route::Live(id), |connection| {
+            let response = connection.call_highest(&request)?;
+            checked(response.error_code, None).map(|()| response.into_owned())
         });
-        let answer = match answer {
+        let response = match response {
             Err(exception) if exception.is("BrokerNotAvailable") => continue,
-            answer => answer.map_err(Exception::executed)?,
+            response => response.map_err(Exception::executed)?,
         };
-        for dir in answer.results.iter().filter(|dir| dir.error_code == 0) {
+        for dir in response.results.iter().filter(|dir| dir.error_code == 0) {
             for topic in &dir.topics {
                 for row in &topic.partitions {
                     let entry = out.entry((id, topic.name.to_string(), row.partition_index)).or_default();
@@ -150,9 +150,9 @@ mod tests {
     use kafka_client::stub::{Reply, brokers};
 
     #[test]
-    fn a_broker_that_is_down_is_not_waited_for() {
+    fn describe_log_dirs_skips_a_broker_that_is_down() {
         let mut cluster =
-            Cluster::new(&brokers(1, &[0], |_| Reply::Usual)[0], false, Default::default()).unwrap();
+            Cluster::new(&brokers(1, &[0], |_| Reply::Default)[0], false, Default::default()).unwrap();
         cluster.set_timeout(std::time::Duration::from_secs(5));
         assert_eq!(replica_dirs(&mut cluster, &[(3, "t".to_owned(), 0)]), Ok(BTreeMap::new()));
     }

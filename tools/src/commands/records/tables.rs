@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_record_of_the_schema_is_carried() {
+    fn every_record_schema_is_embedded() {
         let schema = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../protocol/schema");
         for (folder, family) in [
             ("group", Family::Group),

@@ -5,7 +5,7 @@ use crate::Streams;
 use crate::cli::Outcome;
 use crate::cli::options::Options;
 use crate::commands::consumer_groups::print::or_dash;
-use crate::commands::consumer_groups::{complain, reset};
+use crate::commands::consumer_groups::{print_error, reset};
 use crate::commands::group_tools::{self, columns};
 use kafka_client::admin::offsets::{EARLIEST, LATEST, PartitionName};
 use kafka_client::admin::streams_groups::active_partitions;
@@ -29,14 +29,14 @@ pub(super) fn run(options: &Options, cluster: &mut Cluster, streams: &mut Stream
                     ),
                     _ => format!("No topology description is stored for streams group '{id}'."),
                 };
-                complain(streams, &why)?;
+                print_error(streams, &why)?;
                 code = 1;
                 continue;
             };
             graph(description) + "\n"
         } else if options.has("state") {
             if group.group_state == "Empty" {
-                complain(streams, &format!("Streams group '{id}' has no active members."))?;
+                print_error(streams, &format!("Streams group '{id}' has no active members."))?;
             }
             state(&group, group_tools::coordinator(cluster, &id, " ")?, is_verbose)
         } else if group.members.is_empty() {
@@ -130,8 +130,9 @@ fn offsets(cluster: &mut Cluster, group: &Group, is_verbose: bool) -> Result<Str
     partitions.retain(|(name, index)| {
         topics.iter().any(|topic| topic.name == *name && topic.partitions.iter().any(|it| it.index == *index))
     });
-    let mut at =
-        |time: i64| reset::found(cluster, partitions.iter().map(|name| (name.clone(), time)).collect());
+    let mut at = |time: i64| {
+        reset::list_offsets(cluster, partitions.iter().map(|name| (name.clone(), time)).collect())
+    };
     let mut bounds: Vec<_> = at(EARLIEST)?.into_iter().zip(at(LATEST)?).collect();
     let buckets = hashed::buckets_grown_to(bounds.len());
     hashed::sort(&mut bounds, buckets, |(((topic, index), _), _)| hashed::partition(topic, *index));

@@ -7,15 +7,15 @@
 mod describe;
 
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
-use crate::cli::{Outcome, Refusal};
-use crate::commands::consumer_groups::{self, complain, reset};
+use crate::cli::{EarlyExit, Outcome};
+use crate::commands::consumer_groups::{self, print_error, reset};
 use crate::commands::group_tools::{self, Kind, columns, usage};
-use crate::commands::streams_application_reset::is_of_streams;
+use crate::commands::streams_application_reset::is_streams_internal;
 use crate::{Grammar, Streams, Tool, Uncaught};
+use kafka_client::admin::entry_result;
 use kafka_client::admin::offsets::PartitionName;
-use kafka_client::admin::row;
 use kafka_client::admin::streams_groups::subtopologies;
-use kafka_client::cluster::{At, Cluster};
+use kafka_client::cluster::{Cluster, Route};
 use kafka_client::failure::Exception;
 use kafka_client::hashed;
 use protocol::client::streams_group_describe::{DescribedGroup, StreamsGroupDescribeRequest};
@@ -105,10 +105,10 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         };
         done.map(|()| 0)
     });
-    done.or_else(|refusal| KIND.report(refusal, streams).map(|()| 1))
+    done.or_else(|exit| KIND.report(exit, streams).map(|()| 1))
 }
 
-fn check(options: &Options) -> Result<(), Refusal> {
+fn check(options: &Options) -> Result<(), EarlyExit> {
     options.require(&["bootstrap-server"])?;
     group_tools::check_describe(options, &["members", "offsets", "state", "topology"])?;
     let has_topics = options.has("input-topic") || options.has("all-input-topics");
@@ -169,9 +169,9 @@ pub(crate) fn describe_group(cluster: &mut Cluster, id: &str, with_graph: bool) 
         include_authorized_operations: false,
         include_topology_description: with_graph,
     };
-    cluster.ask("describeStreamsGroups", At::Group(id), |connection| {
+    cluster.call("describeStreamsGroups", Route::Group(id), |connection| {
         let group = connection.call_highest(&request)?.groups.pop().ok_or(client::Error::Missing("group"))?;
-        Ok(row(group.error_code, group.error_message.as_deref())?.map(|()| group.into_owned()))
+        Ok(entry_result(group.error_code, group.error_message.as_deref())?.map(|()| group.into_owned()))
     })?
 }
 
@@ -192,14 +192,14 @@ fn listed_as_internal(group: &Group) -> impl Iterator<Item = &str> {
         .map(|topic| &*topic.name)
 }
 
-fn internal_topics(group: &Group, streams: &mut Streams<'_>) -> Result<Vec<String>, Refusal> {
+fn internal_topics(group: &Group, streams: &mut Streams<'_>) -> Result<Vec<String>, EarlyExit> {
     let (id, mut topics) = (&group.group_id, Vec::new());
     for name in listed_as_internal(group).map(str::to_owned).filter(|name| !is_source(group, name)) {
-        if !name.starts_with(&format!("{id}-")) || !is_of_streams(&name) {
+        if !name.starts_with(&format!("{id}-")) || !is_streams_internal(&name) {
             let why = format!(
                 "The internal topic '{name}' is not inferred as internal and thus will not be deleted with the group '{id}'."
             );
-            complain(streams, &why)?;
+            print_error(streams, &why)?;
         } else if !topics.contains(&name) {
             topics.push(name);
         }
@@ -207,7 +207,7 @@ fn internal_topics(group: &Group, streams: &mut Streams<'_>) -> Result<Vec<Strin
     Ok(topics)
 }
 
-fn delete(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn delete(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let missing =
         |id: &str| Exception::argument(format!("Group '{id}' does not exist or is not a streams group."));
     let mut results = KIND.check_deletable(options, cluster, missing)?;
@@ -257,7 +257,7 @@ fn delete_offsets(
     options: &Options,
     cluster: &mut Cluster,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let id = options.value("group").unwrap_or_default();
     let mut topics = options.values("input-topic").to_vec();
     if options.has("all-input-topics") {
@@ -267,7 +267,11 @@ fn delete_offsets(
     consumer_groups::delete_offsets(cluster, id, &topics, streams)
 }
 
-fn reset_offsets(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn reset_offsets(
+    options: &Options,
+    cluster: &mut Cluster,
+    streams: &mut Streams<'_>,
+) -> Result<(), EarlyExit> {
     let mut ids = KIND.chosen(options, cluster)?;
     let buckets = hashed::buckets_grown_to(ids.len());
     hashed::sort(&mut ids, buckets, |id| hashed::text(id));
@@ -281,7 +285,7 @@ fn reset_offsets(options: &Options, cluster: &mut Cluster, streams: &mut Streams
         };
         let state = group.as_ref().map_or("Dead", |group| &group.group_state);
         if !matches!(state, "Empty" | "Dead") {
-            reset::complain_of_active(&id, state, streams)?;
+            reset::print_active_group_error(&id, state, streams)?;
             plans.push((id, Vec::new()));
             rejected.extend(group);
             continue;
@@ -327,7 +331,7 @@ fn partitions_to_reset(
     cluster: &mut Cluster,
     id: &str,
     streams: &mut Streams<'_>,
-) -> Result<Vec<PartitionName>, Refusal> {
+) -> Result<Vec<PartitionName>, EarlyExit> {
     match () {
         () if options.has("all-input-topics") => Ok(input_partitions(cluster, id)?),
         () if options.has("input-topic") => {
@@ -338,7 +342,7 @@ fn partitions_to_reset(
             if partitions.iter().all(|name| committed.contains_key(name)) {
                 return Ok(partitions);
             }
-            complain(streams, &format!("One or more topics are not part of the group '{id}'."))?;
+            print_error(streams, &format!("One or more topics are not part of the group '{id}'."))?;
             Ok(Vec::new())
         }
         () if options.has("from-file") => Ok(Vec::new()),
@@ -351,11 +355,11 @@ fn delete_internal_topics(
     id: &str,
     topics: &[String],
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let Err(exception) = cluster.delete_topics(topics) else { return Ok(()) };
     let why = match exception.is("UnknownTopicOrPartition") {
         true => "because the topics do not exist.".to_owned(),
         false => format!("due to {exception}"),
     };
-    complain(streams, &format!("Deleting internal topics for group '{id}' failed {why}"))
+    print_error(streams, &format!("Deleting internal topics for group '{id}' failed {why}"))
 }

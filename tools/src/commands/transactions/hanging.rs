@@ -4,7 +4,7 @@ use super::{failure, producers, stop};
 use crate::Streams;
 use crate::cli::options::Options;
 use crate::cli::progress;
-use crate::cli::{Refusal, table};
+use crate::cli::{EarlyExit, table};
 use kafka_client::admin::offsets::PartitionName;
 use kafka_client::admin::transactions::{TIMEOUT_MS_MAX, hanging, is_overdue};
 use kafka_client::calendar;
@@ -19,7 +19,7 @@ pub(super) fn find(
     options: &Options,
     cluster: &mut Cluster,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     let broker: Option<i32> = options.number("broker-id")?;
     let partition: Option<i32> = options.number("partition")?;
     let topic = options.value("topic");
@@ -82,7 +82,7 @@ fn all(
     cluster: &mut Cluster,
     topic: Option<&str>,
     broker: Option<i32>,
-) -> Result<Vec<PartitionName>, Refusal> {
+) -> Result<Vec<PartitionName>, EarlyExit> {
     let names: Vec<String> = match topic {
         Some(topic) => vec![topic.to_owned()],
         None => {

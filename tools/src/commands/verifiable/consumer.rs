@@ -2,11 +2,11 @@
 
 use super::{event, record_data};
 use crate::cli::options::{Opt, Options};
-use crate::cli::{Outcome, Refusal, given};
+use crate::cli::{EarlyExit, Outcome, given};
 use crate::commands::records::json::quoted;
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::client_config::Client;
-use kafka_client::consumer::{Consumer, Event, Fetched, TopicPartition, Wanted};
+use kafka_client::consumer::{Consumer, Event, Fetched, Subscription, TopicPartition};
 use kafka_client::failure::Exception;
 use kafka_client::signals;
 use metadata::config::Props;
@@ -88,7 +88,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     }
     let topic = options.value("topic").unwrap_or_default().to_owned();
     let props = consumer_props(options)?;
-    let mut consumer = Consumer::new(props, Wanted::Topics(vec![topic]))?;
+    let mut consumer = Consumer::new(props, Subscription::Topics(vec![topic]))?;
     let max = options.number::<i64>("max-messages")?.and_then(|max| u64::try_from(max).ok());
     let close_timeout = options.number::<i64>("close-timeout")?.and_then(|ms| u64::try_from(ms).ok());
     signals::watch();
@@ -107,7 +107,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         event("partitions_revoked", &format!(",\"partitions\":[{partitions}]"), streams.out)?;
     }
     match done {
-        Err(Refusal::Thrown(exception)) => {
+        Err(EarlyExit::Thrown(exception)) => {
             streams.log("ERROR", TOOL.class, "Error during processing, terminating consumer process: ");
             let _ = streams.err.write_all(exception.trace().as_bytes());
         }
@@ -120,10 +120,11 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     Ok(0)
 }
 
-fn consumer_props(options: &Options) -> Result<Props, Refusal> {
+fn consumer_props(options: &Options) -> Result<Props, EarlyExit> {
     let file = given::file(options, ["command-config", "consumer.config"], Client::Consumer);
     let mut props = file.map_err(|why| options.wrong(why.message()))?;
-    let is_modern = options.value("group-protocol").is_some_and(|name| name.eq_ignore_ascii_case("consumer"));
+    let is_consumer_protocol =
+        options.value("group-protocol").is_some_and(|name| name.eq_ignore_ascii_case("consumer"));
     let is_committing = options.has("enable-autocommit").to_string();
     given::impose(&mut props, "enable.auto.commit", &is_committing, options, "enable-autocommit");
     let mut set = |key: &str, name: &str| {
@@ -132,7 +133,7 @@ fn consumer_props(options: &Options) -> Result<Props, Refusal> {
         }
     };
     set("group.protocol", "group-protocol");
-    if is_modern {
+    if is_consumer_protocol {
         set("group.remote.assignor", "group-remote-assignor");
     } else {
         set("partition.assignment.strategy", "assignment-strategy");
@@ -154,7 +155,7 @@ fn read(
     is_verbose: bool,
     is_committing: bool,
     streams: &mut Streams<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), EarlyExit> {
     const SLICE: Duration = Duration::from_millis(500);
     let mut seen = 0;
     while max.is_none_or(|max| seen < max) && !signals::is_stopped() {
@@ -187,7 +188,7 @@ fn read_some(
     left: Option<u64>,
     is_verbose: bool,
     streams: &mut Streams<'_>,
-) -> Result<Option<u64>, Refusal> {
+) -> Result<Option<u64>, EarlyExit> {
     let (topic, partition) = (quoted(&fetched.topic), fetched.partition);
     let (mut polled, mut count, mut offsets) = (0, 0, None);
     while polled < POLLED_COUNT_MAX {
@@ -218,7 +219,7 @@ fn list(partitions: &[TopicPartition]) -> String {
     partitions.iter().map(shown).collect::<Vec<_>>().join(",")
 }
 
-fn commit(consumer: &mut Consumer, at: &TopicPartition, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn commit(consumer: &mut Consumer, at: &TopicPartition, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let (rows, why) = match consumer.commit(Some(at)) {
         Ok(rows) => {
             let wrong = rows.iter().map(|row| row.2).find(|&code| code != 0);

@@ -6,7 +6,7 @@ pub mod share_consumer;
 
 use crate::commands::records::json::quoted;
 use kafka_client::calendar;
-use kafka_client::consumer::Incoming;
+use kafka_client::consumer::ConsumerRecord;
 use std::io::{self, Write};
 
 /// Prints an event with the time of now; `rest` are its own fields, each with a comma before it.
@@ -20,7 +20,7 @@ fn text(text: Option<&str>) -> String {
 }
 
 /// The fields of a `record_data` event. `topic` is a JSON string.
-fn record_data(topic: &str, partition: i32, record: &Incoming<'_>) -> String {
+fn record_data(topic: &str, partition: i32, record: &ConsumerRecord<'_>) -> String {
     let shown = |bytes: Option<&[u8]>| text(bytes.map(String::from_utf8_lossy).as_deref());
     let (key, value, offset) = (shown(record.key), shown(record.value), record.offset);
     format!(

@@ -3,12 +3,12 @@
 use super::{event, text};
 use crate::cli::numbers::double;
 use crate::cli::options::{Opt, Options};
-use crate::cli::{Outcome, Refusal, given};
+use crate::cli::{EarlyExit, Outcome, given};
 use crate::commands::records::json::quoted;
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::client_config::Client;
 use kafka_client::failure::Exception;
-use kafka_client::producer::{Outgoing, Producer};
+use kafka_client::producer::{Producer, ProducerRecord};
 use kafka_client::{calendar, signals};
 use metadata::config::Props;
 use std::time::{Duration, Instant};
@@ -111,7 +111,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         // Each record is as much older than the one before as the tool is, as there.
         create_time = create_time.map(|time| time + calendar::now() - started_ms);
         if throughput >= 0 {
-            session.rest(started, throughput, streams)?;
+            session.throttle(started, throughput, streams)?;
         }
         session.report(streams)?;
     }
@@ -131,7 +131,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     Ok(0)
 }
 
-fn producer_props(options: &Options) -> Result<Props, Refusal> {
+fn producer_props(options: &Options) -> Result<Props, EarlyExit> {
     let mut props = Props::new();
     for (key, value) in [
         ("bootstrap.servers", options.value("bootstrap-server")),
@@ -153,14 +153,14 @@ impl Session {
         value: String,
         timestamp: Option<i64>,
         streams: &mut Streams<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), EarlyExit> {
         self.sent += 1;
-        let record = Outgoing {
+        let record = ProducerRecord {
             topic: &self.topic,
             timestamp,
             key: key.as_deref().map(str::as_bytes),
             value: Some(value.as_bytes()),
-            ..Outgoing::default()
+            ..ProducerRecord::default()
         };
         let mark = Mark { key: key.clone(), value: value.clone() };
         if let Err(exception) = self.producer.send(&record, mark) {
@@ -169,7 +169,7 @@ impl Session {
         Ok(())
     }
 
-    fn failed(&self, mark: &Mark, exception: &Exception, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+    fn failed(&self, mark: &Mark, exception: &Exception, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
         let rest = format!(
             ",\"key\":{},\"value\":{},\"topic\":{},\"exception\":{},\"message\":{}",
             text(mark.key.as_deref()),
@@ -182,7 +182,12 @@ impl Session {
     }
 
     /// Waits until the next record may go.
-    fn rest(&mut self, started: Instant, throughput: i64, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+    fn throttle(
+        &mut self,
+        started: Instant,
+        throughput: i64,
+        streams: &mut Streams<'_>,
+    ) -> Result<(), EarlyExit> {
         // None a second are none until somebody ends it.
         const FOREVER: Duration = Duration::from_secs(365 * 86_400);
         let wait = if throughput == 0 {
@@ -197,7 +202,7 @@ impl Session {
         Ok(())
     }
 
-    fn report(&mut self, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+    fn report(&mut self, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
         while let Some(delivered) = self.producer.delivered() {
             for (place, mark) in delivered.marks.iter().enumerate() {
                 if let Some(exception) = &delivered.failure {

@@ -2,7 +2,7 @@
 
 use super::{event, record_data};
 use crate::cli::options::{Opt, Options};
-use crate::cli::{Outcome, Refusal, given};
+use crate::cli::{EarlyExit, Outcome, given};
 use crate::commands::records::json::quoted;
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::configs::{Op, Resource};
@@ -109,7 +109,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     }
     let completions = consumer.close(CLOSE_TIMEOUT);
     match done {
-        Err(Refusal::Thrown(exception)) => {
+        Err(EarlyExit::Thrown(exception)) => {
             streams.log("ERROR", TOOL.class, "Error during processing, terminating share consumer process: ");
             streams.note(&exception.trace());
         }
@@ -123,7 +123,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     Ok(0)
 }
 
-fn set_offset_reset(options: &Options, props: Props, streams: &mut Streams<'_>) -> Result<(), Refusal> {
+fn set_offset_reset(options: &Options, props: Props, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
     let Some(text) = options.value("offset-reset-strategy").filter(|text| !text.is_empty()) else {
         return Ok(());
     };
@@ -140,7 +140,7 @@ fn set_offset_reset(options: &Options, props: Props, streams: &mut Streams<'_>) 
 }
 
 impl Test {
-    fn new(options: &Options) -> Result<Self, Refusal> {
+    fn new(options: &Options) -> Result<Self, EarlyExit> {
         let unknown = |class: &str, name: &str| {
             Exception::argument(format!("No enum constant org.apache.kafka.{class}.{name}"))
         };
@@ -176,7 +176,7 @@ impl Test {
         consumer: &mut ShareConsumer,
         max: Option<u64>,
         streams: &mut Streams<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), EarlyExit> {
         const SLICE: Duration = Duration::from_millis(500);
         while max.is_none_or(|max| self.acknowledged < max) && !signals::is_stopped() {
             let delivery = consumer.poll(Instant::now() + SLICE)?;
@@ -194,7 +194,7 @@ impl Test {
         consumer: &mut ShareConsumer,
         mut delivery: Delivery,
         streams: &mut Streams<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), EarlyExit> {
         let (partition, mut held) = (delivery.partition(), Vec::new());
         delivery.for_each(|record| {
             let index = (record.offset.unsigned_abs() % self.pattern.len().max(1) as u64) as usize;
@@ -238,7 +238,7 @@ impl Test {
         )
     }
 
-    fn report(&mut self, completions: &[Completion], streams: &mut Streams<'_>) -> Result<(), Refusal> {
+    fn report(&mut self, completions: &[Completion], streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
         for Completion { partition, acknowledgements, result } in completions {
             let offsets: Vec<i64> =
                 acknowledgements.iter().flat_map(|(offsets, _)| offsets.clone()).collect();

@@ -109,7 +109,7 @@ fn authorize(registry: &Registry, operation: AclOperation) -> Result<(), Failure
 }
 
 fn start(context: &mut Context<'_>, broker: i32, action: Action) -> Result<Value, Failure> {
-    let mut cluster = context.cluster().beside(&[]);
+    let mut cluster = context.cluster().fork(&[]);
     cluster.set_timeout(TIME_MAX / 2);
     let dir = context.access.data_dir();
     let file = dir.join(file_name(broker)).to_string_lossy().into_owned();

@@ -10,9 +10,9 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::{Error, ProduceOptions};
 use kafka_client::admin::offsets::LATEST;
-use kafka_client::admin::reset::found;
+use kafka_client::admin::reset::list_offsets;
 use kafka_client::calendar;
-use kafka_client::cluster::{At, Partition, Topic, exception_of};
+use kafka_client::cluster::{Partition, Route, Topic, exception_of};
 use kafka_client::producer::partition_of_key;
 use protocol::records::{BatchBuilder, Header};
 use protocol::{ErrorCode, Offset, Timestamp};
@@ -41,8 +41,8 @@ pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     }
     let partition = choose(&topic, index, key.as_deref())?;
     // It retries until the leader serves the partition, which that of a new topic may not do yet.
-    found(context.cluster(), vec![((name.to_owned(), partition.index), LATEST)])?;
-    let mut connection = context.cluster().beside(&[]).connect(At::Broker(partition.leader))?;
+    list_offsets(context.cluster(), vec![((name.to_owned(), partition.index), LATEST)])?;
+    let mut connection = context.cluster().fork(&[]).connect(Route::Broker(partition.leader))?;
     let produced = connection.produce(name, partition.index, &batch, &options).map_err(|error| {
         let in_doubt = [
             ErrorCode::RequestTimedOut,

@@ -43,7 +43,7 @@ pub fn preview(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure>
     let mut plan = reset::resolve(cluster, &partitions, target, |_| Ok(current.clone()))?.plan;
     plan.sort();
     let ends: BTreeMap<_, _> =
-        reset::found(cluster, partitions.into_iter().map(|name| (name, LATEST)).collect())?
+        reset::list_offsets(cluster, partitions.into_iter().map(|name| (name, LATEST)).collect())?
             .into_iter()
             .collect();
     let rows = plan.iter().map(|(name, offset)| {

@@ -28,7 +28,7 @@ pub fn create(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> 
         assignments: Vec::new(),
         configs: configs.collect(),
     };
-    kafka_client::admin::topics::ask_to_create(context.cluster(), topic)??;
+    kafka_client::admin::topics::create_topic(context.cluster(), topic)??;
     let mut partitions = Vec::new();
     wait_until(|| {
         partitions = context.topic(name)?.partitions;

@@ -79,7 +79,7 @@ pub struct Decoder<'a> {
 }
 
 /// The part of a batch to decode.
-pub struct Wanted {
+pub struct Selection {
     pub partition: i32,
     pub offsets: Range<i64>,
     pub last_stable_offset: i64,
@@ -89,7 +89,7 @@ pub struct Wanted {
 /// The first matches in a batch, or the last ones when reading backwards.
 struct Matches<'a> {
     query: &'a Query,
-    wanted: &'a Wanted,
+    wanted: &'a Selection,
     entries: VecDeque<Entry>,
     /// The offset after the last record that was decoded.
     next: i64,
@@ -102,7 +102,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// In the order of their offsets.
-    pub fn decode(&mut self, batch: &Batch<'_>, wanted: &Wanted) -> VecDeque<Entry> {
+    pub fn decode(&mut self, batch: &Batch<'_>, wanted: &Selection) -> VecDeque<Entry> {
         let next = batch.start.max(wanted.offsets.start);
         let mut matches =
             Matches { query: self.query, wanted, entries: VecDeque::new(), next, record_count: 0 };
@@ -201,10 +201,10 @@ impl Matches<'_> {
         if self.query.filter.matches(key, value, all.clone()) {
             let size_max = self.query.payload_bytes_max;
             // The values of all headers share one bound.
-            let mut room = size_max;
+            let mut bytes_left = size_max;
             let shown = all.take(HEADERS_COUNT_MAX).map(|Header { key, value }| {
-                let payload = value.map(|bytes| Payload::new(bytes, room));
-                room = room.saturating_sub(value.map_or(0, <[u8]>::len));
+                let payload = value.map(|bytes| Payload::new(bytes, bytes_left));
+                bytes_left = bytes_left.saturating_sub(value.map_or(0, <[u8]>::len));
                 (Payload::new(key, HEADER_NAME_BYTES_MAX), payload)
             });
             let record = Record {

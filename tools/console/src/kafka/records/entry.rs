@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_that_is_cut_inside_a_character_stays_text() {
+    fn payload_truncated_inside_a_character_stays_utf8() {
         let shown = |bytes: &[u8], size_max| {
             let json = Payload::new(bytes, size_max).to_json();
             format!("{} {} {}", json["encoding"], json["data"], json["truncated"])

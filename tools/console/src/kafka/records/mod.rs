@@ -6,7 +6,7 @@ mod cursor;
 mod decode;
 mod entry;
 mod filter;
-mod lane;
+mod partition_scan;
 mod scan;
 
 use super::brokers::Brokers;
@@ -20,7 +20,7 @@ use cursor::Positions;
 use filter::Filter;
 use kafka_client::admin::offsets::{EARLIEST, LATEST};
 use kafka_client::cluster::{Partition, Topic};
-use lane::Lane;
+use partition_scan::PartitionScan;
 use protocol::enums::IsolationLevel::{ReadCommitted, ReadUncommitted};
 use scan::{Scan, Stop};
 use serde_json::{Value, json};
@@ -65,14 +65,14 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     // A partition that was added meanwhile has only new records.
     positions.resize(partitions.len(), Some(0));
     let mut warnings = Warnings::default();
-    let (mut lanes, unstable) = lanes(&brokers, &topic, &partitions, &positions, &query, &mut warnings);
-    let skipped = if query.start == Start::Live { catch_up(&mut lanes, &query) } else { 0 };
-    let page = Scan::new(&brokers, &topic.name, &query, &mut warnings).run(&mut lanes)?;
-    for lane in &lanes {
-        positions[lane.slot] = Some(lane.cursor());
+    let (mut scans, unstable) = scans(&brokers, &topic, &partitions, &positions, &query, &mut warnings);
+    let skipped = if query.start == Start::Live { catch_up(&mut scans, &query) } else { 0 };
+    let page = Scan::new(&brokers, &topic.name, &query, &mut warnings).run(&mut scans)?;
+    for scan in &scans {
+        positions[scan.slot] = Some(scan.cursor());
     }
     let is_complete =
-        page.stop == Stop::End && lanes.len() == partitions.len() && lanes.iter().all(Lane::is_done);
+        page.stop == Stop::End && scans.len() == partitions.len() && scans.iter().all(PartitionScan::is_done);
     let cursor = (query.start == Start::Live || !is_complete).then(|| context.state.cursors.write(positions));
     Ok(json!({
         "entries": page.entries.iter().map(entry::Entry::to_json).collect::<Value>(),
@@ -115,14 +115,14 @@ impl Query {
 }
 
 /// A lane for each partition whose offsets are known, and how many offsets lie beyond the last stable ones.
-fn lanes(
+fn scans(
     brokers: &Brokers,
     topic: &Topic,
     partitions: &[&Partition],
     positions: &Positions,
     query: &Query,
     warnings: &mut Warnings,
-) -> (Vec<Lane>, i64) {
+) -> (Vec<PartitionScan>, i64) {
     let name = topic.name.as_str();
     let mut list = |timestamp, isolation| {
         offsets::list(
@@ -141,7 +141,7 @@ fn lanes(
         _ => ByPartition::default(),
     };
     let mut unstable: i64 = 0;
-    let lanes = partitions.iter().zip(positions).enumerate().filter_map(|(slot, (partition, position))| {
+    let scans = partitions.iter().zip(positions).enumerate().filter_map(|(slot, (partition, position))| {
         let of = |offsets: &ByPartition<i64>| offsets.get(name, partition.index);
         let (start, stable, high_watermark) = (of(&starts)?.max(0), of(&stables)?, of(&ends)?);
         unstable = unstable.saturating_add(high_watermark.saturating_sub(stable).max(0));
@@ -151,20 +151,20 @@ fn lanes(
             (None, Start::Newest | Start::Live) => end,
             (None, Start::Time(_)) => Some(of(&times)?).filter(|offset| *offset >= 0).unwrap_or(end),
         };
-        Some(Lane::new(slot, partition, start..end, stable, position, query, partitions.len()))
+        Some(PartitionScan::new(slot, partition, start..end, stable, position, query, partitions.len()))
     });
-    (lanes.collect(), unstable)
+    (scans.collect(), unstable)
 }
 
 /// Jumps to the newest records when a live view falls behind. Returns how many offsets it skipped.
-fn catch_up(lanes: &mut [Lane], query: &Query) -> i64 {
+fn catch_up(scans: &mut [PartitionScan], query: &Query) -> i64 {
     const FILTERED_BACKLOG_MAX: i64 = 100_000;
     let limit = query.limit as i64;
     let backlog_max = if query.filter.is_empty() { 4 * limit } else { FILTERED_BACKLOG_MAX };
-    if lanes.iter().map(Lane::remaining).fold(0, i64::saturating_add) <= backlog_max {
+    if scans.iter().map(PartitionScan::remaining).fold(0, i64::saturating_add) <= backlog_max {
         return 0;
     }
-    let busy = lanes.iter().filter(|lane| lane.remaining() > 0).count() as i64;
+    let busy = scans.iter().filter(|scan| scan.remaining() > 0).count() as i64;
     let kept = (backlog_max / 4 / busy).max(1);
-    lanes.iter_mut().map(|lane| lane.skip_all_but(kept)).fold(0, i64::saturating_add)
+    scans.iter_mut().map(|scan| scan.skip_all_but(kept)).fold(0, i64::saturating_add)
 }

@@ -8,7 +8,7 @@
 use super::Query;
 use super::decode::{Decoder, Scanned, split};
 use super::entry::Entry;
-use super::lane::Lane;
+use super::partition_scan::PartitionScan;
 use crate::call::{Failure, Kind};
 use crate::kafka::brokers::Brokers;
 use crate::kafka::warnings::{Warnings, checked};
@@ -79,27 +79,27 @@ impl<'a> Scan<'a> {
         }
     }
 
-    pub fn run(mut self, lanes: &mut [Lane]) -> Result<Page, Failure> {
+    pub fn run(mut self, scans: &mut [PartitionScan]) -> Result<Page, Failure> {
         let (mut entries, mut size) = (Vec::<Entry>::new(), 0);
         let mut stop = Stop::End;
         // Most partitions of a wide topic may be idle.
-        let mut lanes: Vec<&mut Lane> = lanes.iter_mut().filter(|lane| !lane.is_done()).collect();
+        let mut scans: Vec<&mut PartitionScan> = scans.iter_mut().filter(|scan| !scan.is_done()).collect();
         loop {
             if entries.len() >= self.query.limit || size >= PAGE_BYTES_MAX {
-                if stop == Stop::End && lanes.iter().any(|lane| !lane.is_done()) {
+                if stop == Stop::End && scans.iter().any(|scan| !scan.is_done()) {
                     stop = Stop::Limit;
                 }
                 break;
             }
-            if stop == Stop::End && lanes.iter().any(|lane| lane.needs_fetch()) {
+            if stop == Stop::End && scans.iter().any(|scan| scan.needs_fetch()) {
                 if self.is_over() {
                     stop = Stop::Budget;
                 } else {
-                    self.round(&mut lanes)?;
+                    self.round(&mut scans)?;
                 }
                 continue;
             }
-            let Some(entry) = self.next(&mut lanes) else { break };
+            let Some(entry) = self.next(&mut scans) else { break };
             size += entry.size();
             match entries.last_mut() {
                 Some(last) if continues(last, &entry) => {
@@ -113,11 +113,12 @@ impl<'a> Scan<'a> {
     }
 
     /// An error has no timestamp, and comes at once.
-    fn next(&self, lanes: &mut [&mut Lane]) -> Option<Entry> {
+    fn next(&self, scans: &mut [&mut PartitionScan]) -> Option<Entry> {
         let sign = if self.query.is_backward() { -1 } else { 1 };
-        let key =
-            |lane: &&mut &mut Lane| lane.entries[0].timestamp().map(|timestamp| i128::from(timestamp) * sign);
-        lanes.iter_mut().filter(|lane| !lane.entries.is_empty()).min_by_key(key)?.entries.pop_front()
+        let key = |scan: &&mut &mut PartitionScan| {
+            scan.entries[0].timestamp().map(|timestamp| i128::from(timestamp) * sign)
+        };
+        scans.iter_mut().filter(|scan| !scan.entries.is_empty()).min_by_key(key)?.entries.pop_front()
     }
 
     fn is_over(&self) -> bool {
@@ -126,71 +127,76 @@ impl<'a> Scan<'a> {
     }
 
     /// One fetch from each leader, for lanes that have no entry.
-    fn round(&mut self, lanes: &mut [&mut Lane]) -> Result<(), Failure> {
-        let mut waiting: Vec<&mut Lane> =
-            lanes.iter_mut().map(|lane| &mut **lane).filter(|lane| lane.needs_fetch()).collect();
+    fn round(&mut self, scans: &mut [&mut PartitionScan]) -> Result<(), Failure> {
+        let mut waiting: Vec<&mut PartitionScan> =
+            scans.iter_mut().map(|scan| &mut **scan).filter(|scan| scan.needs_fetch()).collect();
         // Only the first partition of a fetch is sure to get a batch, however large.
-        waiting.sort_by_key(|lane| Reverse(lane.miss_count));
-        let (mut leaders, mut size) = (BTreeMap::<i32, Vec<&mut Lane>>::new(), 0);
-        for lane in waiting {
-            let own = leaders.entry(lane.leader).or_default();
-            let may_join = |first: &&mut Lane| {
-                first.is_stable() == lane.is_stable() && first.miss_count < ALONE_MISS_COUNT
+        waiting.sort_by_key(|scan| Reverse(scan.miss_count));
+        let (mut leaders, mut size) = (BTreeMap::<i32, Vec<&mut PartitionScan>>::new(), 0);
+        for scan in waiting {
+            let own = leaders.entry(scan.leader).or_default();
+            let may_join = |first: &&mut PartitionScan| {
+                first.is_stable() == scan.is_stable() && first.miss_count < ALONE_MISS_COUNT
             };
             if own.first().is_none_or(may_join) {
-                size += lane.fetch_bytes;
-                own.push(lane);
+                size += scan.fetch_bytes;
+                own.push(scan);
             }
             if size >= ROUND_BYTES_MAX {
                 break;
             }
         }
         let topic = self.topic;
-        let responses = self.brokers.each(&leaders, |connection, lanes| {
-            let parts = lanes.iter().map(|lane| (lane.partition, lane.wanted().start, lane.fetch_bytes));
-            fetch(connection, topic, parts, lanes[0].is_stable())
+        let responses = self.brokers.each(&leaders, |connection, scans| {
+            let parts = scans.iter().map(|scan| (scan.partition, scan.fetch_range().start, scan.fetch_bytes));
+            fetch(connection, topic, parts, scans[0].is_stable())
         });
-        for (lanes, response) in leaders.into_values().zip(responses.into_values()) {
+        for (scans, response) in leaders.into_values().zip(responses.into_values()) {
             let Some(mut response) = self.warnings.ok(MISSING, response) else {
-                lanes.into_iter().for_each(|lane| lane.has_failed = true);
+                scans.into_iter().for_each(|scan| scan.has_failed = true);
                 continue;
             };
-            for (at, lane) in lanes.into_iter().enumerate() {
+            for (at, scan) in scans.into_iter().enumerate() {
                 if self.is_over() {
                     return Ok(());
                 }
-                let data = response.remove(&lane.partition).unwrap_or_default();
-                match self.accept(lane, &data, at == 0) {
+                let data = response.remove(&scan.partition).unwrap_or_default();
+                match self.accept(scan, &data, at == 0) {
                     Err(failure) if failure.kind == Kind::Denied => {
                         return Err(Failure {
                             message: format!("You are not authorized to read the topic {topic}."),
                             ..failure
                         });
                     }
-                    result => lane.has_failed = self.warnings.ok(MISSING, result).is_none(),
+                    result => scan.has_failed = self.warnings.ok(MISSING, result).is_none(),
                 }
             }
         }
         Ok(())
     }
 
-    fn accept(&mut self, lane: &mut Lane, data: &PartitionData<'_>, is_first: bool) -> Result<(), Failure> {
+    fn accept(
+        &mut self,
+        scan: &mut PartitionScan,
+        data: &PartitionData<'_>,
+        is_first: bool,
+    ) -> Result<(), Failure> {
         if is_unreadable(data) {
-            return self.pass_hole(lane);
+            return self.pass_hole(scan);
         }
         checked(data.error_code, None)?;
         let aborted = data.aborted_transactions.iter().flatten();
         let aborted = Aborted::new(
             aborted.map(|row| (Offset(row.first_offset), ProducerId(row.producer_id))).collect(),
         );
-        let batches = split(data.records.as_deref().unwrap_or_default(), lane.wanted().start, aborted);
+        let batches = split(data.records.as_deref().unwrap_or_default(), scan.fetch_range().start, aborted);
         let started = self.started;
-        self.has_moved |= lane.accept(&batches, &mut self.decoder, |decoder| has_budget(decoder, started));
+        self.has_moved |= scan.accept(&batches, &mut self.decoder, |decoder| has_budget(decoder, started));
         if !is_first {
-            lane.miss_count = lane.miss_count.min(1);
+            scan.miss_count = scan.miss_count.min(1);
         }
-        if lane.miss_count >= MISS_COUNT_MAX {
-            let (topic, index, offset) = (self.topic, lane.partition, lane.wanted().start);
+        if scan.miss_count >= MISS_COUNT_MAX {
+            let (topic, index, offset) = (self.topic, scan.partition, scan.fetch_range().start);
             return Err(Failure::unavailable(format!(
                 "The leader of {topic}-{index} returns no records at offset {offset}. A quota may be throttling you."
             )));
@@ -199,15 +205,15 @@ impl<'a> Scan<'a> {
     }
 
     /// Finds the end of a corrupt range by bisection, because the broker does not report it.
-    fn pass_hole(&mut self, lane: &mut Lane) -> Result<(), Failure> {
-        let (wanted, topic, deadline) = (lane.wanted(), self.topic, self.started + STALL_TIME_MAX);
-        let end = self.brokers.call(lane.leader, |connection| {
+    fn pass_hole(&mut self, scan: &mut PartitionScan) -> Result<(), Failure> {
+        let (wanted, topic, deadline) = (scan.fetch_range(), self.topic, self.started + STALL_TIME_MAX);
+        let end = self.brokers.call(scan.leader, |connection| {
             // Offsets below `low` are unreadable. `high` is readable, or the end.
             let (mut low, mut high, mut step) = (wanted.start, wanted.end, 0_i64);
             while low < high && Instant::now() < deadline {
                 let offset = low + step.min((high - low) / 2);
                 let response =
-                    fetch(connection, topic, [(lane.partition, offset, HEAD_SIZE)], lane.is_stable())?;
+                    fetch(connection, topic, [(scan.partition, offset, HEAD_SIZE)], scan.is_stable())?;
                 if response.values().any(is_unreadable) {
                     (low, step) = (offset + 1, step.saturating_mul(2).max(1));
                 } else {
@@ -218,13 +224,13 @@ impl<'a> Scan<'a> {
         })?;
         if end == wanted.start {
             // The first batch is readable, so the corrupt one comes later.
-            (lane.fetch_bytes, lane.miss_count) = (HEAD_SIZE, 1);
+            (scan.fetch_bytes, scan.miss_count) = (HEAD_SIZE, 1);
         } else {
-            lane.accept_hole(
+            scan.accept_hole(
                 end,
                 "The broker cannot read these offsets. The data is corrupt, or the disk has failed.",
             );
-            self.has_moved |= !lane.entries.is_empty();
+            self.has_moved |= !scan.entries.is_empty();
         }
         Ok(())
     }

@@ -6,7 +6,7 @@
 //! Invariant: every offset that `position` has passed is in `entries`, was returned, or does not match.
 
 use super::Query;
-use super::decode::{Batch, Decoder, Wanted};
+use super::decode::{Batch, Decoder, Selection};
 use super::entry::Entry;
 use kafka_client::cluster::Partition;
 use std::collections::VecDeque;
@@ -16,7 +16,7 @@ const FETCH_BYTES_MIN: usize = 16 << 10;
 const FETCH_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Debug)]
-pub struct Lane {
+pub struct PartitionScan {
     /// Its place in the cursor.
     pub slot: usize,
     pub partition: i32,
@@ -36,7 +36,7 @@ pub struct Lane {
     window: i64,
 }
 
-impl Lane {
+impl PartitionScan {
     pub fn new(
         slot: usize,
         partition: &Partition,
@@ -44,11 +44,11 @@ impl Lane {
         last_stable_offset: i64,
         position: i64,
         query: &Query,
-        lane_count: usize,
+        partition_count: usize,
     ) -> Self {
         let is_backward = query.is_backward();
         let share =
-            if query.filter.is_empty() { FETCH_BYTES_MAX / 4 } else { FETCH_BYTES_MAX * 4 } / lane_count;
+            if query.filter.is_empty() { FETCH_BYTES_MAX / 4 } else { FETCH_BYTES_MAX * 4 } / partition_count;
         Self {
             slot,
             partition: partition.index,
@@ -61,7 +61,7 @@ impl Lane {
             position: position.clamp(log.start, log.end),
             log,
             last_stable_offset,
-            window: (query.limit / lane_count + 1) as i64,
+            window: (query.limit / partition_count + 1) as i64,
         }
     }
 
@@ -100,7 +100,7 @@ impl Lane {
 
     /// The offsets that the next fetch is for. They lie on one side of the last stable offset, because only a fetch with
     /// `read_committed` names the aborted transactions, and only one without it goes beyond that offset.
-    pub fn wanted(&self) -> Range<i64> {
+    pub fn fetch_range(&self) -> Range<i64> {
         let Range { mut start, end } = self.unscanned();
         if self.is_backward {
             start = start.max(end.saturating_sub(self.window));
@@ -113,7 +113,7 @@ impl Lane {
     }
 
     pub fn is_stable(&self) -> bool {
-        self.wanted().start < self.last_stable_offset
+        self.fetch_range().start < self.last_stable_offset
     }
 
     /// Takes the batches of a fetch for `wanted`, as long as `has_budget`. Returns whether the position has moved.
@@ -123,7 +123,7 @@ impl Lane {
         decoder: &mut Decoder<'_>,
         has_budget: impl Fn(&Decoder<'_>) -> bool,
     ) -> bool {
-        let (wanted, before) = (self.wanted(), self.position);
+        let (wanted, before) = (self.fetch_range(), self.position);
         self.fetch_bytes = (self.fetch_bytes * 4).min(FETCH_BYTES_MAX);
         let Some(last) = batches.last() else {
             self.miss_count += 1;
@@ -155,7 +155,7 @@ impl Lane {
 
     /// Passes offsets that the broker cannot read, from the start of `wanted` to `end`.
     pub fn accept_hole(&mut self, end: i64, message: &str) {
-        let offsets = self.wanted().start..end;
+        let offsets = self.fetch_range().start..end;
         if self.is_backward && end < self.position {
             self.window = self.position - end;
             return;
@@ -176,7 +176,7 @@ impl Lane {
         let passed = if self.is_backward { batch.start } else { batch.end }.clamp(offsets.start, offsets.end);
         let count_max = decoder.query.limit - self.entries.len();
         let (partition, last_stable_offset) = (self.partition, self.last_stable_offset);
-        let entries = decoder.decode(batch, &Wanted { partition, offsets, last_stable_offset, count_max });
+        let entries = decoder.decode(batch, &Selection { partition, offsets, last_stable_offset, count_max });
         let is_full = entries.len() == count_max;
         if self.is_backward {
             self.position = entries.front().filter(|_| is_full).map_or(passed, |entry| entry.offsets.start);
@@ -219,20 +219,20 @@ mod tests {
             Partition { index: 0, error_code: 0, leader: 1, leader_epoch: 0, replicas: vec![], isr: vec![] };
         let (mut position, mut offsets) = (if query.is_backward() { end } else { 0 }, Vec::new());
         loop {
-            let mut lane = Lane::new(0, &partition, 0..end, end, position, &query, 1);
-            while lane.needs_fetch() {
-                let from = lane.wanted().start;
+            let mut scan = PartitionScan::new(0, &partition, 0..end, end, position, &query, 1);
+            while scan.needs_fetch() {
+                let from = scan.fetch_range().start;
                 let batches = log.iter().filter(|(_, end)| *end > from).take(1 + rng.below(3) as usize);
                 let bytes: Vec<u8> = batches.flat_map(|(bytes, _)| bytes).copied().collect();
                 let has_budget = rng.below(2) == 0;
-                lane.accept(&split(&bytes, from, Default::default()), &mut Decoder::new(&query), |_| {
+                scan.accept(&split(&bytes, from, Default::default()), &mut Decoder::new(&query), |_| {
                     has_budget
                 });
             }
-            if lane.is_done() {
+            if scan.is_done() {
                 break;
             }
-            for entry in lane.entries.drain(..=rng.below(lane.entries.len() as u64) as usize) {
+            for entry in scan.entries.drain(..=rng.below(scan.entries.len() as u64) as usize) {
                 let sign = if entry.content.is_ok() { 1 } else { -1 };
                 let mut own: Vec<i64> = entry.offsets.map(|offset| offset * sign).collect();
                 if query.is_backward() {
@@ -240,7 +240,7 @@ mod tests {
                 }
                 offsets.extend(own);
             }
-            position = lane.cursor();
+            position = scan.cursor();
         }
         if query.is_backward() {
             offsets.reverse();

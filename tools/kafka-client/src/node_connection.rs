@@ -12,7 +12,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 /// How soon it is looked at again while somebody connects.
-pub const DIALLING_SLICE: Duration = Duration::from_millis(2);
+pub const CONNECT_POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// How long a broker that was not reached is left alone.
 const BACKOFF: Duration = Duration::from_millis(250);
 /// Kafka's `socket.connection.setup.timeout.ms`.
@@ -20,7 +20,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How lines are made.
 #[derive(Clone, Copy, Debug)]
-pub struct Manner<'a> {
+pub struct ConnectOptions<'a> {
     pub client_id: &'a str,
     pub security: &'a Security,
     pub timeout: Duration,
@@ -30,57 +30,61 @@ pub struct Manner<'a> {
 }
 
 #[derive(Debug)]
-pub enum Line {
+pub enum NodeConnection {
     /// Nobody tries before this time.
-    Down(Instant),
-    Dialled(JoinHandle<Result<(Connection, i16), Error>>),
+    Disconnected(Instant),
+    Connecting(JoinHandle<Result<(Connection, i16), Error>>),
     /// With the version that the broker and the caller share.
-    Up(Connection, i16),
+    Connected(Connection, i16),
 }
 
-impl Line {
+impl NodeConnection {
     #[must_use]
     pub fn new() -> Self {
-        Self::Down(Instant::now())
+        Self::Disconnected(Instant::now())
     }
 
     /// Whether it can be used. If not, somebody is connecting, or will when it is time to; an error is told once.
-    pub fn raise(&mut self, address: &str, manner: &Manner<'_>) -> Result<bool, Error> {
+    pub fn ensure_connected(&mut self, address: &str, options: &ConnectOptions<'_>) -> Result<bool, Error> {
         match self {
-            Self::Up(..) => return Ok(true),
-            Self::Dialled(thread) if thread.is_finished() => {}
-            Self::Dialled(_) => return Ok(false),
-            Self::Down(until) => {
+            Self::Connected(..) => return Ok(true),
+            Self::Connecting(thread) if thread.is_finished() => {}
+            Self::Connecting(_) => return Ok(false),
+            Self::Disconnected(until) => {
                 if *until <= Instant::now() {
-                    *self = Self::Dialled(dial(address.to_owned(), manner));
+                    *self = Self::Connecting(dial(address.to_owned(), options));
                 }
                 return Ok(false);
             }
         }
-        let Self::Dialled(thread) = std::mem::replace(self, Self::Down(Instant::now() + BACKOFF)) else {
+        let Self::Connecting(thread) = std::mem::replace(self, Self::Disconnected(Instant::now() + BACKOFF))
+        else {
             return Ok(false);
         };
         let (connection, version) = thread.join().unwrap_or_else(|panic| resume_unwind(panic))?;
-        *self = Self::Up(connection, version);
+        *self = Self::Connected(connection, version);
         Ok(true)
     }
 
     pub fn connection(&mut self) -> Option<&mut Connection> {
-        if let Self::Up(connection, _) = self { Some(connection) } else { None }
+        if let Self::Connected(connection, _) = self { Some(connection) } else { None }
     }
 
     /// What to wait for at its socket while an answer is on its way.
     #[must_use]
-    pub fn wanted(&self) -> Option<sockets::Wanted> {
-        let Self::Up(connection, _) = self else { return None };
-        Some(sockets::Wanted { socket: connection.stream().as_raw_fd(), has_unsent: connection.has_unsent() })
+    pub fn interest(&self) -> Option<sockets::Interest> {
+        let Self::Connected(connection, _) = self else { return None };
+        Some(sockets::Interest {
+            socket: connection.stream().as_raw_fd(),
+            has_unsent: connection.has_unsent(),
+        })
     }
 }
 
-fn dial(address: String, manner: &Manner<'_>) -> JoinHandle<Result<(Connection, i16), Error>> {
+fn dial(address: String, options: &ConnectOptions<'_>) -> JoinHandle<Result<(Connection, i16), Error>> {
     let (client_id, timeout, security) =
-        (manner.client_id.to_owned(), manner.timeout, manner.security.clone());
-    let ((buffer, size), (key, version_max)) = (manner.buffer, manner.api);
+        (options.client_id.to_owned(), options.timeout, options.security.clone());
+    let ((buffer, size), (key, version_max)) = (options.buffer, options.api);
     std::thread::spawn(move || {
         let mut connection =
             Connection::connect_with(&address, &client_id, timeout.min(CONNECT_TIMEOUT), &security)?;

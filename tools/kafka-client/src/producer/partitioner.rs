@@ -11,7 +11,7 @@ pub fn of_key(key: &[u8], count: usize) -> usize {
 
 /// One for the next batch's worth of records without a key: of those that somebody leads, rather one where less waits; any where
 /// nobody leads one.
-pub fn of_choice<M>(partitions: &[Partition<M>], rng: &mut Rng) -> usize {
+pub fn next_sticky<M>(partitions: &[Partition<M>], rng: &mut Rng) -> usize {
     let is_any_led = partitions.iter().any(|partition| partition.leader >= 0);
     let may_be = |partition: &&Partition<M>| partition.leader >= 0 || !is_any_led;
     let longest =
@@ -30,7 +30,7 @@ pub fn of_choice<M>(partitions: &[Partition<M>], rng: &mut Rng) -> usize {
 }
 
 /// The round-robin partition of the record with this number: among those with a leader, or among all if none has one.
-pub fn in_turn<M>(partitions: &[Partition<M>], number: usize) -> usize {
+pub fn round_robin<M>(partitions: &[Partition<M>], number: usize) -> usize {
     let led = || (0..partitions.len()).filter(|index| partitions[*index].leader >= 0);
     led().nth(number % led().count().max(1)).unwrap_or(number % partitions.len())
 }
@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_choose_the_partition_that_they_choose_in_kafka() {
+    fn key_hash_matches_kafkas_murmur2() {
         for (key, hash) in [
             ("21", -973_932_308),
             ("foobar", -790_332_482),
@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn records_without_a_key_go_where_somebody_leads() {
+    fn sticky_partitioner_avoids_leaderless_partitions() {
         let mut rng = Rng::new(1);
         let of = |leaders: &[i32]| -> Vec<Partition<()>> {
             leaders
@@ -65,7 +65,7 @@ mod tests {
         };
         let mut chosen = |partitions: &[Partition<()>]| {
             let mut counts = vec![0; partitions.len()];
-            (0..100).for_each(|_| counts[of_choice(partitions, &mut rng)] += 1);
+            (0..100).for_each(|_| counts[next_sticky(partitions, &mut rng)] += 1);
             counts
         };
         assert_eq!(chosen(&of(&[-1, 0, -1])), [0, 100, 0]);
